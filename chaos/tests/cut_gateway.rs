@@ -1,7 +1,5 @@
 //! A gateway that cannot reach one node, while all nodes reach each other.
 
-mod support;
-
 use std::fs::File;
 use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
@@ -11,7 +9,7 @@ use anyhow::{Context, Result, ensure};
 use waggle_chaos::cluster::{Cluster, Peer, Shape};
 use waggle_chaos::proxy::Wire;
 
-use support::binary;
+use crate::support::binary;
 
 /// Without another way nothing would be served until the wire is good again, and that is after this.
 const SERVED_MAX: Duration = Duration::from_secs(30);

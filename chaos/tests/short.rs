@@ -1,7 +1,5 @@
 //! A short run against the real binary, so that neither the harness nor what it finds at once goes unnoticed.
 
-mod support;
-
 use std::env;
 use std::time::Duration;
 
@@ -9,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 use waggle_chaos::nemesis::Kind;
 use waggle_chaos::run::{Options, run};
 
-use support::binary;
+use crate::support::binary;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_under_a_few_faults_breaks_no_promise() -> Result<()> {

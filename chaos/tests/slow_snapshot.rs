@@ -1,8 +1,6 @@
 //! A node that was away for so long that the log behind it is gone gets a large snapshot over a slow and distant wire, which
 //! is cut while the snapshot is on its way.
 
-mod support;
-
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -14,7 +12,7 @@ use waggle_chaos::cluster::{Cluster, Peer, Shape, http};
 use waggle_chaos::dice::Dice;
 use waggle_chaos::proxy::Wire;
 
-use support::binary;
+use crate::support::binary;
 
 const FAR: u64 = 3;
 const SHARD: &str = "shd_1";

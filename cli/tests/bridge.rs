@@ -1,12 +1,10 @@
 //! `waggle mcp`, `waggle doctor` and `waggle demo` against a real server.
 
-mod common;
-
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
 use std::process::{Child, Output, Stdio};
 
-use common::{run, stderr, stdout, waggle};
+use crate::common::{run, stderr, stdout, waggle};
 use serde_json::{Value, json};
 
 /// `waggle dev` on free ports; killed at the end.

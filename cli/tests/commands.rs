@@ -1,10 +1,8 @@
 //! Commands that need no server: help, configuration, certificates, keys in files, exit codes.
 
-mod common;
-
 use std::fs;
 
-use common::{run, stderr, stdout, waggle};
+use crate::common::{run, stderr, stdout, waggle};
 
 fn home() -> tempfile::TempDir {
     tempfile::tempdir().expect("temporary directory")

@@ -1,13 +1,11 @@
 //! `waggle connect` and `waggle disconnect` as people run them: files in a home of their own.
 
 #[allow(dead_code, reason = "each test uses a part")]
-mod common;
-
 use std::fs;
 use std::path::Path;
 use std::process::Output;
 
-use common::{run, stderr, stdout, waggle};
+use crate::common::{run, stderr, stdout, waggle};
 use serde_json::Value;
 
 const KEY: &str = "wg_dev_abc_secretsecret_check";

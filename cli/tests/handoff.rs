@@ -3,15 +3,11 @@
 #![cfg(unix)]
 
 #[allow(dead_code, reason = "each test binary uses a part")]
-mod common;
-#[path = "common/dev.rs"]
-mod dev;
-
 use std::path::Path;
 use std::process::{Output, Stdio};
 
-use common::{stderr, waggle};
-use dev::{Dev, run_with};
+use crate::common::{stderr, waggle};
+use crate::dev::{Dev, run_with};
 use serde_json::{Value, json};
 
 fn handoff(home: &Path, arguments: &[&str], input: &str) -> Output {

@@ -4,18 +4,13 @@
 #![cfg(unix)]
 
 #[allow(dead_code, reason = "each test binary uses a part")]
-mod common;
-#[path = "common/dev.rs"]
-mod dev;
-mod older;
-
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
-use common::{run, stderr, stdout};
-use dev::{Dev, run_with};
-use older::{BEFORE_ALIASES, Database, OLDEST, S1};
+use crate::common::{run, stderr, stdout};
+use crate::dev::{Dev, run_with};
+use crate::older::{BEFORE_ALIASES, Database, OLDEST, S1};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 

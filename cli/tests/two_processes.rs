@@ -1,13 +1,11 @@
 //! `waggle dev`, its client commands, and then the same data as two processes over mutual TLS.
 
-mod common;
-
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use common::{run, stderr, stdout, waggle};
+use crate::common::{run, stderr, stdout, waggle};
 use serde_json::Value;
 
 /// A server; killed when the test fails.

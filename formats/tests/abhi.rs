@@ -3,14 +3,11 @@
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 
-mod containers;
-mod generate;
-
 use std::io::Cursor;
 
-use containers::{A, B, edge, foreign, importer, info, memories, node, read, sample, write, zip};
+use crate::containers::{A, B, edge, foreign, importer, info, memories, node, read, sample, write, zip};
+use crate::generate::Draw;
 use ed25519_dalek::{Signer, SigningKey};
-use generate::Draw;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use waggle_formats::abhi::{Encryption, Info, MAGIC, Reader, Writer, inspect, validate};

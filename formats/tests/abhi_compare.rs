@@ -2,12 +2,9 @@
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 
-mod containers;
-mod generate;
-
 use std::io::Cursor;
 
-use containers::{A, B, edge, foreign, importer, info, memories, node, read, sample, write};
+use crate::containers::{A, B, edge, foreign, importer, info, memories, node, read, sample, write};
 use serde_json::{Value, json};
 use waggle_formats::abhi::{Document, Prefer, Reader, diff, merge};
 use waggle_memory::record::{MemoryRecord, Record};

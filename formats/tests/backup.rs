@@ -2,10 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 
-mod generate;
-
+use crate::generate::Draw;
 use ed25519_dalek::{Signer, SigningKey};
-use generate::Draw;
 use proptest::prelude::*;
 use waggle_formats::backup::{Header, Options, Reader, Summary, Writer, verify};
 use waggle_formats::error::{ReadError, WriteError};

@@ -2,9 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 
-mod pages_support;
-
-use pages_support::*;
+use crate::pages_support;
+use crate::pages_support::*;
 use proptest::prelude::*;
 use serde_json::Value;
 use waggle_formats::bundle::{self, Audience, Bundle, BundleFormat, BundleRequest, WeakLinks};

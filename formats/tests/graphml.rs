@@ -2,11 +2,9 @@
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 
-mod generate;
-
 use std::collections::{BTreeMap, BTreeSet};
 
-use generate::Draw;
+use crate::generate::Draw;
 use quick_xml::events::Event;
 use quick_xml::{Reader, XmlVersion};
 use waggle_formats::error::WriteError;

@@ -2,11 +2,9 @@
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 
-mod pages_support;
-
+use crate::pages_support::*;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use pages_support::*;
 use proptest::prelude::*;
 use serde_json::Value;
 use sha2::{Digest, Sha256};

@@ -2,9 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 
-mod generate;
-
-use generate::Draw;
+use crate::generate::Draw;
 use waggle_formats::check::check;
 use waggle_formats::secrets::{redact, scan};
 use waggle_memory::kind::Relationship;

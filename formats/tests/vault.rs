@@ -2,12 +2,11 @@
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 
-mod pages_support;
-
 use std::collections::BTreeMap;
 
-use pages_support::vault::*;
-use pages_support::*;
+use crate::pages_support;
+use crate::pages_support::vault::*;
+use crate::pages_support::*;
 use waggle_formats::graph::Graph;
 use waggle_formats::vault::{self, BASE_PATH, Change, ConflictReason, MemoryRef};
 use waggle_memory::kind::{Kind, Relationship};

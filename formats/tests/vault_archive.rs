@@ -2,12 +2,10 @@
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 
-mod pages_support;
-
 use std::io::{Cursor, Write};
 
-use pages_support::vault::*;
-use pages_support::*;
+use crate::pages_support::vault::*;
+use crate::pages_support::*;
 use waggle_formats::graph::Graph;
 use waggle_formats::vault::{self, ArchiveLimits, BASE_PATH, Importer};
 

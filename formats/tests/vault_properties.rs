@@ -2,13 +2,11 @@
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 
-mod pages_support;
-
 use std::collections::BTreeMap;
 use std::io::Cursor;
 
-use pages_support::vault::*;
-use pages_support::*;
+use crate::pages_support::vault::*;
+use crate::pages_support::*;
 use proptest::prelude::*;
 use waggle_formats::graph::Graph;
 use waggle_formats::redaction::redact;

@@ -1,10 +1,9 @@
 //! REST for tenants and keys, on the admin listener.
 
-mod support;
-
+use crate::support;
+use crate::support::Running;
 use http::{Method, StatusCode};
 use serde_json::{Value, json};
-use support::Running;
 use waggle_gateway::keys::{ApiKeyText, BadKey, hash_matches};
 use waggle_gateway::{Gateway, GatewayError, Listen, OPERATOR_TENANT, Secret};
 use waggle_memory::meta::KeyScopes;

@@ -1,13 +1,11 @@
 //! The route of hand-offs before a scripted node: who may, what is refused, what travels, what is answered.
 
-mod support;
-
+use crate::support::stub::failure;
+use crate::support::{Reply, Running};
 use bytes::Bytes;
 use http::{Method, StatusCode};
 use http_body_util::Full;
 use serde_json::{Value, json};
-use support::stub::failure;
-use support::{Reply, Running};
 use waggle_memory::meta::KeyScopes;
 use waggle_proto::wire::HandoffReply;
 use waggle_proto::wire::error_detail::Family;

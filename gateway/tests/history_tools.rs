@@ -1,12 +1,10 @@
 //! Tools about the past against the scripted node: pages, read points, tombstones, confirmations.
 
-mod support;
-
 use std::collections::BTreeSet;
 
+use crate::support::stub::{T0, memory};
+use crate::support::{Running, id, text_of};
 use serde_json::{Value, json};
-use support::stub::{T0, memory};
-use support::{Running, id, text_of};
 use waggle_memory::meta::KeyScopes;
 
 #[tokio::test]

@@ -1,12 +1,10 @@
 //! Request -> answer, over real sockets: the table of the transport.
 
-mod support;
-
+use crate::support::{Reply, Running};
 use bytes::Bytes;
 use http::{Method, StatusCode};
 use http_body_util::Full;
 use serde_json::{Value, json};
-use support::{Reply, Running};
 use waggle_memory::meta::KeyScopes;
 
 const PATHS: [&str; 6] = [

@@ -1,15 +1,13 @@
 //! decompose_and_store, get_topics, dedup_candidates and memory_replay before the scripted node, the replay also as REST.
 
-mod support;
-
 use std::collections::BTreeSet;
 
+use crate::support::stub::insight::{ERASED, MISSING, TURNS};
+use crate::support::{Reply, Running, id};
 use bytes::Bytes;
 use http::{Method, StatusCode};
 use http_body_util::Full;
 use serde_json::{Value, json};
-use support::stub::insight::{ERASED, MISSING, TURNS};
-use support::{Reply, Running, id};
 use waggle_memory::meta::KeyScopes;
 
 async fn replay(gateway: &Running, key: &str, body: Value) -> Reply {

@@ -1,13 +1,11 @@
 //! How a gateway ends behind a balancer: it says that it leaves, serves on for a while and ends each connection with an answer,
 //! and only then refuses new ones. Spoken here byte by byte, as a balancer passes it on.
 
-mod support;
-
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use crate::support::Running;
 use http::Method;
-use support::Running;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use waggle_memory::meta::KeyScopes;

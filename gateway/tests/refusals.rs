@@ -1,13 +1,11 @@
 //! What a caller hears when a message has the wrong shape, a scope is missing, or the node is away.
 
-mod support;
-
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use crate::support::Running;
 use http::StatusCode;
 use serde_json::{Value, json};
-use support::Running;
 use waggle_gateway::keys::ApiKeyText;
 use waggle_memory::meta::KeyScopes;
 

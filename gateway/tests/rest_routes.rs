@@ -1,16 +1,15 @@
 //! Every REST route: the tenant is the one of the credential, and whoever names one is refused. And the listing of a
 //! graph.
 
-mod support;
-
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use crate::support;
+use crate::support::{Reply, Running};
 use bytes::Bytes;
 use http::{Method, StatusCode};
 use http_body_util::Full;
 use serde_json::{Value, json};
-use support::{Reply, Running};
 use waggle_memory::meta::KeyScopes;
 use waggle_proto::wire::error_detail;
 

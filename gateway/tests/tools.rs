@@ -1,13 +1,11 @@
 //! Tools over MCP against the scripted node: scopes, paths, retries, the two forms of answers.
 
-mod support;
-
 use std::collections::BTreeSet;
 
+use crate::support::stub::{failure, memory};
+use crate::support::{Running, id, text_of};
 use http::StatusCode;
 use serde_json::{Value, json};
-use support::stub::{failure, memory};
-use support::{Running, id, text_of};
 use waggle_memory::meta::KeyScopes;
 use waggle_proto::wire::error_detail::Family;
 

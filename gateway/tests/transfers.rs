@@ -1,13 +1,11 @@
 //! Exports, imports and uploads over tools and REST.
 
-mod support;
-
+use crate::support::records::{link, memory, turn};
+use crate::support::{Reply, Running};
 use bytes::Bytes;
 use http::{Method, StatusCode};
 use http_body_util::Full;
 use serde_json::{Value, json};
-use support::records::{link, memory, turn};
-use support::{Reply, Running};
 use waggle_memory::import::ImportStrategy;
 use waggle_memory::meta::KeyScopes;
 use waggle_memory::outcome::Outcome;

@@ -1,13 +1,11 @@
 //! Answers of several pages against the scripted node: everything once, within its budget, and cursors that belong to one
 //! call.
 
-mod support;
-
 use std::collections::BTreeSet;
 
+use crate::support::stub::{T0, memory};
+use crate::support::{Running, id, text_of};
 use serde_json::{Value, json};
-use support::stub::{T0, memory};
-use support::{Running, id, text_of};
 use waggle_memory::meta::KeyScopes;
 
 #[tokio::test]

@@ -3,8 +3,6 @@
 #![allow(clippy::unwrap_used, reason = "a test")]
 #![allow(clippy::disallowed_methods, reason = "tasks of a test end with it")]
 
-mod support;
-
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
@@ -16,7 +14,7 @@ use waggle_memory::time::Millis;
 use waggle_proto::wire::memory_service_client::MemoryServiceClient;
 use waggle_proto::wire::*;
 
-use support::Hosted;
+use crate::support::Hosted;
 
 const DAY: i64 = 24 * 60 * 60 * 1_000;
 /// 2021-01-01.

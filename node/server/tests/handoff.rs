@@ -4,8 +4,6 @@
 #![allow(clippy::unwrap_used, reason = "a test")]
 #![allow(clippy::disallowed_methods, reason = "tasks of a test end with it")]
 
-mod support;
-
 use tonic::Code;
 use tonic::transport::Channel;
 use waggle_proto::wire::clear_request::What;
@@ -15,7 +13,7 @@ use waggle_proto::wire::query_request::Mode;
 use waggle_proto::wire::transcript_service_client::TranscriptServiceClient;
 use waggle_proto::wire::*;
 
-use support::Hosted;
+use crate::support::Hosted;
 
 struct Running {
     hosted: Hosted,

@@ -3,8 +3,6 @@
 #![allow(clippy::unwrap_used, reason = "a test")]
 #![allow(clippy::disallowed_methods, reason = "tasks of a test end with it")]
 
-mod support;
-
 use prost::Message;
 use tonic::transport::Channel;
 use tonic::{Code, Status};
@@ -14,7 +12,7 @@ use waggle_proto::wire::history_service_client::HistoryServiceClient;
 use waggle_proto::wire::memory_service_client::MemoryServiceClient;
 use waggle_proto::wire::*;
 
-use support::Hosted;
+use crate::support::Hosted;
 
 /// A node and clients of its services.
 struct Running {

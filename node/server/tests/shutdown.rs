@@ -2,9 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 
-mod support;
-
-use support::Hosted;
+use crate::support::Hosted;
 use waggle_memory::tables::typed::TenantRows;
 use waggle_proto::wire::memory_service_client::MemoryServiceClient;
 use waggle_proto::wire::{ObserveRequest, Scope};

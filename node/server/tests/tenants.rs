@@ -2,11 +2,9 @@
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 
-mod support;
-
 use std::sync::Arc;
 
-use support::Hosted;
+use crate::support::Hosted;
 use waggle_config::runtime::clock::System;
 use waggle_node::EngineOptions;
 use waggle_proto::wire::CreateTenantRequest;

@@ -3,12 +3,11 @@
 
 #![allow(clippy::unwrap_used, clippy::disallowed_methods, reason = "a test")]
 
-mod raft_support;
-
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use raft_support::{OURS, config, create_tenant, new, open_store, start, stop};
+use crate::raft_support;
+use crate::raft_support::{OURS, config, create_tenant, new, open_store, start, stop};
 use waggle_memory::meta::ShardId;
 use waggle_store::{Database, Start, StoreOptions};
 

@@ -2,10 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 
-#[path = "../../../proto/tests/generate/mod.rs"]
-mod generate;
-
-use generate::Draw;
+use crate::generate::Draw;
 use waggle_memory::meta::{ClusterId, NodeId, ShardId};
 use waggle_memory::moving::MovedRow;
 use waggle_memory::tables::{Key, Tables};

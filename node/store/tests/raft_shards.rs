@@ -2,12 +2,13 @@
 
 #![allow(clippy::unwrap_used, clippy::disallowed_methods, reason = "a test")]
 
-mod raft_support;
-
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use raft_support::{TIMEOUT, config, create_tenant, new, open_store, start, start_observed, stop, store_turn, turns};
+use crate::raft_support;
+use crate::raft_support::{
+    TIMEOUT, config, create_tenant, new, open_store, start, start_observed, stop, store_turn, turns,
+};
 use tokio::task::JoinSet;
 use waggle_memory::meta::ShardId;
 use waggle_memory::outcome::{Effects, Outcome};

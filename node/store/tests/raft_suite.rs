@@ -2,10 +2,9 @@
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 
-mod raft_support;
-
 use std::sync::Arc;
 
+use crate::raft_support;
 use openraft::StorageError;
 use openraft::testing::log::{StoreBuilder, Suite};
 use waggle_memory::meta::ShardId;

@@ -2,12 +2,9 @@
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 
-#[path = "../../../proto/tests/generate/mod.rs"]
-mod generate;
-
 use std::sync::Arc;
 
-use generate::Draw;
+use crate::generate::Draw;
 use waggle_memory::apply::apply;
 use waggle_memory::id::ErasedId;
 use waggle_memory::meta::{ClusterId, NodeId, ShardId};

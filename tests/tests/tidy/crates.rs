@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use anyhow::Result;
 
-use crate::cargo::{dependencies, metadata, only_for_tests, our_packages, resolved_names};
-use crate::repository::report;
+use super::cargo::{dependencies, metadata, only_for_tests, our_packages, resolved_names};
+use super::repository::report;
 
 /// Our crates and what each may use of ours. The arrows point down; whoever needs a new one changes the design first.
 const ARROWS: &[(&str, &[&str])] = &[

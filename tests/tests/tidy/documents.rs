@@ -7,7 +7,7 @@ use std::path::Path;
 use anyhow::{Context, Result, ensure};
 use waggle_tests::workspace::root;
 
-use crate::repository::{read, report, tracked_files};
+use super::repository::{read, report, tracked_files};
 
 #[test]
 fn every_invariant_that_code_cites_is_documented() -> Result<()> {

@@ -7,7 +7,7 @@ use std::fs;
 use anyhow::{Context, Result};
 use waggle_tests::workspace::root;
 
-use crate::repository::{read, report, tracked_files};
+use super::repository::{read, report, tracked_files};
 
 const FILE_LINES_MAX: usize = 400;
 

@@ -2,9 +2,9 @@
 
 use anyhow::{Context, Result, ensure};
 
-use crate::cargo::{metadata, packages};
-use crate::crates::TARGETS;
-use crate::repository::report;
+use super::cargo::{metadata, packages};
+use super::crates::TARGETS;
+use super::repository::report;
 
 /// deny.toml has the same list; a test compares the two.
 pub(crate) const LICENCES: &[&str] = &[

@@ -5,9 +5,9 @@ use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 
-use crate::crates::BANNED_CRATES;
-use crate::licences::LICENCES;
-use crate::repository::{read, report};
+use super::crates::BANNED_CRATES;
+use super::licences::LICENCES;
+use super::repository::{read, report};
 
 #[test]
 fn deny_toml_has_the_same_lists() -> Result<()> {

@@ -6,8 +6,8 @@ use waggle_memory::id::TurnId;
 use waggle_memory::moving::{Access, Unit};
 use waggle_memory::tables::typed::{self, TenantRows};
 
-use crate::shard::Shard;
-use crate::world::{A, B, World};
+use super::shard::Shard;
+use super::world::{A, B, World};
 
 impl World {
     /// I-12, for every tenant, whatever placement anybody has.

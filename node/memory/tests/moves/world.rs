@@ -18,7 +18,7 @@ use waggle_memory::tables::typed;
 use waggle_memory::tables::{Key, ReadTables, Row, ShardKey};
 use waggle_memory::time::Millis;
 
-use crate::shard::{Random, Shard, phase, tenants};
+use super::shard::{Random, Shard, phase, tenants};
 
 pub(crate) const A: ShardId = ShardId(1);
 pub(crate) const B: ShardId = ShardId(2);

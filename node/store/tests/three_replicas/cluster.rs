@@ -8,7 +8,7 @@ use waggle_memory::meta::{NodeId, ShardId};
 use waggle_shard::{Config, Member, NoObserver, Origin, Ports, ReplicaConfig, Settings, ShardHandle, Shards};
 use waggle_store::RaftStore;
 
-use crate::links::{Links, NodeWire};
+use super::links::{Links, NodeWire};
 use crate::raft_support::{TIMEOUT, WallClock, create_tenant, open_store};
 
 pub(crate) const NODES: [u64; 3] = [1, 2, 3];

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use waggle_memory::meta::ShardId;
 use waggle_shard::{CallKind, ShardHandle, Unavailable};
 
-use crate::cluster::{Cluster, NODES, SOON, node_of, shards, until};
+use super::cluster::{Cluster, NODES, SOON, node_of, shards, until};
 use crate::raft_support::{TIMEOUT, create_tenant};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

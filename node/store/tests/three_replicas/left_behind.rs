@@ -6,7 +6,7 @@ use tokio::task::JoinSet;
 use waggle_memory::meta::ShardId;
 use waggle_shard::Settings;
 
-use crate::cluster::{Cluster, NODES, node_of, settings, until};
+use super::cluster::{Cluster, NODES, node_of, settings, until};
 use crate::raft_support::{TIMEOUT, create_tenant};
 
 const SHARD: ShardId = ShardId(1);

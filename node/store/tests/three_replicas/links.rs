@@ -11,7 +11,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::ReceiverStream;
 use waggle_shard::{CallKind, Frame, Shards, SnapshotFiles, Target, Wire, WireError};
 
-use crate::cluster::NODES;
+use super::cluster::NODES;
 
 type Answer = oneshot::Sender<Result<Bytes, WireError>>;
 type Call = (Target, Frame, Answer);

@@ -6,5 +6,3 @@ mod cluster;
 mod dormant;
 mod left_behind;
 mod links;
-#[path = "../raft_support/mod.rs"]
-mod raft_support;

@@ -1,0 +1,16 @@
+//! The integration tests of this crate, linked as one binary.
+
+mod abhi;
+mod abhi_compare;
+mod backup;
+mod bundle;
+mod containers;
+mod generate;
+mod graphml;
+mod html;
+mod pages_support;
+mod secrets;
+mod vault;
+mod vault_archive;
+mod vault_properties;
+mod waggle_json;

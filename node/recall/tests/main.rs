@@ -1,0 +1,6 @@
+//! The integration tests of this crate, linked as one binary.
+
+mod golden_encoder;
+mod index_cache;
+mod index_equals_rebuild;
+mod index_search;

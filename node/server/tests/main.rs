@@ -1,0 +1,8 @@
+//! The integration tests of this crate, linked as one binary.
+
+mod facts_over_time;
+mod handoff;
+mod history;
+mod shutdown;
+mod support;
+mod tenants;
