@@ -1,12 +1,15 @@
 # The few things that people do with this repository. Each is a script in scripts/, which works without make, too.
 
-.PHONY: help run test check bench bench-cluster bench-idle bench-failover bench-tenants eval kills chaos model-pack
+.PHONY: help run dist test check bench bench-cluster bench-idle bench-failover bench-tenants eval kills chaos model-pack
 
 help: ## this list
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-13s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 run: ## build and start a server on this machine; ARGS="--listen 127.0.0.1:7700 --data DIR" and the like go to `waggle dev`
 	@bash scripts/run.sh $(ARGS)
+
+dist: ## the binary for packages: LTO, stripped, RocksDB linked statically
+	@bash scripts/dist.sh
 
 test: ## all that must be green before a change lands
 	@bash scripts/test.sh

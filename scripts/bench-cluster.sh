@@ -8,15 +8,12 @@ set -euo pipefail
 source "$(dirname "$0")/env.sh"
 source "$(dirname "$0")/steps.sh"
 cd "$WAGGLE_ROOT"
-scripts/rocksdb.sh > /dev/null
-source scripts/env.sh
-say "building waggle and the load generator (release)"
-cargo build --release -p waggle -p waggle-tests --bins >&2
-export WAGGLE_BIN=$CARGO_TARGET_DIR/release/waggle
+bin=$(scripts/dist.sh -p waggle-tests --bins --features tools)
+export WAGGLE_BIN=$bin/waggle
 # One that was unpacked without installing it, so that no service starts (docs/benchmarks.md).
 if [ -z "${ETCD:-}" ] && ! command -v etcd > /dev/null && [ -x "$WAGGLE_CACHE/etcd/usr/bin/etcd" ]; then
     export ETCD=$WAGGLE_CACHE/etcd/usr/bin/etcd
 fi
 # The default of a node (docs/configuration.md); `waggle dev` gives those on a developer's machine a quarter of it.
 export WAGGLE__NODE__STORE_BYTES_MAX=${WAGGLE__NODE__STORE_BYTES_MAX:-256MiB}
-bounded "${BENCH_LIMIT_SECONDS:-7200}" "$CARGO_TARGET_DIR/release/waggle-bench-cluster" "$@"
+bounded "${BENCH_LIMIT_SECONDS:-7200}" "$bin/waggle-bench-cluster" "$@"

@@ -8,9 +8,6 @@ set -euo pipefail
 source "$(dirname "$0")/env.sh"
 source "$(dirname "$0")/steps.sh"
 cd "$WAGGLE_ROOT"
-scripts/rocksdb.sh > /dev/null
-source scripts/env.sh
-say "building (release)"
-cargo build --release -p waggle -p waggle-tests --bins >&2
-export WAGGLE_BIN=${WAGGLE_BIN:-$CARGO_TARGET_DIR/release/waggle}
-bounded "${BENCH_LIMIT_SECONDS:-1800}" "$CARGO_TARGET_DIR/release/waggle-bench-failover"
+bin=$(scripts/dist.sh -p waggle-tests --bins --features tools)
+export WAGGLE_BIN=${WAGGLE_BIN:-$bin/waggle}
+bounded "${BENCH_LIMIT_SECONDS:-1800}" "$bin/waggle-bench-failover"

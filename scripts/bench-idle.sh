@@ -9,11 +9,8 @@ source "$(dirname "$0")/env.sh"
 source "$(dirname "$0")/steps.sh"
 cd "$WAGGLE_ROOT"
 if [ -z "${WAGGLE_BIN:-}" ]; then
-    scripts/rocksdb.sh > /dev/null
-    source scripts/env.sh
-    say "building waggle (release)"
-    cargo build --release -p waggle >&2
-    WAGGLE_BIN=$CARGO_TARGET_DIR/release/waggle
+    bin=$(scripts/dist.sh)
+    WAGGLE_BIN=$bin/waggle
 fi
 shards=${IDLE_SHARDS:-200}
 export IDLE_SHARDS=$shards IDLE_SETTLE=${IDLE_SETTLE:-90} IDLE_SECONDS=${IDLE_SECONDS:-60}

@@ -6,10 +6,7 @@ set -euo pipefail
 source "$(dirname "$0")/env.sh"
 source "$(dirname "$0")/steps.sh"
 cd "$WAGGLE_ROOT"
-scripts/rocksdb.sh > /dev/null
-source scripts/env.sh
-say "building waggle, the encoder's measure and the load generator (release)"
-cargo build --release -p waggle -p waggle-recall -p waggle-tests --bins >&2
-export WAGGLE_BIN=$CARGO_TARGET_DIR/release/waggle
-export WAGGLE_ENCODER_BENCH=$CARGO_TARGET_DIR/release/waggle-encoder-bench
-bounded "${BENCH_LIMIT_SECONDS:-7200}" "$CARGO_TARGET_DIR/release/waggle-bench" "$@"
+bin=$(scripts/dist.sh -p waggle-recall -p waggle-tests --bins --features tools)
+export WAGGLE_BIN=$bin/waggle
+export WAGGLE_ENCODER_BENCH=$bin/waggle-encoder-bench
+bounded "${BENCH_LIMIT_SECONDS:-7200}" "$bin/waggle-bench" "$@"

@@ -8,6 +8,7 @@ cd "$WAGGLE_ROOT"
 step "RocksDB" 3600 scripts/rocksdb.sh > /dev/null
 source scripts/env.sh
 step "format" 120 cargo fmt --all --check
-step "clippy" 2400 cargo clippy --workspace --all-targets -- -D warnings
-step "tidy" 1200 cargo test --quiet -p waggle-tests --test tidy
+step "script lint" 600 scripts/lint.sh
+step "clippy" 2400 cargo clippy --workspace --all-targets --features tools -- -D warnings
+step "tidy" 1200 cargo test --quiet -p waggle-tests --test integration tidy::
 steps_summary

@@ -14,11 +14,16 @@ export CARGO_TARGET_DIR=${CARGO_TARGET_DIR:-$WAGGLE_CACHE/target}
 # How RocksDB is compiled; rocksdb.sh uses the same words, and they name its directory.
 WAGGLE_ROCKSDB_FEATURES="bindgen-runtime lz4 zstd"
 WAGGLE_ROCKSDB_OPT_LEVEL=2
-case $(uname -m) in
-    # CRC32C in hardware: every block and every log record that RocksDB reads or writes is summed.
-    x86_64) WAGGLE_ROCKSDB_CXXFLAGS=${WAGGLE_ROCKSDB_CXXFLAGS:--msse4.2 -mpclmul} ;;
-    *) WAGGLE_ROCKSDB_CXXFLAGS=${WAGGLE_ROCKSDB_CXXFLAGS:-} ;;
+# Hardware CRC32C: RocksDB checksums every block and log record. On ARM it checks for the instructions at run time.
+# On macOS, fsync does not flush the drive's cache; F_FULLFSYNC does.
+case $(uname -sm) in
+    "Darwin x86_64") waggle_flags="-msse4.2 -mpclmul -DHAVE_FULLFSYNC" ;;
+    Darwin*) waggle_flags="-DHAVE_FULLFSYNC" ;;
+    *x86_64) waggle_flags="-msse4.2 -mpclmul" ;;
+    *aarch64) waggle_flags="-march=armv8-a+crc+crypto" ;;
+    *) waggle_flags= ;;
 esac
+WAGGLE_ROCKSDB_CXXFLAGS=${WAGGLE_ROCKSDB_CXXFLAGS:-$waggle_flags}
 
 # version of librocksdb-sys in our lock file, such as 0.19.0+11.8.1
 waggle_rocksdb_version() {
@@ -37,11 +42,29 @@ waggle_sha256() {
     if command -v sha256sum > /dev/null; then sha256sum; else shasum -a 256; fi
 }
 
-# Only when it is there: cargo given an empty directory would fail at the very end, in the linker.
-if [ -z "${ROCKSDB_LIB_DIR:-}" ] && [ -f "$(waggle_rocksdb_dir)/librocksdb.a" ]; then
-    ROCKSDB_LIB_DIR=$(waggle_rocksdb_dir)
-    export ROCKSDB_LIB_DIR ROCKSDB_STATIC=1
-fi
+# the environment that holds conda-forge's shared build of the same version
+waggle_rocksdb_prebuilt() {
+    local version
+    version=$(waggle_rocksdb_version)
+    echo "$WAGGLE_CACHE/rocksdb/conda-${version##*+}"
+}
+
+# A ROCKSDB_LIB_DIR outside the cache is the user's choice. WAGGLE_ROCKSDB=source selects the static library.
+waggle_flags=
+case ${ROCKSDB_LIB_DIR:-} in
+    "" | "$WAGGLE_CACHE"/rocksdb/*)
+        # Set only when the library exists: cargo given an empty directory would fail at the very end, in the linker.
+        unset ROCKSDB_LIB_DIR ROCKSDB_STATIC
+        if [ "${WAGGLE_ROCKSDB:-}" != source ] && [ -f "$(waggle_rocksdb_prebuilt)/.installed" ]; then
+            ROCKSDB_LIB_DIR=$(waggle_rocksdb_prebuilt)/lib
+            export ROCKSDB_LIB_DIR
+            waggle_flags="-Clink-arg=-Wl,-rpath,$ROCKSDB_LIB_DIR"
+        elif [ -f "$(waggle_rocksdb_dir)/librocksdb.a" ]; then
+            ROCKSDB_LIB_DIR=$(waggle_rocksdb_dir)
+            export ROCKSDB_LIB_DIR ROCKSDB_STATIC=1
+        fi
+        ;;
+esac
 
 # bindgen looks for libclang in few places; Debian puts it into one directory for each version. Another library has nearly
 # the same name: libclang-cpp.so, which bindgen cannot use.
@@ -57,11 +80,15 @@ fi
 
 # The linker runs once for each test binary: mold makes that a second instead of ten.
 if [ "$(uname -s)" = Linux ] && command -v mold > /dev/null; then
-    case $(uname -m) in
-        x86_64) export CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_RUSTFLAGS="-Clink-arg=-fuse-ld=mold" ;;
-        aarch64) export CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_RUSTFLAGS="-Clink-arg=-fuse-ld=mold" ;;
-    esac
+    waggle_flags="$waggle_flags -Clink-arg=-fuse-ld=mold"
 fi
+if [ -n "${RUSTFLAGS:-}" ]; then
+    # cargo ignores the per-target flags when RUSTFLAGS is set.
+    [[ $RUSTFLAGS == *"$waggle_flags"* ]] || export RUSTFLAGS="$RUSTFLAGS $waggle_flags"
+elif command -v rustc > /dev/null; then
+    export "CARGO_TARGET_$(rustc -vV | sed -n 's/^host: //p' | tr 'a-z-' 'A-Z_')_RUSTFLAGS=$waggle_flags"
+fi
+unset waggle_flags
 
 # A Node that node22.sh fetched goes before an older one of the system.
 if [ -x "$WAGGLE_CACHE/node22/node_modules/node/bin/node" ]; then

@@ -1,11 +1,31 @@
 #!/usr/bin/env bash
 # usage: scripts/rocksdb.sh
-# Compiles RocksDB once for this machine and prints the directory that holds librocksdb.a. The C++ takes ten minutes and
-# more; kept outside of cargo's target directory it survives `cargo clean`, a change of profile and another checkout.
+# Provides RocksDB once for this machine and prints its directory: conda-forge's shared library where micromamba, mamba or
+# conda is on PATH, and otherwise (or with WAGGLE_ROCKSDB=source) a static library, which takes about 20 minutes to compile.
+# Both live outside cargo's target directory, so they survive `cargo clean`, a change of profile and another checkout.
 # The version comes from Cargo.lock, so an upgrade there leads to a new directory and a new build.
 set -euo pipefail
 source "$(dirname "$0")/env.sh"
 source "$(dirname "$0")/steps.sh"
+
+prebuilt=$(waggle_rocksdb_prebuilt)
+# Linker flags cannot carry a path with spaces.
+if [ "${WAGGLE_ROCKSDB:-}" != source ] && [[ $prebuilt != *" "* ]]; then
+    installer=$(command -v micromamba || command -v mamba || command -v conda || true)
+    if [ ! -f "$prebuilt/.installed" ] && [ -n "$installer" ]; then
+        say "RocksDB: installing ${prebuilt##*-} from conda-forge"
+        rm -rf "$prebuilt"
+        if "$installer" create -y -q -p "$prebuilt" --override-channels -c conda-forge "rocksdb=${prebuilt##*-}" >&2; then
+            touch "$prebuilt/.installed"
+        else
+            say "RocksDB: the installation failed; compiling from source instead"
+        fi
+    fi
+    if [ -f "$prebuilt/.installed" ]; then
+        echo "$prebuilt/lib"
+        exit 0
+    fi
+fi
 
 dir=$(waggle_rocksdb_dir)
 if [ -f "$dir/librocksdb.a" ]; then

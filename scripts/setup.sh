@@ -37,6 +37,7 @@ if [ -n "$with_tests" ]; then
     python3 -c 'import venv, ensurepip' 2> /dev/null || packages+=(python3-venv)
     need npm npm
     need curl curl
+    need shellcheck shellcheck
 fi
 
 may_install() { [ "$(id -u)" = 0 ] || sudo -n true 2> /dev/null; }
@@ -53,7 +54,7 @@ if [ ${#packages[@]} -gt 0 ]; then
         if command -v apt-get > /dev/null; then
             say "Install them, then run this again:  sudo apt-get install ${packages[*]}"
         elif [ "$(uname -s)" = Darwin ]; then
-            say "Install them, then run this again:  xcode-select --install; brew install llvm protobuf pkg-config node python"
+            say "Install them, then run this again:  xcode-select --install; brew install llvm protobuf pkg-config node python shellcheck"
         else
             say "Those are the names that Debian uses. Install their counterparts, then run this again."
         fi

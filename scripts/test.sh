@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# usage: [TEST_STEPS="format clippy tests docs mcp"] scripts/test.sh
+# usage: [TEST_STEPS="format lint clippy tests docs mcp"] scripts/test.sh
 # Everything that must be green before a change lands, from set-up to real MCP clients against a real server. Goes on
 # after a failure, so that one run shows all of them; only what cannot work without the failed step is left out.
 # docs/testing.md says what each step is for.
@@ -9,7 +9,7 @@ source "$(dirname "$0")/steps.sh"
 cd "$WAGGLE_ROOT"
 export RUST_LIB_BACKTRACE=0 # an error says where it comes from in words; panics keep their traces
 
-wanted=${TEST_STEPS:-format clippy deny tests docs mcp}
+wanted=${TEST_STEPS:-format lint clippy deny tests docs mcp}
 wants() { [[ " $wanted " == *" $1 "* ]]; }
 # A change of dependencies belongs into Cargo.lock; where nobody looks, it must not happen by itself.
 locked=()
@@ -27,6 +27,9 @@ source scripts/env.sh # now with RocksDB's directory
 if wants format; then
     step "format" 120 cargo fmt --all --check
 fi
+if wants lint; then
+    step "script lint" 600 scripts/lint.sh
+fi
 if wants deny; then
     if cargo deny --version > /dev/null 2>&1; then
         # Advisories need a database from the network: they are a job of their own.
@@ -38,7 +41,7 @@ if wants deny; then
     fi
 fi
 if wants clippy; then
-    step "clippy" 2400 cargo clippy ${locked[@]+"${locked[@]}"} --workspace --all-targets -- -D warnings
+    step "clippy" 2400 cargo clippy ${locked[@]+"${locked[@]}"} --workspace --all-targets --features tools -- -D warnings
 fi
 built=
 if wants tests || wants mcp; then

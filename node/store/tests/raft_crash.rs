@@ -52,7 +52,7 @@ fn run_and_kill(path: &Path, after: Duration) -> Acknowledged {
     let mut child = Process::new(std::env::current_exe().unwrap())
         .args([
             "--exact",
-            "child_that_appends_until_it_is_killed",
+            "raft_crash::child_that_appends_until_it_is_killed",
             "--nocapture",
             "--test-threads=1",
         ])
