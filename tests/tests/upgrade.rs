@@ -52,7 +52,7 @@ fn refused(cluster: &Cluster, id: u64) -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_format_version_rises_when_every_node_supports_it_and_then_older_nodes_stay_out() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let mut cluster = Cluster::start(&folder.path().join("data"), 2)?;
+    let mut cluster = Cluster::start_in(&folder.path().join("data"), 3, 2, &[("WAGGLE_TEST_FORMAT_MAX", "1")])?;
     cluster.whole().await?;
     let nothing = finalize(&cluster, false).await?;
     ensure!(

@@ -172,6 +172,7 @@ async fn serve(args: Args) -> Result<()> {
     let node = Node::start(options, Arc::clone(&clock))
         .await
         .context("start the node")?;
+    node.finalize_if_alone().await.context("upgrade the data format")?;
     let (channel, incoming) = channel::in_memory();
     let running = RunningNode::serve_in_memory(node, incoming, &tasks);
 

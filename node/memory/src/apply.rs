@@ -22,6 +22,8 @@ mod usage;
 mod vectors;
 
 use crate::command::{Command, Entry};
+use crate::format::{FormatVersion, upgrade_required};
+use crate::id::TenantId;
 use crate::moving::Access;
 use crate::outcome::{Applied, Effects, Outcome, Rejection};
 use crate::tables::{Key, Row, ShardKey, Tables, typed};
@@ -32,6 +34,13 @@ use transaction::Transaction;
 pub fn apply(tables: &mut dyn Tables, entry: &Entry) -> Applied {
     let stamp = next_stamp(typed::last_stamp(&*tables), entry.stamp);
     tables.put(Key::Shard(ShardKey::LastStamp), Row::Stamp(stamp));
+    let needed = entry.command.min_format();
+    if needed > FormatVersion::FIRST && !matches!(entry.command, Command::ActivateFormat(_)) {
+        let active = typed::format(&*tables);
+        if needed > active {
+            return refused(upgrade_required(needed, active));
+        }
+    }
     let noted = match entry.command.tenant().map(|tenant| typed::access(&*tables, tenant)) {
         None | Some(Access::Open) => None,
         Some(Access::Noted(id)) => Some(id),
@@ -89,44 +98,55 @@ fn next_stamp(last: Stamp, proposed: Stamp) -> Stamp {
     proposed.max(last.next())
 }
 
+/// The body of a command on one tenant.
+type Body<'a> = &'a dyn Fn(&mut Transaction<'_>) -> Result<Outcome, Rejection>;
+
+#[deny(clippy::wildcard_enum_match_arm, reason = "a forgotten command must not compile")]
 fn execute(tables: &mut dyn Tables, stamp: Stamp, entry: &Entry, effects: &mut Effects) -> Result<Outcome, Rejection> {
     let now = stamp.wall;
-    let Some(tenant) = entry.command.tenant() else {
-        return match &entry.command {
-            Command::ExpireRequests { before } => Ok(requests::expire(tables, *before)),
-            Command::InitCluster(placement) => meta::init_cluster(tables, placement),
-            Command::ChangePlacement(placement) => meta::change_placement(tables, placement),
-            Command::CreateJoinToken(token) => meta::create_join_token(tables, token, now),
-            Command::JoinNode(join) => meta::join_node(tables, join, now),
-            Command::CreateTenant(tenant) => meta::create_tenant(tables, tenant, now),
-            Command::CreateKey(key) => meta::create_key(tables, key, now),
-            Command::RevokeKey { id, of_tenant } => meta::revoke_key(tables, id, of_tenant.as_ref(), now),
-            Command::MoveStep(step) => moving::apply_move_step(tables, step, now, effects),
-            _ => Ok(Outcome::Done),
-        };
+    let mut on = |tenant: &TenantId, body: Body<'_>| {
+        let mut tx = Transaction::begin(tables, tenant, now, &entry.principal, effects);
+        let outcome = body(&mut tx)?;
+        tx.finish();
+        Ok(outcome)
     };
-    let mut tx = Transaction::begin(tables, tenant, now, &entry.principal, effects);
-    let outcome = match &entry.command {
-        Command::Remember(command) => remember::apply_remember(&mut tx, command),
-        Command::UpdateMemory(command) => update::apply_update(&mut tx, command),
+    match &entry.command {
+        Command::Remember(c) => on(&c.tenant, &|tx| remember::apply_remember(tx, c)),
+        Command::UpdateMemory(c) => on(&c.tenant, &|tx| update::apply_update(tx, c)),
         Command::DeleteMemory {
-            id, expected_version, ..
-        } => delete::apply_delete(&mut tx, *id, *expected_version),
+            tenant,
+            id,
+            expected_version,
+        } => on(tenant, &|tx| delete::apply_delete(tx, *id, *expected_version)),
         Command::DeleteLink {
-            id, expected_version, ..
-        } => links::apply_delete_link(&mut tx, *id, *expected_version),
-        Command::StoreLink(command) => links::apply_store_link(&mut tx, command),
-        Command::UpdateLink(command) => links::apply_update_link(&mut tx, command),
-        Command::ResolveConflict(command) => resolve::apply_resolve(&mut tx, command),
-        Command::ImportRecords(command) => import::apply_import(&mut tx, command),
-        Command::Canonicalize(command) => canonicalize::apply_canonicalize(&mut tx, command),
-        Command::Clear(command) => Ok(clear::apply_clear(&mut tx, command)),
-        Command::AttachVectors(command) => Ok(vectors::apply_attach(&mut tx, command)),
-        Command::NoteUse(command) => Ok(usage::apply_note(&mut tx, command)),
-        Command::StoreMessages(command) => handoff::apply_store(&mut tx, command),
-        Command::RememberMessages(command) => handoff::apply_remember(&mut tx, command),
-        _ => Ok(Outcome::Done),
-    }?;
-    tx.finish();
-    Ok(outcome)
+            tenant,
+            id,
+            expected_version,
+        } => on(tenant, &|tx| links::apply_delete_link(tx, *id, *expected_version)),
+        Command::StoreLink(c) => on(&c.tenant, &|tx| links::apply_store_link(tx, c)),
+        Command::UpdateLink(c) => on(&c.tenant, &|tx| links::apply_update_link(tx, c)),
+        Command::ResolveConflict(c) => on(&c.tenant, &|tx| resolve::apply_resolve(tx, c)),
+        Command::ImportRecords(c) => on(&c.tenant, &|tx| import::apply_import(tx, c)),
+        Command::Canonicalize(c) => on(&c.tenant, &|tx| canonicalize::apply_canonicalize(tx, c)),
+        Command::Clear(c) => on(&c.tenant, &|tx| Ok(clear::apply_clear(tx, c))),
+        Command::AttachVectors(c) => on(&c.tenant, &|tx| Ok(vectors::apply_attach(tx, c))),
+        Command::NoteUse(c) => on(&c.tenant, &|tx| Ok(usage::apply_note(tx, c))),
+        Command::StoreMessages(c) => on(&c.tenant, &|tx| handoff::apply_store(tx, c)),
+        Command::RememberMessages(c) => on(&c.remember.tenant, &|tx| handoff::apply_remember(tx, c)),
+        Command::ExpireRequests { before } => Ok(requests::expire(tables, *before)),
+        Command::InitCluster(placement) => meta::init_cluster(tables, placement),
+        Command::ChangePlacement(placement) => meta::change_placement(tables, placement),
+        Command::CreateJoinToken(token) => meta::create_join_token(tables, token, now),
+        Command::JoinNode(join) => meta::join_node(tables, join, now),
+        Command::CreateTenant(tenant) => meta::create_tenant(tables, tenant, now),
+        Command::CreateKey(key) => meta::create_key(tables, key, now),
+        Command::RevokeKey { id, of_tenant } => meta::revoke_key(tables, id, of_tenant.as_ref(), now),
+        Command::MoveStep(step) => moving::apply_move_step(tables, step, now, effects),
+        Command::ActivateFormat(version) => {
+            if *version > typed::format(&*tables) {
+                tables.put(Key::Shard(ShardKey::Format), Row::Format(*version));
+            }
+            Ok(Outcome::Done)
+        }
+    }
 }

@@ -2,6 +2,7 @@
 //! decided before the proposal and is carried inside. `apply` gives each its effect.
 
 use crate::clear::Clear;
+use crate::format::FormatVersion;
 use crate::handoff::{RememberMessages, StoreMessages};
 use crate::id::{EvidenceId, LinkId, MemoryId, PairId, Principal, RequestId, TenantId, TurnId};
 use crate::import::ImportRecords;
@@ -106,6 +107,8 @@ pub enum Command {
     MoveStep(Box<MoveStep>),
     /// Memories were shown to somebody.
     NoteUse(NoteUse),
+    /// Raises the format that this shard applies later entries with. Never lowers it.
+    ActivateFormat(FormatVersion),
 }
 
 impl Command {
@@ -133,6 +136,7 @@ impl Command {
             | Self::CreateTenant(_)
             | Self::CreateKey(_)
             | Self::RevokeKey { .. }
+            | Self::ActivateFormat(_)
             | Self::MoveStep(_) => None,
         }
     }

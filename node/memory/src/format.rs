@@ -4,7 +4,9 @@
 
 use std::fmt;
 
+use crate::command::Command;
 use crate::meta::Placement;
+use crate::outcome::Rejection;
 
 /// One version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -13,6 +15,8 @@ pub struct FormatVersion(pub u32);
 impl FormatVersion {
     /// That of a cluster from before versions were kept.
     pub const FIRST: Self = Self(1);
+    /// Adds replicated policies and federation.
+    pub const SECOND: Self = Self(2);
 }
 
 impl fmt::Display for FormatVersion {
@@ -35,7 +39,7 @@ impl FormatRange {
     /// earliest, so that neighbouring releases work together.
     pub const SUPPORTED: Self = Self {
         lowest: FormatVersion::FIRST,
-        highest: FormatVersion::FIRST,
+        highest: FormatVersion::SECOND,
     };
     /// Of a node from before ranges were told.
     pub const FIRST: Self = Self {
@@ -63,5 +67,50 @@ impl Placement {
     /// format. A release that knows the format is not enough; other nodes may run an older one.
     pub fn may_use(&self, version: FormatVersion) -> bool {
         version <= self.format
+    }
+}
+
+impl Command {
+    /// The lowest format in which every replica decodes this command completely and applies it identically.
+    ///
+    /// A command that gains a field must return the new format whenever that field is set: an older replica would drop it.
+    pub fn min_format(&self) -> FormatVersion {
+        match self {
+            Self::Remember(_)
+            | Self::UpdateMemory(_)
+            | Self::DeleteMemory { .. }
+            | Self::StoreLink(_)
+            | Self::UpdateLink(_)
+            | Self::DeleteLink { .. }
+            | Self::ResolveConflict(_)
+            | Self::AttachVectors(_)
+            | Self::ImportRecords(_)
+            | Self::ExpireRequests { .. }
+            | Self::InitCluster(_)
+            | Self::ChangePlacement(_)
+            | Self::CreateJoinToken(_)
+            | Self::JoinNode(_)
+            | Self::CreateTenant(_)
+            | Self::CreateKey(_)
+            | Self::RevokeKey { .. }
+            | Self::StoreMessages(_)
+            | Self::RememberMessages(_)
+            | Self::Canonicalize(_)
+            | Self::Clear(_)
+            | Self::NoteUse(_)
+            | Self::MoveStep(_) => FormatVersion::FIRST,
+            Self::ActivateFormat(version) => FormatVersion::SECOND.max(*version),
+        }
+    }
+}
+
+/// The error for a command that needs a format which is not active yet.
+pub fn upgrade_required(needed: FormatVersion, active: FormatVersion) -> Rejection {
+    Rejection::Invalid {
+        field: "format_version",
+        why: format!(
+            "this operation needs format {needed} and the cluster uses format {active}; upgrade every node and gateway, then \
+             run `waggle cluster finalize-upgrade`"
+        ),
     }
 }

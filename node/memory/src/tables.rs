@@ -10,6 +10,7 @@ pub mod overlay;
 pub mod typed;
 
 use crate::change::Change;
+use crate::format::FormatVersion;
 use crate::handoff::Message;
 use crate::id::{ErasedId, LinkId, MemoryId, MessageId, RequestId, TenantId, TurnId};
 use crate::kind::Relationship;
@@ -98,6 +99,8 @@ pub enum ShardKey {
     Gate(Slot),
     /// Keys of rows that changed while a unit is exported, by number from 1.
     MoveNote(MoveId, u64),
+    /// The active format. Absent in format 1.
+    Format,
 }
 
 /// Rows of one tenant. The declared order is the order of the key kinds' numbers.
@@ -206,6 +209,8 @@ pub enum Row {
     Message(Message),
     /// Use of a memory.
     Usage(Usage),
+    /// The active format of a shard.
+    Format(FormatVersion),
     /// An index row that says everything by its key.
     Mark,
 }

@@ -201,11 +201,10 @@ async fn propose(
         request: None,
         command,
     };
-    let handle = engine.shard(shard)?;
     tokio::select! {
         biased;
         () = stop.cancelled() => Ok(None),
-        proposed = handle.propose(proposal, engine.options.call_time_max) => Ok(Some(proposed?.outcome)),
+        proposed = engine.propose(shard, proposal, engine.options.call_time_max) => Ok(Some(proposed?.outcome)),
     }
 }
 

@@ -234,11 +234,7 @@ impl Call {
             request: self.request.clone(),
             command,
         };
-        let proposed = self
-            .engine
-            .shard(self.shard)?
-            .propose(proposal, self.time_max())
-            .await?;
+        let proposed = self.engine.propose(self.shard, proposal, self.time_max()).await?;
         match proposed.outcome {
             Outcome::Rejected(rejection) => Err(rejection.into()),
             outcome => Ok(Written { outcome }),

@@ -1,8 +1,9 @@
 //! What every call uses: the replicas, the database, the placement, the indexes, the encoder, the clock.
 
 mod indexes;
+mod propose;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64};
 use std::time::Duration;
@@ -15,7 +16,7 @@ use waggle_config::format;
 use waggle_config::limits::TENANTS_MAX;
 use waggle_config::runtime::clock::Clock;
 use waggle_config::runtime::places::Places;
-use waggle_memory::format::FormatRange;
+use waggle_memory::format::{FormatRange, FormatVersion};
 use waggle_memory::id::{RequestId, TenantId};
 use waggle_memory::meta::{NodeId, Placement, ShardId, Slot};
 use waggle_memory::moving::{Access, MoveId, Unit};
@@ -107,6 +108,8 @@ pub(crate) struct Engine {
     pub(crate) leaving: AtomicBool,
     /// What this release supports.
     pub(crate) formats: FormatRange,
+    /// The format that each shard's log is known to have activated.
+    pub(crate) activated: Mutex<BTreeMap<ShardId, FormatVersion>>,
     /// The cluster uses a format that this release does not support.
     pub(crate) outgrown: CancellationToken,
 }

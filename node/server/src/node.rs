@@ -238,6 +238,11 @@ impl Node {
         Box::pin(self.hand_all_over())
     }
 
+    /// Finalizes the newest format if this node is the whole cluster. Older releases cannot open the data afterwards.
+    pub fn finalize_if_alone(&self) -> BoxFuture<'_, Result<(), Status>> {
+        Box::pin(async { Ok(self.engine.finalize_if_alone().await?) })
+    }
+
     async fn hand_all_over(&self) -> usize {
         let stayed = cluster::hand_over_all(&self.engine).await;
         // Only the new leaders know it, and nothing of theirs arrives once streams have ended: a call would hang until its

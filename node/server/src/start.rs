@@ -129,6 +129,7 @@ pub(crate) async fn start(options: NodeOptions, clock: Arc<dyn Clock>) -> Result
         clock_ahead_ms: AtomicI64::new(0),
         leaving: AtomicBool::new(false),
         formats: options.formats,
+        activated: Mutex::default(),
         outgrown: CancellationToken::new(),
     });
     let keeper = Keeper {

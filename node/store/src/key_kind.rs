@@ -115,6 +115,7 @@ key_kinds! {
     JoinToken = 7 in State holds JoinToken;
     Gate = 16 in State holds Gate;
     MoveNote = 17 in Index holds MoveNote;
+    Format = 18 in State holds Format;
 
     // Rows of one tenant.
     State = 32 in State holds State;
@@ -155,6 +156,7 @@ impl KeyKind {
             Key::Shard(ShardKey::JoinToken(_)) => Self::JoinToken,
             Key::Shard(ShardKey::Gate(_)) => Self::Gate,
             Key::Shard(ShardKey::MoveNote(..)) => Self::MoveNote,
+            Key::Shard(ShardKey::Format) => Self::Format,
             Key::Tenant(_, TenantKey::State) => Self::State,
             Key::Tenant(_, TenantKey::Memory(_)) => Self::Memory,
             Key::Tenant(_, TenantKey::Version(..)) => Self::Version,

@@ -153,7 +153,7 @@ impl Writer {
 
     fn shard_key(&mut self, key: &ShardKey) {
         match key {
-            ShardKey::LastStamp | ShardKey::Placement => {}
+            ShardKey::LastStamp | ShardKey::Placement | ShardKey::Format => {}
             ShardKey::RequestAge(at, tenant, request) => {
                 self.time(*at);
                 self.text(tenant.as_str());
@@ -308,6 +308,7 @@ impl Reader<'_> {
         Ok(match self.kind()? {
             KeyKind::LastStamp => ShardKey::LastStamp,
             KeyKind::RequestAge => ShardKey::RequestAge(self.time()?, self.tenant()?, RequestId(self.text()?)),
+            KeyKind::Format => ShardKey::Format,
             KeyKind::Placement => ShardKey::Placement,
             KeyKind::TenantInfo => ShardKey::TenantInfo(self.tenant()?),
             KeyKind::ApiKey => ShardKey::ApiKey(KeyId(self.text()?)),

@@ -5,6 +5,7 @@ use waggle_memory::command::{
     AttachVectors, Canonicalize, Command, DedupReason, Entry, JoinNode, LateVector, NewEvidence, NewLink, NewMemory,
     NewSpan, NewTurn, NoteUse, Remember, Request, ResolveConflict, SimilarMemory, StoreLink, UpdateLink, UpdateMemory,
 };
+use waggle_memory::format::FormatVersion;
 use waggle_memory::handoff::{RememberMessages, StoreMessages};
 use waggle_memory::id::{EvidenceId, LinkId, MemoryId, PairId, Principal, RequestId, TurnId};
 use waggle_memory::import::ImportRecords;
@@ -90,6 +91,7 @@ fn command_to_message(command: &Command) -> pb::entry::Command {
         Command::MoveStep(step) => Case::MoveStep(step.to_message()),
         Command::NoteUse(used) => Case::NoteUse(used.to_message()),
         Command::CreateTenant(tenant) => Case::CreateTenant(tenant.to_message()),
+        Command::ActivateFormat(version) => Case::ActivateFormat(version.0),
         Command::CreateKey(key) => Case::CreateKey(key.to_message()),
         Command::RevokeKey { id, of_tenant } => Case::RevokeKey(pb::RevokeKey {
             id: id.0.clone(),
@@ -132,6 +134,7 @@ fn command_from_message(case: pb::entry::Command) -> Result<Command, Malformed> 
         Case::MoveStep(m) => Command::MoveStep(Box::new(MoveStep::from_message(m)?)),
         Case::NoteUse(m) => Command::NoteUse(NoteUse::from_message(m)?),
         Case::CreateTenant(m) => Command::CreateTenant(Tenant::from_message(m)?),
+        Case::ActivateFormat(version) => Command::ActivateFormat(FormatVersion(version)),
         Case::CreateKey(m) => Command::CreateKey(ApiKey::from_message(m)?),
         Case::RevokeKey(m) => Command::RevokeKey {
             id: KeyId(m.id),

@@ -1,6 +1,7 @@
 //! Rows.
 
 use waggle_memory::change::Change;
+use waggle_memory::format::FormatVersion;
 use waggle_memory::handoff::Message;
 use waggle_memory::id::{LinkId, MemoryId, TurnId};
 use waggle_memory::memory::{Evidence, Memory, Tombstone, Usage, Vector, Version};
@@ -51,6 +52,7 @@ impl Persisted for Row {
             Self::Change(row) => Case::Change(row.to_message()),
             Self::Redirect(id) => Case::Redirect(id.bytes().to_vec()),
             Self::Usage(row) => Case::Usage(row.to_message()),
+            Self::Format(version) => Case::ActiveFormat(version.0),
             Self::Mark => Case::Mark(pb::Mark {}),
         };
         pb::Row {
@@ -90,6 +92,7 @@ impl Persisted for Row {
             Case::Change(m) => Self::Change(Box::new(Change::from_message(m)?)),
             Case::Redirect(bytes) => Self::Redirect(id("redirect", &bytes, MemoryId::from_bytes)?),
             Case::Usage(m) => Self::Usage(Usage::from_message(m)?),
+            Case::ActiveFormat(version) => Self::Format(FormatVersion(version)),
             Case::Mark(_) => Self::Mark,
         })
     }

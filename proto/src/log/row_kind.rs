@@ -47,6 +47,7 @@ row_kinds! {
     Change "change";
     Redirect "redirect";
     Mark "mark";
+    Format "format";
 }
 
 impl RowKind {
@@ -78,6 +79,7 @@ impl RowKind {
             Row::Change(_) => Self::Change,
             Row::Redirect(_) => Self::Redirect,
             Row::Usage(_) => Self::Usage,
+            Row::Format(_) => Self::Format,
             Row::Mark => Self::Mark,
         }
     }

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use super::changes;
 use super::delete::unname;
 use crate::change::ChangeKind;
+use crate::format::FormatVersion;
 use crate::id::{MemoryId, Principal, TenantId};
 use crate::link::Link;
 use crate::memory::{ChangeReason, Evidence, Memory, State, Usage, Vector, VectorDraft, Version};
@@ -24,6 +25,8 @@ pub(super) struct Transaction<'a> {
     tables: &'a mut dyn Tables,
     pub(super) tenant: &'a TenantId,
     pub(super) now: Millis,
+    /// The active format. Every change in what a command does is switched by it.
+    pub(super) format: FormatVersion,
     pub(super) principal: &'a Principal,
     /// The scope that the call names, if it names one.
     pub(super) scope: Scope,
@@ -43,6 +46,7 @@ impl<'a> Transaction<'a> {
     ) -> Self {
         let state = TenantRows::new(&*tables, tenant).state();
         Self {
+            format: crate::tables::typed::format(&*tables),
             tables,
             tenant,
             now,

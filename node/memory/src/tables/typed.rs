@@ -6,6 +6,7 @@ mod walk;
 use super::{Form, Item, Key, ReadTables, Row, ShardKey, TenantKey};
 use crate::apply::requests::first_outcome;
 use crate::command::Request;
+use crate::format::FormatVersion;
 use crate::id::{LinkId, MemoryId, TenantId, TurnId};
 use crate::kind::Relationship;
 use crate::link::Link;
@@ -40,6 +41,11 @@ mod transcripts;
 /// The last stamp that this shard applied.
 pub fn last_stamp(tables: &dyn ReadTables) -> Stamp {
     row!(tables, Key::Shard(ShardKey::LastStamp), Stamp).unwrap_or_default()
+}
+
+/// The format that the shard's own log has activated.
+pub fn format(tables: &dyn ReadTables) -> FormatVersion {
+    row!(tables, Key::Shard(ShardKey::Format), Format).unwrap_or(FormatVersion::FIRST)
 }
 
 /// The placement of the cluster (meta shard).

@@ -49,7 +49,7 @@ pub(crate) async fn change_placement_here(engine: &Arc<Engine>, next: Placement)
         request: None,
         command: Command::ChangePlacement(next.clone()),
     };
-    let proposed = engine.shard(ShardId::META)?.propose(proposal, CHANGE_TIME_MAX).await?;
+    let proposed = engine.propose(ShardId::META, proposal, CHANGE_TIME_MAX).await?;
     match proposed.outcome {
         Outcome::Rejected(rejection) => Err(rejection.into()),
         _ => {

@@ -158,7 +158,7 @@ async fn propose(engine: &Arc<Engine>, shard: ShardId, step: MoveStep) -> Result
         request: None,
         command: Command::MoveStep(Box::new(step)),
     };
-    let proposed = engine.shard(shard)?.propose(proposal, STEP_TIME_MAX).await?;
+    let proposed = engine.propose(shard, proposal, STEP_TIME_MAX).await?;
     match proposed.outcome {
         Outcome::Rejected(rejection) => Err(rejection.into()),
         _ => Ok(()),

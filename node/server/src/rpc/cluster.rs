@@ -45,7 +45,10 @@ impl ClusterCalls {
             request: None,
             command: Command::JoinNode(Box::new(join)),
         };
-        let proposed = meta.propose(proposal, self.engine.options.call_time_max).await?;
+        let proposed = self
+            .engine
+            .propose(ShardId::META, proposal, self.engine.options.call_time_max)
+            .await?;
         if let Outcome::Rejected(rejection) = proposed.outcome {
             return Err(rejection.into());
         }

@@ -71,8 +71,7 @@ impl MetaCalls {
         };
         let proposed = self
             .engine
-            .shard(ShardId::META)?
-            .propose(proposal, self.engine.options.call_time_max)
+            .propose(ShardId::META, proposal, self.engine.options.call_time_max)
             .await?;
         match proposed.outcome {
             Outcome::Rejected(rejection) => Err(rejection.into()),

@@ -94,7 +94,11 @@ async fn change(
             command: Command::ChangePlacement(next.clone()),
         };
         let meta = engine.shard(ShardId::META)?;
-        match meta.propose(proposal, engine.options.call_time_max).await?.outcome {
+        match engine
+            .propose(ShardId::META, proposal, engine.options.call_time_max)
+            .await?
+            .outcome
+        {
             Outcome::Rejected(Rejection::VersionConflict { .. }) => continue,
             Outcome::Rejected(rejection) => return Err(rejection.into()),
             _ => {}

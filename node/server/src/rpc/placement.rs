@@ -60,7 +60,10 @@ async fn propose(engine: &Arc<Engine>, principal: &str, command: Command) -> Res
         command,
     };
     let meta = engine.shard(ShardId::META)?;
-    Ok(meta.propose(proposal, engine.options.call_time_max).await?.outcome)
+    Ok(engine
+        .propose(ShardId::META, proposal, engine.options.call_time_max)
+        .await?
+        .outcome)
 }
 
 /// The placement as the meta shard has it, proven to be the newest.

@@ -1,0 +1,105 @@
+//! The format gate, which every proposal of a running node passes.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use waggle_memory::command::Command;
+use waggle_memory::format::{FormatVersion, upgrade_required};
+use waggle_memory::id::Principal;
+use waggle_memory::meta::{Placement, ShardId};
+use waggle_memory::outcome::Outcome;
+use waggle_memory::placement::upgrade;
+use waggle_memory::tables::typed;
+use waggle_shard::{Proposal, Proposed};
+
+use super::Engine;
+use crate::error::CallError;
+
+impl Engine {
+    /// Proposes a command, unless it needs a format that the cluster has not finalized.
+    ///
+    /// A shard that is behind the cluster's format gets the activation entry first. That includes the target of a move:
+    /// it serves only after it has seen the placement that commits the move, so its format is never below the source's.
+    pub(crate) async fn propose(
+        self: &Arc<Self>,
+        shard: ShardId,
+        proposal: Proposal,
+        timeout: Duration,
+    ) -> Result<Proposed, CallError> {
+        let format = self.require_format(proposal.command.min_format())?;
+        let handle = self.shard(shard)?;
+        let activated = self.activated.lock().get(&shard).copied();
+        if activated.unwrap_or(FormatVersion::FIRST) < format {
+            if self.few_rows(shard, |_, tables| typed::format(tables)).await? < format {
+                handle
+                    .propose(by_system(Command::ActivateFormat(format)), timeout)
+                    .await?;
+            }
+            self.activated.lock().insert(shard, format);
+        }
+        Ok(handle.propose(proposal, timeout).await?)
+    }
+
+    /// The cluster's format, if it is at least `needed`.
+    pub(crate) fn require_format(&self, needed: FormatVersion) -> Result<FormatVersion, CallError> {
+        let placement = self.placement.load();
+        if placement.may_use(needed) {
+            Ok(placement.format)
+        } else {
+            Err(upgrade_required(needed, placement.format).into())
+        }
+    }
+
+    /// Proposes a command of the node's own. A rejection is an error.
+    pub(crate) async fn execute(self: &Arc<Self>, shard: ShardId, command: Command) -> Result<(), CallError> {
+        match self
+            .propose(shard, by_system(command), self.options.call_time_max)
+            .await?
+            .outcome
+        {
+            Outcome::Rejected(rejection) => Err(rejection.into()),
+            _ => Ok(()),
+        }
+    }
+
+    /// Finalizes the newest format if this node is the whole cluster.
+    pub(crate) async fn finalize_if_alone(self: &Arc<Self>) -> Result<(), CallError> {
+        loop {
+            let stored = self
+                .few_rows(ShardId::META, |_, tables| typed::placement(tables))
+                .await?;
+            let Some(next) = stored.and_then(|placement| self.finalized_alone(placement)) else {
+                return Ok(());
+            };
+            match self
+                .execute(ShardId::META, Command::ChangePlacement(next.clone()))
+                .await
+            {
+                // The node registered its release at the same moment.
+                Err(error) if error.is_version_conflict() => {}
+                Err(error) => return Err(error),
+                Ok(()) => {
+                    tracing::info!(format = next.format.0, "upgraded the data format");
+                    self.learn(&next);
+                    return Ok(());
+                }
+            }
+        }
+    }
+
+    fn finalized_alone(&self, mut placement: Placement) -> Option<Placement> {
+        let [node] = placement.nodes.as_mut_slice() else {
+            return None;
+        };
+        node.formats = self.formats;
+        upgrade::finalize(&placement).ok()?
+    }
+}
+
+fn by_system(command: Command) -> Proposal {
+    Proposal {
+        principal: Principal("system".to_owned()),
+        request: None,
+        command,
+    }
+}
