@@ -21,7 +21,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: GetRequest) -> Result<
                 let memory = rows.resolved(id);
                 let memory = memory.ok_or_else(|| CallError::not_found("memory", &id.to_string()))?;
                 Ok(GetReply {
-                    memory: Some(views::full(rows, &memory, engine.clock.wall())),
+                    memory: Some(views::full(rows, &memory, engine.now(rows))),
                     link: None,
                 })
             })
