@@ -4,9 +4,9 @@
 //! stands there was never acknowledged. In the middle it would drop acknowledged writes without a word, so the files are
 //! read once more, and a start is refused when behind the stop there is proof that the stop was on the disk before.
 //!
-//! The proof: a record with entries of the Raft log, which is synced by the one thread that writes them, and any whole
-//! record after it. Single records behind a hole prove nothing: after a loss of power the pages of writes that nobody
-//! waited for may be on the disk in any order.
+//! The proof is two records with Raft log entries: the one thread that writes them syncs the first before it writes the
+//! second. Other records prove nothing, because apply also writes while a sync is in progress, and after a power loss
+//! any subset of the unsynced pages may be on the disk.
 //!
 //! Format: blocks of 32 KiB; a record never crosses a block, long ones are split. Header: masked CRC-32C (4), length (2),
 //! type (1) and, because files are used again, the low bytes of the log's number (4).
@@ -207,10 +207,9 @@ impl Check {
         self.record.extend_from_slice(payload);
         if matches!(kind, PieceKind::Full | PieceKind::Last) {
             self.inside = false;
-            if self.log_entries_seen {
-                self.proven = true;
-            } else {
-                self.log_entries_seen = writes_family(&self.record, self.raft_log);
+            if writes_family(&self.record, self.raft_log) {
+                self.proven = self.log_entries_seen;
+                self.log_entries_seen = true;
             }
         }
     }
@@ -300,4 +299,51 @@ fn number(bytes: &mut &[u8]) -> Option<u32> {
         }
     }
     None
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LOG_NUMBER: u32 = 7;
+    const RAFT: u8 = 1;
+    const APPLY: u8 = 2;
+
+    /// A full recyclable record whose batch puts one key into a column family.
+    fn record(family: u8) -> Vec<u8> {
+        let mut batch = vec![0_u8; 12];
+        batch.extend([0x5, family, 1, b'k', 1, b'v']);
+        let mut summed = vec![5_u8];
+        summed.extend(LOG_NUMBER.to_le_bytes());
+        summed.extend(&batch);
+        let mut record = masked(crc32c::crc32c(&summed)).to_le_bytes().to_vec();
+        record.extend(u16::try_from(batch.len()).unwrap().to_le_bytes());
+        record.extend(summed);
+        record
+    }
+
+    /// Checks a log of one record, zeros to the end of the page, and then a record for each of `families`.
+    fn corrupt_offset(families: &[u8]) -> Option<u64> {
+        let mut log = record(RAFT);
+        log.resize(4096, 0);
+        log.extend(families.iter().copied().flat_map(record));
+        let directory = tempfile::tempdir().unwrap();
+        std::fs::write(directory.path().join(format!("{LOG_NUMBER:06}.log")), log).unwrap();
+        find_damage(directory.path(), u32::from(RAFT))
+            .unwrap()
+            .map(|damage| damage.offset)
+    }
+
+    #[test]
+    fn a_page_lost_in_a_power_loss_during_a_sync_is_not_corruption() {
+        assert_eq!(corrupt_offset(&[RAFT, APPLY]), None);
+        assert_eq!(corrupt_offset(&[APPLY, RAFT, APPLY, APPLY]), None);
+    }
+
+    #[test]
+    fn a_page_lost_before_a_completed_sync_is_corruption() {
+        let hole = Some(record(RAFT).len() as u64);
+        assert_eq!(corrupt_offset(&[RAFT, RAFT]), hole);
+        assert_eq!(corrupt_offset(&[APPLY, RAFT, APPLY, RAFT, APPLY]), hole);
+    }
 }
