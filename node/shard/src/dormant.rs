@@ -10,7 +10,6 @@ mod candidacy;
 mod led;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -19,8 +18,10 @@ use openraft::{RaftMetrics, ServerState};
 use tokio::time::Instant;
 use waggle_memory::meta::NodeId;
 
+use crate::check_quorum::CheckQuorum;
 use crate::error::Unavailable;
 use crate::handle::ShardHandle;
+use crate::network::LeaderSignals;
 use crate::ports::Target;
 use crate::telemetry;
 use crate::types::{LogId, ReplicaId, Types, Vote};
@@ -71,8 +72,7 @@ impl Wake {
 /// A replica's sleep.
 pub(crate) struct Rest {
     state: Mutex<State>,
-    /// It leads awake, and no majority answers it. Read with every message that it sends.
-    alone: Arc<AtomicBool>,
+    pub(crate) signals: Arc<LeaderSignals>,
 }
 
 struct State {
@@ -87,6 +87,7 @@ struct State {
     unproven: Option<u64>,
     /// When the leader was last heard, or known to be there when a sleep ended.
     led_at: Option<Instant>,
+    quorum: CheckQuorum,
 }
 
 enum Mode {
@@ -119,15 +120,12 @@ impl Rest {
             sleeps: 0,
             unproven: None,
             led_at: None,
+            quorum: CheckQuorum::default(),
         };
         Self {
             state: Mutex::new(state),
-            alone: Arc::default(),
+            signals: Arc::default(),
         }
-    }
-
-    pub(crate) fn alone(&self) -> Arc<AtomicBool> {
-        Arc::clone(&self.alone)
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
@@ -236,7 +234,7 @@ impl ShardHandle {
             let metrics = self.raft().metrics();
             let metrics = metrics.borrow_watched();
             // Without a majority it goes on asking for one.
-            let may_sleep = leads_alone(&metrics) && self.is_led_awake(&state, &metrics);
+            let may_sleep = leads_alone(&metrics) && self.is_led_awake(&state, &metrics) && !state.quorum.is_overdue();
             let Some(point) = point(&metrics).filter(|_| may_sleep) else {
                 state.seen = None;
                 return false;

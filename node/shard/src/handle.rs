@@ -146,6 +146,7 @@ impl ShardHandle {
     /// share a round. Reading the tables afterwards is the caller's.
     pub async fn linearizable_read(&self, timeout: Duration) -> Result<ReadPoint, Unavailable> {
         let sleep = self.used();
+        self.rest().signals.begin_read();
         match within(timeout, self.inner.raft.ensure_linearizable(ReadPolicy::ReadIndex)).await {
             Ok(Ok(read)) => {
                 if let Some(sleep) = sleep {

@@ -4,12 +4,14 @@
 //!
 //! Traps of openraft and the reasons of the settings: docs/decisions and `settings.rs`.
 
+mod check_quorum;
 mod codec;
 mod consensus;
 mod dormant;
 mod error;
 mod hand_over;
 mod handle;
+mod heartbeat;
 mod machine;
 mod membership;
 mod message;

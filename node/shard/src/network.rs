@@ -1,10 +1,12 @@
 //! openraft's network over the [`Wire`] port. All calls are implemented: openraft's default for pre-vote grants without
 //! asking, and its default for streamed appends waits for each answer before it sends the next.
 
+mod ack_gate;
+
 use std::future::Future;
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -19,12 +21,14 @@ use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
+use parking_lot::Mutex;
 use waggle_memory::meta::ShardId;
 
 use crate::message::{Message, Reply, SnapshotHead};
 use crate::ports::{CallKind, Target, Wire, WireError};
 use crate::state_files::SnapshotData;
 use crate::types::{LogId, Member, ReplicaId, Types, Vote};
+use ack_gate::AckGate;
 
 /// Appends in flight to one follower. Each holds up to 300 entries or the byte cap of a log read.
 const APPENDS_IN_FLIGHT_MAX: usize = 8;
@@ -36,29 +40,49 @@ const NOTICE_HELD_MAX: Duration = Duration::from_millis(1);
 /// How long a follower has to say that it is there before files are written for it.
 const GREETING_TIME_MAX: Duration = Duration::from_secs(2);
 
-/// How long a follower may take for entries. openraft's own limit, a part of the time between heartbeats, is shorter than a
+/// How long a follower may take for entries. openraft's own limit, meant for heartbeats, is shorter than a
 /// slow sync: the follower has the entries then, and would be sent them again.
 const APPEND_TIME_MAX: Duration = Duration::from_secs(1);
 
 type RpcError = RPCError<Types>;
 type Snapshot = openraft::type_config::alias::SnapshotOf<Types, SnapshotData>;
 
+/// What a replica shares with its connections.
+#[derive(Default)]
+pub(crate) struct LeaderSignals {
+    /// The replica is an awake leader, and no majority responds to it.
+    pub(crate) alone: AtomicBool,
+    /// No appends may be sent: see `check_quorum.rs`.
+    pub(crate) suspended: AtomicBool,
+    read_epoch: AtomicU64,
+}
+
+impl LeaderSignals {
+    /// Must precede every ReadIndex request to openraft: see `network/ack_gate.rs`.
+    pub(crate) fn begin_read(&self) {
+        self.read_epoch.fetch_add(1, Ordering::SeqCst);
+    }
+
+    fn read_epoch(&self) -> u64 {
+        self.read_epoch.load(Ordering::SeqCst)
+    }
+}
+
 /// Makes connections of one replica to the others of its shard.
 pub(crate) struct Network {
     shard: ShardId,
     from: ReplicaId,
     wire: Arc<dyn Wire>,
-    /// The replica leads, and no majority answers it.
-    alone: Arc<AtomicBool>,
+    signals: Arc<LeaderSignals>,
 }
 
 impl Network {
-    pub(crate) fn new(shard: ShardId, from: ReplicaId, wire: &Arc<dyn Wire>, alone: Arc<AtomicBool>) -> Self {
+    pub(crate) fn new(shard: ShardId, from: ReplicaId, wire: &Arc<dyn Wire>, signals: Arc<LeaderSignals>) -> Self {
         Self {
             shard,
             from,
             wire: Arc::clone(wire),
-            alone,
+            signals,
         }
     }
 }
@@ -76,8 +100,15 @@ impl RaftNetworkFactory<Types> for Network {
         Connection {
             target,
             wire: Arc::clone(&self.wire),
-            alone: Arc::clone(&self.alone),
+            signals: Arc::clone(&self.signals),
+            for_heartbeats: false,
         }
+    }
+
+    async fn new_heartbeat_client(&mut self, target: ReplicaId, node: &Member) -> Connection {
+        let mut connection = self.new_client(target, node).await;
+        connection.for_heartbeats = true;
+        connection
     }
 }
 
@@ -85,7 +116,8 @@ impl RaftNetworkFactory<Types> for Network {
 pub(crate) struct Connection {
     target: Target,
     wire: Arc<dyn Wire>,
-    alone: Arc<AtomicBool>,
+    signals: Arc<LeaderSignals>,
+    for_heartbeats: bool,
 }
 
 impl Connection {
@@ -95,9 +127,14 @@ impl Connection {
         request: &Q,
         timeout: Duration,
     ) -> impl Future<Output = Result<A, RpcError>> + Send + use<Q, A> {
-        let mut frame = request.frame(kind);
-        frame.alone = self.alone.load(Ordering::Relaxed);
-        let answer = self.wire.call(&self.target, frame, timeout);
+        let answer = if kind == CallKind::Append && self.signals.suspended.load(Ordering::Relaxed) {
+            let why = "appends are suspended: the leader has lost its quorum".to_owned();
+            std::future::ready(Err(WireError::Unreachable(why))).boxed()
+        } else {
+            let mut frame = request.frame(kind);
+            frame.alone = self.signals.alone.load(Ordering::Relaxed);
+            self.wire.call(&self.target, frame, timeout)
+        };
         let target = self.target.clone();
         async move { read_answer(&target, kind, answer.await) }
     }
@@ -123,30 +160,44 @@ impl RaftNetworkV2<Types> for Connection {
         S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,
     {
         let connection = &*self;
+        let timeout = if connection.for_heartbeats {
+            // Just before openraft drops the call, so that the transport sees the timeout.
+            option.hard_ttl() * 15 / 16
+        } else {
+            // Commit notices, too: the follower responds to them only after it has synced the entries before.
+            APPEND_TIME_MAX.max(option.hard_ttl())
+        };
+        let gate = Arc::new(Mutex::new(AckGate::default()));
+        let input = {
+            let (gate, signals) = (Arc::clone(&gate), Arc::clone(&connection.signals));
+            input.inspect(move |rpc| gate.lock().generated(last_log_id(rpc), signals.read_epoch()))
+        };
         // The frame enters the wire inside of `map`, in the order of the stream; only the answers are waited for
         // together.
         let answers = without_lone_notices(input)
             .map(move |rpc| {
-                let previous = rpc.prev_log_id;
-                let last = rpc.entries.last().map(|entry| entry.log_id).or(previous);
-                let timeout = if rpc.entries.is_empty() {
-                    option.soft_ttl()
-                } else {
-                    APPEND_TIME_MAX
-                };
+                let (previous, last) = (rpc.prev_log_id, last_log_id(&rpc));
+                let epoch = connection.signals.read_epoch();
                 let answer = connection.call(CallKind::Append, &rpc, timeout);
-                async move { (previous, last, answer.await) }
+                async move { (previous, last, epoch, answer.await) }
             })
             .buffered(APPENDS_IN_FLIGHT_MAX)
-            .scan(false, |ended, (previous, last, answer)| {
+            // No buffering from here on: openraft must see a result before it generates another request.
+            .scan(false, move |ended, (previous, last, epoch, answer)| {
                 if *ended {
                     return std::future::ready(None);
                 }
                 let result = stream_result(previous, last, answer);
                 // After a conflict, a higher vote, a partial success or an error what follows was sent in vain.
                 *ended = !matches!(&result, Ok(Ok(matched)) if *matched == last);
-                std::future::ready(Some(result))
-            });
+                let reported = if *ended {
+                    Some(result)
+                } else {
+                    gate.lock().acknowledged(last, epoch).map(Ok).map(Ok)
+                };
+                std::future::ready(Some(reported))
+            })
+            .filter_map(std::future::ready);
         std::future::ready(Ok(answers.boxed())).boxed()
     }
 
@@ -208,6 +259,10 @@ impl RaftNetworkV2<Types> for Connection {
     ) -> Result<TransferLeaderResponse<Types>, RpcError> {
         self.call(CallKind::TransferLeader, &req, option.soft_ttl()).await
     }
+}
+
+fn last_log_id(request: &AppendEntriesRequest<Types>) -> Option<LogId> {
+    request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id)
 }
 
 /// Leaves out requests that tell a new commit index alone, if one with entries follows at once and tells it, too.
@@ -279,3 +334,6 @@ const fn action(kind: CallKind) -> RPCTypes {
         CallKind::Snapshot => RPCTypes::InstallSnapshot,
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -24,6 +24,7 @@ use crate::consensus::{build, elect_single_voter, ends, is_member, stop};
 use crate::dormant::Rest;
 use crate::error::{Fault, ShutdownTimeout, StartError};
 use crate::handle::{Inner, NOTHING_HEARD, ShardHandle};
+use crate::heartbeat;
 use crate::machine::{Machine, Services};
 use crate::network::Network;
 use crate::ports::{ApplyObserver, Clock, StateStore, Storage, Wire};
@@ -144,6 +145,8 @@ impl Shards {
         keepers.spawn(telemetry::sample(all(&handles)).instrument(span.clone()));
         let snapshots = snapshot_need::trigger(all(&handles), settings.snapshot_after_entries);
         keepers.spawn(snapshots.instrument(span));
+        let heartbeats = heartbeat::run(all(&handles), settings.heartbeat_interval);
+        keepers.spawn(heartbeats.instrument(tracing::info_span!("shard_heartbeat")));
         let neighbours = Arc::new(Neighbours::new(&settings));
         let found = Arc::clone(&handles);
         let vouching = vouch::keep(
@@ -276,7 +279,7 @@ async fn start_replica<S: Storage>(
     };
 
     let rest = Rest::new();
-    let network = Network::new(shard, replica, &ports.wire, rest.alone());
+    let network = Network::new(shard, replica, &ports.wire, Arc::clone(&rest.signals));
     let raft_config = Arc::new(settings.config(shard.to_string())?);
     let raft = build(replica, raft_config, network, log, machine)
         .await

@@ -14,7 +14,7 @@ pub struct Settings {
     /// leader is replaced after 1.8 to 2.4 s. Shorter would elect on a loaded machine for no reason: threads there wake
     /// up 100 to 230 ms late at worst. A shard with one voter does not wait at all (see `replica.rs`).
     pub election_timeout: (Duration, Duration),
-    /// Time between heartbeats, and between two signs of life that make a heartbeat superfluous.
+    /// Time between heartbeats. One is skipped if the follower acknowledged a request sent within half of this time.
     pub heartbeat_interval: Duration,
     /// A shard that was not used for so long sleeps: its replicas stop their timers, and heartbeats go once for each pair
     /// of nodes instead of once for each shard. None: never. Shorter would make a shard that is used now and then pay for
@@ -74,13 +74,18 @@ impl Settings {
                 self.command_bytes_max, self.proposal_bytes_max
             )));
         }
+        let heartbeat_min_interval = heartbeat_interval / 2;
+        // About the longest that openraft accepts: with a tick (13/64 of it) and the minimum interval it must stay below
+        // the election timeout. 400 ms by default.
+        let heartbeat_timeout = (election_timeout_min - heartbeat_min_interval) * 4 / 5;
         let config = Config {
             cluster_name: name,
             election_timeout_min,
             election_timeout_max,
-            heartbeat_interval,
+            // Also the timeout of a heartbeat, and so the longest usable round trip. heartbeat.rs keeps the interval.
+            heartbeat_interval: heartbeat_timeout,
             // No heartbeats while writes flow.
-            heartbeat_min_interval: Some(heartbeat_interval),
+            heartbeat_min_interval: Some(heartbeat_min_interval),
             // A node that returns must not disturb a healthy leader.
             enable_pre_vote: Some(true),
             // Apply is not synced: a restarted leader that took its office back without a vote could serve old state.

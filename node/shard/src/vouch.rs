@@ -180,7 +180,7 @@ pub(crate) async fn keep(
         let handles = all();
         neighbours.pass();
         for handle in &handles {
-            handle.note_majority();
+            handle.note_majority(neighbours.lease_passes);
         }
         watch(&handles, &neighbours, &settings);
         let per_vouch = u64::from(PASSES_PER_HEARTBEAT);

@@ -30,6 +30,9 @@ const DOWN_TIME: Duration = Duration::from_millis(100);
 /// Messages in a row without any answer after which the stream is taken for dead and opened anew: a machine that went away
 /// without a word would else be noticed only by the keepalive.
 const SILENT_MAX: u32 = 16;
+/// The timeouts must also span this long. The heartbeats of many shards time out together, and over a slow link they do
+/// so before the handshakes of a new connection can finish.
+const SILENT_TIME_MIN: Duration = Duration::from_secs(2);
 /// Answers that are waited for; beyond it those that nobody waits for any more are forgotten.
 const PENDING_SWEEP: usize = 4_096;
 
@@ -63,6 +66,8 @@ struct LinkState {
     stream: Option<(mpsc::Sender<ReplicaFrame>, CancellationToken)>,
     /// Timeouts since the last answer.
     silent: u32,
+    /// When the first of them occurred.
+    silent_since: Option<Instant>,
     waiting: HashMap<u64, oneshot::Sender<Result<Bytes, WireError>>>,
     /// Large frames without an answer, and what each may take at 8 Mbit/s. What openraft waits is meant for heartbeats: entries of
     /// megabytes that were given up after that would be sent again and again, and all behind them would wait.
@@ -178,6 +183,15 @@ impl GrpcWire {
 }
 
 impl LinkState {
+    /// Counts a timeout. Returns whether the stream is now considered dead.
+    fn record_timeout(&mut self, now: Instant) -> bool {
+        if self.silent == 0 {
+            self.silent_since = Some(now);
+        }
+        self.silent += 1;
+        self.silent >= SILENT_MAX && self.silent_since.is_some_and(|since| now >= since + SILENT_TIME_MIN)
+    }
+
     /// An answer: what was handed over before the frame has arrived, too.
     fn arrived(&mut self, number: u64) {
         while self.large.front().is_some_and(|(large, _)| *large <= number) {
@@ -216,8 +230,7 @@ impl Link {
         if state.busy_until.is_some_and(|until| Instant::now() < until) {
             return;
         }
-        state.silent += 1;
-        if state.silent >= SILENT_MAX
+        if state.record_timeout(Instant::now())
             && let Some((_, end)) = &state.stream
         {
             end.cancel();
@@ -324,5 +337,14 @@ mod tests {
         assert_eq!(link.busy_for(6, 100_000_000), BUSY_MAX);
         link.arrived(6);
         assert_eq!(link.busy_for(7, 1_000), Duration::ZERO);
+    }
+
+    #[test]
+    fn a_burst_of_timeouts_does_not_close_a_stream_but_lasting_silence_does() {
+        let (mut link, now) = (LinkState::default(), Instant::now());
+        for _ in 0..4 * SILENT_MAX {
+            assert!(!link.record_timeout(now));
+        }
+        assert!(link.record_timeout(now + SILENT_TIME_MIN));
     }
 }

@@ -10,6 +10,7 @@ use openraft::{Instant as _, RaftMetrics, ServerState};
 use tokio::time::Instant;
 
 use super::{Mode, State, Wake};
+use crate::check_quorum::Observation;
 use crate::handle::ShardHandle;
 use crate::ports::Target;
 use crate::types::Types;
@@ -78,16 +79,32 @@ impl ShardHandle {
     }
 
     /// Looks whether a majority answers a leader, for all that it tells its followers from here on: they hear it, and cannot know
-    /// that the others have another leader by now.
-    pub(crate) fn note_majority(&self) {
+    /// that the others have another leader by now. Suspends or resumes its appends accordingly.
+    pub(crate) fn note_majority(&self, lease_passes: u32) {
         // The lock first, as everywhere here: who holds the metrics keeps consensus from writing them, and then nobody else reads.
-        let state = self.rest().lock();
-        let alone = state.mode.is_led().is_none() && {
-            let metrics = self.raft().metrics();
-            let metrics = metrics.borrow_watched();
-            metrics.state == ServerState::Leader && !self.is_led_awake(&state, &metrics)
+        let mut state = self.rest().lock();
+        let (alone, observation) = match &state.mode {
+            Mode::Leading { .. } if !state.mode.heard_leader() => (false, Observation::Unconfirmed),
+            Mode::Leading { .. } | Mode::Following { .. } => (false, Observation::Healthy),
+            Mode::Awake => {
+                let metrics = self.raft().metrics();
+                let metrics = metrics.borrow_watched();
+                if metrics.state == ServerState::Leader
+                    && metrics.membership_config.membership().voter_ids().count() > 1
+                {
+                    let progress = (metrics.vote, metrics.last_quorum_acked.map(|at| at.into_inner()));
+                    (!self.is_led_awake(&state, &metrics), Observation::Leading(progress))
+                } else {
+                    (false, Observation::Healthy)
+                }
+            }
         };
-        self.rest().alone.store(alone, Ordering::Relaxed);
+        state.quorum.observe(observation, lease_passes);
+        let (signals, suspended) = (&self.rest().signals, state.quorum.is_suspended());
+        signals.alone.store(alone, Ordering::Relaxed);
+        if signals.suspended.swap(suspended, Ordering::Relaxed) != suspended {
+            tracing::debug!(shard = %self.shard(), suspended, "the quorum check suspended or resumed appends");
+        }
     }
 
     /// The leader was heard: it is there, and whoever slept under it wakes.

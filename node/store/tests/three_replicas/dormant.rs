@@ -194,14 +194,14 @@ async fn who_follows_a_leader_that_no_majority_answers_says_that_nobody_leads() 
     let is_led = |node| cluster.handle(node, shard).unwrap().status().is_led;
     until("everybody has a leader", || NODES.into_iter().all(is_led)).await;
 
-    // What it says arrives, so nobody else is elected; what the others say does not.
+    // Only the leader's messages arrive, so the followers hear it and cannot elect another.
     let others = || NODES.into_iter().filter(|node| *node != deaf);
     cluster
         .links
         .cut
         .lock()
         .unwrap()
-        .extend(others().map(|other| (other, deaf)));
+        .extend(others().flat_map(|other| NODES.map(|to| (other, to))));
     until("nobody is led", || !NODES.into_iter().any(is_led)).await;
     cluster.links.cut.lock().unwrap().clear();
     until("everybody is led again", || NODES.into_iter().all(is_led)).await;

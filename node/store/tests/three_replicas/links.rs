@@ -22,6 +22,8 @@ pub(crate) struct Links {
     pub(crate) running: Mutex<HashMap<u64, Arc<Shards>>>,
     /// From, to: nothing arrives.
     pub(crate) cut: Mutex<BTreeSet<(u64, u64)>>,
+    /// The delay of every response.
+    pub(crate) round_trip: Mutex<Duration>,
     streams: Mutex<HashMap<(u64, u64), mpsc::Sender<Call>>>,
     /// Messages that were sent, from, to, kind; arrived or not.
     sent: Mutex<HashMap<(u64, u64, u32), usize>>,
@@ -96,6 +98,10 @@ impl Links {
                 None => Err("no such replica".to_owned()),
             }
         };
+        let round_trip = *self.round_trip.lock().unwrap();
+        if !round_trip.is_zero() {
+            tokio::time::sleep(round_trip).await;
+        }
         if !self.is_cut(to, from) {
             let _ = answer.send(said.map_err(WireError::Unreachable));
         }

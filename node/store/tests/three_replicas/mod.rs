@@ -6,3 +6,4 @@ mod cluster;
 mod dormant;
 mod left_behind;
 mod links;
+mod quorum;
