@@ -2,6 +2,7 @@
 //!
 //! A judge gives one of three verdicts. Unknown is not a pass: it says that the judge could not see enough.
 
+pub mod availability;
 pub mod domain;
 pub mod linear;
 pub mod lists;

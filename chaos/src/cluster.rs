@@ -83,6 +83,8 @@ pub struct Cluster {
     pub nodes: BTreeMap<u64, Member>,
     pub gateways: BTreeMap<u64, Member>,
     pub tenants: Vec<Tenant>,
+    /// Replicas of each shard.
+    replicas: u64,
     binary: PathBuf,
     wires: BTreeMap<(Peer, Peer), Proxy>,
     http: reqwest::Client,
@@ -93,6 +95,11 @@ pub struct Cluster {
 impl Cluster {
     /// Makes certificates and files, starts everything, and waits until every shard has all its replicas.
     pub async fn start(binary: &Path, root: &Path, shape: Shape, seed: u64) -> Result<Self> {
+        Self::start_replicated(binary, root, shape, shape.nodes.min(3), seed).await
+    }
+
+    /// Like [`Self::start`], with `replicas` replicas of each shard.
+    pub async fn start_replicated(binary: &Path, root: &Path, shape: Shape, replicas: u64, seed: u64) -> Result<Self> {
         let root = std::path::absolute(root)?;
         fs::create_dir_all(root.join("logs")).with_context(|| format!("make {}", root.display()))?;
         let binary = std::path::absolute(binary)?;
@@ -102,6 +109,7 @@ impl Cluster {
             nodes: BTreeMap::new(),
             gateways: BTreeMap::new(),
             tenants: Vec::new(),
+            replicas,
             binary,
             wires: BTreeMap::new(),
             http: http(LOOK_MAX)?,
@@ -211,7 +219,7 @@ impl Cluster {
 
     /// The first node makes the cluster, a gateway lets the others in.
     async fn boot(&mut self) -> Result<()> {
-        let (shards, replication) = (self.shape.shards.to_string(), self.shape.nodes.min(3).to_string());
+        let (shards, replication) = (self.shape.shards.to_string(), self.replicas.to_string());
         let mut init = vec!["cluster", "init", "--config", "node-1.toml"];
         init.extend(["--shards", &shards, "--replication", &replication]);
         self.waggle(&init).await?;

@@ -13,7 +13,7 @@ use waggle_chaos::run::{Options, Report, Series, run};
 const HELP: &str = "\
 usage: waggle-chaos --waggle BINARY [--seconds N] [--seed S] [--runs N] [--keep DIRECTORY] [--json]
                     [--nodes N] [--gateways N] [--shards N] [--tenants N] [--clients N] [--faults KIND,KIND]
-                    [--pace MILLISECONDS]
+                    [--pace MILLISECONDS] [--replication N]
                     [--planted-bug apply-twice|skip-applied-id|ignore-dedupe|ack-before-sync]
 
 Starts a cluster of real processes on loopback, works on it as agents do, hurts it after a plan that follows from the
@@ -149,6 +149,7 @@ fn settings(words: &[String]) -> Result<Settings> {
             "--seed" => options.seed = number()?,
             "--runs" => runs = number()?.max(1),
             "--nodes" => options.nodes = number()?,
+            "--replication" => options.replication = number()?,
             "--gateways" => options.gateways = number()?,
             "--shards" => options.shards = small()?,
             "--tenants" => options.tenants = small()?.max(1),
@@ -158,6 +159,9 @@ fn settings(words: &[String]) -> Result<Settings> {
             "--faults" => options.kinds = value.split(',').map(kind).collect::<Result<_>>()?,
             _ => bail!("{word} is unknown: --help"),
         }
+    }
+    if options.kinds.contains(&Kind::PartialPartition) && options.nodes.min(options.replication) < 5 {
+        bail!("the fault partial-partition needs five replicas: add --nodes 5 --replication 5");
     }
     options.binary = binary.context("--waggle BINARY is missing: --help")?;
     Ok(Settings {

@@ -39,10 +39,14 @@ pub enum Kind {
     GatewayKill,
     ShardMoves,
     Decommission,
+    HeldResponses,
+    Latency,
+    SlowLeader,
+    PartialPartition,
 }
 
 impl Kind {
-    pub const ALL: [Self; 24] = [
+    pub const ALL: [Self; 28] = [
         Self::KillOne,
         Self::KillLeader,
         Self::KillMajority,
@@ -67,6 +71,10 @@ impl Kind {
         Self::GatewayKill,
         Self::ShardMoves,
         Self::Decommission,
+        Self::HeldResponses,
+        Self::Latency,
+        Self::SlowLeader,
+        Self::PartialPartition,
     ];
 
     pub const fn word(self) -> &'static str {
@@ -95,12 +103,39 @@ impl Kind {
             Self::GatewayKill => "kill a gateway",
             Self::ShardMoves => "shard moves",
             Self::Decommission => "decommission",
+            Self::HeldResponses => "held responses",
+            Self::Latency => "latency",
+            Self::SlowLeader => "slow leader",
+            Self::PartialPartition => "partial partition",
         }
+    }
+
+    /// Whether it is planned on its own, and long enough for the availability check.
+    pub const fn is_sustained(self) -> bool {
+        matches!(
+            self,
+            Self::HeldResponses | Self::Latency | Self::SlowLeader | Self::PartialPartition
+        )
+    }
+
+    /// Whether every shard with at least three replicas keeps a running, connected majority.
+    pub const fn leaves_healthy_majority(self) -> bool {
+        self.is_sustained()
+            || matches!(
+                self,
+                Self::KillOne
+                    | Self::KillLeader
+                    | Self::Pause
+                    | Self::PauseLeader
+                    | Self::Isolate
+                    | Self::IsolateLeader
+                    | Self::DeafLeader
+            )
     }
 
     /// Whether it goes on while processes are hurt.
     pub const fn accompanies_others(self) -> bool {
-        self.is_wire() || matches!(self, Self::ShardMoves | Self::Decommission)
+        (self.is_wire() && !self.is_sustained()) || matches!(self, Self::ShardMoves | Self::Decommission)
     }
 
     /// Whether it happens on the wires, where two faults at once add up.
@@ -116,7 +151,7 @@ impl Kind {
                 | Self::Delay
                 | Self::Bandwidth
                 | Self::Resets
-        )
+        ) || self.is_sustained()
     }
 }
 
@@ -197,5 +232,21 @@ pub enum Fault {
     /// The node gives its replicas away; at the end it takes them back, unless it has left by then.
     Decommission {
         node: u64,
+    },
+    /// Nothing reaches the leader from other nodes, and after `cut_ms` its requests are held, too. After `release_ms`, past
+    /// an election, it receives the old responses and nothing else, so it cannot learn of its successor.
+    HeldResponses {
+        cut_ms: u64,
+        release_ms: u64,
+    },
+    /// A delay in each direction between the leader and every other node.
+    SlowLeader {
+        delay_ms: u64,
+    },
+    /// The leader reaches only the node `bridge` positions after it, and the node `isolated` positions after it reaches no
+    /// other. Of five nodes three remain connected, and one of them still hears the leader.
+    PartialPartition {
+        bridge: u64,
+        isolated: u64,
     },
 }

@@ -34,6 +34,8 @@ pub struct Options {
     pub seed: u64,
     pub time: Duration,
     pub nodes: u64,
+    /// Replicas of each shard, if there are that many nodes.
+    pub replication: u64,
     pub gateways: u64,
     pub shards: u32,
     pub tenants: u32,
@@ -55,6 +57,7 @@ impl Options {
             seed: 1,
             time: Duration::from_secs(60),
             nodes: 3,
+            replication: 3,
             gateways: 2,
             shards: 2,
             tenants: 3,
@@ -63,6 +66,10 @@ impl Options {
             kinds: Vec::new(),
             bug: None,
         }
+    }
+
+    fn replicas(&self) -> u64 {
+        self.replication.min(self.nodes)
     }
 }
 
@@ -105,7 +112,8 @@ async fn run_it(options: &Options) -> Result<Report> {
         snapshot_entries: SNAPSHOT_ENTRIES,
     };
     eprintln!("starting {} nodes and {} gateways", shape.nodes, shape.gateways);
-    let mut cluster = Cluster::start(&options.binary, &options.root, shape, options.seed).await?;
+    let mut cluster =
+        Cluster::start_replicated(&options.binary, &options.root, shape, options.replicas(), options.seed).await?;
     let evidence = hurt(options, &mut cluster, plan, possible).await?;
     drop(cluster);
     let report = judge::judge(options, capabilities, &evidence)?;
@@ -119,7 +127,8 @@ fn possible(options: &Options, capabilities: &[Capability]) -> Vec<Kind> {
         .filter(|kind| options.kinds.is_empty() || options.kinds.contains(kind))
         // Between nodes there is nothing to cut where there is one.
         .filter(|kind| options.shards > 1 || *kind != Kind::ShardMoves)
-        .filter(|kind| options.nodes > 3 || *kind != Kind::Decommission)
+        .filter(|kind| options.nodes > options.replicas() || *kind != Kind::Decommission)
+        .filter(|kind| options.replicas() >= 5 || *kind != Kind::PartialPartition)
         .filter(|kind| options.nodes > 1 || !(kind.is_wire() || *kind == Kind::LeaderTransfer))
         .collect();
     kinds.sort_unstable();

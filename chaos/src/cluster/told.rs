@@ -44,9 +44,7 @@ impl Cluster {
         shards.len() > self.shape.shards as usize
             && shards.iter().all(|shard| {
                 let replicas = shard["replicas"].as_array().map_or(0, Vec::len) as u64;
-                shard["leader"].is_u64()
-                    && shard["voters"].as_u64() == Some(self.shape.nodes.min(3))
-                    && replicas == self.shape.nodes.min(3)
+                shard["leader"].is_u64() && shard["voters"].as_u64() == Some(self.replicas) && replicas == self.replicas
             })
     }
 
@@ -113,7 +111,7 @@ impl Cluster {
     /// The digests once all replicas of each shard are equally far, or what there is after that time.
     pub async fn level_digests(&self, longest: Duration) -> Result<Vec<Digest>> {
         let deadline = Instant::now() + longest;
-        let replicas = usize::try_from(self.shape.nodes.min(3)).unwrap_or(3);
+        let replicas = usize::try_from(self.replicas).unwrap_or(3);
         loop {
             let seen = self.digests().await;
             let mut indexes: BTreeMap<&str, Vec<u64>> = BTreeMap::new();

@@ -128,6 +128,9 @@ impl<'a> Nemesis<'a> {
             | Fault::Bridge { .. }
             | Fault::OneWay { .. }
             | Fault::DeafLeader
+            | Fault::HeldResponses { .. }
+            | Fault::SlowLeader { .. }
+            | Fault::PartialPartition { .. }
             | Fault::CutGateway { .. } => {
                 let Some(leader) = self.leader().await else {
                     self.note(&planned, Phase::Failed, "nobody leads");
@@ -247,6 +250,11 @@ impl<'a> Nemesis<'a> {
                 }
                 Fault::LeaderTransfer => self.transfer(node).await,
                 Fault::ShardMoves => self.move_tenant(step).await,
+                // Its stages depend on its age.
+                Fault::HeldResponses { .. } => {
+                    self.bend();
+                    continue;
+                }
                 _ => continue,
             };
             match done {
@@ -273,7 +281,7 @@ impl<'a> Nemesis<'a> {
         self.bend();
         // A cut that met no byte did not happen.
         let met = match planned.kind {
-            Kind::Delay | Kind::Bandwidth => now.delayed > before.delayed,
+            Kind::Delay | Kind::Bandwidth | Kind::Latency | Kind::SlowLeader => now.delayed > before.delayed,
             Kind::Resets => now.resets > before.resets,
             kind if kind.is_wire() => now.held > before.held,
             _ => true,
@@ -333,9 +341,12 @@ impl<'a> Nemesis<'a> {
     /// Sets every wire to what all faults that go on make of it.
     fn bend(&self) {
         let (now, nodes) = (&self.active, self.cluster.shape.nodes);
+        let elapsed_ms = u64::try_from(self.began.elapsed().as_millis()).unwrap_or(u64::MAX);
         self.cluster.set_wires(|from, to| {
             now.iter().fold(Wire::default(), |wire, active| {
-                bent(wire, &active.planned.fault, active.leader.unwrap_or(0), nodes, from, to)
+                let age_ms = elapsed_ms.saturating_sub(active.planned.at_ms);
+                let leader = active.leader.unwrap_or(0);
+                bent(wire, &active.planned.fault, age_ms, leader, nodes, from, to)
             })
         });
     }

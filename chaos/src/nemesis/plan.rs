@@ -3,10 +3,13 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Fault, Kind};
+use crate::checker::availability;
 use crate::dice::Dice;
 
 /// Time without faults at both ends of the plan: the cluster shall be seen working.
 const CALM_MS: u64 = 1_500;
+/// Duration of a sustained fault.
+const SUSTAINED_MS: u64 = availability::FAULT_MIN / 1_000 + 1_000;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Planned {
@@ -76,6 +79,9 @@ impl Plan {
                 // More of it teaches nothing.
                 lasts = dice.between(300, 1_500);
             }
+            if kind.is_sustained() {
+                lasts = SUSTAINED_MS;
+            }
             let lasts = lasts.min(wishes.millis - CALM_MS - at);
             let planned = |kind, fault, at_ms, for_ms, number| Planned {
                 number,
@@ -92,7 +98,8 @@ impl Plan {
                 .copied()
                 .filter(|kind| kind.accompanies_others())
                 .collect();
-            if !kind.accompanies_others() && !ends_all && !beside.is_empty() && lasts > 400 && dice.below(3) == 0 {
+            let alone = ends_all || kind.is_sustained();
+            if !kind.accompanies_others() && !alone && !beside.is_empty() && lasts > 400 && dice.below(3) == 0 {
                 let second = beside[dice.index(beside.len())];
                 let delay = dice.below(lasts / 2);
                 let fault = self::fault(second, wishes, &mut dice);
@@ -168,6 +175,25 @@ fn fault(kind: Kind, wishes: &Wishes, dice: &mut Dice) -> Fault {
         },
         Kind::ShardMoves => Fault::ShardMoves,
         Kind::Decommission => Fault::Decommission { node },
+        Kind::HeldResponses => Fault::HeldResponses {
+            cut_ms: dice.between(40, 300),
+            release_ms: dice.between(2_700, 3_500),
+        },
+        Kind::Latency => Fault::Delay {
+            delay_ms: dice.between(90, 110),
+            jitter_ms: 0,
+        },
+        Kind::SlowLeader => Fault::SlowLeader {
+            delay_ms: dice.between(90, 300),
+        },
+        Kind::PartialPartition => {
+            let followers = wishes.nodes.max(2) - 1;
+            let bridge = dice.between(1, followers);
+            Fault::PartialPartition {
+                bridge,
+                isolated: bridge % followers + 1,
+            }
+        }
     }
 }
 
@@ -230,6 +256,21 @@ mod tests {
         let plan = Plan::new(&wishes(7, 600));
         for kind in Kind::ALL {
             assert!(plan.faults.iter().any(|fault| fault.kind == kind), "{kind:?}");
+        }
+    }
+
+    #[test]
+    fn all_sustained_faults_fit_into_72_seconds_at_full_length() {
+        for seed in 0..200 {
+            let kinds = Kind::ALL.into_iter().filter(|kind| kind.is_sustained()).collect();
+            let plan = Plan::new(&Wishes {
+                kinds,
+                ..wishes(seed, 72)
+            });
+            assert!(
+                plan.faults[..4].iter().all(|fault| fault.for_ms == SUSTAINED_MS),
+                "{seed}"
+            );
         }
     }
 }

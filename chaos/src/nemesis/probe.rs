@@ -67,6 +67,16 @@ pub async fn probe(binary: &Path, folder: &Path) -> Vec<Capability> {
             "by proxies",
             &[Kind::Delay, Kind::Bandwidth, Kind::Resets],
         ),
+        covered(
+            "sustained network faults",
+            "held responses, latency, a slow leader; with five replicas, partial partitions",
+            &[
+                Kind::HeldResponses,
+                Kind::Latency,
+                Kind::SlowLeader,
+                Kind::PartialPartition,
+            ],
+        ),
         missing(
             "loss, duplicates, reordering of packets",
             "a stream under TLS shows them as delay or a reset, which are covered",

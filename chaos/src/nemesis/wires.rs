@@ -6,8 +6,8 @@ use super::Fault;
 use crate::cluster::Peer;
 use crate::proxy::Wire;
 
-/// What one fault adds to one wire. `from` dials `to`.
-pub(super) fn bent(mut wire: Wire, fault: &Fault, leader: u64, nodes: u64, from: Peer, to: Peer) -> Wire {
+/// What one fault adds to one wire, `age_ms` after it began. `from` dials `to`.
+pub(super) fn bent(mut wire: Wire, fault: &Fault, age_ms: u64, leader: u64, nodes: u64, from: Peer, to: Peer) -> Wire {
     let behind = |place: u64| (leader.saturating_sub(1) + place) % nodes.max(1) + 1;
     let has = |node: u64| from == Peer::Node(node) || to == Peer::Node(node);
     let between_nodes = matches!(from, Peer::Node(_));
@@ -49,6 +49,17 @@ pub(super) fn bent(mut wire: Wire, fault: &Fault, leader: u64, nodes: u64, from:
             let cut = (from, to) == (Peer::Gateway(*gateway), Peer::Node(leader));
             hold(cut, cut);
         }
+        Fault::HeldResponses { cut_ms, release_ms } if between_nodes && has(leader) => {
+            let inbound = to == Peer::Node(leader);
+            hold(inbound || age_ms >= *cut_ms, inbound || age_ms < *release_ms);
+        }
+        Fault::PartialPartition { bridge, isolated } if between_nodes => {
+            let cut = has(behind(*isolated)) || (has(leader) && !has(behind(*bridge)));
+            hold(cut, cut);
+        }
+        Fault::SlowLeader { delay_ms } if between_nodes && has(leader) => {
+            wire.delay += Duration::from_millis(*delay_ms);
+        }
         Fault::Delay { delay_ms, jitter_ms } if between_nodes => {
             wire.delay += Duration::from_millis(*delay_ms);
             wire.jitter += Duration::from_millis(*jitter_ms);
@@ -79,7 +90,7 @@ mod tests {
                 .into_iter()
                 .filter(|to| matches!(to, Peer::Node(_)) && *to != from)
             {
-                let wire = bent(Wire::default(), fault, leader, 3, from, to);
+                let wire = bent(Wire::default(), fault, 0, leader, 3, from, to);
                 if wire.hold_forward {
                     found.push(format!("{}>{}", name(from), name(to)));
                 }
@@ -110,5 +121,29 @@ mod tests {
         assert_eq!(silence(&Fault::DeafLeader, 2), ["1>2", "3>2"]);
         assert_eq!(silence(&Fault::CutGateway { gateway: 1 }, 2), ["2>g1", "g1>2"]);
         assert!(silence(&Fault::Resets, 2).is_empty());
+    }
+
+    #[test]
+    fn held_responses_are_released_while_the_leader_stays_cut_off() {
+        let fault = Fault::HeldResponses {
+            cut_ms: 100,
+            release_ms: 3_000,
+        };
+        for (age_ms, held) in [(0, (false, true)), (100, (true, true)), (3_000, (true, false))] {
+            let wire = |from, to| bent(Wire::default(), &fault, age_ms, 1, 3, Peer::Node(from), Peer::Node(to));
+            assert_eq!((wire(1, 2).hold_forward, wire(1, 2).hold_backward), held);
+            assert_eq!(wire(2, 1), Wire::held());
+            assert_eq!(wire(2, 3), Wire::default());
+        }
+    }
+
+    #[test]
+    fn a_partial_partition_leaves_three_of_five_connected_and_the_leader_with_one_of_them() {
+        let fault = Fault::PartialPartition { bridge: 1, isolated: 2 };
+        let open: Vec<(u64, u64)> = (1..=5_u64)
+            .flat_map(|a| (a + 1..=5).map(move |b| (a, b)))
+            .filter(|(a, b)| !bent(Wire::default(), &fault, 0, 1, 5, Peer::Node(*a), Peer::Node(*b)).hold_forward)
+            .collect();
+        assert_eq!(open, [(1, 2), (2, 4), (2, 5), (4, 5)]);
     }
 }

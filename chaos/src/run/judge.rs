@@ -1,5 +1,5 @@
 //! The pass rule: all histories linearizable, nothing lost, nothing twice, equal digests, enough faults that really
-//! happened, service after healing, clean logs.
+//! happened, service during faults and after healing, clean logs.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::report::{Coverage, Report};
 use super::{Evidence, Options};
-use crate::checker::{Verdict, domain, linear, lists, register};
+use crate::checker::{Verdict, availability, domain, linear, lists, register};
 use crate::cluster::{Cluster, STOP_MAX};
 use crate::history::{Operation, Outcome};
 use crate::nemesis::{Capability, Kind, Phase};
@@ -38,7 +38,7 @@ pub(super) fn judge(options: &Options, capabilities: Vec<Capability>, evidence: 
             Ok(seen) => domain::digests(
                 seen,
                 options.shards as usize + 1,
-                usize::try_from(options.nodes.min(3)).unwrap_or(3),
+                usize::try_from(options.replicas()).unwrap_or(3),
             ),
             Err(problem) => Verdict::unknown(problem.clone()),
         },
@@ -46,6 +46,11 @@ pub(super) fn judge(options: &Options, capabilities: Vec<Capability>, evidence: 
     let coverage = coverage(evidence);
     let (under_faults, succeeded) = under_faults(evidence);
     checks.push(("coverage", covered(&coverage, &options.kinds, under_faults, succeeded)));
+    if options.replicas() >= 3
+        && let Some(verdict) = availability::check(history, &evidence.events)
+    {
+        checks.push(("a healthy majority serves", verdict));
+    }
     checks.push(("full service after healing", evidence.service.clone()));
     checks.push(("processes end as they should", evidence.ends.clone()));
     checks.push(("no unexpected answer", expected_answers(history)));
