@@ -13,4 +13,5 @@ mod secrets;
 mod vault;
 mod vault_archive;
 mod vault_properties;
+mod vault_text;
 mod waggle_json;

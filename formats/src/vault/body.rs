@@ -1,11 +1,15 @@
 //! The Markdown below the front matter: label, content, evidence, relations. What is written is read back exactly: a
 //! line of the content that would read as the start of a section or as a comment stands behind a backslash.
 
+mod parse;
+
 use std::fmt::Write as _;
 use std::str::FromStr;
 
 use waggle_memory::id::MemoryId;
 use waggle_memory::scope::name_key;
+
+pub(super) use parse::{Layout, read};
 
 /// Sections that a body may have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -14,6 +18,8 @@ enum Section {
     Content,
     Evidence,
     Relations,
+    /// Under a heading that follows the evidence or the relations.
+    Other,
 }
 
 /// What stands below the front matter.
@@ -28,6 +34,8 @@ pub(super) struct Body {
     pub(super) relations: Vec<RelationLine>,
     /// Lines among the relations that say nothing that can be read.
     pub(super) unreadable: Vec<String>,
+    /// Text added to an exported note that has no content to append it to.
+    pub(super) unplaced: Option<String>,
 }
 
 /// One line of the relations.
@@ -75,60 +83,6 @@ pub(super) fn write(label: &str, content: &str, evidence: &[String], relations: 
     out
 }
 
-/// Reads a body.
-pub(super) fn read(text: &str) -> Result<Body, DoubledSection> {
-    let mut body = Body::default();
-    let mut section = Section::Head;
-    let mut seen = Vec::new();
-    let (mut head, mut content) = (Vec::new(), None::<Vec<&str>>);
-    for line in text.split('\n') {
-        if let Some((next, name)) = heading(line) {
-            if seen.contains(&next) {
-                return Err(DoubledSection(name));
-            }
-            seen.push(next);
-            section = next;
-            if section == Section::Content {
-                content = Some(Vec::new());
-            }
-            continue;
-        }
-        match section {
-            Section::Head => read_head(line, &mut body, &mut head),
-            Section::Content if !is_comment(line) => content.get_or_insert_default().push(unescaped(line)),
-            Section::Evidence => body.evidence.extend(item(line).map(str::to_owned)),
-            Section::Relations => read_relation(line, &mut body),
-            Section::Content => {}
-        }
-    }
-    body.content = match content {
-        Some(lines) => Some(without_frame(&lines)),
-        None => Some(head.join("\n").trim().to_owned()).filter(|text| !text.is_empty()),
-    };
-    Ok(body)
-}
-
-/// Above the first section stand the label and, in notes that people wrote by hand, everything else.
-fn read_head<'a>(line: &'a str, body: &mut Body, loose: &mut Vec<&'a str>) {
-    match line.strip_prefix("# ") {
-        Some(label) if body.label.is_none() && loose.iter().all(|l| l.trim().is_empty()) => {
-            body.label = Some(label.trim().to_owned());
-        }
-        _ if is_comment(line) => {}
-        _ => loose.push(unescaped(line)),
-    }
-}
-
-fn read_relation(line: &str, body: &mut Body) {
-    if line.trim().is_empty() || is_comment(line) {
-        return;
-    }
-    match item(line).and_then(RelationLine::read) {
-        Some(relation) => body.relations.push(relation),
-        None => body.unreadable.push(line.trim().chars().take(200).collect()),
-    }
-}
-
 /// The section that a line opens.
 fn heading(line: &str) -> Option<(Section, &'static str)> {
     let name = line.strip_prefix("## ")?.trim();
@@ -156,7 +110,7 @@ fn unescaped(line: &str) -> &str {
 
 /// A comment on a line of its own says nothing.
 fn is_comment(line: &str) -> bool {
-    line.starts_with("<!--") && line.trim_end().ends_with("-->")
+    line.starts_with("<!--") && line.split_once("-->").is_some_and(|(_, rest)| rest.trim().is_empty())
 }
 
 /// The blank line below the heading, and the one above the next section (or the end of the file), are no content.
@@ -246,7 +200,7 @@ mod tests {
     use super::*;
 
     fn relation(line: &str) -> Option<(String, String, bool, Mark)> {
-        let body = read(&format!("## Relations\n\n{line}\n")).unwrap();
+        let body = read(&format!("## Relations\n\n{line}\n"), Layout::Exported).unwrap();
         body.relations
             .first()
             .map(|r| (r.relationship.clone(), r.label.clone(), r.target.is_some(), r.mark))
@@ -309,7 +263,7 @@ mod tests {
                 (&[][..], &[][..]),
                 (&["[user turn 1] ## Content".to_owned()][..], &relations[..]),
             ] {
-                let body = read(&write("L", content, evidence, relations)).unwrap();
+                let body = read(&write("L", content, evidence, relations), Layout::Exported).unwrap();
                 assert_eq!(body.content.as_deref(), Some(content), "{content:?}");
                 assert_eq!(body.label.as_deref(), Some("L"));
                 assert_eq!(body.evidence, evidence);
@@ -321,9 +275,9 @@ mod tests {
 
     #[test]
     fn a_note_without_sections_is_all_content() {
-        let body = read("# Title\n\nSome text.\n\n- a list\n").unwrap();
+        let body = read("# Title\n\nSome text.\n\n- a list\n", Layout::Freeform).unwrap();
         assert_eq!(body.label.as_deref(), Some("Title"));
         assert_eq!(body.content.as_deref(), Some("Some text.\n\n- a list"));
-        assert!(read("## Content\na\n## Content\nb").is_err());
+        assert!(read("## Content\na\n## Content\nb", Layout::Exported).is_err());
     }
 }

@@ -11,9 +11,9 @@ use waggle_memory::scope::name_key;
 use waggle_memory::time::Millis;
 
 use super::fields::{Fields, plain_text, same_tags, same_text, shown_label};
+use super::leftovers::added_evidence;
 use super::note::{BadField, Note, Said};
 use super::plan::{Conflict, ConflictReason, UpdateMemory};
-use super::write::evidence_line;
 use super::yaml::Yaml;
 use crate::limits::{CONTENT_BYTES_MAX, LABEL_BYTES_MAX};
 use crate::redaction::Redactor;
@@ -93,8 +93,9 @@ impl<'a> Comparison<'a> {
         this.compare_fixed();
         // Files of the older product show these in forms of their own.
         if note.version().is_some() {
-            this.compare_additions();
+            this.compare_aliases();
         }
+        this.compare_evidence();
         let update = &this.update;
         let changes = update.label.is_some()
             || update.content.is_some()
@@ -295,8 +296,8 @@ impl<'a> Comparison<'a> {
         }
     }
 
-    /// Aliases and evidence come from what was said. What a person adds to them in a file is named, not taken.
-    fn compare_additions(&mut self) {
+    /// Aliases come from what was said. What a person adds to them in a file is named, not taken.
+    fn compare_aliases(&mut self) {
         let aliases = self.memory.aliases.iter();
         let known: BTreeSet<String> = aliases
             .map(|alias| plain_text(&self.redactor.again(&alias.text)))
@@ -306,16 +307,12 @@ impl<'a> Comparison<'a> {
             let alias = Some(alias.to_owned());
             self.conflict("aliases", None, alias, None, ConflictReason::ReadOnly);
         }
-        if self.memory.evidence_count as usize > self.record.evidence.len() {
-            return;
-        }
-        let evidence = self.record.evidence.iter();
-        let known: BTreeSet<String> = evidence
-            .map(|(_, evidence)| evidence_line(evidence, &self.redactor.again(&evidence.text)))
-            .collect();
-        let added = self.note.body.evidence.iter().find(|line| !known.contains(*line));
-        if let Some(line) = added.cloned() {
-            self.conflict("evidence", None, Some(line), None, ConflictReason::ReadOnly);
+    }
+
+    fn compare_evidence(&mut self) {
+        let added = added_evidence(self.note, self.record, self.redactor);
+        if !added.is_empty() {
+            self.conflict("evidence", None, Some(added.join("\n")), None, ConflictReason::ReadOnly);
         }
     }
 
@@ -352,7 +349,7 @@ pub(super) fn bad_field(bad: BadField, note: &Note, id: Option<MemoryId>) -> Con
     }
 }
 
-fn cut(text: String) -> String {
+pub(super) fn cut(text: String) -> String {
     match text.char_indices().nth(SHOWN_CHARS_MAX) {
         Some((at, _)) => format!("{}…", text.get(..at).unwrap_or_default()),
         None => text,

@@ -9,6 +9,7 @@ use waggle_memory::id::{MemoryId, TenantId};
 
 use super::base::{Base, BaseFile, hash_of};
 use super::changes::{Comparison, bad_field};
+use super::leftovers;
 use super::new_memory::store_of;
 use super::note::{BadField, Note};
 use super::plan::{Change, Conflict, ConflictReason, MemoryRef, Plan, StoreMemory};
@@ -110,6 +111,7 @@ impl<'a> Importer<'a> {
                     let mut store = *store;
                     store.key = targets.add_new(store.id, &store.label, &store.scope.project);
                     sorted.push((note, MemoryRef::New(store.key)));
+                    found.conflicts.extend(leftovers::of_new_memory(note, &store));
                     found.stores.push(store);
                 }
                 Sorted::Refused(conflicts) => found.conflicts.extend(conflicts),
@@ -127,6 +129,9 @@ impl<'a> Importer<'a> {
     /// Compares one file; says whether it asks for anything.
     fn compare(&self, note: &Note, memory: MemoryRef, targets: &mut Targets<'_>, found: &mut Found) -> bool {
         let before = found.count();
+        found
+            .conflicts
+            .extend(leftovers::of_note(note, note.id().ok().flatten()));
         let base = self.base_of(memory);
         if let MemoryRef::Known(id) = memory
             && let Some(record) = self.graph.record(id)

@@ -5,7 +5,9 @@ use waggle_memory::kind::{Kind, Role};
 use waggle_memory::scope::Scope;
 use waggle_memory::time::Millis;
 
+use super::body::Layout;
 use super::changes::{check_content, check_label, check_tags};
+use super::leftovers;
 use super::note::{BadField, Note, Said};
 use super::plan::{ConflictReason, EvidenceClaim, StoreMemory};
 use super::write::confidence_of;
@@ -31,7 +33,13 @@ pub(super) fn store_of(note: &Note, id: Option<MemoryId>) -> Result<StoreMemory,
         .content
         .as_deref()
         .filter(|content| !content.trim().is_empty());
-    let content = content.unwrap_or(&label).to_owned();
+    let mut content = content.unwrap_or(&label).to_owned();
+    if note.layout == Layout::Freeform
+        && let Some(properties) = leftovers::properties(note)
+    {
+        content.push_str("\n\n");
+        content.push_str(&properties);
+    }
     check_content(&content).map_err(bad("content", &content))?;
     let tags = match note.tags() {
         Said::Value(tags) => tags,
@@ -144,7 +152,7 @@ fn claim_of_record(record: &Yaml) -> Option<EvidenceClaim> {
 }
 
 /// `[user turn 3] text`.
-fn claim_of_line(line: &str) -> Option<EvidenceClaim> {
+pub(super) fn claim_of_line(line: &str) -> Option<EvidenceClaim> {
     let (source, text) = match line.strip_prefix('[').and_then(|rest| rest.split_once("] ")) {
         Some((source, text)) => (source, text),
         None => ("", line),

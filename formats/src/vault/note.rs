@@ -5,14 +5,15 @@ use std::str::FromStr;
 use waggle_memory::id::MemoryId;
 use waggle_memory::time::Millis;
 
-use super::body::{self, Body};
+use super::body::{self, Body, Layout};
 use super::yaml::{self, Yaml};
 
 /// A file, read.
 #[derive(Clone, Debug)]
 pub(super) struct Note {
     pub(super) path: String,
-    front: Yaml,
+    pub(super) front: Yaml,
+    pub(super) layout: Layout,
     pub(super) body: Body,
 }
 
@@ -59,9 +60,15 @@ impl Note {
         };
         let (front, rest) = split(text);
         let front = yaml::parse(front).map_err(|e| BadField::new("front_matter", "", e.to_string()))?;
-        let body = body::read(rest).map_err(|e| BadField::new("body", "", e.to_string()))?;
+        let layout = layout_of(&front);
+        let body = body::read(rest, layout).map_err(|e| BadField::new("body", "", e.to_string()))?;
         let path = path.to_owned();
-        Ok(Self { path, front, body })
+        Ok(Self {
+            path,
+            front,
+            layout,
+            body,
+        })
     }
 
     /// A text of the front matter; None when it is absent, null or no text.
@@ -131,6 +138,17 @@ impl Note {
     }
 }
 
+/// An export is recognised by its id, or by its other fields if the id was removed to store it as a new memory.
+fn layout_of(front: &Yaml) -> Layout {
+    let has = |key: &str| front.text_of(key).is_some_and(|text| !text.trim().is_empty());
+    let exported = has("node_id") || (has("node_type") && has("created_at") && has("updated_at"));
+    match (exported, has("version")) {
+        (false, _) => Layout::Freeform,
+        (true, true) => Layout::Exported,
+        (true, false) => Layout::Legacy,
+    }
+}
+
 /// RFC 3339, or a date: the start of that day in UTC.
 pub(super) fn parse_time(text: &str) -> Option<Millis> {
     let text = text.trim();
@@ -148,7 +166,7 @@ pub(super) fn parse_time(text: &str) -> Option<Millis> {
 
 /// Front matter and body. A mark that is never closed opens nothing.
 fn split(text: &str) -> (&str, &str) {
-    let Some(rest) = text.strip_prefix("---\n") else {
+    let Some((_, rest)) = text.split_once('\n').filter(|(first, _)| first.trim_end() == "---") else {
         return ("", text);
     };
     let mut at = 0;

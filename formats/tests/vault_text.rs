@@ -1,0 +1,111 @@
+//! A vault import stores or reports all the text of a note.
+
+use std::collections::BTreeMap;
+
+use crate::pages_support::memory_id;
+use crate::pages_support::vault::{edited, export, import, only_conflict, only_update, three};
+use waggle_formats::graph::Graph;
+use waggle_formats::vault::{Change, Plan, StoreMemory};
+use waggle_memory::kind::Kind;
+
+fn plan_of(text: &str) -> Plan {
+    import(
+        &BTreeMap::from([("note.md".to_owned(), text.to_owned())]),
+        &Graph::default(),
+    )
+}
+
+fn stored(text: &str) -> StoreMemory {
+    match plan_of(text).changes.as_slice() {
+        [Change::StoreMemory(store)] => (**store).clone(),
+        other => panic!("{other:#?}"),
+    }
+}
+
+fn appended(number: u16, text: &str) -> Plan {
+    let (_, graph) = three();
+    let id = memory_id(number).to_string();
+    let mut files = export(&graph).files;
+    let (_, note) = files.iter_mut().find(|(path, _)| path.contains(&id)).expect("the note");
+    note.push_str(text);
+    import(&files, &graph)
+}
+
+#[test]
+fn a_freeform_note_keeps_its_whole_text() {
+    for text in [
+        "Intro.\n\n## Evidence\n\nThe heap grew.\n- A graph\n\n## Actions\n\nRestart.",
+        "Intro.\n\n## Content\n\nThree articles.",
+        "## evidence\n\nOne.\n\n## Evidence\n\nTwo.",
+        "Intro.\n\n## Relations\n\nThey are good.\n\n## Next\n\n- [[Call]]",
+        "```\n## Relations\n- [[Example]]\n```",
+        "<!-- a --> visible <!-- b -->",
+    ] {
+        let note = format!("# Title\n\n{text}\n");
+        assert_eq!(stored(&note).content, text);
+        assert_eq!(stored(&note.replace('\n', "\r\n")).content, text);
+    }
+}
+
+#[test]
+fn front_matter_delimiters_may_have_trailing_whitespace() {
+    for blank in [" ", "\t", " \r"] {
+        let store = stored(&format!(
+            "---{blank}\nnode_type: decision\n---{blank}\n\n# Rule\n\n## Content\n\nText.\n"
+        ));
+        assert_eq!(
+            (store.kind, store.label.as_str(), store.content.as_str()),
+            (Kind::Decision, "Rule", "Text.")
+        );
+    }
+}
+
+#[test]
+fn unknown_properties_are_stored_or_reported() {
+    let store = stored("---\nowner: Platform\naliases: [a, b]\nempty:\n---\nText.\n");
+    assert_eq!(store.content, "Text.\n\naliases: a, b\nowner: Platform");
+    let (_, graph) = three();
+    let files = edited(&export(&graph), 1, "version: 1", "version: 1\nowner: Platform");
+    assert_eq!(only_conflict(&import(&files, &graph)).field, "front_matter");
+}
+
+#[test]
+fn text_appended_to_an_exported_note_is_stored_or_reported() {
+    // The first note ends with relations, the second with evidence.
+    for (number, content) in [(1, "The ledger uses Postgres 16."), (2, "The audit needs SQL reports.")] {
+        for text in ["Added.", "\nAdded.\n\nTwice.\n", "\n## Notes\n\n- Added\n"] {
+            let expected = format!("{content}\n\n{}", text.trim());
+            assert_eq!(only_update(&appended(number, text)).content, Some(expected));
+        }
+    }
+    assert_eq!(
+        only_conflict(&appended(2, "- one\n- two\n")).vault.as_deref(),
+        Some("one\ntwo")
+    );
+}
+
+#[test]
+fn text_above_the_content_of_an_exported_note_is_stored() {
+    let (_, graph) = three();
+    let plan = import(
+        &edited(&export(&graph), 3, "## Content", "Intro.\n\n## Content"),
+        &graph,
+    );
+    assert_eq!(
+        only_update(&plan).content.as_deref(),
+        Some("Intro.\n\nThe cache is Redis.")
+    );
+}
+
+#[test]
+fn a_legacy_note_keeps_multiline_evidence_and_reports_unusable_metadata() {
+    let body = "## Content\nText.\n\n## Evidence\n- [user turn 1] a\nb\n\n## Relations\n- No relations recorded.\n";
+    let id = memory_id(9);
+    let store = stored(&format!("---\nnode_id: {id}\n---\n{body}"));
+    assert_eq!(
+        (store.content.as_str(), store.evidence[0].text.as_str()),
+        ("Text.", "a\nb")
+    );
+    let plan = plan_of(&format!("---\nnode_id: {id}\nmetadata: plain\n---\n{body}"));
+    assert!(plan.conflicts().any(|conflict| conflict.field == "metadata"));
+}
