@@ -3,6 +3,8 @@
 //! its id names the node and something of chance, and only together with them gives the name of the file.
 
 mod shared;
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeMap;
 use std::io;
@@ -148,6 +150,8 @@ impl Uploads {
     }
 
     fn begin(&self, caller: &Caller) -> Result<Coming<'_>, Fault> {
+        // A cleaner of temporary files may have removed the directory.
+        make_private(&self.dir).map_err(|error| unwritable(&error))?;
         let tenant = caller.tenant.as_str().to_owned();
         let mut state = self.state.lock();
         let coming = state.coming.get(&tenant).copied().unwrap_or_default();
@@ -175,7 +179,11 @@ impl Uploads {
     /// The file of an upload that this gateway took, and that this caller may import.
     pub(crate) fn find(&self, id: &str, caller: &Caller, now: Millis) -> Result<Source, Fault> {
         self.sweep(now);
-        let state = self.state.lock();
+        let mut state = self.state.lock();
+        // Forgetting a deleted file lets `fetch` get the node's copy.
+        if state.kept.get(id).is_some_and(|kept| !kept.upload.path.exists()) {
+            state.remove(id);
+        }
         let kept = state
             .kept
             .get(id)
@@ -186,11 +194,14 @@ impl Uploads {
     /// A file without a name, for something that is written once and read once. Blocks.
     pub(crate) fn scratch(&self) -> Result<std::fs::File, Fault> {
         let path = self.dir.join(format!("{}.{EXTENSION}", Uuid::now_v7()));
-        let opened = std::fs::File::options()
-            .read(true)
-            .write(true)
-            .create_new(true)
-            .open(&path)
+        let opened = make_private(&self.dir)
+            .and_then(|()| {
+                std::fs::File::options()
+                    .read(true)
+                    .write(true)
+                    .create_new(true)
+                    .open(&path)
+            })
             .and_then(|file| std::fs::remove_file(&path).map(|()| file));
         opened.map_err(|error| {
             tracing::warn!(%error, "a scratch file cannot be made");
