@@ -9,6 +9,8 @@ use waggle_config::identity::{IdentityError, SecretError};
 use waggle_config::problem;
 use waggle_node::{OpenError, StartError};
 
+use crate::output::print_error;
+
 pub(crate) const GENERAL: u8 = 1;
 pub(crate) const USAGE: u8 = 2;
 pub(crate) const NOT_FOUND: u8 = 3;
@@ -123,15 +125,15 @@ impl std::error::Error for Failure {}
 /// Shows an error on stderr and gives the exit code.
 pub(crate) fn report(error: &anyhow::Error) -> ExitCode {
     let failure = Failure::from_error(error);
-    eprintln!("error: {}", failure.what);
+    print_error(&format!("error: {}", failure.what));
     if let Some(next) = &failure.next {
-        eprintln!("  next: {next}");
+        print_error(&format!("  next: {next}"));
     }
     if let Some(code) = &failure.code {
-        eprintln!("  code: {code} ({})", page_of(code));
+        print_error(&format!("  code: {code} ({})", page_of(code)));
     }
     if let Some(request_id) = &failure.request_id {
-        eprintln!("  request: {request_id}");
+        print_error(&format!("  request: {request_id}"));
     }
     ExitCode::from(failure.exit)
 }

@@ -55,10 +55,32 @@ impl JsonArgs {
     }
 }
 
-/// Writes to stdout. A reader that went away, such as `head`, is not an error.
+/// Replaces control and bidirectional formatting characters with `\uXXXX`. Newlines and tabs are kept; CRLF becomes LF.
+///
+/// The notation is JSON's own, so serialized JSON still parses to the same value afterwards.
+pub(crate) fn escape(text: &str) -> String {
+    let mut escaped = String::with_capacity(text.len());
+    for c in text.replace("\r\n", "\n").chars() {
+        let changes_layout =
+            matches!(c, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{206f}');
+        if changes_layout || (c.is_control() && !matches!(c, '\n' | '\t')) {
+            escaped.push_str(&format!("\\u{:04x}", u32::from(c)));
+        } else {
+            escaped.push(c);
+        }
+    }
+    escaped
+}
+
+/// Writes an escaped line to stderr.
+pub(crate) fn print_error(line: &str) {
+    eprintln!("{}", escape(line));
+}
+
+/// Writes escaped text to stdout. A reader that went away, such as `head`, is not an error.
 pub(crate) fn print(text: &str) -> anyhow::Result<()> {
     let mut stdout = io::stdout().lock();
-    match stdout.write_all(text.as_bytes()).and_then(|()| stdout.flush()) {
+    match stdout.write_all(escape(text).as_bytes()).and_then(|()| stdout.flush()) {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
         other => Ok(other?),
     }
@@ -66,6 +88,11 @@ pub(crate) fn print(text: &str) -> anyhow::Result<()> {
 
 /// Columns as wide as their widest cell, no borders.
 pub(crate) fn table(head: &[&str], rows: &[Vec<String>]) -> String {
+    // Cells are escaped before they are measured, and cannot start a row of their own.
+    let rows: Vec<Vec<String>> = rows
+        .iter()
+        .map(|row| row.iter().map(|cell| escape(cell).replace(['\n', '\t'], " ")).collect())
+        .collect();
     let width = |column: usize| {
         let cells = rows
             .iter()
@@ -85,7 +112,7 @@ pub(crate) fn table(head: &[&str], rows: &[Vec<String>]) -> String {
         format!("{}\n", padded.join("  ").trim_end())
     };
     let mut text = line(&mut head.iter().copied());
-    for row in rows {
+    for row in &rows {
         text.push_str(&line(&mut row.iter().map(String::as_str)));
     }
     text
@@ -112,5 +139,24 @@ mod tests {
             vec!["bcdef".to_owned(), String::new()],
         ];
         assert_eq!(table(&["ID", "NAME"], &rows), "ID     NAME\na      long cell\nbcdef\n");
+    }
+
+    #[test]
+    fn control_and_bidi_characters_are_escaped() {
+        assert_eq!(
+            escape("\u{1b}[2J\r\u{7f}\u{9b}\u{202e}\u{2066}"),
+            r"\u001b[2J\u000d\u007f\u009b\u202e\u2066"
+        );
+        assert_eq!(escape("a\tü\r\n日本\u{200d}\n"), "a\tü\n日本\u{200d}\n");
+        let rows = [vec!["\u{7}\nx".to_owned(), "y".to_owned()]];
+        assert_eq!(table(&["A", "B"], &rows), "A         B\n\\u0007 x  y\n");
+    }
+
+    #[test]
+    fn escaped_json_parses_to_the_same_value() {
+        let text: String = ('\0'..='\u{2100}').flat_map(|c| ['\\', c]).collect();
+        let value = serde_json::json!([text, "\r\n"]);
+        let parsed: Value = serde_json::from_str(&escape(&format!("{value:#}"))).expect("JSON");
+        assert_eq!(parsed, value);
     }
 }
