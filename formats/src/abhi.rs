@@ -26,7 +26,7 @@ pub use reader::{Reader, Report};
 pub(crate) use taken::Taken;
 pub use writer::{Encryption, Info, Summary, Writer};
 
-pub use crate::waggle::{Changes, Importer};
+pub use crate::waggle::{Changes, Importer, Loss};
 
 /// The version that is written.
 pub const SCHEMA_VERSION: &str = "2.0.0";

@@ -38,5 +38,39 @@ pub struct Changes {
     pub cut: u64,
 }
 
+/// A field of a record that was not imported in full.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
+pub struct Loss {
+    /// `node`, `edge`, `transcript` or `session`.
+    pub record: &'static str,
+    /// The id of the record in the file.
+    pub id: String,
+    /// The name of the field.
+    pub field: &'static str,
+    /// `truncated` (over a limit), `invalid` (the value was dropped) or `self_link` (the edge was dropped).
+    pub reason: &'static str,
+}
+
+/// The running counts, and the losses of the record that is being read.
+#[derive(Default)]
+pub(crate) struct ChangeLog {
+    pub(crate) counts: Changes,
+    /// Field and reason.
+    pub(crate) losses: Vec<(&'static str, &'static str)>,
+}
+
+impl ChangeLog {
+    fn truncated(&mut self, field: &'static str) {
+        self.counts.cut += 1;
+        self.record(field, "truncated");
+    }
+
+    fn record(&mut self, field: &'static str, reason: &'static str) {
+        if !self.losses.contains(&(field, reason)) {
+            self.losses.push((field, reason));
+        }
+    }
+}
+
 /// The member of metadata that holds what Waggle's fields cannot.
 pub(crate) const OURS: &str = "waggle_cluster";

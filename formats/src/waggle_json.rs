@@ -48,6 +48,10 @@ impl<R: Read + Seek> Reader<R> {
             scanner: Scanner::new(&mut input),
             base: 0,
         };
+        if scan.take_if("file", 0xef)? {
+            scan.take("file", 0xbb, "a byte order mark")?;
+            scan.take("file", 0xbf, "a byte order mark")?;
+        }
         if !scan.take_if("file", b'{')? {
             return Err(wrong("it does not begin with an object"));
         }
@@ -115,9 +119,9 @@ impl<R: Read + Seek> Reader<R> {
             };
             let mut items = Items::default();
             while let Some((line, place)) = scan.item(member, &mut items)? {
-                let changes = &mut taken.report.changes;
+                let report = &mut taken.report;
                 let record =
-                    record_of(as_lines, line, &self.repos, importer, changes).map_err(|why| ReadError::Malformed {
+                    record_of(as_lines, line, &self.repos, importer, report).map_err(|why| ReadError::Malformed {
                         place: place.clone(),
                         why,
                     })?;

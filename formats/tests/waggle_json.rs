@@ -179,6 +179,51 @@ fn other_versions_files_and_dangling_links_are_refused() {
     }
 }
 
+#[test]
+fn every_truncated_or_dropped_field_is_named() {
+    assert_eq!(read(&backup().to_string(), false).unwrap().1.loss_count, 0);
+    let long = json!("x".repeat(1_100_000));
+    for (list, id, field, value, reason) in [
+        ("nodes", A, "content", long.clone(), "truncated"),
+        ("nodes", A, "label", long.clone(), "truncated"),
+        ("nodes", A, "source_prompt", long.clone(), "truncated"),
+        ("nodes", A, "tags", json!([long, long]), "truncated"),
+        ("nodes", A, "metadata", json!({"a": long}), "truncated"),
+        ("nodes", A, "metadata", json!("not JSON"), "invalid"),
+        ("nodes", A, "valid_to", json!("2020-01-01"), "invalid"),
+        ("transcripts", "t", "transcript_text", long.clone(), "truncated"),
+        ("edges", "e", "target_id", json!(A), "self_link"),
+    ] {
+        let mut file = backup();
+        file[list][0][field] = value;
+        let (_, report) = read(&file.to_string(), false).unwrap();
+        assert_eq!(report.loss_count, 1, "{field}");
+        let loss = &report.losses[0];
+        assert_eq!((loss.id.as_str(), loss.field, loss.reason), (id, field, reason));
+    }
+}
+
+#[test]
+fn metadata_loses_only_the_members_over_a_limit() {
+    let mut file = backup();
+    file["nodes"][0]["metadata"] = json!({"deep": {"a": {"b": {"c": {"d": 1}}}}, "owner": "ops"});
+    let (records, report) = read(&file.to_string(), false).unwrap();
+    let Record::Memory(record) = &records[2] else {
+        panic!("{records:?}")
+    };
+    assert_eq!(record.memory.metadata, r#"{"owner":"ops"}"#);
+    assert_eq!(report.losses[0].field, "metadata");
+}
+
+#[test]
+fn a_byte_order_mark_is_ignored() {
+    let text = backup().to_string();
+    assert_eq!(
+        read(&format!("\u{feff}{text}"), false).unwrap(),
+        read(&text, false).unwrap()
+    );
+}
+
 proptest! {
     #[test]
     fn damaged_files_are_refused_or_read_without_a_panic(at: prop::sample::Index, with in 1u8..128, cut: bool) {

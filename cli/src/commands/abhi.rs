@@ -156,9 +156,9 @@ fn merge(args: &Merge) -> Result<()> {
         Prefer::Left
     };
     let merged = abhi::merge(&load(&args.base)?, &load(&args.left)?, &load(&args.right)?, prefer);
-    let records = merged
+    let (records, read) = merged
         .document
-        .records(&importer())
+        .records_with_report(&importer())
         .context("read the merged records")?;
     let mut out = File::options()
         .read(true)
@@ -189,6 +189,8 @@ fn merge(args: &Merge) -> Result<()> {
         "conflicts": conflicts,
         "preferred": args.prefer,
         "dangling_edges_dropped": merged.dangling_dropped,
+        "loss_count": read.loss_count,
+        "losses": read.losses,
     });
     args.output.show(&report, || lines(&report))
 }

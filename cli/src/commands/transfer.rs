@@ -1,7 +1,7 @@
 //! `waggle export` and `waggle import`: whole graphs as files, streamed.
 
 use std::fs::File;
-use std::io::{self, Write};
+use std::io::{self, IsTerminal as _, Write};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
@@ -13,7 +13,7 @@ mod vault;
 use super::migrate;
 use crate::client::ClientArgs;
 use crate::failure::{self, Failure};
-use crate::output::OutputArgs;
+use crate::output::{OutputArgs, print};
 
 #[derive(clap::Args)]
 pub(crate) struct Export {
@@ -102,6 +102,11 @@ pub(crate) fn export(args: Export) -> Result<()> {
     }
     let client = args.client.public()?;
     match args.output {
+        None if io::stdout().is_terminal() => {
+            let mut bytes = Vec::<u8>::new();
+            client.download("/api/graph/export", &query, &mut bytes)?;
+            print(&String::from_utf8_lossy(&bytes))
+        }
         None => client.download("/api/graph/export", &query, &mut io::stdout().lock()),
         Some(path) => {
             // Under another name until it is complete: an export that breaks off leaves no file that looks like one.
@@ -174,10 +179,14 @@ fn lines(report: &Value) -> String {
     let is_vault = report.get("format").and_then(Value::as_str) == Some("vault");
     let mut text = String::new();
     for (key, value) in report.as_object().into_iter().flatten() {
-        if key != "conflicts" && key != "renamed" {
+        if !matches!(key.as_str(), "conflicts" | "renamed" | "losses") {
             let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
             text.push_str(&format!("{key}: {value}\n"));
         }
+    }
+    for loss in report.get("losses").and_then(Value::as_array).into_iter().flatten() {
+        let words = ["record", "id", "reason", "field"].map(|name| loss[name].as_str().unwrap_or_default());
+        text.push_str(&format!("loss: {}\n", words.join(" ")));
     }
     let conflicts = report.get("conflicts").and_then(Value::as_array);
     for conflict in conflicts.into_iter().flatten() {
@@ -217,5 +226,11 @@ mod tests {
     #[test]
     fn a_file_has_another_name_until_it_is_complete() {
         assert_eq!(part_of(Path::new("/a/b.json")), Path::new("/a/b.json.part"));
+    }
+
+    #[test]
+    fn a_report_names_what_was_truncated() {
+        let report = json!({"losses": [{"record": "node", "id": "x", "field": "content", "reason": "truncated"}]});
+        assert_eq!(lines(&report), "loss: node x truncated content\n");
     }
 }

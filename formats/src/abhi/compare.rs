@@ -13,7 +13,7 @@ use super::{EDGES, NODES, TRANSCRIPTS, WINDOWS};
 use crate::error::{Place, ReadError};
 use crate::json::canonical;
 use crate::limits::{COMPARED_BYTES_MAX, COMPARED_RECORDS_MAX};
-use crate::waggle::{Changes, Importer, OURS, transcript};
+use crate::waggle::{Importer, OURS, transcript};
 
 /// Fields of a memory that count as a difference. Versions, use and vectors do not.
 pub(super) const NODE_FIELDS: [&str; 8] = [
@@ -115,6 +115,11 @@ impl Document {
 
     /// Its records in the order of files, links without an end left out.
     pub fn records(&self, importer: &Importer) -> Result<Vec<Record>, ReadError> {
+        self.records_with_report(importer).map(|(records, _)| records)
+    }
+
+    /// Like [`Self::records`], with a report of what was truncated or dropped.
+    pub fn records_with_report(&self, importer: &Importer) -> Result<(Vec<Record>, super::Report), ReadError> {
         let mut taken = Taken::default();
         let mut records = Vec::new();
         for (member, lines) in [
@@ -130,7 +135,7 @@ impl Document {
                     index: u64::try_from(index).ok(),
                     position: 0,
                 };
-                let record = record_of(member, line.clone(), &self.repos, importer, &mut Changes::default());
+                let record = record_of(member, line.clone(), &self.repos, importer, &mut taken.report);
                 let record = record.map_err(|why| ReadError::Malformed {
                     place: place.clone(),
                     why,
@@ -146,7 +151,7 @@ impl Document {
             sorted.sort_by_key(key);
             records.append(&mut sorted);
         }
-        Ok(records)
+        Ok((records, taken.report))
     }
 }
 

@@ -17,7 +17,12 @@ use crate::error::{Dangling, Place, ReadError};
 use crate::json::{self, hex};
 use crate::shape::memory::{RedirectShape, TombstoneShape};
 use crate::signature::Signature;
-use crate::waggle::{Changes, Importer, OURS, edge, node, transcript};
+use crate::waggle::{ChangeLog, Changes, Importer, Loss, OURS, edge, node, transcript};
+
+/// Losses that a report lists; the rest are only counted.
+const LOSSES_LISTED_MAX: usize = 1_000;
+/// Longest id that a loss shows.
+const ID_CHARS_MAX: usize = 128;
 
 /// A file whose hashes fit.
 pub struct Reader<R> {
@@ -37,6 +42,10 @@ pub struct Report {
     pub changes: Changes,
     /// Links without an end, the first hundred.
     pub dangling: Vec<Dangling>,
+    /// Fields that were truncated or dropped, the first thousand.
+    pub losses: Vec<Loss>,
+    /// All such fields, listed or not.
+    pub loss_count: u64,
 }
 
 impl<R: Read + Seek> Reader<R> {
@@ -113,12 +122,11 @@ impl<R: Read + Seek> Reader<R> {
         let mut taken = Taken::default();
         for name in [WINDOWS, TRANSCRIPTS, NODES, EDGES] {
             self.lines(name, &mut |line, place| {
-                let record = record_of(name, line, &repos, importer, &mut taken.report.changes).map_err(|why| {
-                    ReadError::Malformed {
+                let record =
+                    record_of(name, line, &repos, importer, &mut taken.report).map_err(|why| ReadError::Malformed {
                         place: place.clone(),
                         why,
-                    }
-                })?;
+                    })?;
                 match record {
                     Some(record) if taken.take(&record, &place)? => sink(record),
                     _ => Ok(()),
@@ -239,8 +247,14 @@ pub(crate) fn record_of(
     line: Value,
     repos: &BTreeMap<String, String>,
     importer: &Importer,
-    changes: &mut Changes,
+    report: &mut Report,
 ) -> Result<Option<Record>, String> {
+    let id = line.get("id").and_then(Value::as_str).unwrap_or_default();
+    let id: String = id.chars().take(ID_CHARS_MAX).collect();
+    let changes = &mut ChangeLog {
+        counts: report.changes,
+        losses: Vec::new(),
+    };
     let record = match member {
         WINDOWS => transcript::from_window(line, repos, importer, changes)?.map(Record::Session),
         TRANSCRIPTS => {
@@ -252,6 +266,24 @@ pub(crate) fn record_of(
     };
     if let Some(record) = &record {
         check(record)?;
+    }
+    report.changes = changes.counts;
+    let kind = match member {
+        WINDOWS => "session",
+        TRANSCRIPTS => "transcript",
+        NODES => "node",
+        _ => "edge",
+    };
+    for &(field, reason) in &changes.losses {
+        report.loss_count += 1;
+        if report.losses.len() < LOSSES_LISTED_MAX {
+            report.losses.push(Loss {
+                record: kind,
+                id: id.clone(),
+                field,
+                reason,
+            });
+        }
     }
     Ok(record)
 }

@@ -8,7 +8,7 @@ use waggle_memory::kind::{Confidence, Origin, Relationship};
 use waggle_memory::link::{Link, Resolution};
 
 use super::fields::{self, Object, cut, needed, take, text, texts, time, uuid};
-use super::{Changes, Importer, OURS};
+use super::{ChangeLog, Importer, OURS};
 use crate::json::why;
 use crate::shape::link::LinkShape;
 
@@ -41,7 +41,7 @@ pub(crate) fn to_line(link: &Link, tenant: &str) -> Result<Value, String> {
 }
 
 /// The link of a line; none if it leads to itself.
-pub(crate) fn from_line(line: Value, importer: &Importer, changes: &mut Changes) -> Result<Option<Link>, String> {
+pub(crate) fn from_line(line: Value, importer: &Importer, changes: &mut ChangeLog) -> Result<Option<Link>, String> {
     let mut line = fields::object(line)?;
     let mut metadata = fields::metadata(&line);
     if let Some(Value::Object(ours)) = metadata.shift_remove(OURS) {
@@ -53,15 +53,16 @@ pub(crate) fn from_line(line: Value, importer: &Importer, changes: &mut Changes)
     }
     let ends = [needed(&line, "source_id")?, needed(&line, "target_id")?];
     // The memories say how many ids were renamed.
-    let [source, target] = ends.map(|end| MemoryId::from_uuid(uuid(&end, &mut Changes::default())));
+    let [source, target] = ends.map(|end| MemoryId::from_uuid(uuid(&end, &mut ChangeLog::default())));
     if source == target {
-        changes.self_links_dropped += 1;
+        changes.counts.self_links_dropped += 1;
+        changes.record("target_id", "self_link");
         return Ok(None);
     }
     let word = needed(&line, "relationship")?.trim().to_lowercase();
     let relationship = Relationship::from_str(&word).unwrap_or(Relationship::RelatesTo);
     let replaced = relationship.word() != word;
-    changes.relationships_replaced += u64::from(replaced);
+    changes.counts.relationships_replaced += u64::from(replaced);
     let reason = match text(&metadata, "reason") {
         _ if replaced => format!("'{word}' in the imported file"),
         Ok(reason) => reason,
@@ -75,7 +76,10 @@ pub(crate) fn from_line(line: Value, importer: &Importer, changes: &mut Changes)
     };
     let created_at = time(&line, "created_at")?.unwrap_or(importer.at);
     let mut terms = texts(&line, "shared_entities").unwrap_or_default();
-    terms.truncate(TERMS_MAX);
+    if terms.len() > TERMS_MAX {
+        changes.truncated("shared_entities");
+        terms.truncate(TERMS_MAX);
+    }
     Ok(Some(Link {
         id: LinkId::from_uuid(uuid(&given, changes)),
         source,
@@ -84,10 +88,10 @@ pub(crate) fn from_line(line: Value, importer: &Importer, changes: &mut Changes)
         weight_thousandths: weight(&line)?,
         confidence: confidence(&line, &metadata),
         origin: Origin::Import,
-        reason: cut(reason, NOTE_BYTES_MAX, changes),
+        reason: cut("reason", reason, NOTE_BYTES_MAX, changes),
         shared_terms: terms
             .into_iter()
-            .map(|term| cut(term, TERM_BYTES_MAX, changes))
+            .map(|term| cut("shared_entities", term, TERM_BYTES_MAX, changes))
             .collect(),
         author: importer.author.clone(),
         created_at,
@@ -139,18 +143,19 @@ fn confidence(line: &Object, metadata: &Object) -> Confidence {
     }
 }
 
-fn resolution(metadata: &Object, ends: [MemoryId; 2], changes: &mut Changes) -> Resolution {
+fn resolution(metadata: &Object, ends: [MemoryId; 2], changes: &mut ChangeLog) -> Resolution {
     if metadata.get("resolved").and_then(Value::as_bool) != Some(true) {
         return Resolution::open();
     }
     let winner = ["winner", "winner_id"].iter().find_map(|field| {
         let text = text(metadata, field).ok().filter(|text| !text.is_empty())?;
-        Some(MemoryId::from_uuid(uuid(&text, &mut Changes::default())))
+        Some(MemoryId::from_uuid(uuid(&text, &mut ChangeLog::default())))
     });
     Resolution {
         resolved: true,
         winner: winner.filter(|winner| ends.contains(winner)),
         note: cut(
+            "resolution_note",
             text(metadata, "resolution_note").unwrap_or_default(),
             NOTE_BYTES_MAX,
             changes,

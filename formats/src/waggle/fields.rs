@@ -4,7 +4,7 @@ use serde_json::{Map, Value};
 use uuid::Uuid;
 use waggle_memory::time::Millis;
 
-use super::Changes;
+use super::ChangeLog;
 use crate::json::{self, Word};
 
 pub(crate) type Object = Map<String, Value>;
@@ -83,9 +83,9 @@ pub(crate) fn count(line: &Object, field: &str) -> Result<u32, String> {
 }
 
 /// A UUID; anything else becomes one that is made of its text, and always the same one.
-pub(crate) fn uuid(text: &str, changes: &mut Changes) -> Uuid {
+pub(crate) fn uuid(text: &str, changes: &mut ChangeLog) -> Uuid {
     Uuid::try_parse(text.trim()).unwrap_or_else(|_| {
-        changes.ids_renamed += 1;
+        changes.counts.ids_renamed += 1;
         derived(text)
     })
 }
@@ -107,12 +107,23 @@ pub(crate) fn metadata(line: &Object) -> Object {
     }
 }
 
+/// Whether a field holds anything other than null or an empty value.
+pub(crate) fn has_value(line: &Object, field: &str) -> bool {
+    match line.get(field) {
+        None | Some(Value::Null) => false,
+        Some(Value::String(text)) => !matches!(text.trim(), "" | "{}" | "[]" | "null"),
+        Some(Value::Array(items)) => !items.is_empty(),
+        Some(Value::Object(members)) => !members.is_empty(),
+        Some(_) => true,
+    }
+}
+
 /// The text, cut to `bytes_max` on a character boundary.
-pub(crate) fn cut(text: String, bytes_max: usize, changes: &mut Changes) -> String {
+pub(crate) fn cut(field: &'static str, text: String, bytes_max: usize, changes: &mut ChangeLog) -> String {
     if text.len() <= bytes_max {
         return text;
     }
-    changes.cut += 1;
+    changes.truncated(field);
     let mut text = text;
     text.truncate(text.floor_char_boundary(bytes_max));
     text

@@ -13,10 +13,10 @@ use waggle_memory::scope::Scope;
 use waggle_memory::statement::Statement;
 
 use super::fields::{self, Object, cut, derived, needed, take, text, texts, time, uuid};
-use super::{Changes, Importer, OURS};
+use super::{ChangeLog, Importer, OURS};
 use crate::check::check_metadata;
 use crate::json::{canonical, why};
-use crate::limits::{CONTENT_BYTES_MAX, LABEL_BYTES_MAX, SOURCE_PROMPT_BYTES_MAX};
+use crate::limits::{CONTENT_BYTES_MAX, LABEL_BYTES_MAX, METADATA_BYTES_MAX, SOURCE_PROMPT_BYTES_MAX};
 use crate::shape::memory::MemoryShape;
 
 /// Fields that both have.
@@ -95,17 +95,20 @@ fn evidence_line(evidence: &Evidence) -> Value {
 }
 
 /// The memory of a line.
-pub(crate) fn from_line(line: Value, importer: &Importer, changes: &mut Changes) -> Result<MemoryRecord, String> {
+pub(crate) fn from_line(line: Value, importer: &Importer, changes: &mut ChangeLog) -> Result<MemoryRecord, String> {
     let mut line = fields::object(line)?;
     let mut metadata = fields::metadata(&line);
     if let Some(Value::Object(ours)) = metadata.shift_remove(OURS) {
         return from_ours(&mut line, ours, metadata);
     }
+    if metadata.is_empty() && fields::has_value(&line, "metadata") {
+        changes.record("metadata", "invalid");
+    }
     let given = needed(&line, "id")?;
     let id = MemoryId::from_uuid(uuid(&given, changes));
     let label = needed(&line, "label")?.replace(['\n', '\r'], " ");
-    let label = cut(label, LABEL_BYTES_MAX, changes);
-    let content = cut(needed(&line, "content")?, CONTENT_BYTES_MAX, changes);
+    let label = cut("label", label, LABEL_BYTES_MAX, changes);
+    let content = cut("content", needed(&line, "content")?, CONTENT_BYTES_MAX, changes);
     let word = needed(&line, "node_type")?;
     let kind = Kind::from_str(word.trim().to_lowercase().as_str()).unwrap_or(Kind::Note);
     if id.to_string() != given.trim().to_lowercase() {
@@ -121,10 +124,19 @@ pub(crate) fn from_line(line: Value, importer: &Importer, changes: &mut Changes)
     let recorded_at = time(&line, "created_at")?.unwrap_or(importer.at);
     let stated = time(&line, "valid_from")?;
     let valid_from = stated.unwrap_or(recorded_at);
+    let valid_to = time(&line, "valid_to")?;
+    if valid_to.is_some_and(|to| to <= valid_from) {
+        changes.record("valid_to", "invalid");
+    }
     let scope = Scope {
-        project: cut(text(&line, "project")?, Scope::FIELD_BYTES_MAX, changes),
-        agent_id: cut(text(&line, "agent_id")?, Scope::FIELD_BYTES_MAX, changes),
-        session_id: cut(text(&line, "session_id")?, Scope::FIELD_BYTES_MAX, changes),
+        project: cut("project", text(&line, "project")?, Scope::FIELD_BYTES_MAX, changes),
+        agent_id: cut("agent_id", text(&line, "agent_id")?, Scope::FIELD_BYTES_MAX, changes),
+        session_id: cut(
+            "session_id",
+            text(&line, "session_id")?,
+            Scope::FIELD_BYTES_MAX,
+            changes,
+        ),
     };
     let tags = tags_of(&line, changes)?;
     let extracted = tags.iter().any(|tag| EXTRACTED.contains(&tag.as_str()));
@@ -148,7 +160,12 @@ pub(crate) fn from_line(line: Value, importer: &Importer, changes: &mut Changes)
         kind,
         tags,
         aliases,
-        source_prompt: cut(text(&line, "source_prompt")?, SOURCE_PROMPT_BYTES_MAX, changes),
+        source_prompt: cut(
+            "source_prompt",
+            text(&line, "source_prompt")?,
+            SOURCE_PROMPT_BYTES_MAX,
+            changes,
+        ),
         metadata: metadata_of(metadata, changes),
         evidence_count: u32::try_from(evidence.len()).unwrap_or(u32::MAX),
         confidence: if extracted {
@@ -158,7 +175,7 @@ pub(crate) fn from_line(line: Value, importer: &Importer, changes: &mut Changes)
         },
         valid_from,
         valid_from_stated: stated.is_some_and(|at| at != recorded_at),
-        valid_to: time(&line, "valid_to")?.filter(|to| *to > valid_from),
+        valid_to: valid_to.filter(|to| *to > valid_from),
         recorded_at,
         updated_at: time(&line, "updated_at")?.unwrap_or(recorded_at).max(recorded_at),
         version: 1,
@@ -192,15 +209,15 @@ fn from_ours(line: &mut Object, ours: Object, metadata: Object) -> Result<Memory
     Ok(shape.into())
 }
 
-fn tags_of(line: &Object, changes: &mut Changes) -> Result<Vec<String>, String> {
+fn tags_of(line: &Object, changes: &mut ChangeLog) -> Result<Vec<String>, String> {
     let mut tags: Vec<String> = texts(line, "tags")?
         .into_iter()
-        .map(|tag| cut(tag, TAG_BYTES_MAX, changes))
+        .map(|tag| cut("tags", tag, TAG_BYTES_MAX, changes))
         .collect();
     tags.sort();
     tags.dedup();
     if tags.len() > TAGS_MAX {
-        changes.cut += 1;
+        changes.truncated("tags");
         tags.truncate(TAGS_MAX);
     }
     Ok(tags)
@@ -210,21 +227,21 @@ fn aliases_of(
     line: &Object,
     content: &str,
     importer: &Importer,
-    changes: &mut Changes,
+    changes: &mut ChangeLog,
     read: impl Fn(&str) -> Statement,
 ) -> Result<Vec<Alias>, String> {
     let mut wordings = texts(line, "aliases")?;
     wordings.retain(|text| text != content);
     wordings.dedup();
     if wordings.len() > Memory::ALIASES_MAX {
-        changes.cut += 1;
+        changes.truncated("aliases");
         wordings.truncate(Memory::ALIASES_MAX);
     }
     let added_at = time(line, "updated_at")?.unwrap_or(importer.at);
     Ok(wordings
         .into_iter()
         .map(|text| {
-            let text = cut(text, CONTENT_BYTES_MAX, changes);
+            let text = cut("aliases", text, CONTENT_BYTES_MAX, changes);
             Alias {
                 exact: Some(read(&text).reading()),
                 text,
@@ -241,7 +258,7 @@ fn evidence_of(
     id: MemoryId,
     scope: &Scope,
     importer: &Importer,
-    changes: &mut Changes,
+    changes: &mut ChangeLog,
 ) -> Result<Vec<(u32, Evidence)>, String> {
     let created = time(line, "created_at")?.unwrap_or(importer.at);
     let items = match line.get("evidence_records") {
@@ -251,14 +268,19 @@ fn evidence_of(
     let mut evidence = Vec::new();
     let most = usize::try_from(Memory::EVIDENCE_KEPT_MAX).unwrap_or(usize::MAX);
     // The newest are kept.
-    changes.cut += u64::from(items.len() > most);
+    if items.len() > most {
+        changes.truncated("evidence_records");
+    }
+    if items.is_empty() && fields::has_value(line, "evidence_records") {
+        changes.record("evidence_records", "invalid");
+    }
     for item in items.iter().skip(items.len().saturating_sub(most)) {
         let Value::Object(item) = item else {
             return Err("evidence_records: expected objects".to_owned());
         };
         let words = text(item, "source_text")?;
         if words.trim().trim_end_matches('.') == PLACEHOLDER {
-            changes.evidence_dropped += 1;
+            changes.counts.evidence_dropped += 1;
             continue;
         }
         let given = text(item, "evidence_id")?;
@@ -270,14 +292,14 @@ fn evidence_of(
         let mut scope = scope.clone();
         let session = text(item, "session_id")?;
         if !session.is_empty() {
-            scope.session_id = cut(session, Scope::FIELD_BYTES_MAX, changes);
+            scope.session_id = cut("evidence_records", session, Scope::FIELD_BYTES_MAX, changes);
         }
         evidence.push(Evidence {
-            id: EvidenceId::from_uuid(uuid(&given, &mut Changes::default())),
+            id: EvidenceId::from_uuid(uuid(&given, &mut ChangeLog::default())),
             // The line names a position, no turn.
             turn: None,
             scope,
-            text: cut(words, Evidence::TEXT_BYTES_MAX, changes),
+            text: cut("evidence_records", words, Evidence::TEXT_BYTES_MAX, changes),
             observed_at: time(item, "observed_at")?.unwrap_or(created),
             author: importer.author.clone(),
         });
@@ -299,26 +321,25 @@ fn by_author(id: MemoryId, scope: &Scope, author: &Principal, at: waggle_memory:
     }
 }
 
-/// Metadata that is beyond the bounds is left out; what this import noted in it stays.
-fn metadata_of(metadata: Object, changes: &mut Changes) -> String {
-    if metadata.is_empty() {
-        return String::new();
+/// Keeps the members that fit the size and depth limits, starting with those that the import added.
+fn metadata_of(metadata: Object, changes: &mut ChangeLog) -> String {
+    let mut members: Vec<(String, Value)> = metadata.into_iter().collect();
+    members.sort_by_key(|(key, _)| !matches!(key.as_str(), "waggle_id" | "waggle_node_type" | "claimed_author"));
+    let count = members.len();
+    let mut kept = Object::new();
+    // The opening brace; each member brings its own comma or closing brace.
+    let mut bytes = 1;
+    for (key, value) in members {
+        let alone = canonical(&Value::Object(Object::from_iter([(key.clone(), value.clone())])));
+        let total = bytes + alone.len() - 1;
+        if total <= METADATA_BYTES_MAX && check_metadata(&alone).is_ok() {
+            bytes = total;
+            kept.insert(key, value);
+        }
     }
-    let text = canonical(&Value::Object(metadata.clone()));
-    if check_metadata(&text).is_ok() {
-        return text;
+    if kept.len() < count {
+        changes.truncated("metadata");
     }
-    changes.cut += 1;
-    let kept: Object = metadata
-        .into_iter()
-        .filter(|(key, value)| {
-            let noted = matches!(key.as_str(), "waggle_id" | "waggle_node_type" | "claimed_author");
-            noted
-                && value
-                    .as_str()
-                    .is_some_and(|text| text.len() <= 1_024 && !text.contains('\0'))
-        })
-        .collect();
     if kept.is_empty() {
         String::new()
     } else {

@@ -12,7 +12,7 @@ use waggle_memory::scope::Scope;
 use waggle_memory::transcript::{Session, Turn};
 
 use super::fields::{self, Object, count, cut, derived, needed, text, time, uuid};
-use super::{Changes, Importer, OURS};
+use super::{ChangeLog, Importer, OURS};
 use crate::json::{hex, why};
 use crate::limits::TURN_BYTES_MAX;
 use crate::shape::transcript::{SessionShape, TurnShape};
@@ -57,7 +57,7 @@ pub(crate) fn to_line(turn: &Turn, message: Option<Message>, tenant: &str) -> Re
 pub(crate) fn from_line(
     line: Value,
     importer: &Importer,
-    changes: &mut Changes,
+    changes: &mut ChangeLog,
 ) -> Result<(Turn, Option<Message>), String> {
     let line = fields::object(line)?;
     let mut metadata = fields::metadata(&line);
@@ -78,7 +78,7 @@ pub(crate) fn from_line(
     let pair = if pair.trim().is_empty() {
         derived(&format!("{id}/pair"))
     } else {
-        uuid(&pair, &mut Changes::default())
+        uuid(&pair, &mut ChangeLog::default())
     };
     let observed_at = time(&line, "observed_at")?.unwrap_or(importer.at);
     let role = text(&line, "role")?.trim().to_lowercase();
@@ -92,14 +92,19 @@ pub(crate) fn from_line(
         id,
         pair: PairId::from_uuid(pair),
         scope: Scope {
-            project: cut(text(&line, "project")?, Scope::FIELD_BYTES_MAX, changes),
-            agent_id: cut(text(&line, "agent_id")?, Scope::FIELD_BYTES_MAX, changes),
-            session_id: cut(text(&line, "session_id")?, Scope::FIELD_BYTES_MAX, changes),
+            project: cut("project", text(&line, "project")?, Scope::FIELD_BYTES_MAX, changes),
+            agent_id: cut("agent_id", text(&line, "agent_id")?, Scope::FIELD_BYTES_MAX, changes),
+            session_id: cut(
+                "session_id",
+                text(&line, "session_id")?,
+                Scope::FIELD_BYTES_MAX,
+                changes,
+            ),
         },
         // Whatever is neither the person nor the agent stands around the conversation.
         role: Role::from_str(&role).unwrap_or(Role::System),
         turn_index: count(&line, "turn_index")?,
-        text: cut(words, TURN_BYTES_MAX, changes),
+        text: cut("transcript_text", words, TURN_BYTES_MAX, changes),
         observed_at,
         recorded_at: observed_at,
         author: importer.author.clone(),
@@ -159,7 +164,7 @@ pub(crate) fn from_window(
     line: Value,
     repos: &BTreeMap<String, String>,
     importer: &Importer,
-    changes: &mut Changes,
+    changes: &mut ChangeLog,
 ) -> Result<Option<Session>, String> {
     let line = fields::object(line)?;
     let mut metadata = fields::metadata(&line);
@@ -168,7 +173,12 @@ pub(crate) fn from_window(
             serde_json::from_value(shape).map_err(|error| format!("metadata.{OURS}: {}", why(&error)))?;
         return Ok(Some(shape.into()));
     }
-    let session_id = cut(text(&line, "session_id")?, Scope::FIELD_BYTES_MAX, changes);
+    let session_id = cut(
+        "session_id",
+        text(&line, "session_id")?,
+        Scope::FIELD_BYTES_MAX,
+        changes,
+    );
     let title = text(&line, "title")?;
     if session_id.is_empty() || title.trim().is_empty() {
         return Ok(None);
@@ -176,10 +186,10 @@ pub(crate) fn from_window(
     let project = repos.get(&text(&line, "repo_id")?).cloned().unwrap_or_default();
     let first = time(&line, "created_at")?.unwrap_or(importer.at);
     Ok(Some(Session {
-        project: cut(project, Scope::FIELD_BYTES_MAX, changes),
+        project: cut("project", project, Scope::FIELD_BYTES_MAX, changes),
         session_id,
         agents: Vec::new(),
-        title: cut(title, Session::TITLE_BYTES_MAX, changes),
+        title: cut("title", title, Session::TITLE_BYTES_MAX, changes),
         first_used_at: first,
         last_used_at: time(&line, "updated_at")?.unwrap_or(first).max(first),
         turn_count: 0,

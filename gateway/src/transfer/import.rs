@@ -9,7 +9,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Request;
-use waggle_formats::abhi::Importer;
+use waggle_formats::abhi::{Importer, Loss};
 use waggle_formats::error::ReadError;
 use waggle_formats::{abhi, backup, waggle_json};
 use waggle_memory::meta::KeyScopes;
@@ -52,6 +52,8 @@ pub(crate) struct Done {
     pub(crate) format: &'static str,
     pub(crate) hash_verified: bool,
     pub(crate) dangling_dropped: u64,
+    pub(crate) losses: Vec<Loss>,
+    pub(crate) loss_count: u64,
     pub(crate) reply: ImportReply,
 }
 
@@ -77,7 +79,7 @@ impl FileFormat {
             return Ok(Self::Abhi);
         }
         let text = String::from_utf8_lossy(beginning);
-        if let Some(members) = text.trim_start().strip_prefix('{') {
+        if let Some(members) = text.trim_start_matches('\u{feff}').trim_start().strip_prefix('{') {
             // Only ours begin with their format. Its name alone may stand in any text of a file of Waggle's.
             let is_ours = members.trim_start().starts_with("\"format\"");
             return Ok(if is_ours { Self::Backup } else { Self::Waggle });
@@ -96,6 +98,8 @@ struct Verified {
     is_ours: bool,
     hash_verified: bool,
     dangling_dropped: u64,
+    losses: Vec<Loss>,
+    loss_count: u64,
 }
 
 /// Verifies a file and has the node take it in.
@@ -136,6 +140,8 @@ pub(crate) async fn run(app: &Arc<App>, caller: &Caller, call: &Call, import: &I
         format: format.word(),
         hash_verified: verified.hash_verified,
         dangling_dropped: verified.dangling_dropped.saturating_add(reply.dangling_dropped),
+        losses: verified.losses,
+        loss_count: verified.loss_count,
         reply,
     })
 }
@@ -179,6 +185,8 @@ fn verify(app: &App, import: &Import) -> Result<Verified, Fault> {
                 is_ours: summary.is_signed_by(|key| app.transfer.signing.is_ours(key)),
                 hash_verified: true,
                 dangling_dropped: summary.dangling_dropped,
+                losses: Vec::new(),
+                loss_count: 0,
             })
         }
         FileFormat::Abhi => {
@@ -190,6 +198,8 @@ fn verify(app: &App, import: &Import) -> Result<Verified, Fault> {
                 is_ours,
                 hash_verified: true,
                 dangling_dropped: report.changes.dangling_dropped,
+                losses: report.losses,
+                loss_count: report.loss_count,
             })
         }
         FileFormat::Waggle => {
@@ -200,6 +210,8 @@ fn verify(app: &App, import: &Import) -> Result<Verified, Fault> {
                 is_ours: false,
                 hash_verified: false,
                 dangling_dropped: report.changes.dangling_dropped,
+                losses: report.losses,
+                loss_count: report.loss_count,
             })
         }
     }

@@ -18,6 +18,8 @@ use crate::transfer::source::Source;
 const RENAMED_SHOWN: usize = 50;
 /// Conflicts that an answer names.
 const CONFLICTS_SHOWN: usize = 50;
+/// Losses that a tool result lists; the REST response lists more.
+const LOSSES_SHOWN: usize = 50;
 
 pub(super) async fn run(call: &ToolCall<'_>) -> Result<Answer, Fault> {
     let arguments = &call.arguments;
@@ -34,7 +36,8 @@ pub(super) async fn run(call: &ToolCall<'_>) -> Result<Answer, Fault> {
         },
     };
     let _permit = call.app.transfer.enter(call.caller)?;
-    let done = import(call.app, call.caller, &call.call, &wanted).await?;
+    let mut done = import(call.app, call.caller, &call.call, &wanted).await?;
+    done.losses.truncate(LOSSES_SHOWN);
     set_used(call);
     let mut answer = Answer::default();
     if let Value::Object(fields) = done_json(&done, &wanted) {
@@ -137,6 +140,10 @@ pub(crate) fn done_json(done: &Done, wanted: &Import) -> Value {
         "dry_run": wanted.dry_run,
         "commands": reply.commands,
     });
+    if done.loss_count > 0 {
+        report["loss_count"] = json!(done.loss_count);
+        report["losses"] = json!(done.losses);
+    }
     if !reply.renamed.is_empty()
         && let Some(fields) = report.as_object_mut()
     {

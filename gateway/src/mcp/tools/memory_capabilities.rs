@@ -169,7 +169,8 @@ pub(super) fn result_schema(tool: &str) -> Value {
         "import_graph_backup" => json!({
             "fields": "format nodes_created nodes_updated nodes_unchanged edges_created edges_updated edges_unchanged \
                  transcripts_created sessions_created tombstones_created dangling_edges_dropped conflict_count hash_verified \
-                 dry_run commands",
+                 dry_run commands loss_count?",
+            "losses[]?": "record id field reason",
             "conflicts[]": "record id reason fields",
             "renamed[]?": "from to",
         }),
