@@ -278,3 +278,40 @@ fn a_silent_standard_input_is_given_up_and_an_empty_transcript_needs_no_cluster(
         "{error}"
     );
 }
+
+#[test]
+fn an_object_without_messages_is_refused_however_it_is_formatted() {
+    let home = tempfile::tempdir().expect("a folder");
+    for object in [
+        json!({}),
+        json!({"session_id": "s"}),
+        json!({"history": [message('u', 0)]}),
+    ] {
+        for input in [
+            object.to_string(),
+            format!("{object:#}"),
+            format!("\u{feff}{object}\r\n\r\n"),
+        ] {
+            let (exit, error) = failure(&handoff(home.path(), &[], &input));
+            assert_eq!(exit, Some(1), "{input}");
+            assert_eq!(error["details"]["field"], "messages", "{input}");
+        }
+    }
+}
+
+#[test]
+fn the_export_never_overwrites_the_input() {
+    let home = tempfile::tempdir().expect("a folder");
+    let text = transcript("s", "u a").to_string();
+    for name in ["chat.json", "chat.md", "chat.abhi", "chat.checkpoint.json"] {
+        let file = home.path().join(name);
+        std::fs::write(&file, &text).expect("write");
+        for input in [name, "-"] {
+            let arguments = ["--input", input, "--output-path", "./chat"];
+            let (exit, error) = failure(&handoff(home.path(), &arguments, &text));
+            assert_eq!((exit, error["code"].as_str()), (Some(1), Some("invalid_arguments")));
+            assert_eq!(std::fs::read_to_string(&file).expect("read"), text);
+        }
+        std::fs::remove_file(&file).expect("remove");
+    }
+}

@@ -120,6 +120,12 @@ fn ingest(args: &Args) -> Result<Value, Failed> {
         report.skip_export("no_messages");
         return Ok(report.finish());
     }
+    if let Some(path) = export::existing_outputs(args, input.scope())
+        .iter()
+        .find(|path| input.is_stored_in(path))
+    {
+        return Err(Failed::overwrites_input(&path.display().to_string()));
+    }
     let client = args.client.public().map_err(|error| Failed::no_client(&error))?;
     send::send(&client, args, &mut input, &mut report)?;
     if args.dry_run {

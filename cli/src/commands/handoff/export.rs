@@ -38,7 +38,7 @@ struct Bundle {
 
 /// Writes everything. The error is the end of a sentence.
 pub(super) fn export(client: &Client, args: &Args, scope: &Scope) -> Result<Export, String> {
-    let prefix = args.output_path.clone().unwrap_or_else(|| default_prefix(scope));
+    let prefix = prefix_of(args, scope);
     let folder = prefix.parent().filter(|folder| !folder.as_os_str().is_empty());
     let folder = folder.unwrap_or_else(|| Path::new(".")).to_owned();
     let mut checkpoint = temporary(&folder)?;
@@ -53,6 +53,10 @@ pub(super) fn export(client: &Client, args: &Args, scope: &Scope) -> Result<Expo
     let mut files = Files {
         checkpoint_path: with_ending(&prefix, "abhi"),
         checkpoint_scope: scope_word(scope).to_owned(),
+        warnings: existing_outputs(args, scope)
+            .iter()
+            .map(|path| format!("replaced the existing file {}", path.display()))
+            .collect(),
         ..Files::default()
     };
     for (format, word, ending) in [
@@ -83,6 +87,25 @@ pub(super) fn export(client: &Client, args: &Args, scope: &Scope) -> Result<Expo
     let manifest = manifest(scope, &files, &sha256, bytes);
     write(&folder, &files.manifest_path, format!("{manifest:#}\n").as_bytes())?;
     Ok(Export::Written(Box::new(files)))
+}
+
+/// The files that an export would replace.
+pub(super) fn existing_outputs(args: &Args, scope: &Scope) -> Vec<PathBuf> {
+    let prefix = prefix_of(args, scope);
+    let bundles: &[&str] = match args.export_format {
+        ExportFormat::Markdown => &["md"],
+        ExportFormat::Json => &["json"],
+        ExportFormat::Both => &["md", "json"],
+    };
+    let endings = bundles.iter().copied().chain(["abhi", "checkpoint.json"]);
+    endings
+        .map(|ending| with_ending(&prefix, ending))
+        .filter(|path| path.is_file())
+        .collect()
+}
+
+fn prefix_of(args: &Args, scope: &Scope) -> PathBuf {
+    args.output_path.clone().unwrap_or_else(|| default_prefix(scope))
 }
 
 fn fetch_checkpoint(client: &Client, scope: &Scope, out: &mut File) -> anyhow::Result<()> {
@@ -219,7 +242,8 @@ fn persist(file: NamedTempFile, path: &Path) -> Result<(), String> {
         .map_err(|error| format!("write {}: {error}", path.display()))
 }
 
-fn digest(file: &mut File) -> io::Result<(String, u64)> {
+/// The SHA-256 and the length of a file.
+pub(super) fn digest(file: &mut File) -> io::Result<(String, u64)> {
     file.rewind()?;
     let (mut hasher, mut bytes, mut piece) = (Sha256::new(), 0, vec![0; 64 * 1024]);
     loop {

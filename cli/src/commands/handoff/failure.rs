@@ -6,6 +6,7 @@ use serde_json::{Map, Value, json};
 use waggle_gateway::handoff::Problem;
 
 use crate::failure::{self, Failure};
+use crate::output::print_error;
 
 /// The caller changes the input or the arguments.
 const INPUT: u8 = 1;
@@ -43,6 +44,12 @@ impl Failed {
         let line = text.lines().next().unwrap_or_default();
         let message = line.strip_prefix("error: ").unwrap_or(line);
         Self::new(INPUT, "invalid_arguments", format!("{message}; --help lists all flags"))
+    }
+
+    pub(super) fn overwrites_input(path: &str) -> Self {
+        let message =
+            format!("the export would overwrite the input {path}; nothing was stored; use another --output-path");
+        Self::new(INPUT, "invalid_arguments", message).with("path", path)
     }
 
     pub(super) fn malformed(line: usize, column: usize, why: &str) -> Self {
@@ -150,7 +157,7 @@ impl Failed {
 
     /// Shows it and gives the exit code.
     pub(super) fn report(&self) -> ExitCode {
-        eprintln!("{}", self.json());
+        print_error(&self.json().to_string());
         ExitCode::from(self.exit)
     }
 

@@ -9,15 +9,17 @@ mod spool;
 use std::collections::HashMap;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Read as _, Seek as _};
+use std::path::Path;
 
 use serde::de::IgnoredAny;
 use serde_json::Value;
 use waggle_gateway::handoff::{
-    Ignored, Malformed, Message, Scope, Transcript, check_scope_part, read_document, read_message, read_scope,
+    Ignored, Malformed, Message, Problem, Scope, Transcript, check_scope_part, read_document, read_message, read_scope,
 };
 use waggle_memory::handoff::{Named, content_of, identity_of};
 use waggle_memory::time::Millis;
 
+use super::export::digest;
 use super::failure::Failed;
 use super::{Args, InputFormat};
 
@@ -35,6 +37,8 @@ pub(super) struct Input {
     with_ids: bool,
     ignored: Ignored,
     now: Millis,
+    /// SHA-256 and length of the raw input.
+    checksum: (String, u64),
 }
 
 enum Source {
@@ -55,10 +59,22 @@ pub(super) fn read(args: &Args) -> Result<Input, Failed> {
         }
     }
     let mut spooled = spool::spool(args)?;
+    let checksum = digest(&mut spooled).map_err(unreadable)?;
+    spooled.rewind().map_err(unreadable)?;
     let mut input = match format_of(args.input_format, &mut spooled)? {
-        InputFormat::Ndjson => lines(spooled, now)?,
-        _ => document(spooled, now)?,
+        InputFormat::Ndjson => lines(spooled, checksum, now)?,
+        _ => document(spooled, checksum, now)?,
     };
+    // A lone object is a document without `messages`, unless NDJSON was requested and it holds only a scope.
+    let may_be_empty = matches!(input.source, Source::Messages(_))
+        || (args.input_format == InputFormat::Ndjson && input.ignored.warnings().is_empty());
+    if input.count == 0 && !may_be_empty {
+        return Err(Failed::problem(&Problem {
+            index: None,
+            field: "messages".to_owned(),
+            why: "is missing".to_owned(),
+        }));
+    }
     let scope = &mut input.scope;
     for (place, given) in [
         (&mut scope.project, &args.project),
@@ -99,7 +115,7 @@ fn format_of(asked: InputFormat, spooled: &mut File) -> Result<InputFormat, Fail
     }
     drop(reader);
     spooled.rewind().map_err(unreadable)?;
-    let members: Result<HashMap<String, IgnoredAny>, _> = serde_json::from_slice(&first);
+    let members: Result<HashMap<String, IgnoredAny>, _> = serde_json::from_slice(without_bom(&first));
     Ok(match members {
         Ok(members) if !members.contains_key("messages") => InputFormat::Ndjson,
         _ => InputFormat::Json,
@@ -110,7 +126,7 @@ fn unreadable(error: std::io::Error) -> Failed {
     Failed::internal(format!("read the spooled input: {error}"))
 }
 
-fn document(mut spooled: File, now: Millis) -> Result<Input, Failed> {
+fn document(mut spooled: File, checksum: (String, u64), now: Millis) -> Result<Input, Failed> {
     let mut bytes = Vec::new();
     spooled.read_to_end(&mut bytes).map_err(unreadable)?;
     let text = text_of(&bytes, 1)?;
@@ -133,10 +149,11 @@ fn document(mut spooled: File, now: Millis) -> Result<Input, Failed> {
         source: Source::Messages(messages),
         ignored,
         now,
+        checksum,
     })
 }
 
-fn lines(spooled: File, now: Millis) -> Result<Input, Failed> {
+fn lines(spooled: File, checksum: (String, u64), now: Millis) -> Result<Input, Failed> {
     let mut input = Input {
         scope: Scope::default(),
         source: Source::Lines(spooled),
@@ -144,6 +161,7 @@ fn lines(spooled: File, now: Millis) -> Result<Input, Failed> {
         with_ids: false,
         ignored: Ignored::default(),
         now,
+        checksum,
     };
     let (mut scope, mut ignored) = (Scope::default(), Ignored::default());
     let (mut seen, mut count) = (Identities::default(), 0);
@@ -174,7 +192,12 @@ fn is_scope(value: &Value) -> bool {
         .is_some_and(|fields| !fields.contains_key("role") && !fields.contains_key("content"))
 }
 
+fn without_bom(bytes: &[u8]) -> &[u8] {
+    bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes)
+}
+
 fn text_of(bytes: &[u8], first_line: usize) -> Result<&str, Failed> {
+    let bytes = without_bom(bytes);
     std::str::from_utf8(bytes).map_err(|error| {
         let good = bytes.get(..error.valid_up_to()).unwrap_or_default();
         let line = good.iter().filter(|byte| **byte == b'\n').count();
@@ -186,6 +209,13 @@ fn text_of(bytes: &[u8], first_line: usize) -> Result<&str, Failed> {
 impl Input {
     pub(super) fn scope(&self) -> &Scope {
         &self.scope
+    }
+
+    /// Whether the file holds this input. Comparing contents also covers links and input that came through a pipe.
+    pub(super) fn is_stored_in(&self, path: &Path) -> bool {
+        File::open(path)
+            .and_then(|mut file| digest(&mut file))
+            .is_ok_and(|found| found == self.checksum)
     }
 
     pub(super) fn count(&self) -> usize {
