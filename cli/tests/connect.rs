@@ -339,3 +339,42 @@ fn a_file_that_held_a_key_gets_its_mode_back() {
     assert_eq!(fs::read_to_string(&file).expect("read"), "{\"theme\": \"dark\"}");
     assert_eq!(mode(), 0o644);
 }
+
+#[test]
+fn disconnect_restores_an_earlier_entry_of_the_same_name() {
+    let command = "{\"theme\": \"dark\", \"mcpServers\": {\"waggle\": { /* mine */ \"command\": \"old\" }}}\n";
+    let remote = r#"{"theme":"dark","mcpServers":{"waggle":{"url":"u","headers":{"Authorization":"Bearer wg_a"}}}}"#;
+    let tables = "theme = 'dark'\n\n[mcp_servers.waggle]\nwait = 1.5 # mine\n\n[mcp_servers.waggle.env]\nA = 'b'\n";
+    for (client, name, before) in [
+        ("cursor", ".cursor/mcp.json", command),
+        ("cursor", ".cursor/mcp.json", remote),
+        ("codex", ".codex/config.toml", tables),
+    ] {
+        for theme in ["dark", "light"] {
+            let home = tempfile::tempdir().expect("home");
+            let file = home.path().join(name);
+            let read = || fs::read_to_string(&file).expect("read");
+            fs::create_dir_all(file.parent().expect("a folder")).expect("directory");
+            fs::write(&file, before).expect("write");
+            assert!(stdout(&connect(home.path(), &["connect", client])).contains("replaces the existing entry"));
+            // More changes than backups are kept.
+            for variable in ["A", "B", "C", "D", "E", "F"] {
+                connect(home.path(), &["connect", client, "--key-env", variable]);
+            }
+            fs::write(&file, read().replace("dark", theme)).expect("write");
+            for _ in 0..2 {
+                assert!(connect(home.path(), &["disconnect", client]).status.success());
+                assert_eq!(read(), before.replace("dark", theme));
+            }
+        }
+    }
+}
+
+#[test]
+fn disconnect_does_not_restore_an_entry_that_connect_wrote() {
+    let home = tempfile::tempdir().expect("home");
+    connect(home.path(), &["connect", "cursor"]);
+    connect(home.path(), &["connect", "cursor", "--key-in-file"]);
+    connect(home.path(), &["disconnect", "cursor"]);
+    assert!(!home.path().join(".cursor/mcp.json").exists());
+}

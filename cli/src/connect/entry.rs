@@ -88,11 +88,29 @@ impl Entry {
     /// The text without the entry, whatever it says; `before` is how the file was before we first wrote it, if known.
     pub(crate) fn remove(&self, text: &str, before: Option<&str>) -> Result<String, Malformed> {
         let made = |path: &[&str]| before.is_none_or(|before| matches!(jsonc::get(before, path), Ok(None)));
-        let mut text = self.place.remove(text, &made)?;
+        self.remove_item(&self.place.remove(text, &made)?, before)
+    }
+
+    /// The text with the entry as it is written in `before`.
+    pub(crate) fn restore(&self, text: &str, before: &str) -> Result<String, Malformed> {
+        let text = match self.place {
+            Place::Json(_) => jsonc::copy(text, before, &self.place.path())?,
+            Place::Toml(outer) => toml::copy(text, before, outer, NAME)?,
+        };
+        // The earlier entry may use the same prompt.
+        if self.remove_item(before, Some(before))? != before {
+            return Ok(text);
+        }
+        self.remove_item(&text, Some(before))
+    }
+
+    /// The text without the list item that belongs to the entry.
+    pub(crate) fn remove_item(&self, text: &str, before: Option<&str>) -> Result<String, Malformed> {
+        let mut text = text.to_owned();
         if let Some(item) = &self.item {
             text = jsonc::remove_item(&text, item.list, PROMPT_ID)?;
             let empty = jsonc::get(&text, &[item.list])?.is_some_and(|all| all.as_array().is_some_and(Vec::is_empty));
-            if empty && made(&[item.list]) {
+            if empty && before.is_none_or(|before| matches!(jsonc::get(before, &[item.list]), Ok(None))) {
                 text = jsonc::remove(&text, &[item.list])?;
             }
         }

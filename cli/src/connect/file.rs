@@ -199,6 +199,22 @@ pub(crate) fn backups(path: &Path) -> Vec<PathBuf> {
     found
 }
 
+/// Where a file is copied before an entry of the user is replaced. Unlike backups, this copy is never rotated out.
+pub(crate) fn previous_path(path: &Path) -> PathBuf {
+    let path = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
+    beside(&path, ".waggle-previous")
+}
+
+/// Writes that copy, readable by its owner only, or removes it.
+pub(crate) fn set_previous(path: &Path, text: Option<&str>) -> Result<(), FileError> {
+    let copy = previous_path(path);
+    match text {
+        Some(text) => replace(&copy, text, 0o600),
+        None if copy.exists() => fs::remove_file(&copy).map_err(io_error("remove", &copy)),
+        None => Ok(()),
+    }
+}
+
 /// A failure here leaves a file too many, which the next change removes.
 fn remove_old_backups(path: &Path) {
     for old in backups(path).into_iter().skip(BACKUPS_MAX) {

@@ -19,7 +19,23 @@ const BOM: char = '\u{feff}';
 
 /// The value at a path of property names; None where a step is missing.
 pub(crate) fn get(text: &str, path: &[&str]) -> Result<Option<Value>, Malformed> {
-    let body = without_bom(text);
+    find(without_bom(text), path, to_value)
+}
+
+/// Replaces the value at a path with the one in `source`, comments included. Does nothing if either lacks it.
+pub(crate) fn copy(text: &str, source: &str, path: &[&str]) -> Result<String, Malformed> {
+    let source = without_bom(source);
+    let from = find(source, path, |value| span(value.range()))?;
+    let written = from.and_then(|range| source.get(range));
+    edit(text, |body, _| {
+        Ok(match (find(body, path, |value| span(value.range()))?, written) {
+            (Some(range), Some(written)) => vec![Splice::replace(range, written.to_owned())],
+            _ => Vec::new(),
+        })
+    })
+}
+
+fn find<T>(body: &str, path: &[&str], read: impl FnOnce(&Ast<'_>) -> T) -> Result<Option<T>, Malformed> {
     let Some(root) = parse(body)? else { return Ok(None) };
     let mut at = &root;
     for (depth, name) in path.iter().enumerate() {
@@ -29,7 +45,7 @@ pub(crate) fn get(text: &str, path: &[&str]) -> Result<Option<Value>, Malformed>
             None => return Ok(None),
         }
     }
-    Ok(Some(to_value(at)))
+    Ok(Some(read(at)))
 }
 
 /// Sets the value at a path, making the objects on the way.

@@ -62,7 +62,7 @@ pub(crate) fn connect(client: &Client, target: &Target, text: &str) -> Result<St
     };
     let other = client.entry(&Target { way, ..target.clone() }, text);
     let cleared = match &other.item {
-        Some(_) if entry.item.is_none() => other.remove(text, Some(text))?,
+        Some(_) if entry.item.is_none() => other.remove_item(text, Some(text))?,
         _ => text.to_owned(),
     };
     entry.write(&cleared)

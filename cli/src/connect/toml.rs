@@ -89,6 +89,39 @@ pub(crate) fn remove(text: &str, outer: &str, name: &str) -> Result<String, Malf
     Ok(lines.restore(&cut.unwrap_or(edited)))
 }
 
+/// Replaces `[outer.name]` with the one in `source`, comments included. Does nothing if either lacks it.
+pub(crate) fn copy(text: &str, source: &str, outer: &str, name: &str) -> Result<String, Malformed> {
+    let lines = Lines::of(text)?;
+    let mut document = parse(&lines.body)?;
+    let source = parse(&Lines::of(source)?.body)?;
+    let from = outer_of(&source, outer)?.and_then(|tables| tables.get(name));
+    let tables = document.get_mut(outer).and_then(Item::as_table_like_mut);
+    if let (Some(from), Some(to)) = (from, tables.and_then(|tables| tables.get_mut(name))) {
+        let replaced = std::mem::replace(to, from.clone());
+        match (replaced.as_table(), to.as_table_mut()) {
+            (Some(replaced), Some(table)) => {
+                *table.decor_mut() = replaced.decor().clone();
+                move_to(table, replaced.position());
+            }
+            _ => {
+                *to = from
+                    .clone()
+                    .into_value()
+                    .map_or_else(std::convert::identity, Item::Value)
+            }
+        }
+    }
+    Ok(lines.restore(&document.to_string()))
+}
+
+/// Gives a table and its subtables one position, so that they are written together.
+fn move_to(table: &mut Table, position: Option<isize>) {
+    table.set_position(position);
+    for inner in table.iter_mut().filter_map(|(_, item)| item.as_table_mut()) {
+        move_to(inner, position);
+    }
+}
+
 /// The lines of `[outer.name]`, from its header to its last field.
 fn lines_of(body: &str, outer: &str, name: &str) -> Option<std::ops::Range<usize>> {
     let header = format!("[{outer}.{name}]");

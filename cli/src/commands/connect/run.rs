@@ -1,5 +1,7 @@
 //! The work of the two commands: look, plan, show or save, say what comes next.
 
+mod undo;
+
 use std::path::{Path, PathBuf};
 
 use anyhow::Result;
@@ -13,7 +15,7 @@ use crate::connect::clients::{ALL, Client, claude_desktop};
 use crate::connect::diff;
 use crate::connect::file::{self, Change};
 use crate::connect::places::Places;
-use crate::connect::plan::{self, Removal, State};
+use crate::connect::plan::{self, State};
 use crate::connect::target::{Target, Way};
 use crate::failure;
 
@@ -45,7 +47,7 @@ pub(crate) fn connect(args: Connect) -> Result<()> {
 
 pub(crate) fn disconnect(args: Disconnect) -> Result<()> {
     let places = places()?;
-    // The entry is known by its name and place; what it says does not matter.
+    // The entry is recognised by its name, place and shape; address and key do not matter.
     let target = Target {
         url: String::new(),
         variable: "WAGGLE_KEY".to_owned(),
@@ -208,8 +210,13 @@ impl<'a> Job<'a> {
             Ok(after) => after,
             Err(at) => return Line::malformed(self.client, path, at),
         };
+        let notice = match self.keep_previous(target, &path, before, &after) {
+            Ok(notice) => notice,
+            Err(error) => return Line::failed(self.client, Some(path), error.to_string(), failure::GENERAL),
+        };
         let mut line = self.save(path, text.as_deref(), Some(&after), secret);
         if line.problem.is_none() {
+            line.warnings.extend(notice);
             line.state = match &text {
                 _ if !self.dry_run => State::Connected,
                 None => State::Absent,
@@ -270,34 +277,6 @@ impl<'a> Job<'a> {
             );
         }
         None
-    }
-
-    fn disconnect(&self, target: &Target) -> Line {
-        let (path, text) = match self.read() {
-            Ok(found) => found,
-            Err(line) => return *line,
-        };
-        let Some(text) = text else {
-            return Line::new(self.client, Some(path), State::Absent);
-        };
-        let backups: Vec<String> = file::backups(&path)
-            .iter()
-            .filter_map(|path| file::read(path).ok().flatten())
-            .collect();
-        let after = match plan::disconnect(self.client, target, &text, &backups) {
-            Ok(Removal::Nothing) => return Line::new(self.client, Some(path), State::Absent),
-            Ok(Removal::Text(after)) => Some(after),
-            Ok(Removal::Delete) => None,
-            Err(at) => return Line::malformed(self.client, path, at),
-        };
-        let mut line = self.save(path.clone(), Some(&text), after.as_deref(), false);
-        // The key is gone, and with it the reason for a private file.
-        if line.changed
-            && let Err(error) = file::restore_mode(&path)
-        {
-            line.warnings.push(error.to_string());
-        }
-        line
     }
 
     fn save(&self, path: PathBuf, before: Option<&str>, after: Option<&str>, secret: bool) -> Line {
