@@ -1,5 +1,6 @@
 //! From clauses to drafts: classifies, names and dates them, and finds their entities.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use super::classify::{Class, classify};
@@ -9,6 +10,7 @@ use super::faults::{faulted, is_rival};
 use super::label::label;
 use super::links::{Facts, links};
 use super::names::{Entity, code, introduced};
+use super::own_output::mask_own_output;
 use super::parts::parts;
 use super::secrets::secrets;
 use super::split::{Joint, Piece, pieces};
@@ -65,7 +67,13 @@ impl Collected {
         self.redactions = self
             .redactions
             .saturating_add(u32::try_from(hidden.len()).unwrap_or(u32::MAX));
-        let found = pieces(text, day_of(said.observed_at));
+        // Text that its author submits as memories is taken as given.
+        let source = if said.keep_all {
+            Cow::Borrowed(text)
+        } else {
+            mask_own_output(text)
+        };
+        let found = pieces(&source, day_of(said.observed_at));
         let first_sentence = self.sentences;
         // Where the draft of each piece stands.
         let mut places: Vec<Option<usize>> = vec![None; found.len()];

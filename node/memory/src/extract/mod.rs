@@ -13,6 +13,7 @@ mod faults;
 mod label;
 mod links;
 mod names;
+mod own_output;
 mod parts;
 mod preferences;
 pub mod secrets;
@@ -23,6 +24,7 @@ use std::fmt;
 
 use collect::{Collected, Said};
 pub(crate) use links::content_words;
+pub use own_output::mask_own_output;
 
 use crate::kind::{Confidence, Kind, Relationship};
 use crate::statement::Statement;
@@ -30,7 +32,7 @@ use crate::time::Millis;
 
 /// Version of the rules, kept on each extracted memory. 2: a use for a purpose also claims the use as such, so that a plain
 /// "we no longer use X" ends it.
-pub const RULES_VERSION: u32 = 4;
+pub const RULES_VERSION: u32 = 5;
 
 /// Most drafts of one turn.
 pub const DRAFTS_PER_TURN_MAX: usize = 64;
@@ -133,7 +135,7 @@ impl fmt::Display for TooManyPieces {
 
 impl std::error::Error for TooManyPieces {}
 
-/// The memories of one turn.
+/// The memories of one turn. Waggle's own output in a message is skipped.
 pub fn extract(input: &ExtractInput<'_>) -> Extraction {
     let said = Said {
         author: input.author,
