@@ -4,6 +4,7 @@
 mod cut;
 
 use serde_json::{Map, Value, json};
+use waggle_memory::passage::PassageFinder;
 
 use crate::cursor::Left;
 use crate::mcp::text;
@@ -96,6 +97,8 @@ pub(crate) struct Answer {
     pub(crate) more: bool,
     /// The state that was read; goes into the cursor.
     pub(crate) read_stamp: i64,
+    /// Selects what to keep of an item that exceeds the budget.
+    pub(crate) passages: PassageFinder,
     /// A file that is fetched elsewhere.
     pub(crate) link: Option<Link>,
 }
@@ -294,7 +297,7 @@ impl Answer {
                 fields.is_some_and(|fields| fields.shift_remove("conflicts").is_some())
             };
             if !dropped
-                && !cut_longest(&mut item.value, over)
+                && !cut_longest(&mut item.value, over, &self.passages)
                 && item.also.pop().is_none()
                 && !drop_longest_list(&mut item.value)
             {
@@ -316,7 +319,7 @@ impl Answer {
                 return built;
             }
             let mut head = Value::Object(std::mem::take(&mut self.head));
-            let cut = cut_longest(&mut head, over) || drop_longest_list(&mut head);
+            let cut = cut_longest(&mut head, over, &PassageFinder::default()) || drop_longest_list(&mut head);
             if let Value::Object(fields) = head {
                 self.head = fields;
             }

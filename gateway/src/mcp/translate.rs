@@ -10,7 +10,7 @@ use waggle_proto::wire;
 use crate::mcp::result::{is_empty, shorten};
 
 /// Content in lists.
-const BRIEF_CONTENT_BYTES: usize = 600;
+pub(crate) const BRIEF_CONTENT_BYTES: usize = 600;
 
 /// Tags that the system keeps for itself; hidden in lists.
 const BOOKKEEPING: [&str; 18] = [

@@ -30,8 +30,10 @@ pub mod handoff;
 pub mod invariant;
 
 pub mod extract;
+pub mod passage;
 pub mod rank;
 pub mod read;
 pub mod record;
+pub mod search_words;
 pub mod time_words;
 pub mod topics;

@@ -1,11 +1,12 @@
 //! What is taken from an item that is too large by itself: text first, then lists, then all but its name.
 
 use serde_json::Value;
+use waggle_memory::passage::PassageFinder;
 
 use super::{Item, UNCUT_BYTES};
 
 /// Shortens the longest string inside by about `over` bytes, and at least by a little. False when none is long.
-pub(super) fn cut_longest(value: &mut Value, over: usize) -> bool {
+pub(super) fn cut_longest(value: &mut Value, over: usize, passages: &PassageFinder) -> bool {
     fn longest(value: &mut Value) -> Option<&mut String> {
         match value {
             Value::String(text) => Some(text),
@@ -22,12 +23,7 @@ pub(super) fn cut_longest(value: &mut Value, over: usize) -> bool {
         .len()
         .saturating_sub((over / 2).max(8))
         .max(UNCUT_BYTES.saturating_sub(4));
-    let mut end = target;
-    while !text.is_char_boundary(end) {
-        end -= 1;
-    }
-    text.truncate(end);
-    text.push('…');
+    *text = passages.excerpt(text, target);
     true
 }
 

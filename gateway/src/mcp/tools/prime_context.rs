@@ -1,11 +1,13 @@
 //! The brief for a new conversation or a task.
 
 use serde_json::Value;
+use waggle_memory::passage::PassageFinder;
 use waggle_proto::wire::{PrimeReply, PrimeRequest};
 
 use super::ToolCall;
 use super::get_related::unseen;
 use crate::fault::Fault;
+use crate::mcp::excerpts;
 use crate::mcp::result::{Answer, Attached, Item, Needs, Place};
 use crate::mcp::translate::{self, Fields};
 use crate::route::timed;
@@ -39,7 +41,10 @@ pub(super) async fn run(call: &ToolCall<'_>) -> Result<Answer, Fault> {
 }
 
 fn answer(call: &ToolCall<'_>, reply: &PrimeReply) -> Answer {
-    let mut answer = Answer::default();
+    let mut answer = Answer {
+        passages: PassageFinder::new(call.arguments.text("query")),
+        ..Answer::default()
+    };
     let count: usize = reply.sections.iter().map(|section| section.items.len()).sum();
     answer.put_some("project", reply.project.as_str());
     if call.walk.is_none() {
@@ -70,7 +75,7 @@ fn answer(call: &ToolCall<'_>, reply: &PrimeReply) -> Answer {
         ..Item::listed("conflicts", translate::conflict(link), &link.id)
     });
     items.splice(first_round..first_round, conflicts);
-    items.extend(nodes(reply, &spoken));
+    items.extend(nodes(reply, &spoken, &answer.passages));
     items.extend(reply.turns.iter().map(|turn| Item {
         id: None,
         ..Item::listed("replay_hits", translate::turn_hit(turn), &turn.turn_id)
@@ -124,10 +129,10 @@ fn section_lines(reply: &PrimeReply) -> (Vec<Item>, Vec<Vec<u8>>) {
 }
 
 /// What sections quote is not said twice: such nodes come without their content.
-fn nodes(reply: &PrimeReply, spoken: &[Vec<u8>]) -> Vec<Item> {
+fn nodes(reply: &PrimeReply, spoken: &[Vec<u8>], passages: &PassageFinder) -> Vec<Item> {
     let node = |hit: &waggle_proto::wire::NodeHit| {
         let memory = hit.memory.as_ref()?;
-        let mut value = translate::node_hit(hit);
+        let mut value = excerpts::node_hit(hit, passages);
         if let (true, Value::Object(fields)) = (spoken.contains(&memory.id), &mut value) {
             fields.shift_remove("content");
             fields.shift_remove("content_truncated");

@@ -2,6 +2,7 @@
 
 use serde_json::json;
 use waggle_memory::kind::Kind;
+use waggle_memory::passage::PassageFinder;
 use waggle_proto::wire::query_request::Mode;
 use waggle_proto::wire::{self, QueryReply, QueryRequest};
 
@@ -10,7 +11,7 @@ use super::get_related::unseen;
 use crate::cursor::Left;
 use crate::fault::Fault;
 use crate::mcp::result::{Answer, Attached, Count, Item, Needs, shorten};
-use crate::mcp::translate;
+use crate::mcp::{excerpts, translate};
 use crate::route::timed;
 
 /// As much of the question as is repeated.
@@ -83,6 +84,7 @@ fn answer(call: &ToolCall<'_>, reply: &QueryReply) -> Answer {
     let arguments = &call.arguments;
     let mut answer = Answer {
         lists: vec!["nodes", "edges", "replay_hits"],
+        passages: PassageFinder::new(arguments.text("query")),
         ..Answer::default()
     };
     answer.put("query", shorten(arguments.text("query"), ECHO_BYTES_MAX).0);
@@ -122,7 +124,7 @@ fn answer(call: &ToolCall<'_>, reply: &QueryReply) -> Answer {
         answer.put("read_at", call.app.read_points.seal(point, call.tenant()));
         answer.read_stamp = point.stamp;
     }
-    answer.items = unseen(items(reply), call.walk.as_ref());
+    answer.items = unseen(items(reply, &answer.passages), call.walk.as_ref());
     if let Some(walk) = &call.walk {
         keep_what_is_left(&mut answer.items, walk.left);
     }
@@ -131,13 +133,13 @@ fn answer(call: &ToolCall<'_>, reply: &QueryReply) -> Answer {
 }
 
 /// Hits in the order of their ranking; what the ranking does not name, such as supporting memories, comes after.
-fn items(reply: &QueryReply) -> Vec<Item> {
+fn items(reply: &QueryReply, passages: &PassageFinder) -> Vec<Item> {
     let mut nodes: Vec<Option<Item>> = reply
         .nodes
         .iter()
         .map(|hit| {
             let memory = hit.memory.as_ref()?;
-            let item = Item::listed("nodes", translate::node_hit(hit), &memory.id);
+            let item = Item::listed("nodes", excerpts::node_hit(hit, passages), &memory.id);
             Some(Item {
                 count: Count::Node,
                 hash: wire::short_hash(false, &memory.id),
@@ -149,7 +151,8 @@ fn items(reply: &QueryReply) -> Vec<Item> {
         .turns
         .iter()
         .map(|turn| {
-            let item = Item::listed("replay_hits", translate::turn_hit(turn), &turn.turn_id);
+            let value = excerpts::turn_hit(turn, &reply.nodes, passages);
+            let item = Item::listed("replay_hits", value, &turn.turn_id);
             Some(Item {
                 id: None,
                 count: Count::Turn,

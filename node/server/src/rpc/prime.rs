@@ -7,6 +7,7 @@ use waggle_memory::id::MemoryId;
 use waggle_memory::kind::{Confidence, Kind};
 use waggle_memory::link::Link;
 use waggle_memory::memory::{Memory, State};
+use waggle_memory::passage::PassageFinder;
 use waggle_memory::scope::Scope;
 use waggle_memory::tables::typed::TenantRows;
 use waggle_memory::time::Millis;
@@ -204,8 +205,9 @@ impl Brief {
             .iter()
             .flat_map(|(_, a, b)| [a.clone(), b.clone()])
             .collect();
+        let passages = PassageFinder::new(&request.query);
         for (title, memories) in &self.sections {
-            let items = memories.iter().map(line).collect();
+            let items = memories.iter().map(|memory| line(memory, &passages)).collect();
             sections.push(PrimeSection {
                 title: (*title).to_owned(),
                 items,
@@ -326,10 +328,15 @@ fn conflict_line(link: &Link, a: &Memory, b: &Memory) -> PrimeItem {
     }
 }
 
-fn line(memory: &Memory) -> PrimeItem {
+fn line(memory: &Memory, passages: &PassageFinder) -> PrimeItem {
+    let bytes_max = LINE_BYTES_MAX - 40;
+    let mut text = memory.content.split_whitespace().collect::<Vec<_>>().join(" ");
+    if text.len() > bytes_max {
+        text = passages.excerpt(&text, bytes_max - '…'.len_utf8());
+    }
     PrimeItem {
         memory_id: memory.id.bytes().to_vec(),
-        text: short(&memory.content, LINE_BYTES_MAX - 40),
+        text,
     }
 }
 
