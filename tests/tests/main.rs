@@ -16,6 +16,7 @@ mod many_clients;
 mod mishaps;
 mod moves;
 mod recall;
+mod recall_content;
 mod repeats;
 mod rest_edit;
 mod round_trips;

@@ -25,6 +25,7 @@ mod replay;
 mod resolve;
 mod scoped;
 mod scopes;
+mod source_turns;
 mod stats;
 mod store_link;
 pub(crate) mod store_memory;

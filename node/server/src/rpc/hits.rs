@@ -15,6 +15,7 @@ use waggle_proto::wire::{self, FusionHit, HitExplain, NodeHit, TurnHit};
 use waggle_recall::index::Hit;
 
 use super::related::Walk;
+use super::source_turns;
 use super::views;
 use super::within::Within;
 
@@ -60,14 +61,15 @@ pub(super) struct Shown {
 
 impl Assembly {
     pub(super) fn assemble(&self, rows: TenantRows<'_>, hits: Vec<Hit>, shown_before: &BTreeSet<u32>) -> Shown {
+        let hits = source_turns::restore(rows, hits, self.nodes_max, self.at);
         let mut shown = Shown::default();
         let mut placed: BTreeSet<MemoryId> = BTreeSet::new();
         // Of all pages, so that a later one goes on with the walk of the first.
         let mut seeds: Vec<MemoryId> = Vec::new();
         let last = hits.last().map_or(0.0, |hit| hit.score);
         let best = hits.first().map_or(0.0, |hit| hit.score);
-        // What has ended since stands behind what has not.
-        let mut ended: Vec<(TurnHit, f32)> = Vec::new();
+        // Superseded turns and echoes of our own output rank after all other hits.
+        let mut demoted: Vec<(TurnHit, f32)> = Vec::new();
         for hit in hits {
             if let Item::Memory(id) = hit.item
                 && seeds.len() < SEEDS_MAX
@@ -96,8 +98,8 @@ impl Assembly {
                         let superseded = hit.superseded || self.matching_part_ended(rows, &turn);
                         let mut found = turn_hit(&turn, &hit, superseded, self.explain);
                         found.memory_ids = self.shown_of(rows, &turn);
-                        if superseded {
-                            ended.push((found, hit.score));
+                        if superseded || source_turns::is_echo(&turn.text, &self.words) {
+                            demoted.push((found, hit.score));
                         } else {
                             shown.ranking.push(fusion(true, &id.bytes(), hit.score));
                             shown.turns.push(found);
@@ -107,7 +109,7 @@ impl Assembly {
                 _ => shown.more = true,
             }
         }
-        for (turn, score) in ended {
+        for (turn, score) in demoted {
             if shown.turns.len() < self.turns_max {
                 shown.ranking.push(fusion(true, &turn.turn_id, score.min(last)));
                 shown.turns.push(turn);
