@@ -9,4 +9,5 @@ mod dev;
 mod handoff;
 mod migrate;
 mod older;
+mod recheck;
 mod two_processes;

@@ -1,5 +1,7 @@
 //! `waggle memory`: a small client of the same tools that agents use.
 
+mod recheck;
+
 use anyhow::Result;
 use serde_json::{Map, Value, json};
 
@@ -19,6 +21,8 @@ pub(crate) enum Verb {
     Search(Search),
     /// Show one memory.
     Show(Show),
+    /// List stored merges and closings that the current rules would not make, and undo them on request.
+    Recheck(recheck::Args),
 }
 
 #[derive(clap::Args)]
@@ -92,6 +96,7 @@ impl Scope {
 
 pub(crate) fn run(verb: Verb) -> Result<()> {
     match verb {
+        Verb::Recheck(args) => recheck::run(&args),
         Verb::Add(args) => {
             let mut arguments = Map::new();
             let label = args.label.clone().unwrap_or_else(|| label_of(&args.content));

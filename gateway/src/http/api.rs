@@ -59,7 +59,7 @@ impl RestCall {
     }
 }
 
-static PATHS: [Path; 10] = [
+static PATHS: [Path; 11] = [
     Path {
         route: "/api/graph",
         op: "graph",
@@ -81,6 +81,12 @@ static PATHS: [Path; 10] = [
             RestCall::of(Method::PATCH, "update_node", "node_id"),
             RestCall::of(Method::DELETE, "delete_node", "node_id"),
         ],
+    },
+    Path {
+        route: "/api/graph/split-alias",
+        op: "graph",
+        listing: None,
+        calls: &[RestCall::new(Method::POST, "split_alias")],
     },
     Path {
         route: "/api/graph/edges",

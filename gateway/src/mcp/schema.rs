@@ -92,6 +92,7 @@ pub(crate) enum ToolKind {
     PrimeContext,
     QueryGraph,
     ResolveConflict,
+    SplitAlias,
     StoreEdge,
     StoreNode,
     Timeline,

@@ -28,6 +28,7 @@ mod prime_context;
 mod query_graph;
 mod resolve_conflict;
 mod single;
+mod split_alias;
 mod store_edge;
 mod store_node;
 mod timeline;
@@ -178,6 +179,7 @@ impl ToolCall<'_> {
             ToolKind::PrimeContext => prime_context::run(&self).await?,
             ToolKind::QueryGraph => query_graph::run(&self).await?,
             ToolKind::ResolveConflict => resolve_conflict::run(&self).await?,
+            ToolKind::SplitAlias => split_alias::run(&self).await?,
             ToolKind::StoreEdge => store_edge::run(&self).await?,
             ToolKind::StoreNode => store_node::run(&self).await?,
             ToolKind::Timeline => timeline::run(&self).await?,

@@ -16,6 +16,7 @@ mod moving;
 mod remember;
 pub(crate) mod requests;
 mod resolve;
+mod split;
 mod transaction;
 mod update;
 mod usage;
@@ -128,6 +129,7 @@ fn execute(tables: &mut dyn Tables, stamp: Stamp, entry: &Entry, effects: &mut E
         Command::ResolveConflict(c) => on(&c.tenant, &|tx| resolve::apply_resolve(tx, c)),
         Command::ImportRecords(c) => on(&c.tenant, &|tx| import::apply_import(tx, c)),
         Command::Canonicalize(c) => on(&c.tenant, &|tx| canonicalize::apply_canonicalize(tx, c)),
+        Command::SplitAlias(c) => on(&c.tenant, &|tx| split::apply_split(tx, c)),
         Command::Clear(c) => on(&c.tenant, &|tx| Ok(clear::apply_clear(tx, c))),
         Command::AttachVectors(c) => on(&c.tenant, &|tx| Ok(vectors::apply_attach(tx, c))),
         Command::NoteUse(c) => on(&c.tenant, &|tx| Ok(usage::apply_note(tx, c))),

@@ -10,6 +10,7 @@ use crate::kind::{Confidence, Kind, Origin, Relationship, Role};
 use crate::memory::VectorDraft;
 use crate::meta::{ApiKey, JoinToken, KeyId, NodeInfo, Placement, Tenant};
 use crate::moving::MoveStep;
+use crate::recheck::SplitAlias;
 use crate::scope::Scope;
 use crate::statement::Statement;
 use crate::time::{Millis, Stamp};
@@ -109,6 +110,8 @@ pub enum Command {
     NoteUse(NoteUse),
     /// Raises the format that this shard applies later entries with. Never lowers it.
     ActivateFormat(FormatVersion),
+    /// Undo a merge. Needs format 2.
+    SplitAlias(Box<SplitAlias>),
 }
 
 impl Command {
@@ -128,6 +131,7 @@ impl Command {
             Self::Canonicalize(c) => Some(&c.tenant),
             Self::Clear(c) => Some(&c.tenant),
             Self::NoteUse(c) => Some(&c.tenant),
+            Self::SplitAlias(c) => Some(&c.tenant),
             Self::ExpireRequests { .. }
             | Self::InitCluster(_)
             | Self::ChangePlacement(_)
@@ -241,7 +245,7 @@ pub struct NewMemory {
     pub evidence: NewEvidence,
     /// Its meaning.
     pub vector: VectorDraft,
-    /// A duplicate that only similarity can find, with every gate checked by the leader.
+    /// A duplicate that the leader found and apply cannot match by fingerprint.
     pub similar: Option<SimilarMemory>,
 }
 

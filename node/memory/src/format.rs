@@ -100,6 +100,7 @@ impl Command {
             | Self::NoteUse(_)
             | Self::MoveStep(_) => FormatVersion::FIRST,
             Self::ActivateFormat(version) => FormatVersion::SECOND.max(*version),
+            Self::SplitAlias(_) => FormatVersion::SECOND,
         }
     }
 }

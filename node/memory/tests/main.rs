@@ -8,4 +8,5 @@ mod moves;
 mod pair_table;
 mod random_commands;
 mod rules_properties;
+mod safety;
 mod stored_pairs;

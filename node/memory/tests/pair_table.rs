@@ -288,9 +288,6 @@ fn what_is_not_merged_by_form_is_never_open_to_a_merge_by_meaning() {
         let (a, b) = (said(first), said(second));
         let gates = blocking_gates(&input(&a), &input(&b));
         let merged = expected.starts_with("merge");
-        // P42 is the row of true paraphrases: similarity alone decides.
-        if id != "P42" {
-            assert_eq!(gates.is_empty(), merged, "{id}: {first} / {second}: {gates:?}");
-        }
+        assert_eq!(gates.is_empty(), merged, "{id}: {first} / {second}: {gates:?}");
     }
 }

@@ -1,26 +1,25 @@
-//! From what a caller said to a command: ids, reading by the rules, vectors, and the duplicates that only similarity can
-//! find. Everything uncertain happens here, before the proposal.
+//! From what a caller said to a command: ids, reading by the rules, vectors and duplicates. Everything uncertain happens
+//! here, before the proposal. Similarity only suggests possible duplicates; it never merges.
 
 use uuid::Uuid;
-use waggle_memory::command::{DedupReason, NewEvidence, NewMemory, NewSpan, SimilarMemory};
+use waggle_memory::command::{NewEvidence, NewMemory, NewSpan};
 use waggle_memory::extract::{Draft, RULES_VERSION, Speaker};
 use waggle_memory::id::{EvidenceId, LinkId, MemoryId, PairId, TurnId};
 use waggle_memory::kind::Kind;
 use waggle_memory::memory::{Memory, VectorDraft};
-use waggle_memory::read::{StatementInput, blocking_gates};
+use waggle_memory::read::StatementInput;
+use waggle_memory::repeats::Lookup;
 use waggle_memory::tables::Item;
 use waggle_memory::tables::typed::TenantRows;
 use waggle_memory::time::Millis;
 use waggle_recall::index::Filter;
 
+use crate::call::Call;
 use crate::engine::Engine;
+use crate::error::CallError;
 
 /// Below it two memories are not even possible duplicates.
 pub(crate) const CANDIDATE_THOUSANDTHS: u32 = 850;
-/// From here on equal labels are one memory.
-const SAME_LABEL_THOUSANDTHS: u32 = 900;
-/// From here on two memories are one by meaning alone.
-const SEMANTIC_THOUSANDTHS: u32 = 970;
 /// Most similar memories that are compared and shown.
 const SIMILAR_MAX: usize = 8;
 
@@ -201,48 +200,30 @@ fn thousandths(cosine: f32) -> u32 {
     (cosine.clamp(0.0, 1.0) * 1_000.0).floor() as u32
 }
 
-/// The near memory that the new one repeats, if every gate lets it.
-pub(crate) fn similar(new: &NewMemory, near: &[Near], author: &str, observed_at: Millis) -> Option<SimilarMemory> {
-    near.iter().find_map(|near| {
-        let there = &near.memory;
-        let reason = if near.similarity_thousandths >= SEMANTIC_THOUSANDTHS {
-            DedupReason::Semantic
-        } else if near.similarity_thousandths >= SAME_LABEL_THOUSANDTHS && there.statement.label == new.statement.label
-        {
-            DedupReason::SameLabel
-        } else {
-            return None;
-        };
-        let ours = StatementInput {
-            label: &new.label,
-            content: &new.content,
-            kind: new.kind,
-            author,
+/// Marks the memories that repeat a stored one which apply cannot match by fingerprint.
+pub(crate) async fn with_repeats(
+    call: &Call,
+    project_key: &str,
+    mut memories: Vec<NewMemory>,
+    observed_at: Millis,
+) -> Result<Vec<NewMemory>, CallError> {
+    // On a follower the proposal fails and names the leader.
+    if memories.is_empty() || !call.engine.shard(call.shard)?.leads() {
+        return Ok(memories);
+    }
+    let (project_key, author) = (project_key.to_owned(), call.principal.0.clone());
+    call.read(move |engine, rows| {
+        let lookup = Lookup {
+            rows,
+            project_key: &project_key,
+            author: &author,
             observed_at,
+            now: engine.now(rows),
         };
-        let theirs = StatementInput {
-            label: &there.label,
-            content: &there.content,
-            kind: there.kind,
-            author: &there.author.0,
-            observed_at: there.recorded_at,
-        };
-        let conflicts = new.statement.claims.iter().any(|claim| {
-            there
-                .statement
-                .claims
-                .iter()
-                .any(|c| c.slot == claim.slot && (c.value != claim.value || c.negated != claim.negated))
-        });
-        let free = there.superseded_by.is_none()
-            && there.statement.modality == new.statement.modality
-            && !conflicts
-            && blocking_gates(&theirs, &ours).is_empty();
-        free.then_some(SimilarMemory {
-            id: there.id,
-            text_version: there.text_version,
-            reason,
-            similarity_thousandths: near.similarity_thousandths,
-        })
+        for memory in &mut memories {
+            lookup.mark(memory);
+        }
+        Ok(memories)
     })
+    .await
 }

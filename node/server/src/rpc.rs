@@ -26,6 +26,7 @@ mod resolve;
 mod scoped;
 mod scopes;
 mod source_turns;
+mod split_alias;
 mod stats;
 mod store_link;
 pub(crate) mod store_memory;
@@ -54,9 +55,9 @@ use waggle_proto::wire::{
     HandoffRequest, HistoryReply, HistoryRequest, ListConflictsReply, ListConflictsRequest, ListScopesReply,
     ListScopesRequest, NoteUseReply, NoteUseRequest, ObserveReply, ObserveRequest, PrimeReply, PrimeRequest,
     QueryReply, QueryRequest, RelatedReply, RelatedRequest, ReplayReply, ReplayRequest, ResolveConflictReply,
-    ResolveConflictRequest, StatsReply, StatsRequest, StoreLinkReply, StoreLinkRequest, StoreMemoryReply,
-    StoreMemoryRequest, TimelineReply, TimelineRequest, TopicsReply, TopicsRequest, UpdateLinkReply, UpdateLinkRequest,
-    UpdateMemoryReply, UpdateMemoryRequest,
+    ResolveConflictRequest, SplitAliasReply, SplitAliasRequest, StatsReply, StatsRequest, StoreLinkReply,
+    StoreLinkRequest, StoreMemoryReply, StoreMemoryRequest, TimelineReply, TimelineRequest, TopicsReply, TopicsRequest,
+    UpdateLinkReply, UpdateLinkRequest, UpdateMemoryReply, UpdateMemoryRequest,
 };
 
 use crate::engine::Engine;
@@ -151,5 +152,6 @@ calls! {
     list_conflicts(ListConflictsRequest) -> ListConflictsReply = conflicts;
     diff(DiffRequest) -> DiffReply = diff;
     canonicalize(CanonicalizeRequest) -> CanonicalizeReply = canonicalize;
+    split_alias(SplitAliasRequest) -> SplitAliasReply = split_alias;
     clear(ClearRequest) -> ClearReply = clear;
 }

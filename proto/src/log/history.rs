@@ -6,6 +6,7 @@ use waggle_memory::command::Canonicalize;
 use waggle_memory::id::{LinkId, MemoryId, Principal};
 use waggle_memory::kind::Relationship;
 use waggle_memory::outcome::Canonicalized;
+use waggle_memory::recheck::SplitAlias;
 use waggle_memory::statement::Fingerprint;
 use waggle_memory::time::Millis;
 
@@ -70,6 +71,36 @@ impl Persisted for Canonicalize {
             tenant: tenant("canonicalize.tenant", &m.tenant)?,
             memories: ids("canonicalize.memories", &m.memories, MemoryId::from_bytes)?,
             canonical: id("canonicalize.canonical", &m.canonical, MemoryId::from_bytes)?,
+        })
+    }
+}
+
+impl Persisted for SplitAlias {
+    type Message = pb::SplitAlias;
+
+    fn to_message(&self) -> pb::SplitAlias {
+        pb::SplitAlias {
+            tenant: self.tenant.as_str().to_owned(),
+            id: self.id.bytes().to_vec(),
+            alias: self.alias.clone(),
+            new_id: self.new_id.bytes().to_vec(),
+            label: self.label.clone(),
+            statement: Some(self.statement.to_message()),
+            rules_version: self.rules_version,
+            evidence: self.evidence.clone(),
+        }
+    }
+
+    fn from_message(m: pb::SplitAlias) -> Result<Self, Malformed> {
+        Ok(Self {
+            tenant: tenant("split_alias.tenant", &m.tenant)?,
+            id: id("split_alias.id", &m.id, MemoryId::from_bytes)?,
+            alias: m.alias,
+            new_id: id("split_alias.new_id", &m.new_id, MemoryId::from_bytes)?,
+            label: m.label,
+            statement: needed("split_alias.statement", m.statement)?,
+            rules_version: m.rules_version,
+            evidence: m.evidence,
         })
     }
 }

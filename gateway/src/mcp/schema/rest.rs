@@ -6,7 +6,7 @@ use waggle_memory::meta::KeyScopes;
 use super::{Hints, ToolKind, ToolSpec};
 use crate::mcp::tools::fields;
 
-pub(super) static CALLS: [ToolSpec; 4] = [
+pub(super) static CALLS: [ToolSpec; 5] = [
     ToolSpec {
         kind: ToolKind::DeleteEdge,
         name: "delete_edge",
@@ -36,6 +36,16 @@ pub(super) static CALLS: [ToolSpec; 4] = [
         hints: Hints::READS,
         core: false,
         fields: &[fields::NODE_ID],
+    },
+    ToolSpec {
+        kind: ToolKind::SplitAlias,
+        name: "split_alias",
+        title: "Undo a merge",
+        description: "Turn one alias of a node into a node of its own, with its evidence.",
+        scopes: KeyScopes::GRAPH_WRITE,
+        hints: Hints::ADDS,
+        core: false,
+        fields: &[fields::NODE_ID, fields::ALIAS],
     },
     ToolSpec {
         kind: ToolKind::UpdateEdge,

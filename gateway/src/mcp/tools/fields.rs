@@ -72,6 +72,8 @@ const CURSOR: Field = Field::new("cursor", text(CURSOR_BYTES_MAX), "");
 
 pub(crate) const NODE_ID: &[Field] = &[Field::required("node_id", FieldKind::Id, "")];
 
+pub(crate) const ALIAS: &[Field] = &[Field::required("alias", text(CONTENT_BYTES_MAX), "Its exact text")];
+
 pub(crate) const GET_RELATED: &[Field] = &[
     Field::new(
         "max_depth",

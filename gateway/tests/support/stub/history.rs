@@ -109,6 +109,13 @@ impl HistoryService for Shared {
         }))
     }
 
+    async fn split_alias(&self, request: Request<SplitAliasRequest>) -> Answer<SplitAliasReply> {
+        self.0.enter(request.into_inner().context)?;
+        Ok(Response::new(SplitAliasReply {
+            memory: Some(memory(1, 40)),
+        }))
+    }
+
     async fn clear(&self, request: Request<ClearRequest>) -> Answer<ClearReply> {
         let request = request.into_inner();
         self.0.enter(request.context)?;

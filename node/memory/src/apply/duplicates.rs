@@ -1,11 +1,12 @@
 //! Exact duplicates and merging. Apply finds what fingerprints can tell, whatever the leader knew when it planned, so
-//! two concurrent stores of one fact end as one memory. What only similarity can tell comes in the command.
+//! two concurrent stores of one fact end as one memory. A match found by [`crate::repeats`] comes in the command.
 
 use super::transaction::{Transaction, is_open};
 use crate::command::{DedupReason, NewMemory};
 use crate::kind::Kind;
 use crate::memory::{Alias, ChangeReason, Evidence, Memory};
 use crate::outcome::StoredMemory;
+use crate::repeats::validity_agrees;
 use crate::tables::Form;
 use crate::time::Millis;
 
@@ -67,13 +68,6 @@ fn may_merge(tx: &Transaction<'_>, there: &Memory, new: &NewMemory) -> bool {
 
 fn kinds_states_and_times_agree(tx: &Transaction<'_>, there: &Memory, new: &NewMemory) -> bool {
     there.kind.may_merge_with(new.kind) && is_open(there, tx.now) && validity_agrees(there, new)
-}
-
-/// Gate G5: a stated validity blocks only if both state one and the two differ.
-fn validity_agrees(there: &Memory, new: &NewMemory) -> bool {
-    let from_agrees = !there.valid_from_stated || new.valid_from.is_none_or(|from| from == there.valid_from);
-    let to_agrees = there.valid_to.is_none() || new.valid_to.is_none() || there.valid_to == new.valid_to;
-    from_agrees && to_agrees
 }
 
 /// Merges `new` into a stored memory: it keeps id, label and content; the wording becomes an alias and evidence.

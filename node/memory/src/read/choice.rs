@@ -135,6 +135,11 @@ const DROP: WordList = WordList::new(
      decline",
 );
 
+/// Whether the verb replaces or drops an option.
+pub(super) fn is_change_verb(verb: &str) -> bool {
+    is_in(CHANGE, verb) || is_in(DROP, verb)
+}
+
 /// Reads the choice in `terms`, one sentence with that clause.
 pub(crate) fn read(terms: &[Term], clause: &Clause) -> Option<Choice> {
     let mut choice = read_object(terms, clause)?;

@@ -44,15 +44,12 @@ pub(crate) const USE_OF: &str = "use of ";
 /// What apply decides for an incoming statement beside an existing current one of the same project.
 pub fn compare(existing: (&Statement, Kind), incoming: (&Statement, Kind)) -> PairOutcome {
     let (old, new) = (existing.0, incoming.0);
-    if kinds_may_merge(existing.1, incoming.1) && old.modality == new.modality {
-        if old.exact == new.exact {
-            return PairOutcome::MergeExact;
-        }
-        let equal = |a: Option<_>, b: Option<_>| a.is_some() && a == b;
-        if equal(old.canonical, new.canonical) || equal(old.acronym, new.canonical) || equal(old.canonical, new.acronym)
-        {
-            return PairOutcome::MergeCanonical;
-        }
+    if kinds_may_merge(existing.1, incoming.1) && is_repeat(old, new) {
+        return if old.exact == new.exact {
+            PairOutcome::MergeExact
+        } else {
+            PairOutcome::MergeCanonical
+        };
     }
     if may_conflict(existing.1)
         && may_conflict(incoming.1)
@@ -67,6 +64,16 @@ pub fn compare(existing: (&Statement, Kind), incoming: (&Statement, Kind)) -> Pa
         return PairOutcome::DerivedFrom { new_is_specific: false };
     }
     PairOutcome::Keep
+}
+
+/// Whether every difference between two statements is known to be harmless.
+pub(crate) fn is_repeat(a: &Statement, b: &Statement) -> bool {
+    let pairs = [
+        (a.canonical, b.canonical),
+        (a.acronym, b.canonical),
+        (a.canonical, b.acronym),
+    ];
+    a.modality == b.modality && (a.exact == b.exact || pairs.iter().any(|(x, y)| x.is_some() && x == y))
 }
 
 /// Conflicts are looked for among decisions, preferences, facts and constraints.

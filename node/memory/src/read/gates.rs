@@ -1,11 +1,11 @@
-//! The gates of a merge by label or meaning, where the forms differ and only similarity speaks for it.
+//! Explains why two similar statements were not merged.
 //!
 //! Strict on purpose: a true duplicate that stays costs little, a false merge loses a memory.
 
 use super::canonical::Atom;
 use super::term::{Term, TermKind};
 use super::words::{self, is_in, opposite_pair};
-use super::{Reading, StatementInput, kinds_may_merge, read, read_statement};
+use super::{Reading, StatementInput, is_repeat, kinds_may_merge, read, read_statement};
 use crate::kind::Kind;
 use crate::read::list::{WordList, list};
 
@@ -32,20 +32,18 @@ pub enum Gate {
     Modality,
     /// G10: a closed memory takes no merge; never reported here, apply knows it.
     State,
+    /// Any other difference that is not known to be harmless, such as symbols or word order.
+    Wording,
 }
 
-/// The gates G2 to G9 that forbid to merge the two; empty when none does.
+/// What prevents a merge of the two; empty only when they are duplicates.
 pub fn blocking_gates(a: &StatementInput<'_>, b: &StatementInput<'_>) -> Vec<Gate> {
     let mut gates = Vec::new();
     if !kinds_may_merge(a.kind, b.kind) {
         gates.push(Gate::Kind);
     }
     let (first, second) = (read_statement(a), read_statement(b));
-    let same = first.exact == second.exact
-        || (first.canonical.is_some() && first.canonical == second.canonical)
-        || (first.acronym.is_some() && first.acronym == second.canonical)
-        || (second.acronym.is_some() && second.acronym == first.canonical);
-    if same {
+    if is_repeat(&first, &second) {
         return gates;
     }
     let (x, y) = (
@@ -80,6 +78,9 @@ pub fn blocking_gates(a: &StatementInput<'_>, b: &StatementInput<'_>) -> Vec<Gat
         Gate::Modality,
         x.modality != y.modality || listed(&x, words::MODAL_STRENGTH) != listed(&y, words::MODAL_STRENGTH),
     );
+    if gates.is_empty() {
+        gates.push(Gate::Wording);
+    }
     gates
 }
 

@@ -4,11 +4,13 @@
 //! holds everything that a gate protects. When in doubt two forms stay different. Text that is not English gets an
 //! exact and a canonical form and no claims.
 
+mod affirmed;
 mod amounts;
 mod clock_times;
 mod compare;
 mod contractions;
 mod gates;
+mod literal;
 
 pub(crate) mod list;
 
@@ -34,6 +36,7 @@ pub(crate) mod verbs;
 mod when_levels;
 pub(crate) mod words;
 
+pub(crate) use compare::is_repeat;
 pub use compare::{PairOutcome, compare};
 pub use gates::{Gate, blocking_gates};
 
@@ -74,6 +77,8 @@ pub(crate) struct Sentence {
     pub(crate) modality: Modality,
     pub(crate) choice: Option<Choice>,
     pub(crate) slots: Slots,
+    /// Whether it is plain enough to close another memory.
+    affirmed: bool,
 }
 
 /// "Deadline: March 15" is "Deadline is March 15".
@@ -111,6 +116,7 @@ pub(crate) fn read_sentence(terms: &[Term], asked: bool, author: &str, observed_
             modality,
             choice: None,
             slots: Slots::default(),
+            affirmed: false,
         };
     }
     let clause = clause::parse(terms);
@@ -122,12 +128,16 @@ pub(crate) fn read_sentence(terms: &[Term], asked: bool, author: &str, observed_
         }
         _ => Slots::default(),
     };
+    let affirmed = clause
+        .as_ref()
+        .is_some_and(|clause| affirmed::is_affirmed(terms, clause, choice.as_ref(), observed_at));
     Sentence {
         clause,
         atoms,
         modality,
         choice,
         slots,
+        affirmed,
     }
 }
 
@@ -176,6 +186,7 @@ pub(crate) fn read(content: &str, author: &str, observed_at: Millis) -> Reading 
                 modality,
                 choice: None,
                 slots: Slots::default(),
+                affirmed: false,
             });
         }
     }
@@ -209,7 +220,20 @@ fn weakness(modality: Modality) -> u8 {
 
 /// Reads one statement.
 pub fn read_statement(input: &StatementInput<'_>) -> Statement {
-    let reading = read(input.content, input.author, input.observed_at);
+    let mut reading = read(input.content, input.author, input.observed_at);
+    affirmed::drop_doubtful_ends(&mut reading);
+    let mut statement = statement_of(input, &reading);
+    literal::protect(&mut statement, input.content);
+    statement
+}
+
+/// Reads one statement as rules version 4 did, to look up and audit memories stored then. Never store the result:
+/// its fingerprints ignore operators, and its ends include denied changes.
+pub fn read_legacy_statement(input: &StatementInput<'_>) -> Statement {
+    statement_of(input, &read(input.content, input.author, input.observed_at))
+}
+
+fn statement_of(input: &StatementInput<'_>, reading: &Reading) -> Statement {
     let label = term_text(input.label, input.observed_at);
     // An entity is its name: two names with one description are two entities.
     let name = if input.kind == Kind::Entity && !reading.exact.contains(&input.label.trim().to_lowercase()) {
@@ -250,7 +274,7 @@ pub fn read_statement(input: &StatementInput<'_>) -> Statement {
         canonical,
         label: Fingerprint::of("label", &label.join(" ")),
         acronym,
-        general: general_forms(&reading),
+        general: general_forms(reading),
         modality: reading.modality,
         claims,
         ends,

@@ -201,7 +201,7 @@ fn one(tokens: &[Token], at: usize, today: Option<Date>, past: bool, yearly: boo
 fn mark(token: &Token) -> Term {
     let (kind, text) = match token.text.as_str() {
         "," | "、" => (TermKind::Comma, ","),
-        "." | "!" | "…" | ";" | "。" | "！" => (TermKind::Stop, "."),
+        "." | "!" | "¬" | "…" | ";" | "。" | "！" => (TermKind::Stop, "."),
         "?" | "？" => (TermKind::Ask, "?"),
         ":" | "—" | "(" | "[" | "{" => (TermKind::Break, ":"),
         "/" => (TermKind::Break, "/"),

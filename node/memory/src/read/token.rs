@@ -191,15 +191,20 @@ impl Lexer<'_> {
             if !opens {
                 break;
             }
-            let dash = matches!(c, '-' | '–' | '—');
+            let normalized = match c {
+                '-' | '–' | '—' => Some("—"),
+                // The operator in `a != b` or `!ready`, where extraction must not end a sentence.
+                '!' if next.is_some_and(|n| n != '!') => Some("¬"),
+                _ => None,
+            };
             let at = start;
             start += c.len_utf8();
             let spaced = self.spaced(at);
             self.push(TokenKind::Punct, at, start, spaced);
             if let Some(last) = self.tokens.last_mut()
-                && dash
+                && let Some(text) = normalized
             {
-                last.text = "—".to_owned();
+                text.clone_into(&mut last.text);
                 last.lower.clone_from(&last.text);
             }
         }

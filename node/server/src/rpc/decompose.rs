@@ -10,7 +10,7 @@ use waggle_memory::outcome::{Outcome, Rejection, Remembered};
 use waggle_memory::time::Millis;
 use waggle_proto::wire::{self, DecomposeReply, DecomposeRequest};
 
-use super::observe::{new_link, with_similar};
+use super::observe::new_link;
 use super::store_memory::{check_text, namespace_of, stored_view};
 use super::views;
 use crate::call::Call;
@@ -49,7 +49,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: DecomposeRequest) -> R
         });
     }
     let (memories, links) = planned(&call, extraction, &content, now).await;
-    let memories = with_similar(&call, &scope.project_key(), memories, now).await?;
+    let memories = plan::with_repeats(&call, &scope.project_key(), memories, now).await?;
     let command = Remember {
         tenant: call.tenant.clone(),
         namespace: namespace_of(&scope.project),

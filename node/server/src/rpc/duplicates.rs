@@ -186,6 +186,7 @@ const fn gate_word(gate: Gate) -> &'static str {
         Gate::Purpose => "purpose_and_limits",
         Gate::Modality => "modality",
         Gate::State => "state",
+        Gate::Wording => "wording",
     }
 }
 

@@ -97,7 +97,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ObserveRequest) -> Res
             plan::drafted(draft, turn_of, text, observed_at, next_vector())
         })
         .collect();
-    let memories = with_similar(&call, &scope.project_key(), memories, observed_at).await?;
+    let memories = plan::with_repeats(&call, &scope.project_key(), memories, observed_at).await?;
 
     let pair = plan::new_pair_id();
     let command = Remember {
@@ -167,34 +167,6 @@ pub(super) fn new_link(link: &waggle_memory::extract::DraftLink) -> Option<NewLi
         reason: link.reason.clone(),
         shared_terms: link.shared_terms.clone(),
     })
-}
-
-/// Adds the duplicates that only similarity can find.
-pub(super) async fn with_similar(
-    call: &Call,
-    project_key: &str,
-    mut memories: Vec<NewMemory>,
-    observed_at: Millis,
-) -> Result<Vec<NewMemory>, CallError> {
-    if memories
-        .iter()
-        .all(|memory| !matches!(memory.vector, VectorDraft::Ready(_)))
-    {
-        return Ok(memories);
-    }
-    let (project_key, author, shard) = (project_key.to_owned(), call.principal.0.clone(), call.shard);
-    if !call.is_warm_for_write().await? {
-        return Ok(memories);
-    }
-    call.read(move |engine, rows| {
-        for memory in &mut memories {
-            let now = engine.now(rows);
-            let near = plan::near(engine, rows, shard, &project_key, &memory.content, &memory.vector, now);
-            memory.similar = plan::similar(memory, &near, &author, observed_at);
-        }
-        Ok(memories)
-    })
-    .await
 }
 
 async fn answer(call: &Call, remembered: Remembered) -> Result<ObserveReply, CallError> {

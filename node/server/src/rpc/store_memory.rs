@@ -59,7 +59,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: StoreMemoryRequest) ->
     let mut memory = plan::given(given, &call.principal.0, now, vector);
     let (near, draft) = near_to(&call, &scope.project_key(), &memory.content, memory.vector.clone()).await?;
     memory.vector = draft;
-    memory.similar = plan::similar(&memory, &near, &call.principal.0, now);
+    let memories = plan::with_repeats(&call, &scope.project_key(), vec![memory], now).await?;
     let command = Remember {
         tenant: call.tenant.clone(),
         namespace: namespace_of(&scope.project),
@@ -67,7 +67,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: StoreMemoryRequest) ->
         origin: Origin::Manual,
         pair: plan::new_pair_id(),
         turns: Vec::new(),
-        memories: vec![memory],
+        memories,
         links: Vec::new(),
     };
     let written = call.propose(Command::Remember(Box::new(command))).await?;

@@ -143,7 +143,7 @@ async fn remember(call: &Call, scope: &Scope, blocks: Blocks, read: &mut Read) -
     let (over_limit, redactions) = (extraction.over_limit, extraction.redactions);
     let links: Vec<NewLink> = extraction.links.iter().filter_map(observe::new_link).collect();
     let memories = planned(call, &blocks, extraction).await;
-    let memories = observe::with_similar(call, &scope.project_key(), memories, observed_at).await?;
+    let memories = plan::with_repeats(call, &scope.project_key(), memories, observed_at).await?;
     let pair = blocks.turns.first().map_or_else(plan::new_pair_id, |turn| turn.pair);
     let command = RememberMessages {
         turns: blocks.turns.iter().map(|turn| turn.id).collect(),

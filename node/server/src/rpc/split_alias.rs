@@ -1,0 +1,53 @@
+//! Undoes a merge: turns one alias of a memory into a memory of its own.
+
+use std::sync::Arc;
+
+use waggle_memory::command::Command;
+use waggle_memory::format::FormatVersion;
+use waggle_memory::outcome::Outcome;
+use waggle_memory::recheck::SplitAlias;
+use waggle_proto::wire::{self, SplitAliasReply, SplitAliasRequest};
+
+use super::store_memory::{CONTENT_BYTES_MAX, check_text};
+use super::views;
+use crate::call::Call;
+use crate::engine::Engine;
+use crate::error::CallError;
+use crate::plan;
+
+pub(super) async fn handle(engine: &Arc<Engine>, request: SplitAliasRequest) -> Result<SplitAliasReply, CallError> {
+    let call = Call::new(engine, request.context)?;
+    let id = wire::memory_id("node_id", &request.id)?;
+    let alias = request.alias;
+    check_text("alias", &alias, CONTENT_BYTES_MAX)?;
+    if !engine.placement.load().may_use(FormatVersion::SECOND) {
+        return Err(CallError::invalid(
+            "alias",
+            "undoing a merge needs format 2; finalize the cluster upgrade first",
+        ));
+    }
+    call.linearize().await?;
+    let planned = call
+        .read(move |_, rows| Ok(SplitAlias::plan(rows, id, &alias, plan::new_memory_id())))
+        .await?;
+    let outcome = match planned {
+        Some(command) => call.propose(Command::SplitAlias(Box::new(command))).await?.outcome,
+        // A retry no longer finds the alias.
+        None => call
+            .first_outcome()
+            .await?
+            .ok_or_else(|| CallError::not_found("alias of memory", &id.to_string()))?,
+    };
+    let Outcome::Updated { id, .. } = outcome else {
+        return Err(CallError::halted(
+            "split an alias",
+            &"the outcome is of another command",
+        ));
+    };
+    call.read(move |engine, rows| {
+        Ok(SplitAliasReply {
+            memory: Some(views::full_or_deleted(rows, id, engine.now(rows))),
+        })
+    })
+    .await
+}
