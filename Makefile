@@ -38,7 +38,7 @@ eval: ## recall quality; DATA=directory holds the data set
 kills: ## kill -9 under load, 200 times; WAGGLE_KILLS=n for another number, WAGGLE_SEED=n to repeat a run
 	@bash scripts/kills.sh
 
-chaos: ## a cluster under faults: SECONDS=60 SEED=1 RUNS=1, further options in ARGS (docs/chaos.md)
+chaos: ## a cluster under faults: SECONDS=60 SEED=1 RUNS=1, further options in ARGS (docs/develop/chaos.md)
 	@CHAOS_SECONDS="$(SECONDS)" CHAOS_SEED="$(SEED)" CHAOS_RUNS="$(RUNS)" bash scripts/chaos.sh $(ARGS)
 
 model-pack: ## pack the sentence model again (only for who changes the model): MODEL=directory, OUT=file

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # usage: scripts/bench-failover.sh
 # How long clients wait when a node is killed, when a shard gets another leader, and when all nodes are restarted
-# (docs/benchmarks.md): three nodes and two gateways of a release build, FAILOVER_CLIENTS clients that write all the time,
+# (docs/reference/benchmarks.md): three nodes and two gateways of a release build, FAILOVER_CLIENTS clients that write all the time,
 # FAILOVER_KILLS kills, FAILOVER_TRANSFERS transfers. JSON lines on standard output.
 # WAGGLE_BIN measures another binary.
 set -euo pipefail

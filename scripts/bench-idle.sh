@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # usage: scripts/bench-idle.sh
-# What three nodes cost while nobody asks anything (docs/benchmarks.md): `waggle dev --nodes 3` of a release build holds
+# What three nodes cost while nobody asks anything (docs/reference/benchmarks.md): `waggle dev --nodes 3` of a release build holds
 # IDLE_SHARDS shards with three replicas each, is left alone for IDLE_SETTLE seconds, and is then watched for
 # IDLE_SECONDS. One JSON line on standard output: CPU of the node processes in percent of one core, resident bytes.
 # WAGGLE_BIN measures another binary, and then nothing is built.

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # usage: scripts/bench.sh
-# Load on a release build over MCP (tests/bench/README.md). One JSON line for each figure goes to standard output, the
+# Load on a release build over MCP (docs/reference/benchmarks.md). One JSON line for each figure goes to standard output, the
 # table and the progress to standard error. BENCH_SIZES, BENCH_CLIENTS and BENCH_SECONDS choose what is measured.
 set -euo pipefail
 source "$(dirname "$0")/env.sh"

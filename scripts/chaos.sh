@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # usage: [CHAOS_SECONDS=60] [CHAOS_SEED=1] [CHAOS_RUNS=1] scripts/chaos.sh [options of waggle-chaos]
-# A cluster of real processes under faults, and a verdict on what its clients were told: docs/chaos.md. With CHAOS_RUNS
+# A cluster of real processes under faults, and a verdict on what its clients were told: docs/develop/chaos.md. With CHAOS_RUNS
 # one schedule after the other, from that seed on, a line for each, and the worst verdict as the exit code. WAGGLE_BIN
 # names another binary than the one that is built here.
 set -euo pipefail

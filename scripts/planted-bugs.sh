@@ -2,7 +2,7 @@
 # usage: [BUGS="apply-twice skip-applied-id ignore-dedupe ack-before-sync"] [CHAOS_SECONDS=20] [CHAOS_SEEDS="1 2 3"]
 #        scripts/planted-bugs.sh
 # Puts known bugs back, one after the other, and demands that chaos finds each within its seeds; and that the same binary
-# without a bug passes, power cuts included. A harness that finds nothing proves nothing: docs/chaos.md.
+# without a bug passes, power cuts included. A harness that finds nothing proves nothing: docs/develop/chaos.md.
 set -euo pipefail
 source "$(dirname "$0")/env.sh"
 source "$(dirname "$0")/steps.sh"
@@ -36,7 +36,7 @@ faults() {
     esac
 }
 
-# The checks that must fail: any other violation is not the bug (docs/chaos.md).
+# The checks that must fail: any other violation is not the bug (docs/develop/chaos.md).
 checks() {
     case $1 in
         apply-twice) echo "versions as a list|every memory linearizable" ;;

@@ -2,7 +2,7 @@
 # usage: [TEST_STEPS="format lint clippy tests docs mcp"] scripts/test.sh
 # Everything that must be green before a change lands, from set-up to real MCP clients against a real server. Goes on
 # after a failure, so that one run shows all of them; only what cannot work without the failed step is left out.
-# docs/testing.md says what each step is for.
+# docs/develop/testing.md says what each step is for.
 set -uo pipefail
 source "$(dirname "$0")/env.sh"
 source "$(dirname "$0")/steps.sh"

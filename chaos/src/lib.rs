@@ -2,7 +2,7 @@
 //!
 //! The crate starts a cluster as an operator would, puts faulty proxies between its processes, works on it as agents do,
 //! hurts it after a plan that follows from a seed, and judges the history of all operations. It sees the cluster through
-//! its command line, its URLs and its processes only, and uses none of its code. docs/chaos.md is its manual.
+//! its command line, its URLs and its processes only, and uses none of its code. docs/develop/chaos.md is its manual.
 //!
 //! [`checker`] and [`history`] stand on their own: other tests use them.
 

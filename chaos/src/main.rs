@@ -1,4 +1,4 @@
-//! `waggle-chaos`: one run on the command line. docs/chaos.md is its manual.
+//! `waggle-chaos`: one run on the command line. docs/develop/chaos.md is its manual.
 
 use std::io::Write as _;
 use std::path::PathBuf;
@@ -18,7 +18,7 @@ usage: waggle-chaos --waggle BINARY [--seconds N] [--seed S] [--runs N] [--keep 
 
 Starts a cluster of real processes on loopback, works on it as agents do, hurts it after a plan that follows from the
 seed, and judges what the clients saw. Ends with 0: no violation found; 1: a violation; 2: nobody can say.
-docs/chaos.md explains faults and checks.
+docs/develop/chaos.md explains faults and checks.
 ";
 
 struct Settings {

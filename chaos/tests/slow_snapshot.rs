@@ -188,7 +188,7 @@ async fn counter(cluster: &Cluster, node: u64, name: &str) -> Result<u64> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "takes half a minute of waiting for a slow wire: docs/testing.md"]
+#[ignore = "takes half a minute of waiting for a slow wire: docs/develop/testing.md"]
 async fn a_large_snapshot_over_a_slow_wire_goes_on_where_it_was_cut() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let shape = Shape {

@@ -141,7 +141,7 @@ pub(crate) fn report(error: &anyhow::Error) -> ExitCode {
 /// Where a code is explained.
 fn page_of(code: &str) -> String {
     if code.starts_with("data_") || code == Unsupported::CODE {
-        "docs/startup-refusals.md".to_owned()
+        "docs/operate/startup-errors.md".to_owned()
     } else {
         format!("docs/errors/{code}.md")
     }

@@ -31,7 +31,7 @@ impl fmt::Display for Origin {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{}{what}{}", self.place(), self.next())]
 pub struct Problem {
-    /// Stable name of the kind of problem; docs/configuration.md explains each.
+    /// Stable name of the kind of problem; docs/reference/configuration.md explains each.
     pub code: &'static str,
     /// Where the bad value stands; None for what is missing everywhere.
     pub origin: Option<Origin>,

@@ -156,22 +156,22 @@ fn every_value_says_where_it_came_from() {
     assert_eq!(row("tls.ca_file"), (String::new(), "not set".into()));
 }
 
-/// docs/configuration.md holds the tables that the registry makes. `UPDATE=1 cargo test` writes them anew.
+/// docs/reference/configuration.md holds the tables that the registry makes. `UPDATE=1 cargo test` writes them anew.
 #[test]
 fn the_reference_page_is_fresh() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/configuration.md");
-    let page = std::fs::read_to_string(&path).expect("docs/configuration.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/configuration.md");
+    let page = std::fs::read_to_string(&path).expect("docs/reference/configuration.md");
     let fresh = with_table(
         &with_table(&page, "keys", &explain::keys_reference()),
         "limits",
         &explain::limits_reference(),
     );
     if std::env::var_os("UPDATE").is_some() {
-        std::fs::write(&path, fresh).expect("write docs/configuration.md");
+        std::fs::write(&path, fresh).expect("write docs/reference/configuration.md");
     } else {
         assert!(
             page == fresh,
-            "docs/configuration.md is stale: run UPDATE=1 cargo test -p waggle-config"
+            "docs/reference/configuration.md is stale: run UPDATE=1 cargo test -p waggle-config"
         );
     }
 }

@@ -1,5 +1,5 @@
 //! Messages: `wire` between processes, `log` on disk. Two packages, two compatibility rules: wire messages interoperate
-//! between a version and the one before it, log messages are read for ever (docs/architecture.md).
+//! between a version and the one before it, log messages are read for ever (docs/develop/architecture.md).
 
 pub mod introduction;
 pub mod log;

@@ -145,7 +145,7 @@ def find_data(directory):
             return paths
     print(
         f"There is no LoCoMo in {directory!r}: memories.jsonl and queries.jsonl are looked for there and in its folder\n"
-        "data/. The data set is not part of this project; tests/eval/README.md describes the files.",
+        "data/. The data set is not part of this project; docs/reference/benchmarks.md describes the files.",
         file=sys.stderr,
     )
     raise SystemExit(2)
@@ -340,7 +340,7 @@ def main():
     parser.add_argument("--conversations", type=int, default=0, help="only the first N, for a quick look")
     options = parser.parse_args()
     if not options.data:
-        parser.error("--data (or DATA) must name the directory with the data set; see tests/eval/README.md")
+        parser.error("--data (or DATA) must name the directory with the data set; see docs/reference/benchmarks.md")
     memories_path, queries_path = find_data(options.data)
     memories, queries = load(memories_path), load(queries_path)
     names = list(dict.fromkeys(memory["conv"] for memory in memories))

@@ -1,4 +1,4 @@
-//! docs/deploying-a-cluster.md, pasted as it stands into a shell in an empty directory, up to the loss of a node. Only the ports
+//! docs/operate/deploying.md, pasted as it stands into a shell in an empty directory, up to the loss of a node. Only the ports
 //! are others.
 
 use std::fs;
@@ -14,9 +14,9 @@ const SECONDS_MAX: u32 = 300;
 const PORTS: &str = "127.0.0.1:77";
 const USED: [u16; 10] = [1, 2, 11, 12, 13, 21, 22, 23, 31, 32];
 
-/// The shell blocks before the chapter about every day.
+/// The shell blocks before the load balancer section.
 fn pasted(page: &str) -> String {
-    let (page, _) = page.split_once("\n## Every day").unwrap_or((page, ""));
+    let (page, _) = page.split_once("\n## Load balancer").unwrap_or((page, ""));
     let blocks = page.split("```sh\n").skip(1);
     blocks.filter_map(|block| block.split("```").next()).collect()
 }
@@ -33,7 +33,7 @@ fn free_ports() -> Result<String> {
 
 #[test]
 fn the_page_about_deploying_works_as_it_is_written() -> Result<()> {
-    let page = fs::read_to_string(workspace::root().join("docs/deploying-a-cluster.md"))?;
+    let page = fs::read_to_string(workspace::root().join("docs/operate/deploying.md"))?;
     let steps = pasted(&page);
     ensure!(
         steps.contains("waggle shard verify") && steps.contains(PORTS),

@@ -104,7 +104,7 @@ fn replace(args: Replace) -> Result<()> {
 /// Whether a node can take over from another.
 fn is_fit(node: u64, by: u64, successor: &Value) -> Result<()> {
     if node == by {
-        bail!("node {node} cannot replace itself; let a new node join first, see docs/deploying-a-cluster.md");
+        bail!("node {node} cannot replace itself; let a new node join first, see docs/operate/deploying.md");
     }
     if successor["state"] != "active" {
         bail!(

@@ -227,7 +227,7 @@ fn not_let_in(error: JoinError) -> anyhow::Error {
         ),
         JoinError::Refused(_) => (
             failure::CONFIGURATION,
-            "see node.join_token_file in docs/configuration.md",
+            "see node.join_token_file in docs/reference/configuration.md",
         ),
         JoinError::Unreachable { .. } => (
             failure::UNAVAILABLE,

@@ -17,7 +17,7 @@ pub trait Clock: Send + Sync + fmt::Debug + 'static {
 }
 
 /// For tests of whole processes only: milliseconds by which the wall clock of this process is wrong. It stands for a
-/// machine whose clock was set badly; docs/chaos.md.
+/// machine whose clock was set badly; docs/develop/chaos.md.
 pub const OFFSET_VARIABLE: &str = "WAGGLE_CLOCK_OFFSET_MS";
 
 /// The machine's clocks.

@@ -13,7 +13,7 @@ use crate::transcript::{Counters, Project, TenantState, Turn};
 
 mod transcripts;
 
-/// A broken invariant, with its number in docs/invariants.md.
+/// A broken invariant, with its number in docs/develop/invariants.md.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
     /// Such as "I-20".

@@ -2,7 +2,7 @@
 //! waggle-store) that names openraft. It proposes, applies, reads and answers other replicas; what commands mean is
 //! waggle-memory's, bytes on disk are waggle-store's, the network is waggle-node's. It never opens a file or a socket.
 //!
-//! Traps of openraft and the reasons of the settings: docs/decisions and `settings.rs`.
+//! Traps of openraft and the reasons of the settings: docs/develop/design/replication.md and `settings.rs`.
 
 mod check_quorum;
 mod codec;

@@ -2,7 +2,7 @@
 //!
 //! openraft wants a snapshot before it lets old entries go, and names it by a position. The tables survive a crash without
 //! one, so a position is all that it gets. Files are written when a follower needs them, once for all of them until the log
-//! goes on to the next position: docs/decisions/0036.
+//! goes on to the next position: docs/develop/design/replication.md#snapshots.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

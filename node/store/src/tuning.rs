@@ -43,7 +43,7 @@ pub(crate) fn database_options(options: &StoreOptions, fresh: bool) -> Result<Op
     rocks.set_env(&env);
     rocks.set_avoid_unnecessary_blocking_io(true);
     // Nor must its bytes: a log sync waits behind all that the disk was given before, so tables go there in small portions,
-    // one after the other, and at a rate (decision 0037).
+    // one after the other, and at a rate (docs/develop/design/storage.md).
     rocks.set_bytes_per_sync(BYTES_PER_SYNC);
     rocks.set_writable_file_max_buffer_size(BYTES_PER_SYNC);
     rocks.set_auto_tuned_ratelimiter(TABLE_RATE_MAX, TABLE_RATE_PERIOD, TABLE_RATE_FAIRNESS);

@@ -1,5 +1,5 @@
 //! How long clients wait when a node is killed, when a shard gets another leader, and when every node is restarted in turn.
-//! docs/benchmarks.md is its manual; scripts/bench-failover.sh builds and starts it.
+//! docs/reference/benchmarks.md is its manual; scripts/bench-failover.sh builds and starts it.
 
 use std::collections::BTreeMap;
 use std::env;

@@ -11,13 +11,15 @@ use super::repository::{read, report, tracked_files};
 
 #[test]
 fn every_invariant_that_code_cites_is_documented() -> Result<()> {
-    let documented = cited(&fs::read_to_string(root().join("docs/invariants.md")).context("read docs/invariants.md")?);
+    let documented = cited(
+        &fs::read_to_string(root().join("docs/develop/invariants.md")).context("read docs/develop/invariants.md")?,
+    );
     let mut problems = Vec::new();
     for path in tracked_files()?.iter().filter(|path| is_code(path)) {
         for invariant in cited(&read(path)?) {
             if !documented.contains(&invariant) {
                 problems.push(format!(
-                    "{} cites {invariant}, which docs/invariants.md does not have",
+                    "{} cites {invariant}, which docs/develop/invariants.md does not have",
                     path.display()
                 ));
             }
@@ -62,7 +64,8 @@ fn every_error_code_has_a_page_and_every_page_a_code() -> Result<()> {
 
 #[test]
 fn every_metric_is_documented_and_every_documented_one_is_set() -> Result<()> {
-    let page = fs::read_to_string(root().join("docs/monitoring.md")).context("read docs/monitoring.md")?;
+    let page =
+        fs::read_to_string(root().join("docs/operate/monitoring.md")).context("read docs/operate/monitoring.md")?;
     let rules = fs::read_to_string(root().join("docs/examples/alerts.yaml")).context("read the alert rules")?;
     let (documented, alerted) = (metrics(&page, '`'), metrics(&rules, ' '));
     let mut set = BTreeSet::new();
@@ -71,7 +74,7 @@ fn every_metric_is_documented_and_every_documented_one_is_set() -> Result<()> {
     }
     let mut problems: Vec<String> = set
         .difference(&documented)
-        .map(|name| format!("docs/monitoring.md does not have {name}"))
+        .map(|name| format!("docs/operate/monitoring.md does not have {name}"))
         .collect();
     let unknown = documented.union(&alerted).filter(|name| {
         let name = name.trim_end_matches("_bucket");

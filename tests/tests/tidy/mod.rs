@@ -6,5 +6,6 @@ mod crates;
 mod documents;
 mod files;
 mod licences;
+mod links;
 mod lints;
 mod repository;

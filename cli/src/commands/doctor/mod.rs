@@ -103,7 +103,7 @@ pub(crate) fn run(args: Args) -> Result<()> {
     if failed > 0 {
         let what = format!("{failed} of {} checks failed", checks.len());
         return Err(Failure::new(failure::CHECK_FAILED, what)
-            .next("see docs/doctor.md for each check")
+            .next("see docs/guide/doctor.md for each check")
             .into());
     }
     Ok(())

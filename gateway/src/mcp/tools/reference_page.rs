@@ -1,4 +1,4 @@
-//! docs/tool-reference.md is written from the table of tools, so that the page cannot say anything else than the code.
+//! docs/reference/tool-reference.md is written from the table of tools, so that the page cannot say anything else than the code.
 //! `UPDATE=1` writes the page; without it the test compares.
 
 use std::collections::BTreeSet;
@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::memory_capabilities::result_schema;
 use crate::mcp::schema::{Field, FieldKind, Hints, NAME_ALIASES, TOOLS, ToolSet, ToolSpec};
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/tool-reference.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/tool-reference.md");
 
 const COMMAND: &str = "UPDATE=1 cargo nextest run -p waggle-gateway reference_page";
 
@@ -47,7 +47,7 @@ const SHARED: [(&str, &str); 24] = [
 fn the_page_about_tools_says_what_the_table_says() {
     let page = render();
     if env::var_os("UPDATE").is_some() {
-        fs::write(PAGE, page).expect("write docs/tool-reference.md");
+        fs::write(PAGE, page).expect("write docs/reference/tool-reference.md");
         return;
     }
     let written = fs::read_to_string(Path::new(PAGE)).unwrap_or_default();
@@ -58,14 +58,14 @@ fn the_page_about_tools_says_what_the_table_says() {
         .find(|(_, (now, before))| now != before);
     if let Some((at, (now, before))) = stale {
         panic!(
-            "docs/tool-reference.md, line {}: has '{before}', must have '{now}'; {COMMAND}",
+            "docs/reference/tool-reference.md, line {}: has '{before}', must have '{now}'; {COMMAND}",
             at + 1
         );
     }
     // Not assert_eq, which would print both pages.
     assert!(
         page == written,
-        "docs/tool-reference.md goes on behind the last tool; {COMMAND}"
+        "docs/reference/tool-reference.md goes on behind the last tool; {COMMAND}"
     );
 }
 
@@ -96,8 +96,8 @@ fn render() -> String {
     );
     write!(page, "    {COMMAND}\n\n").unwrap();
     page.push_str(
-        "What the tools mean, with examples, is in [memory-semantics.md](memory-semantics.md); paths, pages, times and\n\
-         failures are in [tools.md](tools.md).\n\n\
+        "What the tools mean, with examples, is in [the guide](../guide/memory-semantics.md); paths, pages, times and\n\
+         failures are in [mcp.md](mcp.md).\n\n\
          * Sizes are bytes of UTF-8. A field that the table of its tool does not have is refused.\n\
          * A *time* is RFC 3339, a date (the start of that day in UTC), or one of `30s`, `5m`, `2h`, `3d`, `1w` (ago), `today`,\n  \
            `yesterday`, `this week`, `last week`, `this month`, `last month`, `recently`.\n\

@@ -1,4 +1,4 @@
-//! A cluster of three nodes beside etcd on the same machine; `make bench-cluster` runs it, docs/benchmarks.md explains
+//! A cluster of three nodes beside etcd on the same machine; `make bench-cluster` runs it, docs/reference/benchmarks.md explains
 //! the figures.
 //!
 //! One JSON line for each point goes to standard output, then the medians and the ratios; progress and a table go to

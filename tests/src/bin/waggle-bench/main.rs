@@ -1,4 +1,4 @@
-//! Load on the real binary over MCP; `make bench` runs it, tests/bench/README.md explains the figures.
+//! Load on the real binary over MCP; `make bench` runs it, docs/reference/benchmarks.md explains the figures.
 //!
 //! One JSON line for each figure goes to standard output, the table and the progress to standard error. Client and
 //! server share the machine, so absolute numbers belong to that machine; compare runs on the same one.
