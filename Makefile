@@ -1,6 +1,6 @@
 # The few things that people do with this repository. Each is a script in scripts/, which works without make, too.
 
-.PHONY: help run dist test check bench bench-cluster bench-idle bench-failover bench-tenants eval kills chaos model-pack
+.PHONY: help run dist test test-upgrade fuzz bench-federation check bench bench-cluster bench-idle bench-failover bench-tenants eval kills chaos model-pack
 
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -13,6 +13,12 @@ dist: ## the binary for packages: LTO, stripped, RocksDB linked statically
 
 test: ## all that must be green before a change lands
 	@bash scripts/test.sh
+
+test-upgrade: ## roll a loaded cluster from the last release to this tree
+	@bash scripts/test-upgrade.sh
+
+fuzz: ## fuzz the decompressor and the batch decoder; FUZZ_SECONDS chooses
+	@bash scripts/fuzz.sh
 
 check: ## its quick part: format, clippy, tidy rules
 	@bash scripts/check.sh
@@ -31,6 +37,9 @@ bench-idle: ## what three nodes cost while nobody asks anything; IDLE_SHARDS, ID
 
 bench-failover: ## how long clients wait when nodes are killed and restarted; FAILOVER_CLIENTS, FAILOVER_KILLS choose
 	@bash scripts/bench-failover.sh
+
+bench-federation: ## catch-up rate, lag and memory of two sites; BENCH_SIZES chooses
+	@bash scripts/bench-federation.sh $(ARGS)
 
 eval: ## recall quality; DATA=directory holds the data set
 	@DATA="$(DATA)" bash scripts/eval.sh $(ARGS)

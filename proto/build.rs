@@ -14,9 +14,36 @@ fn main() -> io::Result<()> {
         if files.is_empty() {
             continue;
         }
-        tonic_prost_build::configure()
+        let mut builder = tonic_prost_build::configure();
+        // A misspelled `dry_run` must not share anything. Responses stay open to the fields of later releases.
+        for request in [
+            "Rule",
+            "Empty",
+            "Invite",
+            "Accept",
+            "Share",
+            "Unshare",
+            "Verify",
+            "Selection",
+        ] {
+            builder = builder.message_attribute(
+                format!(".waggle.wire.v1.Site.{request}"),
+                "#[serde(deny_unknown_fields)]",
+            );
+        }
+        builder
             .build_client(services)
             .build_server(services)
+            .type_attribute(
+                ".waggle.wire.v1.Site",
+                "#[derive(serde::Serialize, serde::Deserialize)]",
+            )
+            .message_attribute(".waggle.wire.v1.Site", "#[serde(default)]")
+            .enum_attribute(
+                ".waggle.wire.v1.Site.Request.action",
+                "#[serde(rename_all = \"snake_case\")]",
+            )
+            .enum_attribute(".waggle.wire.v1.Site.Response.result", "#[serde(untagged)]")
             .emit_rerun_if_changed(false)
             .compile_protos(&files, &[PathBuf::from(".")])?;
     }

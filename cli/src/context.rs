@@ -75,7 +75,7 @@ impl Context {
         address.is_some_and(|address| std::net::TcpStream::connect_timeout(&address, CONNECT_TIME_MAX).is_ok())
     }
 
-    fn save(&self, name: &str) -> Result<()> {
+    pub(crate) fn save(&self, name: &str) -> Result<()> {
         let path = path_of(name).context("find a home directory for the context; set WAGGLE_CONFIG_HOME")?;
         let text = serde_json::to_string_pretty(self).context("write the context as JSON")?;
         identity::write(&path, format!("{text}\n").as_bytes(), Access::Owner)?;

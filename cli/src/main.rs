@@ -53,6 +53,9 @@ enum Command {
     /// List shards, move their leaders, compare their replicas.
     #[command(subcommand)]
     Shard(commands::shard::Verb),
+    /// Share namespaces with other sites.
+    #[command(subcommand)]
+    Site(commands::site::Verb),
     /// Show the gateway and the nodes that it knows, on one screen.
     Status(commands::status::Args),
     /// Make and list tenants.
@@ -124,6 +127,7 @@ fn main() -> ExitCode {
         Command::Cluster(verb) => commands::cluster::run(verb),
         Command::Nodes(verb) => commands::nodes::run(verb),
         Command::Shard(verb) => commands::shard::run(verb),
+        Command::Site(verb) => commands::site::run(verb),
         Command::Status(args) => commands::status::run(args),
         Command::Tenant(verb) => commands::tenant::run(verb),
         Command::Key(verb) => commands::key::run(verb),

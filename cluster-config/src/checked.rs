@@ -22,6 +22,7 @@ pub struct NodeConfig {
     data_dir: PathBuf,
     listen: SocketAddr,
     admin_listen: SocketAddr,
+    federation_listen: SocketAddr,
     advertise: String,
     zone: String,
     weight: u32,
@@ -121,7 +122,8 @@ macro_rules! getters {
     };
 }
 
-getters!(NodeConfig { listen: SocketAddr, admin_listen: SocketAddr, weight: u32, store_bytes_max: u64, disk_reserve_bytes: u64;
+getters!(NodeConfig { listen: SocketAddr, admin_listen: SocketAddr, weight: u32, store_bytes_max: u64, disk_reserve_bytes: u64,
+    federation_listen: SocketAddr;
     data_dir: Path, advertise: str, zone: str, dial: [NodeAddress], raft: RaftConfig, recall: RecallConfig, tls: TlsFiles, log: LogConfig });
 getters!(RaftConfig { heartbeat_interval: Duration, election_timeout_min: Duration,
     election_timeout_max: Duration, dormant_after: Duration, snapshot_entries: u64, kept_entries: u64; });
@@ -158,6 +160,10 @@ pub fn node(raw: &Raw) -> Result<NodeConfig, Problems> {
         data_dir: reader.path("node.data_dir"),
         listen: reader.listen("node.listen"),
         admin_listen: reader.listen("node.admin_listen"),
+        federation_listen: match reader.value("node.federation_listen") {
+            Some(crate::raw::Value::Listen(address)) => address,
+            _ => reader.listen("node.listen"),
+        },
         advertise: reader.text("node.advertise"),
         zone: reader.text("node.zone"),
         weight: u32::try_from(reader.number("node.weight")).unwrap_or(u32::MAX),

@@ -115,6 +115,8 @@ pub const ALL: &[Key] = &[
         "Health, status and metrics. Loopback only: it asks for no credential."),
     key("node.advertise", NODE, Kind::Remote, Default::Nothing,
         "Where others reach it, if that is not node.listen: host:port."),
+    key("node.federation_listen", NODE, Kind::Listen, Default::Nothing,
+        "UDP address for other sites, if it differs from node.listen. Bound only once a peer has been invited."),
     key("node.zone", NODE, Kind::Text, Default::Text(""),
         "What fails together with it, such as a rack. Replicas of a shard go to different zones while there are any."),
     key("node.weight", NODE, Kind::Count { min: 10, max: 1_000 }, Default::Number(100),

@@ -239,16 +239,12 @@ pub fn expected(kind: Kind) -> String {
         Kind::Remote => "a host and a port, such as node-1.example.org:7710".to_owned(),
         Kind::List => "a list of texts".to_owned(),
         Kind::Count { min, max } => format!("a number from {min} to {max}"),
-        Kind::Bytes { min, max } => format!("bytes from {} to {}, such as 512MiB", show_bytes(min), show_bytes(max)),
-        Kind::Time { min, max } => format!(
-            "a time from {} to {}, such as 150ms or 30s",
-            show_time(min),
-            show_time(max)
-        ),
+        Kind::Bytes { min, max } => format!("bytes from {} to {}", show_bytes(min), show_bytes(max)),
+        Kind::Time { min, max } => format!("a time from {} to {}", show_time(min), show_time(max)),
     }
 }
 
-pub(crate) fn is_remote(text: &str) -> bool {
+pub fn is_remote(text: &str) -> bool {
     text.rsplit_once(':').is_some_and(|(host, port)| {
         !host.is_empty() && !host.contains(['/', '@', ' ']) && port.parse::<u16>().is_ok_and(|port| port > 0)
     })

@@ -1,5 +1,7 @@
 //! The integration tests of this crate, linked as one binary.
 
+#![allow(clippy::unwrap_used, reason = "tests")]
+
 mod abhi;
 mod abhi_compare;
 mod backup;

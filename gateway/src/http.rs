@@ -18,6 +18,7 @@ pub(crate) mod health;
 pub(crate) mod keys;
 mod moves;
 
+mod sites;
 pub(crate) mod transfer;
 mod upgrade;
 

@@ -3,5 +3,6 @@
 
 pub mod introduction;
 pub mod log;
+pub mod metered;
 pub mod rests_on;
 pub mod wire;

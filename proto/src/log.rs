@@ -8,6 +8,7 @@ pub mod limits;
 
 mod command;
 mod common;
+mod federation;
 mod handoff;
 mod history;
 mod link;
@@ -17,6 +18,7 @@ mod message;
 mod meta;
 mod moving;
 mod outcome;
+mod policy;
 mod record;
 mod row;
 mod row_kind;
@@ -31,6 +33,7 @@ mod generated {
 
 use prost::Message;
 use waggle_memory::command::Entry;
+use waggle_memory::federation::{Revision, Shipped};
 use waggle_memory::moving::{Chunk, Gate};
 use waggle_memory::record::Record;
 use waggle_memory::tables::Row;
@@ -112,6 +115,25 @@ pub fn encode_gate(gate: &Gate) -> Vec<u8> {
 pub fn decode_gate(bytes: &[u8]) -> Result<Gate, Malformed> {
     bounded_bytes(bytes.len(), limits::ROW_BYTES_MAX)?;
     Gate::from_message(decode(bytes)?)
+}
+
+/// The bytes of a record as it travels between sites.
+pub fn encode_shipped(shipped: &Shipped) -> Vec<u8> {
+    shipped.to_message().encode_to_vec()
+}
+
+/// Reads what [`encode_shipped`] wrote, within a budget of [`crate::metered`] steps.
+pub fn decode_shipped(bytes: &[u8], steps: &mut usize) -> Result<Shipped, Malformed> {
+    Shipped::from_message(crate::metered::decode(bytes, steps)?)
+}
+
+/// The bytes of a revision that its MAC covers.
+pub fn encode_revision(revision: &Revision) -> Vec<u8> {
+    generated::Revision {
+        mac: None,
+        ..revision.to_message()
+    }
+    .encode_to_vec()
 }
 
 fn decode<M: Message + Default>(bytes: &[u8]) -> Result<M, Malformed> {

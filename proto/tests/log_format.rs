@@ -262,6 +262,15 @@ fn entries_of_every_release_keep_their_bytes_and_meaning() {
         "move_activate",
         "move_discard",
         "move_import",
+        "activate_format",
+        "set_sites",
+        "set_policy",
+        "install_policy",
+        "split_alias",
+        "federate_scan",
+        "federate_acknowledge",
+        "federate_drop",
+        "federate_merge",
     ];
     for (command, name) in NAMES.iter().enumerate() {
         check_golden(
@@ -311,5 +320,23 @@ fn a_placement_from_before_there_were_several_nodes_is_read_as_one_node_with_eve
             .map(|replica| (replica.id, replica.node))
             .collect();
         assert_eq!(replicas, [(node.0, node)]);
+    }
+}
+
+#[test]
+fn a_command_of_format_2_is_refused_until_the_shard_activates_it() {
+    use generate::commands::FORMAT_2;
+    use waggle_memory::apply::apply;
+    use waggle_memory::format::{FormatVersion, upgrade_required};
+    use waggle_memory::outcome::Outcome;
+    use waggle_memory::tables::model::Model;
+
+    let refused = Outcome::Rejected(upgrade_required(FormatVersion::SECOND, FormatVersion::FIRST));
+    for command in FORMAT_2 + 1..COMMANDS {
+        let (mut shard, entry) = (Model::default(), Draw::full(1).entry_with(command));
+        assert_eq!(apply(&mut shard, &entry).outcome, refused);
+        assert_eq!(shard.rows().count(), 1, "only the stamp is written");
+        apply(&mut shard, &Draw::full(1).entry_with(FORMAT_2));
+        assert_ne!(apply(&mut shard, &entry).outcome, refused);
     }
 }

@@ -269,7 +269,22 @@ def wait_for_vectors(mcp):
     raise SystemExit(f"vectors were still missing after {VECTORS_SECONDS_MAX} s")
 
 
-def evaluate(mcp, conversations, queries, workers):
+def wait_for_peer(origin, peer):
+    """Federation is asynchronous. Equal records are awaited through the graph's own counts."""
+
+    def counts(mcp):
+        return {name: value for name, value in mcp.call("get_stats", {}).items() if name.startswith("total_")}
+
+    deadline = time.monotonic() + VECTORS_SECONDS_MAX
+    while counts(origin) != counts(peer):
+        if time.monotonic() > deadline:
+            raise SystemExit(f"the peer has {counts(peer)}, the origin {counts(origin)}; are turns shared?")
+        say("waiting for the peer")
+        time.sleep(1)
+    wait_for_vectors(peer)
+
+
+def evaluate(mcp, conversations, queries, workers, peer=None):
     began = time.monotonic()
     turns = sum(len(conversation.turns) for conversation in conversations.values())
     progress = counter(turns, "turns stored")
@@ -278,6 +293,9 @@ def evaluate(mcp, conversations, queries, workers):
         list(pool.map(lambda conversation: conversation.observe(mcp, progress), conversations.values()))
     load_seconds = time.monotonic() - began
     vector_seconds = wait_for_vectors(mcp)
+    if peer:
+        wait_for_peer(mcp, peer)
+        mcp = peer
 
     began = time.monotonic()
     progress = counter(len(queries), "questions asked")
@@ -338,6 +356,7 @@ def main():
     parser.add_argument("--binary", default=os.environ.get("WAGGLE_BIN", "waggle"), help="the waggle to start otherwise")
     parser.add_argument("--workers", type=int, default=8, help="questions at the same time")
     parser.add_argument("--conversations", type=int, default=0, help="only the first N, for a quick look")
+    parser.add_argument("--peer", nargs=2, metavar=("URL", "KEY"), help="store in shared/* at --url, and ask at this site")
     options = parser.parse_args()
     if not options.data:
         parser.error("--data (or DATA) must name the directory with the data set; see docs/reference/benchmarks.md")
@@ -349,8 +368,10 @@ def main():
         queries = [query for query in queries if query["conv"] in names]
     # A server that others use, too, may hold an earlier run.
     suffix = f"-{uuid.uuid4().hex[:8]}" if options.url else ""
+    prefix, peer = ("shared/", Mcp(*options.peer)) if options.peer else ("", None)
     conversations = {
-        name: Conversation(name, name + suffix, [memory for memory in memories if memory["conv"] == name]) for name in names
+        name: Conversation(name, prefix + name + suffix, [memory for memory in memories if memory["conv"] == name])
+        for name in names
     }
     turns = sum(len(conversation.turns) for conversation in conversations.values())
     say(f"{turns} turns of {len(conversations)} conversations, {len(queries)} questions")
@@ -362,7 +383,7 @@ def main():
         if not url:
             url, key = stack.enter_context(own_server(options.binary))
             say(f"started {options.binary} at {url}")
-        run, figures = evaluate(Mcp(url, key), conversations, queries, options.workers)
+        run, figures = evaluate(Mcp(url, key), conversations, queries, options.workers, peer)
     with open(options.run, "w") as file:
         json.dump(run, file)
     say(f"wrote {options.run}")

@@ -56,7 +56,11 @@ impl Cluster {
     pub fn start_in(data: &Path, nodes: u32, shards: u32, settings: &[(&'static str, &'static str)]) -> Result<Self> {
         let (nodes, shards) = (nodes.to_string(), shards.to_string());
         let options = ["--nodes", &nodes, "--gateways", "2", "--shards", &shards];
-        let dev = Dev::start_in(data, &options, settings)?;
+        Self::of(Dev::start_in(data, &options, settings)?, data, settings)
+    }
+
+    /// Takes over a running `waggle dev --nodes`. Processes that it restarts run the binary under test.
+    pub fn of(dev: Dev, data: &Path, settings: &[(&'static str, &'static str)]) -> Result<Self> {
         let list = |name: &str| dev.ready[name].as_array().cloned().unwrap_or_default();
         let gateways = list("gateways")
             .iter()

@@ -10,7 +10,9 @@ pub mod machine;
 pub mod mcp;
 pub mod metrics;
 pub mod server;
+pub mod site;
 pub mod texts;
+pub mod wan;
 pub mod workspace;
 pub mod world;
 

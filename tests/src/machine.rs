@@ -24,12 +24,25 @@ fn ticks_per_second() -> f64 {
 }
 
 pub fn resident_bytes(pid: u32) -> Result<u64> {
+    status_bytes(pid, "VmRSS:")
+}
+
+/// The most that was ever resident.
+pub fn peak_resident_bytes(pid: u32) -> Result<u64> {
+    status_bytes(pid, "VmHWM:")
+}
+
+fn status_bytes(pid: u32, field: &str) -> Result<u64> {
     let status = std::fs::read_to_string(format!("/proc/{pid}/status")).context("read the server's memory")?;
     let line = status
         .lines()
-        .find_map(|line| line.strip_prefix("VmRSS:"))
-        .context("find VmRSS")?;
-    let kilobytes: u64 = line.split_whitespace().next().context("read VmRSS")?.parse()?;
+        .find_map(|line| line.strip_prefix(field))
+        .context("find the resident size")?;
+    let kilobytes: u64 = line
+        .split_whitespace()
+        .next()
+        .context("read the resident size")?
+        .parse()?;
     Ok(kilobytes * 1024)
 }
 

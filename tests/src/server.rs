@@ -44,7 +44,11 @@ impl Dev {
 
     /// With these settings in the environment of all its processes.
     pub fn start_in(data: &Path, options: &[&str], settings: &[(&str, &str)]) -> Result<Self> {
-        let binary = workspace::binary()?;
+        Self::start_binary(&workspace::binary()?, data, options, settings)
+    }
+
+    /// Starts another build, such as the previous release.
+    pub fn start_binary(binary: &Path, data: &Path, options: &[&str], settings: &[(&str, &str)]) -> Result<Self> {
         let log = data.with_extension("log");
         let errors = File::options()
             .create(true)
@@ -52,7 +56,7 @@ impl Dev {
             .open(&log)
             .context("open the server's log")?;
         let began = Instant::now();
-        let mut child = Command::new(&binary)
+        let mut child = Command::new(binary)
             .args(["dev", "--json", "--listen", "127.0.0.1:0", "--data"])
             .arg(data)
             .args(options)

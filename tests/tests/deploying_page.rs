@@ -15,7 +15,7 @@ const PORTS: &str = "127.0.0.1:77";
 const USED: [u16; 10] = [1, 2, 11, 12, 13, 21, 22, 23, 31, 32];
 
 /// The shell blocks before the load balancer section.
-fn pasted(page: &str) -> String {
+pub(crate) fn pasted(page: &str) -> String {
     let (page, _) = page.split_once("\n## Load balancer").unwrap_or((page, ""));
     let blocks = page.split("```sh\n").skip(1);
     blocks.filter_map(|block| block.split("```").next()).collect()
@@ -39,6 +39,18 @@ fn the_page_about_deploying_works_as_it_is_written() -> Result<()> {
         steps.contains("waggle shard verify") && steps.contains(PORTS),
         "the page has other steps now"
     );
+    let said = run(&steps)?;
+    for wanted in [
+        "The billing service deploys on Fridays",
+        "Node 2 was killed and nobody noticed",
+    ] {
+        ensure!(said.contains(wanted), "'{wanted}' is missing: {said}");
+    }
+    Ok(())
+}
+
+/// Runs the steps of a page in an empty directory, and returns their output.
+pub(crate) fn run(steps: &str) -> Result<String> {
     let steps = steps.replace(PORTS, &free_ports()?);
     let folder = tempfile::tempdir()?;
     // Whoever pastes sees each failure; here the first one ends it. The processes go with the shell.
@@ -56,6 +68,7 @@ fn the_page_about_deploying_works_as_it_is_written() -> Result<()> {
         // What a developer has set for a cluster of his own.
         .env_remove("WAGGLE_URL")
         .env_remove("WAGGLE_KEY")
+        .env("WAGGLE_CONFIG_HOME", folder.path())
         .output()
         .context("run the steps")?;
     let said = format!(
@@ -64,11 +77,5 @@ fn the_page_about_deploying_works_as_it_is_written() -> Result<()> {
         String::from_utf8_lossy(&ran.stderr)
     );
     ensure!(ran.status.success(), "{}: {said}", ran.status);
-    for wanted in [
-        "The billing service deploys on Fridays",
-        "Node 2 was killed and nobody noticed",
-    ] {
-        ensure!(said.contains(wanted), "'{wanted}' is missing: {said}");
-    }
-    Ok(())
+    Ok(said)
 }

@@ -8,6 +8,8 @@ mod decommission;
 mod deploying_page;
 mod dormant;
 mod end_to_end;
+mod federation;
+mod format_1;
 mod heavy_calls;
 mod insight;
 mod kill_nine;

@@ -156,10 +156,16 @@ fn found(answer: &Value) -> String {
                 day,
                 beginning(&words.join(" "), CELL_CHARS_MAX),
                 text(node, "id"),
+                text(node, "origin_site"),
             ]
         })
         .collect();
-    let mut shown = table(&["KIND", "UPDATED", "MEMORY", "ID"], &rows);
+    let site = if nodes.iter().any(|node| node.get("origin_site").is_some()) {
+        "SITE"
+    } else {
+        ""
+    };
+    let mut shown = table(&["KIND", "UPDATED", "MEMORY", "ID", site], &rows);
     // Both ends carry the mark of their conflict.
     let mut told: Vec<String> = Vec::new();
     for node in &nodes {

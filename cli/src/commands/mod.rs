@@ -17,6 +17,7 @@ pub(crate) mod nodes;
 mod numbers;
 pub(crate) mod replay;
 pub(crate) mod shard;
+pub(crate) mod site;
 pub(crate) mod status;
 pub(crate) mod tenant;
 pub(crate) mod transfer;

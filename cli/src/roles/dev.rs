@@ -1,5 +1,7 @@
 //! `waggle dev`: node and gateway in one process, over the same services and messages that a cluster uses.
 
+mod sites;
+
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -60,6 +62,18 @@ pub(crate) struct Args {
     /// With --nodes: data shards of a new cluster.
     #[arg(long, value_name = "NUMBER", default_value_t = 16, value_parser = clap::value_parser!(u32).range(1..=1024))]
     shards: u32,
+    /// Start this many joined sites, which share the namespaces shared/* both ways. Each listens 100 ports above the last.
+    #[arg(long, value_name = "NUMBER", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=5))]
+    sites: u16,
+    /// With --sites: share verbatim turns too.
+    #[arg(long, requires = "sites")]
+    share_turns: bool,
+    /// UDP address for other sites, if it differs from --listen. Bound only once a peer has been invited.
+    #[arg(long, value_name = "ADDR", conflicts_with = "sites")]
+    federation_listen: Option<SocketAddr>,
+    /// Stop when standard input ends, so that a site does not outlive `waggle dev --sites`.
+    #[arg(long, hide = true)]
+    stop_with_stdin: bool,
     /// Print one line of JSON when ready, instead of text for people.
     #[arg(long)]
     json: bool,
@@ -77,6 +91,9 @@ pub(crate) struct Args {
 pub(crate) fn run(args: Args) -> Result<()> {
     keep_files_private();
     logging::start(keys::LOG_FILTER, LogFormat::Auto)?;
+    if args.sites > 1 {
+        return runtime()?.block_on(Box::pin(sites::serve(args)));
+    }
     if args.nodes == 1 && args.gateways == 1 {
         return runtime()?.block_on(Box::pin(serve(args)));
     }
@@ -92,6 +109,7 @@ pub(crate) fn run(args: Args) -> Result<()> {
         gateways: args.gateways,
         shards: args.shards,
         json: args.json,
+        stop_with_stdin: args.stop_with_stdin,
     };
     runtime()?.block_on(Box::pin(dev_cluster::serve(wanted)))
 }
@@ -103,6 +121,7 @@ fn refuse_what_one_process_has(args: &Args) -> Result<()> {
         ("--public-host", !args.public_hosts.is_empty()),
         ("--allow-origin", !args.origins.is_empty()),
         ("--limits", args.limits),
+        ("--federation-listen", args.federation_listen.is_some()),
         ("--accept-damaged-log", args.accept_damaged_log),
     ];
     let given: Vec<&str> = given
@@ -137,6 +156,9 @@ pub(super) fn runtime() -> Result<tokio::runtime::Runtime> {
 async fn serve(args: Args) -> Result<()> {
     let tasks = Tasks::new();
     shutdown::on_signals(&tasks)?;
+    if args.stop_with_stdin {
+        shutdown::on_end_of_stdin(&tasks)?;
+    }
     let metrics = observe::start(&tasks)?;
     let clock: Arc<dyn Clock> = Arc::new(System::new());
     let claimed = claim(&args, &*clock)?;
@@ -172,6 +194,7 @@ async fn serve(args: Args) -> Result<()> {
     let node = Node::start(options, Arc::clone(&clock))
         .await
         .context("start the node")?;
+    node.set_federation_listen(args.federation_listen.unwrap_or(args.listen));
     node.finalize_if_alone().await.context("upgrade the data format")?;
     let (channel, incoming) = channel::in_memory();
     let running = RunningNode::serve_in_memory(node, incoming, &tasks);

@@ -44,11 +44,15 @@ pub(super) struct Wanted {
     pub(super) gateways: u64,
     pub(super) shards: u32,
     pub(super) json: bool,
+    pub(super) stop_with_stdin: bool,
 }
 
 pub(super) async fn serve(wanted: Wanted) -> Result<()> {
     let tasks = Tasks::new();
     shutdown::on_signals(&tasks)?;
+    if wanted.stop_with_stdin {
+        shutdown::on_end_of_stdin(&tasks)?;
+    }
     let clock: Arc<dyn Clock> = Arc::new(System::new());
     // One `waggle dev` for each directory; the nodes lock their own besides.
     let locked = prepare::lock_root(&wanted.root)?;

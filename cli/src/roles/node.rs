@@ -112,6 +112,7 @@ async fn serve(args: &Args, config: NodeConfig, tls: PeerTls, clock: Arc<dyn Clo
         .listen(BACKLOG)
         .with_context(|| format!("listen at {}", config.listen()))?;
     let address = listener.local_addr().context("ask for the listening address")?;
+    node.set_federation_listen(config.federation_listen());
     let outgrown = node.outgrown();
     admin.started(node.status_probe());
     let running = RunningNode::serve_tls(node, listener, &tls, claimed.identity, stop, &tasks);

@@ -2,6 +2,7 @@
 
 use std::io::{self, Read, Seek, SeekFrom, Write};
 
+use waggle_compress::{Capped, Caps, Error as Unpack};
 use zip::result::ZipError;
 use zip::{CompressionMethod, ZipArchive};
 
@@ -145,22 +146,21 @@ impl<R: Read + Seek> Container<R> {
         name: &'static str,
         sink: &mut dyn FnMut(&[u8]) -> Result<(), E>,
     ) -> Result<(), E> {
-        let mut entry = self.archive.by_name(name).map_err(zip_error)?;
-        let allowed = unpacked_max(entry.compressed_size());
+        let entry = self.archive.by_name(name).map_err(zip_error)?;
+        let packed = entry.compressed_size();
+        let mut entry = Capped::new(entry, packed, Caps::output(unpacked_max(packed)));
         let mut read: u64 = 0;
         let mut chunk = vec![0; 64 * 1024];
         loop {
-            let count = match entry.read(&mut chunk) {
+            let count = match entry.read(&mut chunk).map_err(Unpack::from) {
                 Ok(0) => return Ok(()),
                 Ok(count) => count,
-                Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
+                Err(Unpack::Corrupt(error)) if error.kind() == io::ErrorKind::Interrupted => continue,
+                Err(Unpack::TooLarge(_)) => return Err(too_large(name, "times its packed size", RATIO_MAX).into()),
                 // The inflater and the checksum answer with an error of IO.
                 Err(_) => return Err(malformed(name, None, read, "the packed bytes are damaged").into()),
             };
             read = read.saturating_add(u64::try_from(count).unwrap_or(u64::MAX));
-            if read > allowed {
-                return Err(too_large(name, "times its packed size", RATIO_MAX).into());
-            }
             sink(chunk.get(..count).unwrap_or_default())?;
         }
     }

@@ -5,6 +5,7 @@ use std::fmt;
 use std::io::{Read, Seek, SeekFrom, Write};
 
 use serde::de::{DeserializeSeed, MapAccess, Visitor};
+use waggle_compress::{Capped, Caps, Error as Unpack};
 use zip::read::ZipArchive;
 use zip::write::{SimpleFileOptions, ZipWriter};
 use zip::{CompressionMethod, DateTime};
@@ -319,9 +320,14 @@ fn read_member<R: Read + Seek>(
         return Err(member(&path, "it is no plain file"));
     }
     let mut bytes = Vec::new();
-    file.take(bytes_max as u64 + 1).read_to_end(&mut bytes)?;
-    if bytes.len() > bytes_max {
-        return Err(ArchiveError::FileTooLarge { path, max: bytes_max });
+    let packed = file.compressed_size();
+    match Capped::new(file, packed, Caps::output(bytes_max as u64))
+        .read_to_end(&mut bytes)
+        .map_err(Unpack::from)
+    {
+        Ok(_) => {}
+        Err(Unpack::Corrupt(error)) => return Err(error.into()),
+        Err(_) => return Err(ArchiveError::FileTooLarge { path, max: bytes_max }),
     }
     budget.spend(bytes.len())?;
     match String::from_utf8(bytes) {

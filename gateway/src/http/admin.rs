@@ -39,6 +39,7 @@ pub(crate) fn router(app: Arc<App>) -> Router {
         .merge(super::cluster::routes())
         .merge(super::moves::routes())
         .merge(super::upgrade::routes())
+        .merge(super::sites::routes())
         .merge(health::admin_routes())
         .fallback(|| async { super::answer::not_found("") })
         .method_not_allowed_fallback(|| async {

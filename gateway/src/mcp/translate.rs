@@ -108,6 +108,12 @@ impl Fields {
         Value::Object(self.0)
     }
 
+    /// Names the site and author of something that comes from another site.
+    pub(crate) fn with_origin(self, site: &str, author: &str) -> Self {
+        self.with("origin_site", site)
+            .with_if(!site.is_empty(), "author", author)
+    }
+
     pub(crate) fn map(self) -> Map<String, Value> {
         self.0
     }
@@ -145,6 +151,7 @@ pub(crate) fn brief_node(memory: &wire::Memory) -> Fields {
         .with("conflicts", conflict_marks(&memory.conflicts))
         .with("updated_by", updated_by(&memory.conflicts))
         .with("updated_at", time(memory.updated_at))
+        .with_origin(&memory.origin_site, &memory.author)
 }
 
 /// Everything that is known of it.
@@ -188,6 +195,7 @@ pub(crate) fn full_node(memory: &wire::Memory, tenant: &str) -> Fields {
         .with("updated_at", time(memory.updated_at))
         .with("version", memory.version)
         .with("author", memory.author.as_str())
+        .with("origin_site", memory.origin_site.as_str())
         .with("superseded_by", id(&memory.superseded_by))
         .with("conflicts", conflict_marks(&memory.conflicts))
         .with("updated_by", updated_by(&memory.conflicts))
@@ -365,6 +373,7 @@ pub(crate) fn turn_hit(hit: &wire::TurnHit) -> Value {
         .with("node_ids", ids(&hit.memory_ids))
         .with("score", score(hit.score))
         .with("project", scope.project)
+        .with_origin(&hit.origin_site, &hit.author)
         .with_if(hit.superseded, "superseded", true)
         .with_if(hit.outside_period, "outside_period", true)
         .with("explain", hit.explain.as_ref().map(hit_explain))

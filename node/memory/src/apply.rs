@@ -8,11 +8,13 @@ mod clear;
 mod conflicts;
 mod delete;
 mod duplicates;
+mod federation;
 mod handoff;
 pub(crate) mod import;
 mod links;
 mod meta;
 mod moving;
+mod policy;
 mod remember;
 pub(crate) mod requests;
 mod resolve;
@@ -107,7 +109,7 @@ fn execute(tables: &mut dyn Tables, stamp: Stamp, entry: &Entry, effects: &mut E
     let now = stamp.wall;
     let mut on = |tenant: &TenantId, body: Body<'_>| {
         let mut tx = Transaction::begin(tables, tenant, now, &entry.principal, effects);
-        let outcome = body(&mut tx)?;
+        let outcome = federation::capturing(&mut tx, stamp, body)?;
         tx.finish();
         Ok(outcome)
     };
@@ -135,6 +137,10 @@ fn execute(tables: &mut dyn Tables, stamp: Stamp, entry: &Entry, effects: &mut E
         Command::NoteUse(c) => on(&c.tenant, &|tx| Ok(usage::apply_note(tx, c))),
         Command::StoreMessages(c) => on(&c.tenant, &|tx| handoff::apply_store(tx, c)),
         Command::RememberMessages(c) => on(&c.remember.tenant, &|tx| handoff::apply_remember(tx, c)),
+        Command::InstallPolicy(tenant, new) => on(tenant, &|tx| Ok(policy::install(tx, new))),
+        Command::Federate(command) => federation::apply(tables, stamp, command, effects),
+        Command::SetPolicy(tenant, new) => policy::set(tables, tenant, new),
+        Command::SetSites(sites) => policy::set_sites(tables, sites),
         Command::ExpireRequests { before } => Ok(requests::expire(tables, *before)),
         Command::InitCluster(placement) => meta::init_cluster(tables, placement),
         Command::ChangePlacement(placement) => meta::change_placement(tables, placement),

@@ -2,6 +2,7 @@
 //! decided before the proposal and is carried inside. `apply` gives each its effect.
 
 use crate::clear::Clear;
+use crate::federation::{Federate, Sites};
 use crate::format::FormatVersion;
 use crate::handoff::{RememberMessages, StoreMessages};
 use crate::id::{EvidenceId, LinkId, MemoryId, PairId, Principal, RequestId, TenantId, TurnId};
@@ -10,6 +11,7 @@ use crate::kind::{Confidence, Kind, Origin, Relationship, Role};
 use crate::memory::VectorDraft;
 use crate::meta::{ApiKey, JoinToken, KeyId, NodeInfo, Placement, Tenant};
 use crate::moving::MoveStep;
+use crate::policy::Policy;
 use crate::recheck::SplitAlias;
 use crate::scope::Scope;
 use crate::statement::Statement;
@@ -112,6 +114,14 @@ pub enum Command {
     ActivateFormat(FormatVersion),
     /// Undo a merge. Needs format 2.
     SplitAlias(Box<SplitAlias>),
+    /// Meta: replaces the site registry by its next version.
+    SetSites(Sites),
+    /// Meta: replaces a tenant's policy by its next version.
+    SetPolicy(TenantId, Policy),
+    /// Copies a policy into the tenant's data shard, unless a newer one is there.
+    InstallPolicy(TenantId, Policy),
+    /// Changes a tenant's federation state.
+    Federate(Box<Federate>),
 }
 
 impl Command {
@@ -129,6 +139,8 @@ impl Command {
             Self::StoreMessages(c) => Some(&c.tenant),
             Self::RememberMessages(c) => Some(&c.remember.tenant),
             Self::Canonicalize(c) => Some(&c.tenant),
+            Self::InstallPolicy(tenant, _) => Some(tenant),
+            Self::Federate(c) => Some(&c.tenant),
             Self::Clear(c) => Some(&c.tenant),
             Self::NoteUse(c) => Some(&c.tenant),
             Self::SplitAlias(c) => Some(&c.tenant),
@@ -141,6 +153,8 @@ impl Command {
             | Self::CreateKey(_)
             | Self::RevokeKey { .. }
             | Self::ActivateFormat(_)
+            | Self::SetSites(_)
+            | Self::SetPolicy(..)
             | Self::MoveStep(_) => None,
         }
     }

@@ -6,7 +6,9 @@ use std::fmt;
 
 use crate::command::Command;
 use crate::meta::Placement;
+use crate::moving::Step;
 use crate::outcome::Rejection;
+use crate::tables::TenantKey;
 
 /// One version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -97,8 +99,17 @@ impl Command {
             | Self::RememberMessages(_)
             | Self::Canonicalize(_)
             | Self::Clear(_)
-            | Self::NoteUse(_)
-            | Self::MoveStep(_) => FormatVersion::FIRST,
+            | Self::NoteUse(_) => FormatVersion::FIRST,
+            Self::SetSites(_) | Self::SetPolicy(..) | Self::InstallPolicy(..) | Self::Federate(_) => {
+                FormatVersion::SECOND
+            }
+            Self::MoveStep(step) => match &step.step {
+                // Key kinds are declared in the order of their introduction.
+                Step::Import(chunk) if chunk.rows.iter().any(|row| row.key >= TenantKey::Policy) => {
+                    FormatVersion::SECOND
+                }
+                _ => FormatVersion::FIRST,
+            },
             Self::ActivateFormat(version) => FormatVersion::SECOND.max(*version),
             Self::SplitAlias(_) => FormatVersion::SECOND,
         }

@@ -7,6 +7,7 @@ use std::str::FromStr;
 use uuid::Uuid;
 
 use crate::statement::Fingerprint;
+use crate::time::Millis;
 
 macro_rules! uuid_id {
     ($($(#[$doc:meta])* $name:ident),* $(,)?) => {$(
@@ -151,6 +152,11 @@ impl TenantId {
         Self(String::new())
     }
 
+    /// Sorts after every tenant: the end of a range of tenants.
+    pub fn after_all() -> Self {
+        Self("~".to_owned())
+    }
+
     /// The identity as text.
     pub fn as_str(&self) -> &str {
         &self.0
@@ -201,3 +207,27 @@ impl fmt::Display for Principal {
 /// A client's name for one mutating call: the same id and the same arguments within 24 h give the first outcome (I-10).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RequestId(pub String);
+
+/// A UUIDv7 whose random bits are a hash, so that every replica makes the same one.
+pub(crate) fn derived_uuid(now: Millis, parts: &[&[u8]]) -> [u8; 16] {
+    let mut hasher = xxhash_rust::xxh3::Xxh3::new();
+    hasher.update(&now.0.to_be_bytes());
+    for part in parts {
+        hasher.update(part);
+        hasher.update(&[0xff]);
+    }
+    let mut bytes = hasher.digest128().to_be_bytes();
+    // 48 bits of milliseconds, then version 7 and the RFC 9562 variant.
+    let time = u64::try_from(now.0).unwrap_or(0).to_be_bytes();
+    bytes
+        .iter_mut()
+        .zip(time.iter().skip(2))
+        .for_each(|(byte, time)| *byte = *time);
+    if let Some(byte) = bytes.get_mut(6) {
+        *byte = (*byte & 0x0f) | 0x70;
+    }
+    if let Some(byte) = bytes.get_mut(8) {
+        *byte = (*byte & 0x3f) | 0x80;
+    }
+    bytes
+}

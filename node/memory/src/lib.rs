@@ -9,12 +9,14 @@ pub mod time;
 
 pub mod change;
 pub mod clear;
+pub mod federation;
 pub mod format;
 pub mod link;
 pub mod memory;
 pub mod meta;
 pub mod moving;
 pub mod placement;
+pub mod policy;
 pub mod scope;
 pub mod statement;
 pub mod transcript;

@@ -40,6 +40,25 @@ pub fn name_key(name: &str) -> String {
         .collect()
 }
 
+/// The namespace of a project: its name if that is a legal path, else `default`.
+pub fn namespace_of(project: &str) -> String {
+    let key = name_key(project);
+    let segments: Vec<&str> = key.split('/').collect();
+    let legal_segment = |segment: &&str| {
+        !segment.is_empty()
+            && *segment != "."
+            && *segment != ".."
+            && segment
+                .chars()
+                .all(|c| c.is_alphanumeric() || matches!(c, '-' | '_' | '.'))
+    };
+    if !key.is_empty() && key.len() <= 256 && segments.len() <= 8 && segments.iter().all(legal_segment) {
+        key
+    } else {
+        "default".to_owned()
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

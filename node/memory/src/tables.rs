@@ -10,6 +10,7 @@ pub mod overlay;
 pub mod typed;
 
 use crate::change::Change;
+use crate::federation::{FederationKey, FederationRow, Sites};
 use crate::format::FormatVersion;
 use crate::handoff::Message;
 use crate::id::{ErasedId, LinkId, MemoryId, MessageId, RequestId, TenantId, TurnId};
@@ -19,6 +20,7 @@ use crate::memory::{Evidence, Memory, Tombstone, Usage, Vector, Version};
 use crate::meta::{ApiKey, JoinToken, KeyId, Placement, Slot, Tenant};
 use crate::moving::{Gate, MoveId, Unit};
 use crate::outcome::Outcome;
+use crate::policy::Policy;
 use crate::statement::Fingerprint;
 use crate::time::{Millis, Stamp};
 use crate::transcript::{Agent, Project, Session, TenantState, Turn};
@@ -101,6 +103,10 @@ pub enum ShardKey {
     MoveNote(MoveId, u64),
     /// The active format. Absent in format 1.
     Format,
+    /// Meta: this site and its peers.
+    Sites,
+    /// Meta: a tenant's policy.
+    Policy(TenantId),
 }
 
 /// Rows of one tenant. The declared order is the order of the key kinds' numbers.
@@ -154,6 +160,10 @@ pub enum TenantKey {
     Usage(MemoryId),
     /// What was cleared, so that no import and no hand-off brings it back.
     Erased(ErasedId),
+    /// The installed copy of the tenant's policy.
+    Policy,
+    /// Federation state.
+    Federation(FederationKey),
 }
 
 /// A row.
@@ -211,6 +221,12 @@ pub enum Row {
     Usage(Usage),
     /// The active format of a shard.
     Format(FormatVersion),
+    /// The site registry.
+    Sites(Sites),
+    /// A policy.
+    Policy(Policy),
+    /// Federation state.
+    Federation(Box<FederationRow>),
     /// An index row that says everything by its key.
     Mark,
 }

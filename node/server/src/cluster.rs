@@ -26,7 +26,7 @@ pub(crate) use keeper::{Keeper, keep};
 pub(crate) use known::Known;
 pub(crate) use leading::{best_of, hand_over_all};
 pub(crate) use movers::{MoveBoard, drive_moves};
-pub(crate) use moving::{export_here, prove_here, pull_here, step_here};
+pub(crate) use moving::{at_leader, export_here, prove_here, pull_here, step_here};
 pub(crate) use peers::{PEER_BYTES_MAX, Peers};
 pub(crate) use snapshots::Incoming;
 pub(crate) use wire::GrpcWire;

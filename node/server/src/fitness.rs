@@ -53,5 +53,17 @@ pub(crate) fn health(engine: &Engine, node: NodeId) -> Health {
 
 /// What other nodes are told before they hand a shard to this one.
 pub(crate) fn is_unfit_to_lead(engine: &Engine) -> bool {
-    engine.leaving.load(Ordering::Relaxed) || is_unfit(engine)
+    engine.leaving.load(Ordering::Relaxed) || is_unfit(engine) || lacks_quorum(engine)
+}
+
+/// In a partial partition, a leader may reach this node although this node reaches too few others to lead.
+fn lacks_quorum(engine: &Engine) -> bool {
+    let (silent, placement) = (engine.silent_nodes(), engine.placement.load());
+    let mut held = placement
+        .replicas_on(engine.node)
+        .filter_map(|(shard, _)| placement.shard(shard));
+    held.any(|shard| {
+        let unreachable = shard.replicas.iter().filter(|replica| silent.contains(&replica.node));
+        2 * unreachable.count() > shard.replicas.len()
+    })
 }

@@ -9,6 +9,7 @@ mod cluster;
 mod embed;
 mod engine;
 mod error;
+mod federation;
 mod fitness;
 mod indexing;
 mod node;

@@ -1,6 +1,7 @@
 //! Starting and stopping a node.
 
 use std::fmt;
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,6 +31,7 @@ use waggle_store::{Identity, OpenError, StoreOptions};
 use crate::background;
 use crate::cluster::{self, Dial, Incoming, PEER_BYTES_MAX};
 use crate::engine::{Engine, EngineOptions};
+use crate::federation::Site;
 use crate::relay::RelayLayer;
 use crate::rpc::{
     ClusterCalls, HistoryCalls, InsightCalls, KeptFiles, MemoryCalls, MetaCalls, TranscriptCalls, TransferCalls,
@@ -160,6 +162,7 @@ impl StartError {
 
 /// A running node.
 pub struct Node {
+    site: Arc<Site>,
     engine: Arc<Engine>,
     incoming: Arc<Incoming>,
     files: Arc<KeptFiles>,
@@ -192,6 +195,7 @@ impl Node {
 
     async fn open(options: NodeOptions, clock: Arc<dyn Clock>) -> Result<Self, StartError> {
         let files = KeptFiles::new(options.cluster_dir.join("uploads"));
+        let port_file = options.cluster_dir.join("federation-port");
         let Started {
             engine,
             observer,
@@ -205,7 +209,9 @@ impl Node {
             observer.look_through(handle.shard());
         }
         let incoming = Arc::clone(&keeper.incoming);
+        let site = Site::new(Arc::clone(&engine), streams.clone(), port_file);
         let tasks = vec![
+            owned(Arc::clone(&site).run(stop.clone())),
             owned(background::late_vectors(
                 Arc::clone(&engine),
                 announced,
@@ -223,6 +229,7 @@ impl Node {
             owned(cluster::drive_moves(Arc::clone(&engine), stop.clone())),
         ];
         Ok(Self {
+            site,
             engine,
             incoming,
             files,
@@ -236,6 +243,11 @@ impl Node {
     /// had proposed. Gives how many stayed.
     pub fn hand_over(&self) -> BoxFuture<'_, usize> {
         Box::pin(self.hand_all_over())
+    }
+
+    /// Sets the UDP address for other sites. It is bound only once a peer has been invited.
+    pub fn set_federation_listen(&self, address: SocketAddr) {
+        self.site.set_listen(address);
     }
 
     /// Finalizes the newest format if this node is the whole cluster. Older releases cannot open the data afterwards.
@@ -271,7 +283,10 @@ impl Node {
         let memory = MemoryCalls { engine: engine() };
         let insight = InsightCalls { engine: engine() };
         let history = HistoryCalls { engine: engine() };
-        let meta = MetaCalls { engine: engine() };
+        let meta = MetaCalls {
+            engine: engine(),
+            site: Arc::clone(&self.site),
+        };
         let transfer = TransferCalls {
             engine: engine(),
             files: Arc::clone(&self.files),
@@ -288,6 +303,7 @@ impl Node {
     /// The same, and beside them the service for other nodes.
     pub fn services_with_cluster(&self, admit: Admit) -> Routes {
         let cluster = ClusterCalls {
+            site: Arc::clone(&self.site),
             engine: Arc::clone(&self.engine),
             incoming: Arc::clone(&self.incoming),
         };
@@ -356,6 +372,7 @@ impl Node {
                 return Err("a background task did not end".to_owned());
             }
         }
+        drop(self.site);
         self.engine.embedder.shutdown();
         self.streams.stop_because(Reason::Asked);
         if !self.streams.finish(time_max).await {

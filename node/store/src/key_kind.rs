@@ -116,6 +116,8 @@ key_kinds! {
     Gate = 16 in State holds Gate;
     MoveNote = 17 in Index holds MoveNote;
     Format = 18 in State holds Format;
+    Sites = 19 in State holds Sites;
+    Policy = 20 in State holds Policy;
 
     // Rows of one tenant.
     State = 32 in State holds State;
@@ -142,6 +144,8 @@ key_kinds! {
     MessageOf = 62 in State holds Message;
     Usage = 63 in State holds Usage;
     Erased = 64 in State holds Mark;
+    InstalledPolicy = 65 in State holds Policy;
+    Federation = 66 in State holds Federation;
 }
 
 impl KeyKind {
@@ -157,6 +161,8 @@ impl KeyKind {
             Key::Shard(ShardKey::Gate(_)) => Self::Gate,
             Key::Shard(ShardKey::MoveNote(..)) => Self::MoveNote,
             Key::Shard(ShardKey::Format) => Self::Format,
+            Key::Shard(ShardKey::Sites) => Self::Sites,
+            Key::Shard(ShardKey::Policy(_)) => Self::Policy,
             Key::Tenant(_, TenantKey::State) => Self::State,
             Key::Tenant(_, TenantKey::Memory(_)) => Self::Memory,
             Key::Tenant(_, TenantKey::Version(..)) => Self::Version,
@@ -181,6 +187,8 @@ impl KeyKind {
             Key::Tenant(_, TenantKey::MessageOf(_)) => Self::MessageOf,
             Key::Tenant(_, TenantKey::Usage(_)) => Self::Usage,
             Key::Tenant(_, TenantKey::Erased(_)) => Self::Erased,
+            Key::Tenant(_, TenantKey::Policy) => Self::InstalledPolicy,
+            Key::Tenant(_, TenantKey::Federation(_)) => Self::Federation,
         }
     }
 }

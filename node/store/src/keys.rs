@@ -16,6 +16,7 @@
 
 use std::fmt;
 
+use waggle_memory::federation::FederationKey;
 use waggle_memory::id::{ErasedId, LinkId, MemoryId, MessageId, RequestId, TenantId, TurnId};
 use waggle_memory::kind::Relationship;
 use waggle_memory::meta::{KeyId, ShardId, Slot};
@@ -153,13 +154,13 @@ impl Writer {
 
     fn shard_key(&mut self, key: &ShardKey) {
         match key {
-            ShardKey::LastStamp | ShardKey::Placement | ShardKey::Format => {}
+            ShardKey::LastStamp | ShardKey::Placement | ShardKey::Format | ShardKey::Sites => {}
             ShardKey::RequestAge(at, tenant, request) => {
                 self.time(*at);
                 self.text(tenant.as_str());
                 self.text(&request.0);
             }
-            ShardKey::TenantInfo(tenant) => self.text(tenant.as_str()),
+            ShardKey::TenantInfo(tenant) | ShardKey::Policy(tenant) => self.text(tenant.as_str()),
             ShardKey::ApiKey(id) | ShardKey::JoinToken(id) => self.text(&id.0),
             ShardKey::Gate(slot) => self.bytes.extend_from_slice(&slot.0.to_be_bytes()),
             ShardKey::MoveNote(id, number) => {
@@ -175,7 +176,8 @@ impl Writer {
 
     fn tenant_key(&mut self, key: &TenantKey) {
         match key {
-            TenantKey::State => {}
+            TenantKey::State | TenantKey::Policy => {}
+            TenantKey::Federation(key) => self.bytes.extend(key.to_bytes()),
             TenantKey::Memory(id) | TenantKey::Tombstone(id) | TenantKey::Redirect(id) | TenantKey::Usage(id) => {
                 self.id(id.bytes())
             }
@@ -309,6 +311,8 @@ impl Reader<'_> {
             KeyKind::LastStamp => ShardKey::LastStamp,
             KeyKind::RequestAge => ShardKey::RequestAge(self.time()?, self.tenant()?, RequestId(self.text()?)),
             KeyKind::Format => ShardKey::Format,
+            KeyKind::Sites => ShardKey::Sites,
+            KeyKind::Policy => ShardKey::Policy(self.tenant()?),
             KeyKind::Placement => ShardKey::Placement,
             KeyKind::TenantInfo => ShardKey::TenantInfo(self.tenant()?),
             KeyKind::ApiKey => ShardKey::ApiKey(KeyId(self.text()?)),
@@ -359,6 +363,11 @@ impl Reader<'_> {
                 TenantKey::Message(project, session, MessageId::from_bytes(self.array()?))
             }
             KeyKind::MessageOf => TenantKey::MessageOf(TurnId::from_bytes(self.array()?)),
+            KeyKind::InstalledPolicy => TenantKey::Policy,
+            KeyKind::Federation => TenantKey::Federation(
+                FederationKey::from_bytes(std::mem::take(&mut self.rest))
+                    .ok_or(MalformedKey("unknown federation key"))?,
+            ),
             KeyKind::Erased => TenantKey::Erased(ErasedId::from_bytes(self.array()?)),
             _ => return Err(MalformedKey("a shard's kind among rows of a tenant")),
         })

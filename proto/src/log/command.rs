@@ -92,6 +92,10 @@ fn command_to_message(command: &Command) -> pb::entry::Command {
         Command::SplitAlias(split) => Case::SplitAlias(split.to_message()),
         Command::NoteUse(used) => Case::NoteUse(used.to_message()),
         Command::CreateTenant(tenant) => Case::CreateTenant(tenant.to_message()),
+        Command::SetSites(sites) => Case::SetSites(sites.to_message()),
+        Command::SetPolicy(tenant, policy) => Case::SetPolicy(super::policy::of_tenant(tenant, policy)),
+        Command::InstallPolicy(tenant, policy) => Case::InstallPolicy(super::policy::of_tenant(tenant, policy)),
+        Command::Federate(command) => Case::Federate(command.to_message()),
         Command::ActivateFormat(version) => Case::ActivateFormat(version.0),
         Command::CreateKey(key) => Case::CreateKey(key.to_message()),
         Command::RevokeKey { id, of_tenant } => Case::RevokeKey(pb::RevokeKey {
@@ -136,6 +140,12 @@ fn command_from_message(case: pb::entry::Command) -> Result<Command, Malformed> 
         Case::SplitAlias(m) => Command::SplitAlias(Box::new(Persisted::from_message(m)?)),
         Case::NoteUse(m) => Command::NoteUse(NoteUse::from_message(m)?),
         Case::CreateTenant(m) => Command::CreateTenant(Tenant::from_message(m)?),
+        Case::SetSites(m) => Command::SetSites(Persisted::from_message(m)?),
+        Case::SetPolicy(m) => Command::SetPolicy(tenant("policy.tenant", &m.tenant)?, needed("policy", m.policy)?),
+        Case::InstallPolicy(m) => {
+            Command::InstallPolicy(tenant("policy.tenant", &m.tenant)?, needed("policy", m.policy)?)
+        }
+        Case::Federate(m) => Command::Federate(Box::new(Persisted::from_message(m)?)),
         Case::ActivateFormat(version) => Command::ActivateFormat(FormatVersion(version)),
         Case::CreateKey(m) => Command::CreateKey(ApiKey::from_message(m)?),
         Case::RevokeKey(m) => Command::RevokeKey {

@@ -1,5 +1,6 @@
 //! Moves of slots and tenants.
 
+use waggle_memory::federation::FederationKey;
 use waggle_memory::id::{ErasedId, LinkId, MemoryId, MessageId, RequestId, TenantId, TurnId};
 use waggle_memory::kind::Relationship;
 use waggle_memory::meta::{ShardId, Slot};
@@ -324,6 +325,8 @@ mod kind {
     pub(super) const MESSAGE_OF: u32 = 62;
     pub(super) const USAGE: u32 = 63;
     pub(super) const ERASED: u32 = 64;
+    pub(super) const POLICY: u32 = 65;
+    pub(super) const FEDERATION: u32 = 66;
 }
 
 impl Persisted for TenantKey {
@@ -400,6 +403,15 @@ impl Persisted for TenantKey {
             },
             Self::MessageOf(turn) => of(kind::MESSAGE_OF, turn.bytes()),
             Self::Usage(id) => of(kind::USAGE, id.bytes()),
+            Self::Policy => pb::TenantKey {
+                kind: kind::POLICY,
+                ..none()
+            },
+            Self::Federation(key) => pb::TenantKey {
+                kind: kind::FEDERATION,
+                id: key.to_bytes(),
+                ..none()
+            },
             Self::Erased(erased) => of(kind::ERASED, erased.bytes()),
         }
     }
@@ -453,6 +465,10 @@ impl Persisted for TenantKey {
             ),
             kind::MESSAGE_OF => Self::MessageOf(turn(&m.id)?),
             kind::USAGE => Self::Usage(memory(&m.id)?),
+            kind::POLICY => Self::Policy,
+            kind::FEDERATION => {
+                Self::Federation(FederationKey::from_bytes(&m.id).ok_or(Malformed::BadId("key.federation"))?)
+            }
             kind::ERASED => Self::Erased(id("key.erased", &m.id, ErasedId::from_bytes)?),
             kind => return Err(unknown("key.kind", kind.into())),
         })

@@ -53,6 +53,9 @@ impl Persisted for Row {
             Self::Redirect(id) => Case::Redirect(id.bytes().to_vec()),
             Self::Usage(row) => Case::Usage(row.to_message()),
             Self::Format(version) => Case::ActiveFormat(version.0),
+            Self::Federation(row) => Case::Federation(row.to_message()),
+            Self::Policy(row) => Case::Policy(row.to_message()),
+            Self::Sites(row) => Case::Sites(row.to_message()),
             Self::Mark => Case::Mark(pb::Mark {}),
         };
         pb::Row {
@@ -93,6 +96,9 @@ impl Persisted for Row {
             Case::Redirect(bytes) => Self::Redirect(id("redirect", &bytes, MemoryId::from_bytes)?),
             Case::Usage(m) => Self::Usage(Usage::from_message(m)?),
             Case::ActiveFormat(version) => Self::Format(FormatVersion(version)),
+            Case::Federation(m) => Self::Federation(Box::new(Persisted::from_message(m)?)),
+            Case::Policy(m) => Self::Policy(Persisted::from_message(m)?),
+            Case::Sites(m) => Self::Sites(Persisted::from_message(m)?),
             Case::Mark(_) => Self::Mark,
         })
     }

@@ -48,6 +48,9 @@ row_kinds! {
     Redirect "redirect";
     Mark "mark";
     Format "format";
+    Sites "sites";
+    Policy "policy";
+    Federation "federation";
 }
 
 impl RowKind {
@@ -80,6 +83,9 @@ impl RowKind {
             Row::Redirect(_) => Self::Redirect,
             Row::Usage(_) => Self::Usage,
             Row::Format(_) => Self::Format,
+            Row::Federation(_) => Self::Federation,
+            Row::Policy(_) => Self::Policy,
+            Row::Sites(_) => Self::Sites,
             Row::Mark => Self::Mark,
         }
     }

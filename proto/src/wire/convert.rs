@@ -116,6 +116,7 @@ pub fn memory(memory: &Memory, evidence: &[Evidence], at: Millis) -> wire::Memor
         conflicts: Vec::new(),
         has_vector: false,
         awaits_vector: false,
+        origin_site: String::new(),
         used_days: 0,
         last_used_day: 0,
         metadata: String::new(),

@@ -15,12 +15,14 @@ use super::rows::DEDUP;
 use super::{Draw, Sort};
 
 /// Number of commands that [`Draw::command`] knows.
-pub const COMMANDS: usize = 32;
+pub const COMMANDS: usize = 41;
+/// Those below this number are of format 1.
+pub const FORMAT_2: usize = 32;
 /// The number of the import among them.
 pub const IMPORT: usize = 11;
 
 const REMEMBER: usize = 0;
-const FIRST_STEP: usize = COMMANDS - 10;
+const FIRST_STEP: usize = FORMAT_2 - 10;
 
 impl Draw {
     pub fn entry(&mut self) -> Entry {
@@ -51,6 +53,7 @@ impl Draw {
 
     pub fn command(&mut self, number: usize) -> Command {
         match number {
+            FORMAT_2.. => self.format_2_command(number - FORMAT_2),
             REMEMBER => Command::Remember(Box::new(Remember {
                 tenant: self.tenant(),
                 scope: self.scope(),

@@ -64,7 +64,7 @@ impl Draw {
     }
 
     pub fn shard_key(&mut self) -> ShardKey {
-        match self.below(9) {
+        match self.below(12) {
             0 => ShardKey::LastStamp,
             1 => ShardKey::RequestAge(self.time(), self.tenant(), RequestId(self.near_text())),
             2 => ShardKey::Placement,
@@ -73,12 +73,15 @@ impl Draw {
             5 => ShardKey::JoinToken(KeyId(self.near_text())),
             6 => ShardKey::Gate(Slot(self.pick(&[0, 1, 255, 256, 4095]))),
             7 => ShardKey::MoveNote(MoveId(self.pick(&[1, 2, 256])), u64::from(self.near_number())),
+            8 => ShardKey::Format,
+            9 => ShardKey::Sites,
+            10 => ShardKey::Policy(self.tenant()),
             _ => ShardKey::KeyOfTenant(self.tenant(), KeyId(self.near_text())),
         }
     }
 
     pub fn tenant_key(&mut self) -> TenantKey {
-        match self.below(24) {
+        match self.below(28) {
             0 => TenantKey::State,
             1 => TenantKey::Memory(self.near_memory()),
             2 => TenantKey::Version(self.near_memory(), self.near_number()),
@@ -109,6 +112,8 @@ impl Draw {
             20 => TenantKey::Redirect(self.near_memory()),
             21 => TenantKey::Usage(self.near_memory()),
             22 => TenantKey::Erased(ErasedId::from_bytes(self.near_id())),
+            23 => TenantKey::Policy,
+            24..=26 => TenantKey::Federation(self.federation_key()),
             _ => TenantKey::MessageOf(TurnId::from_bytes(self.near_id())),
         }
     }
@@ -124,6 +129,9 @@ impl Draw {
             Key::Shard(ShardKey::JoinToken(_)) => Row::JoinToken(self.join_token()),
             Key::Shard(ShardKey::Gate(_)) => Row::Gate(self.gate()),
             Key::Shard(ShardKey::MoveNote(..)) => Row::MoveNote(self.tenant(), self.tenant_key()),
+            Key::Shard(ShardKey::Format) => Row::Format(self.format_version()),
+            Key::Shard(ShardKey::Sites) => Row::Sites(self.sites()),
+            Key::Shard(ShardKey::Policy(_)) => Row::Policy(self.policy()),
             Key::Tenant(_, key) => match key {
                 TenantKey::State => Row::State(self.tenant_state()),
                 TenantKey::Memory(_) => Row::Memory(Box::new(self.memory())),
@@ -147,6 +155,8 @@ impl Draw {
                 TenantKey::Request(_) => Row::Request(self.request_row()),
                 TenantKey::Message(..) => Row::TurnId(TurnId::from_bytes(self.bytes())),
                 TenantKey::MessageOf(_) => Row::Message(self.message()),
+                TenantKey::Policy => Row::Policy(self.policy()),
+                TenantKey::Federation(_) => Row::Federation(Box::new(self.federation_row())),
                 TenantKey::Usage(_) => Row::Usage(self.usage()),
             },
         }

@@ -7,6 +7,7 @@
 )]
 
 pub mod commands;
+mod federation;
 mod keys;
 mod moving;
 mod records;

@@ -96,6 +96,10 @@ impl Draw {
             RowKind::Change => Row::Change(Box::new(self.change())),
             RowKind::Redirect => Row::Redirect(self.memory_id()),
             RowKind::Usage => Row::Usage(self.usage()),
+            RowKind::Format => Row::Format(self.format_version()),
+            RowKind::Sites => Row::Sites(self.sites()),
+            RowKind::Policy => Row::Policy(self.policy()),
+            RowKind::Federation => Row::Federation(Box::new(self.federation_row())),
             RowKind::Mark => Row::Mark,
         }
     }
@@ -340,7 +344,7 @@ impl Draw {
         }
     }
 
-    fn format_version(&mut self) -> FormatVersion {
+    pub fn format_version(&mut self) -> FormatVersion {
         FormatVersion(self.u32().max(1))
     }
 

@@ -94,7 +94,8 @@ fn is_product(path: &Path) -> bool {
 
 /// Names of metrics that follow `before` or a bracket.
 fn metrics(text: &str, before: char) -> BTreeSet<String> {
-    const PREFIXES: [&str; 12] = [
+    const PREFIXES: [&str; 13] = [
+        "federation_",
         "auth_",
         "certificate_",
         "embedding_",

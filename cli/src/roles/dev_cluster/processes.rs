@@ -37,6 +37,7 @@ fn is_of_one_process(variable: &str) -> bool {
     let own = [
         "LISTEN",
         "ADMIN_LISTEN",
+        "FEDERATION_LISTEN",
         "ADVERTISE",
         "DATA_DIR",
         "DIAL",

@@ -85,13 +85,13 @@ fn limits(call: &ToolCall<'_>) -> Value {
 /// Field names of an answer with their types: `?` may be missing, `[]` is a list.
 pub(super) fn result_schema(tool: &str) -> Value {
     let node = "id label content node_type tags[]? project? confidence? state? valid_from? valid_to? due? superseded_by? \
-                conflicts[]? updated_by? updated_at";
+                conflicts[]? updated_by? updated_at origin_site? author?";
     let edge = "id source_id target_id relationship weight? confidence reason? state?";
     let full_edge = "id source_id target_id relationship weight confidence origin reason? author created_at version \
                      resolution? metadata";
     let full = "id tenant_id namespace project? agent_id? session_id? label content node_type tags[]? aliases[]? \
                 source_prompt? metadata? confidence state valid_from valid_to? due? recorded_at created_at updated_at version author \
-                superseded_by? conflicts[]? access_count last_used_at? evidence_count evidence_records[]? embedding_status";
+                superseded_by? conflicts[]? access_count last_used_at? evidence_count evidence_records[]? embedding_status origin_site?";
     let tombstone = "id deleted deleted_at author receipt content_hash? node_type? project? agent_id? session_id?";
     let conflict = "edge_id relationship source_id target_id state reason?";
     let page = "truncated next_cursor? token_estimate";

@@ -111,9 +111,16 @@ fn section_lines(reply: &PrimeReply) -> (Vec<Item>, Vec<Vec<u8>>) {
     for round in 0..longest {
         for (number, section) in reply.sections.iter().enumerate() {
             let Some(line) = section.items.get(round) else { continue };
+            let memory = reply
+                .nodes
+                .iter()
+                .filter_map(|hit| hit.memory.as_ref())
+                .find(|memory| memory.id == line.memory_id);
+            let (site, author) = memory.map_or(("", ""), |memory| (&memory.origin_site, &memory.author));
             let value = Fields::default()
                 .with("node_id", translate::id(&line.memory_id))
                 .with("text", line.text.as_str())
+                .with_origin(site, author)
                 .value();
             let identity = [section.title.as_bytes(), b"\0", &line.memory_id, line.text.as_bytes()].concat();
             lines.push(Item {

@@ -50,6 +50,10 @@ impl MetaService for Shared {
         Err(Status::unimplemented("not of this stub"))
     }
 
+    async fn administer_sites(&self, _: Request<site::Request>) -> Result<Response<site::Response>, Status> {
+        Err(Status::unimplemented("federation is tested with real nodes"))
+    }
+
     async fn finalize_upgrade(&self, _: Request<FinalizeUpgradeRequest>) -> Answer<FinalizeUpgradeReply> {
         Err(Status::unimplemented("not of this stub"))
     }

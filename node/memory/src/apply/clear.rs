@@ -53,8 +53,35 @@ fn first_point(tx: &Transaction<'_>, target: &ClearTarget) -> Option<ClearPoint>
     })
 }
 
+/// Erases the turn at a position of a session.
+pub(super) fn erase_turn(tx: &mut Transaction<'_>, project: &str, session: &str, index: u32, id: TurnId) {
+    let bytes = tx.rows().turn(id).map_or(0, |turn| turn.text.len());
+    if let Some(message) = tx.rows().message_of(id) {
+        mark(
+            tx,
+            ErasedId::of_message(project, session, message.identity, message.content),
+        );
+        tx.delete(TenantKey::MessageOf(id));
+        tx.delete(TenantKey::Message(
+            project.to_owned(),
+            session.to_owned(),
+            message.identity,
+        ));
+    }
+    let bytes = u64::try_from(bytes).unwrap_or(u64::MAX);
+    tx.count(project, |c| {
+        c.turns = c.turns.saturating_sub(1);
+        c.text_bytes = c.text_bytes.saturating_sub(bytes);
+    });
+    tx.remove_vector(Item::Turn(id));
+    tx.delete(TenantKey::Turn(id));
+    mark(tx, id);
+    tx.delete(TenantKey::TurnAt(project.to_owned(), session.to_owned(), index));
+    tx.changed(Item::Turn(id));
+}
+
 /// Notes what is gone, so that it stays gone.
-fn mark(tx: &mut Transaction<'_>, id: impl Into<ErasedId>) {
+pub(super) fn mark(tx: &mut Transaction<'_>, id: impl Into<ErasedId>) {
     tx.put(TenantKey::Erased(id.into()), Row::Mark);
 }
 
@@ -211,29 +238,7 @@ impl Step<'_> {
     }
 
     fn turn(&mut self, tx: &mut Transaction<'_>, project: &str, session: &str, index: u32, id: TurnId) {
-        let bytes = tx.rows().turn(id).map_or(0, |turn| turn.text.len());
-        if let Some(message) = tx.rows().message_of(id) {
-            mark(
-                tx,
-                ErasedId::of_message(project, session, message.identity, message.content),
-            );
-            tx.delete(TenantKey::MessageOf(id));
-            tx.delete(TenantKey::Message(
-                project.to_owned(),
-                session.to_owned(),
-                message.identity,
-            ));
-        }
-        let bytes = u64::try_from(bytes).unwrap_or(u64::MAX);
-        tx.count(project, |c| {
-            c.turns = c.turns.saturating_sub(1);
-            c.text_bytes = c.text_bytes.saturating_sub(bytes);
-        });
-        tx.remove_vector(Item::Turn(id));
-        tx.delete(TenantKey::Turn(id));
-        mark(tx, id);
-        tx.delete(TenantKey::TurnAt(project.to_owned(), session.to_owned(), index));
-        tx.changed(Item::Turn(id));
+        erase_turn(tx, project, session, index, id);
         self.done.turns += 1;
         self.left -= 3;
     }

@@ -169,7 +169,7 @@ fn reason_between(source: &Memory, target: &Memory) -> String {
         .unwrap_or_else(|| "one side was changed since; compare the two again".to_owned())
 }
 
-fn reason_of(claim: &Claim, against: &Claim) -> String {
+pub(super) fn reason_of(claim: &Claim, against: &Claim) -> String {
     if claim.value == against.value {
         return format!("said and denied: {}", claim.slot_text);
     }
@@ -185,7 +185,7 @@ fn shown(claim: &Claim) -> String {
 }
 
 /// Two claims of one slot exclude each other: different values, or the same value claimed and denied.
-fn opposes(a: &Claim, b: &Claim) -> bool {
+pub(super) fn opposes(a: &Claim, b: &Claim) -> bool {
     if a.value == b.value {
         a.negated != b.negated
     } else {
@@ -194,7 +194,7 @@ fn opposes(a: &Claim, b: &Claim) -> bool {
 }
 
 /// Two stated periods that do not touch are two truths, not a contradiction.
-fn periods_overlap(a: &Memory, b: &Memory) -> bool {
+pub(super) fn periods_overlap(a: &Memory, b: &Memory) -> bool {
     let ends_before = |x: &Memory, y: &Memory| x.valid_to.is_some_and(|end| end <= y.valid_from);
     !(ends_before(a, b) || ends_before(b, a))
 }
@@ -238,18 +238,18 @@ fn replacing(tx: &Transaction<'_>, new: MemoryId, old: MemoryId) -> Relationship
 }
 
 /// One pair has one conflict link.
-fn has_conflict(tx: &Transaction<'_>, a: MemoryId, b: MemoryId) -> bool {
+pub(super) fn has_conflict(tx: &Transaction<'_>, a: MemoryId, b: MemoryId) -> bool {
     conflict_between(tx, a, b).is_some()
 }
 
-fn in_slot(tx: &Transaction<'_>, memory: &Memory, slot: crate::statement::Fingerprint) -> Vec<Memory> {
+pub(super) fn in_slot(tx: &Transaction<'_>, memory: &Memory, slot: crate::statement::Fingerprint) -> Vec<Memory> {
     let project_key = memory.scope.project_key();
     let is_other = |other: &Memory| other.id != memory.id && is_open(other, tx.now);
     tx.rows()
         .newest_with_fingerprint(&project_key, Form::Slot, slot, SLOT_CANDIDATES_MAX, is_other)
 }
 
-fn conflict_link(
+pub(super) fn conflict_link(
     tx: &Transaction<'_>,
     relationship: Relationship,
     source: MemoryId,

@@ -7,7 +7,7 @@
 mod links;
 pub(crate) mod memories;
 mod redirects;
-mod turns;
+pub(super) mod turns;
 
 use std::collections::BTreeMap;
 

@@ -4,7 +4,7 @@
 mod identities;
 mod links;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::changes;
 use super::delete::unname;
@@ -30,6 +30,8 @@ pub(super) struct Transaction<'a> {
     pub(super) principal: &'a Principal,
     /// The scope that the call names, if it names one.
     pub(super) scope: Scope,
+    /// While federation captures a command: what each changed graph row was before it.
+    pub(super) before: Option<BTreeMap<TenantKey, Option<Row>>>,
     effects: &'a mut Effects,
     state: TenantState,
     /// The project whose counters were touched last, with its key; written back on a change of project and at the end.
@@ -52,6 +54,7 @@ impl<'a> Transaction<'a> {
             now,
             principal,
             scope: Scope::default(),
+            before: None,
             effects,
             state,
             project: None,
@@ -70,11 +73,25 @@ impl<'a> Transaction<'a> {
     }
 
     pub(super) fn put(&mut self, key: TenantKey, row: Row) {
+        self.capture(&key);
         self.tables.put(Key::Tenant(self.tenant.clone(), key), row);
     }
 
     pub(super) fn delete(&mut self, key: TenantKey) {
+        self.capture(&key);
         self.tables.delete(Key::Tenant(self.tenant.clone(), key));
+    }
+
+    fn capture(&mut self, key: &TenantKey) {
+        if let Some(before) = &mut self.before
+            && matches!(
+                key,
+                TenantKey::Memory(_) | TenantKey::Evidence(..) | TenantKey::Link(_) | TenantKey::Turn(_)
+            )
+        {
+            let rows = TenantRows::new(&*self.tables, self.tenant);
+            before.entry(key.clone()).or_insert_with(|| rows.get(key.clone()));
+        }
     }
 
     pub(super) fn changed(&mut self, item: Item) {

@@ -176,7 +176,7 @@ fn check_versions(memory: &Memory, versions: &[Version]) -> Checked {
     Ok(())
 }
 
-fn scope(scope: &Scope) -> Checked {
+pub(crate) fn scope(scope: &Scope) -> Checked {
     text("project", &scope.project, Scope::FIELD_BYTES_MAX)?;
     text("agent_id", &scope.agent_id, Scope::FIELD_BYTES_MAX)?;
     text("session_id", &scope.session_id, Scope::FIELD_BYTES_MAX)
@@ -202,7 +202,7 @@ fn shown(field: &'static str, value: &str, bytes_max: usize) -> Checked {
     text(field, value, bytes_max)
 }
 
-fn text(field: &'static str, value: &str, bytes_max: usize) -> Checked {
+pub(crate) fn text(field: &'static str, value: &str, bytes_max: usize) -> Checked {
     if value.len() > bytes_max {
         return invalid(field, format!("{} bytes; at most {bytes_max}", value.len()));
     }
@@ -224,7 +224,7 @@ fn count(field: &'static str, count: usize, count_max: usize) -> Checked {
     Ok(())
 }
 
-fn times(all: &[Millis]) -> Checked {
+pub(crate) fn times(all: &[Millis]) -> Checked {
     match all.iter().find(|at| !TIMES.contains(&at.0)) {
         Some(at) => invalid("observed_at", format!("{} is no time of the years 1 to 9999", at.0)),
         None => Ok(()),

@@ -6,6 +6,7 @@ mod walk;
 use super::{Form, Item, Key, ReadTables, Row, ShardKey, TenantKey};
 use crate::apply::requests::first_outcome;
 use crate::command::Request;
+use crate::federation::Sites;
 use crate::format::FormatVersion;
 use crate::id::{LinkId, MemoryId, TenantId, TurnId};
 use crate::kind::Relationship;
@@ -14,6 +15,7 @@ use crate::memory::{Memory, Tombstone, Usage, Vector, Version};
 use crate::meta::{ApiKey, JoinToken, KeyId, Placement, Slot, Tenant};
 use crate::moving::{Access, Gate};
 use crate::outcome::Outcome;
+use crate::policy::Policy;
 use crate::scope::name_key;
 use crate::statement::Fingerprint;
 use crate::time::Stamp;
@@ -41,6 +43,22 @@ mod transcripts;
 /// The last stamp that this shard applied.
 pub fn last_stamp(tables: &dyn ReadTables) -> Stamp {
     row!(tables, Key::Shard(ShardKey::LastStamp), Stamp).unwrap_or_default()
+}
+
+/// The site registry of the meta shard.
+pub fn sites(tables: &dyn ReadTables) -> Sites {
+    row!(tables, Key::Shard(ShardKey::Sites), Sites).unwrap_or_default()
+}
+
+/// Every policy of the meta shard.
+pub fn policies(tables: &dyn ReadTables) -> BTreeMap<TenantId, Policy> {
+    let at = |tenant| Key::Shard(ShardKey::Policy(tenant));
+    let typed = |entry| match entry {
+        (Key::Shard(ShardKey::Policy(tenant)), Row::Policy(policy)) => Some((tenant, policy)),
+        _ => None,
+    };
+    let rows = tables.scan(&at(TenantId::before_all()), &at(TenantId::after_all()), usize::MAX);
+    rows.into_iter().filter_map(typed).collect()
 }
 
 /// The format that the shard's own log has activated.
@@ -98,6 +116,27 @@ impl<'a> TenantRows<'a> {
 
     fn key(&self, key: TenantKey) -> Key {
         Key::Tenant(self.tenant.clone(), key)
+    }
+
+    pub(crate) fn get(&self, key: TenantKey) -> Option<Row> {
+        self.tables.get(&self.key(key))
+    }
+
+    pub(crate) fn range(&self, from: TenantKey, to: TenantKey, limit: usize) -> Vec<(TenantKey, Row)> {
+        let own = |(key, row)| match key {
+            Key::Tenant(_, key) => Some((key, row)),
+            Key::Shard(_) => None,
+        };
+        self.tables
+            .scan(&self.key(from), &self.key(to), limit)
+            .into_iter()
+            .filter_map(own)
+            .collect()
+    }
+
+    /// The installed policy.
+    pub fn policy(&self) -> Policy {
+        row!(self.tables, self.key(TenantKey::Policy), Policy).unwrap_or_default()
     }
 
     /// Counters; empty for a tenant that never wrote.

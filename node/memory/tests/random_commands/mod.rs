@@ -1,6 +1,9 @@
 //! Random sequences of commands: after every entry all invariants hold, nothing panics, and a second replica that is
 //! given the same entries has the same rows.
 
+mod concurrent;
+mod convergence;
+mod sites;
 mod world;
 
 use proptest::prelude::*;

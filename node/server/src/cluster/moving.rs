@@ -49,7 +49,7 @@ pub(super) fn is_refusal(status: &Status) -> bool {
 }
 
 /// Asks the leader of a shard, here or wherever it is, until somebody has answered or it has been long enough.
-pub(super) async fn at_leader<R, H, F>(
+pub(crate) async fn at_leader<R, H, F>(
     engine: &Arc<Engine>,
     shard: ShardId,
     here: impl Fn() -> H,

@@ -23,6 +23,7 @@ use waggle_shard::{CallKind, Frame, Proposal};
 use crate::cluster::{Incoming, change_placement_here, export_here, prove_here, pull_here, step_here};
 use crate::engine::Engine;
 use crate::error::CallError;
+use crate::federation::Site;
 
 /// Messages of one other node that are answered at the same time.
 const FRAMES_AT_ONCE: usize = 1_024;
@@ -32,6 +33,7 @@ const ANSWER_TIME_MAX: Duration = Duration::from_secs(30);
 /// ClusterService.
 #[derive(Clone)]
 pub(crate) struct ClusterCalls {
+    pub(crate) site: Arc<Site>,
     pub(crate) engine: Arc<Engine>,
     pub(crate) incoming: Arc<Incoming>,
 }
@@ -39,7 +41,6 @@ pub(crate) struct ClusterCalls {
 impl ClusterCalls {
     async fn let_in(&self, join: JoinNode) -> Result<Placement, CallError> {
         let node = join.node.id;
-        let meta = self.engine.shard(ShardId::META)?;
         let proposal = Proposal {
             principal: Principal(format!("node:{}", node.0)),
             request: None,
@@ -162,6 +163,13 @@ impl ClusterService for ClusterCalls {
 
     async fn prove_move(&self, request: Request<ProveMoveRequest>) -> Result<Response<ProveMoveReply>, Status> {
         Ok(Response::new(prove_here(&self.engine, request.into_inner()).await?))
+    }
+
+    async fn federate(
+        &self,
+        request: Request<wire::federation::Call>,
+    ) -> Result<Response<wire::federation::Reply>, Status> {
+        Ok(Response::new(self.site.handle(request.into_inner()).await?))
     }
 
     type ReplicateStream = Pin<Box<dyn Stream<Item = Result<ReplicaAnswer, Status>> + Send>>;

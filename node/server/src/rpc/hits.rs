@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use waggle_memory::federation::RecordKey;
 use waggle_memory::id::MemoryId;
 use waggle_memory::kind::Relationship;
 use waggle_memory::link::Link;
@@ -97,6 +98,9 @@ impl Assembly {
                         shown.text_bytes += turn.text.len();
                         let superseded = hit.superseded || self.matching_part_ended(rows, &turn);
                         let mut found = turn_hit(&turn, &hit, superseded, self.explain);
+                        if let Some(site) = rows.origin_site(RecordKey::Turn(id), &turn.author) {
+                            (found.origin_site, found.author) = (site, turn.author.to_string());
+                        }
                         found.memory_ids = self.shown_of(rows, &turn);
                         if superseded || source_turns::is_echo(&turn.text, &self.words) {
                             demoted.push((found, hit.score));
@@ -362,6 +366,8 @@ fn turn_hit(turn: &Turn, hit: &Hit, superseded: bool, explain: bool) -> TurnHit 
         score: hit.score,
         superseded,
         outside_period: false,
+        origin_site: String::new(),
+        author: String::new(),
         explain: explain.then(|| explained(hit)),
     }
 }

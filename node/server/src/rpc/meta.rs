@@ -22,6 +22,7 @@ use waggle_shard::Proposal;
 
 use crate::engine::Engine;
 use crate::error::CallError;
+use crate::federation::Site;
 use crate::rpc::{lists, tenant_count};
 
 /// Entries that a replica may lack and still tell whether a key is valid: they were committed a moment ago.
@@ -31,6 +32,7 @@ const KEYS_RETRY_AFTER: Duration = Duration::from_millis(500);
 /// MetaService.
 #[derive(Clone)]
 pub(crate) struct MetaCalls {
+    pub(crate) site: Arc<Site>,
     pub(crate) engine: Arc<Engine>,
 }
 
@@ -156,6 +158,14 @@ impl MetaService for MetaCalls {
     async fn plan_cluster(&self, request: Request<PlanClusterRequest>) -> Result<Response<PlanClusterReply>, Status> {
         let reply = super::placement::plan(&self.engine, request.into_inner()).await?;
         Ok(Response::new(reply))
+    }
+
+    async fn administer_sites(
+        &self,
+        request: Request<wire::site::Request>,
+    ) -> Result<Response<wire::site::Response>, Status> {
+        let result = Some(Box::pin(self.site.administer(request.into_inner())).await?);
+        Ok(Response::new(wire::site::Response { result }))
     }
 
     async fn finalize_upgrade(

@@ -93,7 +93,6 @@ async fn change(
             request: None,
             command: Command::ChangePlacement(next.clone()),
         };
-        let meta = engine.shard(ShardId::META)?;
         match engine
             .propose(ShardId::META, proposal, engine.options.call_time_max)
             .await?

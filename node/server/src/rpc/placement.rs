@@ -59,7 +59,6 @@ async fn propose(engine: &Arc<Engine>, principal: &str, command: Command) -> Res
         request: None,
         command,
     };
-    let meta = engine.shard(ShardId::META)?;
     Ok(engine
         .propose(ShardId::META, proposal, engine.options.call_time_max)
         .await?

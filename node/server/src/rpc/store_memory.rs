@@ -7,7 +7,7 @@ use waggle_memory::command::{Command, Remember};
 use waggle_memory::kind::{Kind, Origin};
 use waggle_memory::memory::VectorDraft;
 use waggle_memory::outcome::{Outcome, StoredMemory};
-use waggle_memory::scope::name_key;
+pub(crate) use waggle_memory::scope::namespace_of;
 use waggle_memory::tables::typed::TenantRows;
 use waggle_memory::time::Millis;
 use waggle_proto::wire::{self, PossibleDuplicate, StoreMemoryReply, StoreMemoryRequest};
@@ -188,25 +188,6 @@ pub(super) fn checked_tags(tags: Vec<String>) -> Result<Vec<String>, CallError> 
         }
     }
     Ok(checked)
-}
-
-/// The namespace of a project: its name if that is a legal path, else `default`.
-pub(crate) fn namespace_of(project: &str) -> String {
-    let key = name_key(project);
-    let segments: Vec<&str> = key.split('/').collect();
-    let legal_segment = |segment: &&str| {
-        !segment.is_empty()
-            && *segment != "."
-            && *segment != ".."
-            && segment
-                .chars()
-                .all(|c| c.is_alphanumeric() || matches!(c, '-' | '_' | '.'))
-    };
-    if !key.is_empty() && key.len() <= 256 && segments.len() <= 8 && segments.iter().all(legal_segment) {
-        key
-    } else {
-        "default".to_owned()
-    }
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use waggle_memory::federation::RecordKey;
 use waggle_memory::id::{LinkId, MemoryId};
 use waggle_memory::kind::Relationship;
 use waggle_memory::link::{Link, Resolution};
@@ -71,6 +72,9 @@ pub(super) fn brief(rows: TenantRows<'_>, memory: &Memory, at: Millis) -> (wire:
 pub(super) fn brief_with(rows: TenantRows<'_>, memory: &Memory, at: Millis, conflicts: &[Link]) -> wire::Memory {
     let mut view = wire::memory(memory, &[], at);
     hide_absent_winner(rows, memory, &mut view);
+    view.origin_site = rows
+        .origin_site(RecordKey::Memory(memory.id), &memory.author)
+        .unwrap_or_default();
     view.conflicts = conflicts.iter().map(|link| mark(memory.id, link)).collect();
     view
 }
@@ -94,6 +98,9 @@ pub(super) fn full(rows: TenantRows<'_>, memory: &Memory, at: Millis) -> wire::M
         .collect();
     let mut view = wire::memory(memory, &evidence, at);
     hide_absent_winner(rows, memory, &mut view);
+    view.origin_site = rows
+        .origin_site(RecordKey::Memory(memory.id), &memory.author)
+        .unwrap_or_default();
     view.conflicts = conflicts_at(rows, memory, true)
         .iter()
         .map(|link| mark(memory.id, link))

@@ -6,6 +6,7 @@ use std::path::Path;
 
 use rocksdb::{ReadOptions, Snapshot};
 use serde::{Deserialize, Serialize};
+use waggle_compress::{Caps, DECODER_BYTES, Reservation, zstd_reader};
 use waggle_memory::meta::ShardId;
 use waggle_shard::Position;
 
@@ -108,7 +109,10 @@ fn write_part(out: &mut impl Write, part: &[u8]) -> io::Result<()> {
 pub(super) fn read_rows(path: &Path, mut visit: impl FnMut(&[u8], &[u8]) -> Result<(), Fault>) -> Result<(), Fault> {
     let failed = |error: io::Error| file_fault("read a snapshot", path, &error);
     let file = File::open(path).map_err(failed)?;
-    let mut input = zstd::Decoder::new(file).map_err(failed)?;
+    let compressed = file.metadata().map_err(failed)?.len();
+    let memory = Reservation::acquire(DECODER_BYTES);
+    // A shard has any size and its rows any ratio, so the output is capped row by row, in `read_part`.
+    let mut input = zstd_reader(BufReader::new(file), compressed, Caps::output(u64::MAX), &memory).map_err(failed)?;
     loop {
         let Some(key) = read_part(&mut input).map_err(failed)? else {
             return Ok(());

@@ -76,7 +76,6 @@ pub(super) fn take_in(tx: &mut Transaction<'_>, import: &mut Import, turn: &Turn
         }
         return;
     }
-    let key = turn.scope.project_key();
     if Erased::by(tx.rows()).turn(turn, message) {
         // Under another id it was that message: what rests on it is known by this one.
         tx.put(TenantKey::Erased(turn.id.into()), Row::Mark);
@@ -84,6 +83,13 @@ pub(super) fn take_in(tx: &mut Transaction<'_>, import: &mut Import, turn: &Turn
         import.conflict(RecordKind::Turn, turn.id.bytes(), ConflictReason::Erased, "");
         return;
     }
+    append(tx, turn, message, &awaited(import));
+    import.report.turns.created += 1;
+}
+
+/// Stores a turn at the end of its session.
+pub(in crate::apply) fn append(tx: &mut Transaction<'_>, turn: &Turn, message: Option<Message>, vector: &VectorDraft) {
+    let key = turn.scope.project_key();
     note_scope(tx, &turn.scope, "", turn.recorded_at, turn.recorded_at);
     let mut session = session_of(tx, &key, &turn.scope, turn.recorded_at, &turn.text);
     let index = session.turn_count;
@@ -109,9 +115,8 @@ pub(super) fn take_in(tx: &mut Transaction<'_>, import: &mut Import, turn: &Turn
     );
     note_message(tx, &new, message);
     tx.put(TenantKey::Turn(new.id), Row::Turn(Box::new(new)));
-    tx.set_vector(Item::Turn(turn.id), &awaited(import));
+    tx.set_vector(Item::Turn(turn.id), vector);
     tx.changed(Item::Turn(turn.id));
-    import.report.turns.created += 1;
 }
 
 /// Keeps which message of its session a turn is, so that the same hand-off finds it stored. True when that was news.
@@ -187,7 +192,7 @@ pub(super) fn awaited(import: &Import) -> VectorDraft {
 }
 
 /// Notes a memory at its project, session and agent.
-pub(super) fn enter(tx: &mut Transaction<'_>, memory: &Memory) {
+pub(in crate::apply) fn enter(tx: &mut Transaction<'_>, memory: &Memory) {
     let scope = &memory.scope;
     let key = scope.project_key();
     note_scope(tx, scope, &memory.namespace, memory.recorded_at, memory.updated_at);
@@ -204,7 +209,7 @@ pub(super) fn enter(tx: &mut Transaction<'_>, memory: &Memory) {
 }
 
 /// Opens the session that a piece of evidence names, if it is not known here: whoever clears a session finds it by its row.
-pub(super) fn enter_evidence(tx: &mut Transaction<'_>, memory: &Memory, evidence: &Evidence) {
+pub(in crate::apply) fn enter_evidence(tx: &mut Transaction<'_>, memory: &Memory, evidence: &Evidence) {
     if !evidence.scope.session_id.is_empty() {
         let scope = Scope {
             project: memory.scope.project.clone(),

@@ -1,8 +1,7 @@
 //! Identities and receipts that apply has to make itself: the same on every replica.
 
 use super::Transaction;
-use crate::id::{EvidenceId, LinkId, MemoryId};
-use crate::time::Millis;
+use crate::id::{EvidenceId, LinkId, MemoryId, derived_uuid};
 
 impl Transaction<'_> {
     /// The id of a link that conflict detection makes: a UUIDv7 of this entry's time whose other bits are a hash of
@@ -42,27 +41,4 @@ impl Transaction<'_> {
         hasher.update(self.principal.0.as_bytes());
         format!("erased-{memory}-{:032x}", hasher.digest128())
     }
-}
-
-fn derived_uuid(now: Millis, parts: &[&[u8]]) -> [u8; 16] {
-    let mut hasher = xxhash_rust::xxh3::Xxh3::new();
-    hasher.update(&now.0.to_be_bytes());
-    for part in parts {
-        hasher.update(part);
-        hasher.update(&[0xff]);
-    }
-    let mut bytes = hasher.digest128().to_be_bytes();
-    // 48 bits of milliseconds, then version 7 and the RFC 9562 variant.
-    let time = u64::try_from(now.0).unwrap_or(0).to_be_bytes();
-    bytes
-        .iter_mut()
-        .zip(time.iter().skip(2))
-        .for_each(|(byte, time)| *byte = *time);
-    if let Some(byte) = bytes.get_mut(6) {
-        *byte = (*byte & 0x0f) | 0x70;
-    }
-    if let Some(byte) = bytes.get_mut(8) {
-        *byte = (*byte & 0x3f) | 0x80;
-    }
-    bytes
 }

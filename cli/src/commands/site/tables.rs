@@ -1,0 +1,151 @@
+//! The output of `waggle site` for people.
+
+use waggle_proto::wire::site::{Feed, Overview, Peer, Planned, Quarantine, Rule, Shared};
+
+use crate::output::table;
+
+pub(super) fn joined(overview: Overview) -> String {
+    let line = |peer: &Peer| {
+        format!(
+            "Joined {} ({}) as {}. Next, run `waggle site share` at both sites.\n",
+            peer.name, peer.fingerprint, overview.name
+        )
+    };
+    overview.peers.iter().map(line).collect()
+}
+
+pub(super) fn peers(overview: Overview) -> String {
+    if overview.peers.is_empty() {
+        return "No peers. Add one with `waggle site invite`.\n".to_owned();
+    }
+    let row = |peer: &Peer| {
+        let lag = peer
+            .feeds
+            .iter()
+            .map(|feed| feed.outbound_lag_seconds)
+            .fold(0.0, f64::max);
+        let quarantined: u32 = peer.feeds.iter().map(|feed| feed.quarantined).sum();
+        let error = peer
+            .error
+            .iter()
+            .chain(peer.feeds.iter().flat_map(|feed| &feed.error))
+            .next();
+        let code = error.and_then(|error| error.split(':').next()).unwrap_or("-");
+        vec![
+            peer.name.clone(),
+            peer.state.clone(),
+            peer.feeds.len().to_string(),
+            format!("{lag:.1} s"),
+            quarantined.to_string(),
+            code.to_owned(),
+        ]
+    };
+    let rows: Vec<_> = overview.peers.iter().map(row).collect();
+    let peers = table(&["PEER", "STATE", "TENANTS", "LAG", "QUARANTINED", "ERROR"], &rows);
+    format!("This site is {} ({}).\n\n{peers}", overview.name, overview.fingerprint)
+}
+
+fn line(label: &str, value: impl std::fmt::Display) -> String {
+    format!("{label:<23}{value}\n")
+}
+
+pub(super) fn details(overview: Overview) -> String {
+    let mut text = String::new();
+    for peer in overview.peers {
+        let addresses = if peer.addresses.is_empty() {
+            "none; it dials this site".to_owned()
+        } else {
+            peer.addresses.join(", ")
+        };
+        text.extend([
+            line("peer", peer.name),
+            line("state", peer.state),
+            line("fingerprint", peer.fingerprint),
+            line("addresses", addresses),
+        ]);
+        text.extend(peer.error.map(|error| line("error", error)));
+        text.extend(peer.feeds.iter().map(feed));
+    }
+    text
+}
+
+fn feed(feed: &Feed) -> String {
+    let at_least = if feed.truncated { "at least " } else { "" };
+    let mut text = format!("\n{}", line("tenant", &feed.tenant));
+    text.extend(feed.scanning.then(|| line("initial scan", "running")));
+    text += &line(
+        "outbound lag",
+        format!(
+            "{at_least}{} records, {:.1} s",
+            feed.outbound_lag_records, feed.outbound_lag_seconds
+        ),
+    );
+    text += &line("inbound lag", format!("{} records", feed.inbound_lag_records));
+    text += &line(
+        "unconfirmed deletions",
+        format!("{at_least}{}", feed.unconfirmed_deletions),
+    );
+    text.extend(feed.unconfirmed.iter().map(|record| line("", record)));
+    text += &line("quarantined", feed.quarantined);
+    text.extend(feed.error.iter().map(|error| line("error", error)));
+    format!("{text}\n{}", rules(&feed.rules))
+}
+
+fn rules(rules: &[Rule]) -> String {
+    let row = |rule: &Rule| {
+        let flags = [rule.send, rule.receive, rule.turns, rule.transit].map(|flag| if flag { "yes" } else { "no" });
+        [rule.pattern.as_str()]
+            .into_iter()
+            .chain(flags)
+            .map(str::to_owned)
+            .collect()
+    };
+    table(
+        &["PATTERN", "SEND", "RECEIVE", "TURNS", "TRANSIT"],
+        &rules.iter().map(row).collect::<Vec<_>>(),
+    )
+}
+
+pub(super) fn shared(shared: Shared) -> String {
+    let row = |planned: Planned| {
+        vec![
+            planned.namespace,
+            planned.project,
+            planned.memories.to_string(),
+            planned.links.to_string(),
+            planned.turns.to_string(),
+        ]
+    };
+    let rows: Vec<_> = shared.outbound.into_iter().map(row).collect();
+    let outbound = if rows.is_empty() {
+        "No stored data may leave under these rules.\n".to_owned()
+    } else {
+        format!(
+            "Stored data that may leave:\n{}",
+            table(&["NAMESPACE", "PROJECT", "MEMORIES", "LINKS", "TURNS"], &rows)
+        )
+    };
+    let note = if shared.applied {
+        ""
+    } else {
+        "Dry run: nothing was changed.\n"
+    };
+    format!("{}\n{outbound}{note}", rules(&shared.rules))
+}
+
+pub(super) fn quarantine(quarantine: Quarantine) -> String {
+    let rows: Vec<_> = quarantine
+        .records
+        .into_iter()
+        .map(|entry| vec![entry.record, entry.reason, entry.at])
+        .collect();
+    let listed = if rows.is_empty() {
+        "The quarantine is empty.\n".to_owned()
+    } else {
+        table(&["RECORD", "REASON", "REFUSED"], &rows)
+    };
+    match quarantine.removed {
+        0 => listed,
+        removed => format!("Records that left the quarantine: {removed}\n{listed}"),
+    }
+}

@@ -1,0 +1,108 @@
+//! Conversions between protocol messages and the domain.
+
+use waggle_memory::federation::feed::Summary;
+use waggle_memory::federation::{BATCH_RECORDS_MAX, Checkpoint, RecordKey, RevisionId, Share, Sharing};
+use waggle_memory::policy::{Pattern, Policy};
+use waggle_memory::time::{Millis, Stamp};
+use waggle_proto::wire::{federation as wire, site};
+
+use crate::{Code, Error};
+
+pub const fn checkpoint(at: Checkpoint) -> wire::Checkpoint {
+    wire::Checkpoint {
+        sequence: at.sequence,
+        wall: at.stamp.wall.0,
+        logical: at.stamp.logical,
+        rules: at.rules,
+    }
+}
+
+pub const fn checkpoint_of(at: wire::Checkpoint) -> Checkpoint {
+    Checkpoint {
+        sequence: at.sequence,
+        stamp: Stamp {
+            wall: Millis(at.wall),
+            logical: at.logical,
+        },
+        rules: at.rules,
+    }
+}
+
+pub fn rules(sharing: &Sharing) -> Vec<site::Rule> {
+    let rule = |(pattern, share): (&Pattern, Share)| site::Rule {
+        pattern: pattern.to_string(),
+        send: share.send,
+        receive: share.receive,
+        turns: share.turns,
+        transit: share.transit,
+    };
+    sharing.rules().map(rule).collect()
+}
+
+pub fn rule_of(rule: &site::Rule) -> Result<(Pattern, Share), String> {
+    let share = Share {
+        send: rule.send,
+        receive: rule.receive,
+        turns: rule.turns,
+        transit: rule.transit,
+    };
+    Ok((rule.pattern.parse()?, share))
+}
+
+/// Checks the lists of a request before it waits for anything.
+pub(crate) fn check_request(request: &wire::Request) -> Result<(), Error> {
+    if let Some(wire::request::Kind::Fetch(wanted)) = &request.kind {
+        keys_of(&wanted.keys)?;
+    }
+    check_count("rules", request.rules.len(), Policy::VALUES_MAX)
+}
+
+pub(crate) fn sharing_of(rules: &[site::Rule]) -> Result<Sharing, Error> {
+    let rules: Result<Vec<_>, _> = rules.iter().map(rule_of).collect();
+    Ok(Sharing::from_rules(
+        rules.map_err(|_| Code::Malformed.with("invalid namespace pattern"))?,
+    ))
+}
+
+pub(crate) fn summary(summary: Summary, digest: u64) -> wire::Summary {
+    let head = |id: RevisionId| wire::summary::Head {
+        wall: id.stamp.wall.0,
+        logical: id.stamp.logical,
+        site: id.site,
+    };
+    wire::Summary {
+        key: summary.key.to_bytes(),
+        heads: summary.heads.into_iter().map(head).collect(),
+        digest,
+    }
+}
+
+pub(crate) fn summary_of(summary: &wire::Summary) -> Result<Summary, Error> {
+    let id = |head: &wire::summary::Head| RevisionId {
+        stamp: Stamp {
+            wall: Millis(head.wall),
+            logical: head.logical,
+        },
+        site: head.site.clone(),
+    };
+    Ok(Summary {
+        key: key_of(&summary.key)?,
+        heads: summary.heads.iter().map(id).collect(),
+    })
+}
+
+fn key_of(bytes: &[u8]) -> Result<RecordKey, Error> {
+    RecordKey::from_bytes(bytes).ok_or_else(|| Code::Malformed.with("invalid record key"))
+}
+
+pub fn keys_of(keys: &[Vec<u8>]) -> Result<Vec<RecordKey>, Error> {
+    check_count("keys", keys.len(), BATCH_RECORDS_MAX)?;
+    keys.iter().map(|key| key_of(key)).collect()
+}
+
+pub(crate) fn check_count(what: &str, count: usize, max: usize) -> Result<(), Error> {
+    if count > max {
+        return Err(Code::TooLarge.with(format_args!("{count} {what}; the limit is {max}")));
+    }
+    Ok(())
+}

@@ -1,0 +1,160 @@
+//! Responds to a peer's request from a tenant's rows. The share policy is applied here, at the sender.
+
+use prost::Message;
+use waggle_memory::federation::feed::{Outbound, Summary, digest};
+use waggle_memory::federation::{Record, RecordKey, Revision, Sites};
+use waggle_memory::id::TenantId;
+use waggle_memory::tables::typed::TenantRows;
+use waggle_proto::log::{encode_revision, encode_shipped};
+use waggle_proto::wire::federation::request::Kind;
+use waggle_proto::wire::federation::{Batch, Inventory, Request, Response};
+
+use crate::frame::{LARGE_BYTES_MAX, SMALL_BYTES_MAX};
+use crate::{Code, Error, convert};
+
+/// A large batch takes no further record beyond this size, which bounds how long one log entry occupies a shard.
+pub(crate) const BATCH_BYTES: usize = 1 << 20;
+/// Room for the fields around the records.
+const ENVELOPE_BYTES: usize = 4_096;
+
+pub fn respond(rows: TenantRows<'_>, sites: &Sites, peer: &str, request: &Request) -> Result<Response, Error> {
+    let theirs = convert::sharing_of(&request.rules)?;
+    let feed = Outbound::new(rows, peer, Some(&theirs));
+    if !feed.sends() {
+        return Err(Code::NotShared.into());
+    }
+    let signer = Signer::new(sites, rows.tenant());
+    let mut packer = Packer {
+        feed: &feed,
+        signer,
+        batch: Batch::default(),
+        bytes_max: response_bytes_max(request),
+        bytes: ENVELOPE_BYTES,
+    };
+    match &request.kind {
+        Some(Kind::Pull(pull)) => {
+            let from = feed.resume(convert::checkpoint_of(pull.from.unwrap_or_default()));
+            let to = feed.read(from, |record| {
+                if feed.is_echo(&record) && !pull.recover {
+                    packer.echo(&record)
+                } else {
+                    packer.record(record)
+                }
+            });
+            packer.batch.from = Some(convert::checkpoint(from));
+            packer.batch.to = Some(convert::checkpoint(to));
+            packer.batch.head = rows.feed_state().unwrap_or_default().head;
+        }
+        Some(Kind::Fetch(wanted)) => {
+            for key in convert::keys_of(&wanted.keys)? {
+                if feed.record(key).is_some_and(|record| !packer.record(record)) {
+                    break;
+                }
+                packer.batch.fetched += 1;
+            }
+        }
+        Some(Kind::Inventory(after)) => {
+            let (records, next) = feed.inventory(*after);
+            let with_digest = |summary: Summary| {
+                // Where a third site's revision is withheld, the two graphs may rightly differ.
+                let is_whole = rows
+                    .record(summary.key)
+                    .is_some_and(|record| record.heads.len() == summary.heads.len());
+                let digest = if is_whole { digest(rows, summary.key) } else { 0 };
+                convert::summary(summary, digest)
+            };
+            let records = records.into_iter().map(with_digest).collect();
+            return Ok(Response {
+                inventory: Some(Inventory { records, next }),
+                ..Response::default()
+            });
+        }
+        Some(Kind::Verify(_)) | None => return Err(Code::Malformed.with("unknown request")),
+    }
+    Ok(Response {
+        batch: Some(packer.batch),
+        ..Response::default()
+    })
+}
+
+/// The size limit of the response to a request.
+pub(crate) const fn response_bytes_max(request: &Request) -> usize {
+    match &request.kind {
+        Some(Kind::Pull(pull)) if pull.large => LARGE_BYTES_MAX,
+        Some(Kind::Fetch(_) | Kind::Inventory(_)) => LARGE_BYTES_MAX,
+        _ => SMALL_BYTES_MAX,
+    }
+}
+
+/// Fills a batch within the limits that the receiver enforces.
+struct Packer<'a> {
+    feed: &'a Outbound<'a>,
+    signer: Signer<'a>,
+    batch: Batch,
+    bytes_max: usize,
+    bytes: usize,
+}
+
+impl Packer<'_> {
+    fn admit(&mut self, item: &[u8]) -> bool {
+        let has_room = self.bytes < BATCH_BYTES;
+        self.bytes += item.len() + 8;
+        has_room && self.bytes <= self.bytes_max
+    }
+
+    fn echo(&mut self, record: &Record) -> bool {
+        let echo = convert::summary(Summary::of(record), 0);
+        let fits = self.admit(&echo.encode_to_vec());
+        self.batch.echoes.extend(fits.then_some(echo));
+        fits
+    }
+
+    fn record(&mut self, record: Record) -> bool {
+        let key = record.key;
+        let mut shipped = self.feed.ship(record);
+        for head in shipped
+            .record
+            .heads
+            .iter_mut()
+            .filter(|head| head.id.site == self.signer.site)
+        {
+            head.mac = Some(self.signer.mac(key, head));
+        }
+        let bytes = encode_shipped(&shipped);
+        if bytes.len() > LARGE_BYTES_MAX - BATCH_BYTES {
+            let fits = self.admit(&key.to_bytes());
+            self.batch.oversized.extend(fits.then(|| key.to_bytes()));
+            return fits;
+        }
+        let fits = self.admit(&bytes);
+        self.batch.records.extend(fits.then_some(bytes));
+        fits
+    }
+}
+
+/// Authenticates this site's own revisions, so that a peer can return them after a restore but cannot invent them.
+pub(crate) struct Signer<'a> {
+    pub(crate) site: &'a str,
+    key: [u8; 32],
+}
+
+impl<'a> Signer<'a> {
+    pub(crate) fn new(sites: &'a Sites, tenant: &TenantId) -> Self {
+        let material = [&sites.private_key, tenant.as_str().as_bytes()].concat();
+        Self {
+            site: &sites.name,
+            key: blake3::derive_key("waggle federation revision mac 1", &material),
+        }
+    }
+
+    pub(crate) fn mac(&self, key: RecordKey, revision: &Revision) -> [u8; 16] {
+        let mut hasher = blake3::Hasher::new_keyed(&self.key);
+        // A memory names its own id, and a conflict copy holds the same revision under another key.
+        if !matches!(key, RecordKey::Memory(_)) {
+            hasher.update(&key.to_bytes());
+        }
+        let mut mac = [0; 16];
+        hasher.update(&encode_revision(revision)).finalize_xof().fill(&mut mac);
+        mac
+    }
+}

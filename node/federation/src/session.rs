@@ -1,0 +1,280 @@
+//! One connection to a peer: serves its requests, and pulls the feed of every tenant that receives from it.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
+
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use quinn::{Connection, RecvStream, SendStream, VarInt};
+use tokio::sync::Semaphore;
+use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
+use waggle_memory::federation::Peer;
+use waggle_memory::id::TenantId;
+use waggle_proto::wire::federation::{Call, Merge, Pull, Reply, Request, Response, call, request};
+
+use crate::frame::{self, LARGE_BYTES_MAX, SMALL_BYTES_MAX};
+use crate::outbound::response_bytes_max;
+use crate::{Code, Error, Federation, TENANTS_PER_PEER_MAX, convert, telemetry};
+
+/// Large batches in flight per connection and direction.
+const LARGE_MAX: usize = 2;
+/// The connection closes at this many protocol violations.
+const VIOLATIONS_MAX: u32 = 3;
+/// Requests in progress. QUIC's stream limit alone is not enough, because a peer can reset its streams.
+const REQUESTS_MAX: usize = TENANTS_PER_PEER_MAX + 16;
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(120);
+const RETRY_AFTER: Duration = Duration::from_millis(500);
+const IDLE_PAUSE: Duration = Duration::from_millis(50);
+const REVIEW_EVERY: Duration = Duration::from_millis(200);
+
+pub(crate) fn close(connection: &Connection, code: Code) {
+    connection.close(VarInt::from_u32(1), code.word().as_bytes());
+}
+
+/// An authenticated connection.
+pub struct Session {
+    federation: Arc<Federation>,
+    pub(crate) connection: Connection,
+    pub(crate) peer: Peer,
+    pub(crate) receiving: Semaphore,
+    sending: Semaphore,
+    violations: AtomicU32,
+}
+
+impl Session {
+    pub(crate) fn new(federation: Arc<Federation>, connection: Connection, peer: Peer) -> Self {
+        Self {
+            federation,
+            connection,
+            peer,
+            receiving: Semaphore::new(LARGE_MAX),
+            sending: Semaphore::new(LARGE_MAX),
+            violations: AtomicU32::new(0),
+        }
+    }
+
+    /// Runs until the connection fails or is no longer allowed.
+    pub(crate) async fn run(&self) -> Error {
+        let (mut requests, mut feeds) = (FuturesUnordered::new(), FuturesUnordered::new());
+        let mut followed = BTreeSet::new();
+        let mut review = interval(REVIEW_EVERY);
+        review.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            tokio::select! {
+                lost = self.connection.closed() => return lost.into(),
+                Ok((send, receive)) = self.connection.accept_bi(), if requests.len() < REQUESTS_MAX => {
+                    requests.push(self.serve(send, receive));
+                }
+                Some(served) = requests.next() => self.note("", served),
+                Some(tenant) = feeds.next() => {
+                    followed.remove(&tenant);
+                }
+                _ = review.tick() => {
+                    if let Err(error) = self.review() {
+                        return error;
+                    }
+                    for tenant in self.federation.directory().policies.keys() {
+                        if !followed.contains(tenant) && self.receives(tenant) {
+                            followed.insert(tenant.clone());
+                            feeds.push(self.follow(tenant.clone()));
+                        }
+                    }
+                }
+            }
+        }
+    }
+
+    fn review(&self) -> Result<(), Error> {
+        let (directory, host) = (self.federation.directory(), &self.federation.host);
+        let peer = directory
+            .sites
+            .peer(&self.peer.name)
+            .filter(|peer| peer.fingerprint == self.peer.fingerprint);
+        let peer = peer.ok_or(Code::UnknownSite)?;
+        if peer.paused {
+            return Err(Code::Paused.into());
+        }
+        if self.violations.load(Ordering::Relaxed) >= VIOLATIONS_MAX {
+            return Err(Code::Connection.with("closed after repeated protocol violations"));
+        }
+        let stopped_dialing =
+            self.connection.side().is_client() && (!host.dials() || peer.addresses != self.peer.addresses);
+        if stopped_dialing || host.is_isolated() {
+            return Err(Code::Connection.with("another node takes over the connection"));
+        }
+        Ok(())
+    }
+
+    fn note(&self, tenant: &str, result: Result<(), Error>) {
+        let error = result.err();
+        if error.as_ref().is_some_and(|error| error.code.is_violation()) {
+            self.violations.fetch_add(1, Ordering::Relaxed);
+        }
+        self.federation.report(&self.peer.name, tenant, error.as_ref());
+    }
+
+    pub(crate) fn receives(&self, tenant: &TenantId) -> bool {
+        self.federation
+            .directory()
+            .sharing(tenant, &self.peer.name)
+            .rules()
+            .any(|(_, share)| share.receive)
+    }
+
+    /// Calls the leader of a tenant's shard at this site.
+    pub(crate) async fn local(&self, tenant: &TenantId, kind: call::Kind) -> Result<Reply, Error> {
+        let call = Call {
+            tenant: tenant.to_string(),
+            peer: self.peer.name.clone(),
+            kind: Some(kind),
+        };
+        self.federation.host.call(call).await
+    }
+
+    /// Sends a request to the peer. For a large response, the caller holds a permit of `receiving`.
+    pub(crate) async fn remote(&self, tenant: &TenantId, kind: request::Kind) -> Result<Response, Error> {
+        let mut rules = convert::rules(&self.federation.directory().sharing(tenant, &self.peer.name));
+        for rule in &mut rules {
+            rule.send = false;
+        }
+        let request = Request {
+            tenant: tenant.to_string(),
+            rules,
+            kind: Some(kind),
+        };
+        let bytes_max = response_bytes_max(&request);
+        let exchange = async {
+            let (mut send, mut receive) = self.connection.open_bi().await?;
+            frame::write(&mut send, request).await?;
+            frame::read::<Response>(&mut receive, bytes_max).await
+        };
+        let (response, bytes) = timeout(RESPONSE_TIMEOUT, exchange).await??;
+        if !response.error.is_empty() {
+            return Err(Code::parse(&response.error).reported());
+        }
+        telemetry::transferred(&self.peer.name, telemetry::INBOUND, records_in(&response), bytes);
+        Ok(response)
+    }
+
+    async fn follow(&self, tenant: TenantId) -> TenantId {
+        let mut next = Pull::default();
+        while self.receives(&tenant) {
+            match self.pull(&tenant, next).await {
+                Ok(pull) => {
+                    next = pull;
+                    self.note(tenant.as_str(), Ok(()));
+                }
+                Err(error) => {
+                    next = Pull::default();
+                    self.note(tenant.as_str(), Err(error));
+                    sleep(RETRY_AFTER).await;
+                }
+            }
+        }
+        self.note(tenant.as_str(), Ok(()));
+        tenant
+    }
+
+    /// Pulls and merges one batch. Returns the next request.
+    async fn pull(&self, tenant: &TenantId, mut pull: Pull) -> Result<Pull, Error> {
+        if pull.from.is_none() {
+            pull.from = self.local(tenant, call::Kind::Checkpoint(true)).await?.checkpoint;
+        }
+        let _permit = if pull.large {
+            self.receiving.acquire().await.ok()
+        } else {
+            None
+        };
+        let batch = self
+            .remote(tenant, request::Kind::Pull(pull))
+            .await?
+            .batch
+            .ok_or(Code::Malformed)?;
+        let next = Pull {
+            from: batch.to,
+            large: batch.to.is_some_and(|to| to.sequence < batch.head),
+            recover: false,
+        };
+        if batch.to == pull.from && batch.records.is_empty() {
+            sleep(IDLE_PAUSE).await;
+            return Ok(next);
+        }
+        let merge = Merge {
+            expected: pull.from,
+            batch: Some(batch),
+        };
+        if !self.local(tenant, call::Kind::Merge(merge)).await?.recover {
+            return Ok(next);
+        }
+        if pull.recover {
+            return Err(Code::Malformed.with("echoes in place of the requested records"));
+        }
+        Ok(Pull {
+            large: true,
+            recover: true,
+            ..pull
+        })
+    }
+
+    async fn serve(&self, mut send: SendStream, mut receive: RecvStream) -> Result<(), Error> {
+        let (request, _) = timeout(REQUEST_TIMEOUT, frame::read::<Request>(&mut receive, SMALL_BYTES_MAX)).await??;
+        convert::check_request(&request)?;
+        let _permit = if response_bytes_max(&request) == LARGE_BYTES_MAX {
+            self.sending.acquire().await.ok()
+        } else {
+            None
+        };
+        let (response, result) = match self.respond(request).await {
+            Ok(response) => (response, Ok(())),
+            Err(error) => {
+                let response = Response {
+                    error: error.code.word().to_owned(),
+                    ..Response::default()
+                };
+                (
+                    response,
+                    if error.code == Code::NotShared {
+                        Ok(())
+                    } else {
+                        Err(error)
+                    },
+                )
+            }
+        };
+        // A pull may have waited through a pause or a removal.
+        self.review()?;
+        let records = records_in(&response);
+        let bytes = timeout(RESPONSE_TIMEOUT, frame::write(&mut send, response)).await??;
+        telemetry::transferred(&self.peer.name, telemetry::OUTBOUND, records, bytes);
+        result
+    }
+
+    async fn respond(&self, request: Request) -> Result<Response, Error> {
+        // A tenant that does not exist looks the same as one that is not shared.
+        let tenant: TenantId = request.tenant.parse().map_err(|_| Code::NotShared)?;
+        self.federation
+            .directory()
+            .sharing(&tenant, &self.peer.name)
+            .rules()
+            .next()
+            .ok_or(Code::NotShared)?;
+        if let Some(request::Kind::Verify(page)) = &request.kind {
+            return Ok(Response {
+                verified: Some(self.verify_inbound(&tenant, page).await?),
+                ..Response::default()
+            });
+        }
+        Ok(self
+            .local(&tenant, call::Kind::Serve(request))
+            .await?
+            .response
+            .unwrap_or_default())
+    }
+}
+
+fn records_in(response: &Response) -> usize {
+    response.batch.as_ref().map_or(0, |batch| batch.records.len())
+}

@@ -1,0 +1,304 @@
+//! Projects the records of a memory: it is shown, merged into another one, or deleted.
+
+use std::collections::BTreeSet;
+
+use super::records::{Projects, Records};
+use crate::apply::delete::{erase, remove_versions};
+use crate::apply::duplicates::united;
+use crate::apply::import::turns::enter;
+use crate::change::ChangeKind;
+use crate::federation::{Attributes, Record, RecordKey, Revision, Value, site_of};
+use crate::id::MemoryId;
+use crate::memory::{ChangeReason, Memory, Tombstone, VectorDraft};
+use crate::scope::namespace_of;
+use crate::tables::{Item, Row, TenantKey};
+use crate::time::Stamp;
+
+/// The longest chain of merges that is followed.
+const MERGES_MAX: usize = 1_000;
+
+pub(super) fn same_text(a: &Memory, b: &Memory) -> bool {
+    a.label == b.label && a.content == b.content && a.metadata == b.metadata
+}
+
+impl Records<'_, '_> {
+    pub(super) fn project_memory(&mut self, id: MemoryId) {
+        let record = self.get(RecordKey::Memory(id));
+        if self.tx.rows().tombstone(id).is_some() || record.as_ref().is_some_and(|record| self.is_deleted(id, record)) {
+            return self.delete_memory(id);
+        }
+        let Some(record) = record else { return };
+        let redirect = self.tx.rows().redirect(id);
+        if let Some(into) = redirect
+            && self.get(RecordKey::Merge(id)).is_none()
+        {
+            // Merged here before the namespace was shared.
+            self.write_merge(id, into, record.projects.clone());
+        }
+        let merge = self.merge_without_cycle(id, &record.projects);
+        if merge.is_some_and(|(into, _)| self.tx.rows().tombstone(into).is_some()) {
+            return self.delete_memory(id);
+        }
+        let merge = merge.filter(|(into, _)| self.can_redirect(id, *into, &record.projects));
+        let target = merge.map(|(into, _)| into);
+        if target != redirect {
+            self.set_redirect(id, target);
+        }
+        if target.is_none() {
+            self.show_memory(id, &record);
+        }
+        self.keep_losers(id, &record, merge.map(|(_, text)| text));
+    }
+
+    /// A conflict copy that a user here has never seen goes with the original that they deleted.
+    fn is_deleted(&self, id: MemoryId, record: &Record) -> bool {
+        let Some(Value::Memory(memory)) = record.value() else {
+            return record.is_deleted();
+        };
+        let rows = self.tx.rows();
+        memory.id != id
+            && rows.resolved(id).is_none()
+            && rows
+                .tombstone(memory.id)
+                .is_some_and(|tombstone| site_of(&tombstone.author).is_none())
+    }
+
+    fn delete_memory(&mut self, id: MemoryId) {
+        for part in [
+            RecordKey::Memory,
+            RecordKey::Attributes,
+            RecordKey::Validity,
+            RecordKey::Merge,
+        ] {
+            self.delete(part(id));
+        }
+        if self.tx.rows().tombstone(id).is_some() {
+            return;
+        }
+        if let Some(memory) = self.tx.rows().memory(id) {
+            erase(self.tx, &memory);
+        } else {
+            if self.tx.rows().redirect(id).is_some() {
+                self.set_redirect(id, None);
+            }
+            let tombstone = Tombstone {
+                deleted_at: self.tx.now,
+                author: self.tx.principal.clone(),
+                receipt: self.tx.receipt(id),
+                deleted_links: 0,
+                turns_kept: 0,
+                of: None,
+            };
+            self.tx.put(TenantKey::Tombstone(id), Row::Tombstone(tombstone));
+        }
+        self.enqueue_dependents(id.bytes());
+    }
+
+    /// A memory was deleted at one site and merged at another: its wording leaves the aliases of the survivor.
+    pub(super) fn remove_merged_wording(&mut self, id: MemoryId, deleted: &Memory) {
+        let survivor = self.tx.rows().follow(id);
+        let record = self.get(RecordKey::Memory(survivor)).filter(|_| survivor != id);
+        let Some((survivor, record)) = record.and_then(|record| Some((self.assemble(survivor, &record)?, record)))
+        else {
+            return;
+        };
+        let mut attributes = Attributes::of(&survivor);
+        let wordings: Vec<&String> = deleted
+            .aliases
+            .iter()
+            .map(|alias| &alias.text)
+            .chain([&deleted.content, &deleted.label])
+            .collect();
+        attributes.aliases.retain(|alias| !wordings.contains(&&alias.text));
+        if attributes.aliases != survivor.aliases {
+            self.write(
+                RecordKey::Attributes(survivor.id),
+                record.projects,
+                Value::Attributes(attributes),
+            );
+        }
+    }
+
+    /// The memory that its text, attributes and validity records describe together.
+    fn assemble(&self, id: MemoryId, record: &Record) -> Option<Memory> {
+        let Value::Memory(mut memory) = self.local_value(record)? else {
+            return None;
+        };
+        let part = |key| self.get(key).filter(|part| part.projects == record.projects);
+        let heads = part(RecordKey::Attributes(id))
+            .map(|part| part.heads)
+            .unwrap_or_default();
+        let attributes = heads
+            .into_iter()
+            .rev()
+            .filter_map(|head| match head.value.localized(&self.state.site) {
+                Value::Attributes(attributes) => Some(attributes),
+                _ => None,
+            });
+        if let Some(attributes) = attributes.reduce(unite) {
+            attributes.assign(&mut memory);
+        }
+        if let Some(Value::Validity(validity)) = part(RecordKey::Validity(id)).as_ref().and_then(Record::value) {
+            validity.assign(&mut memory);
+        }
+        memory.id = id;
+        memory.superseded_by = memory
+            .superseded_by
+            .filter(|winner| *winner != id && self.tx.rows().tombstone(*winner).is_none());
+        Some(*memory)
+    }
+
+    fn show_memory(&mut self, id: MemoryId, record: &Record) {
+        let (Some(memory), Some(winner)) = (self.assemble(id, record), record.winner()) else {
+            return;
+        };
+        let vector = self
+            .vectors
+            .remove(&(id, winner.id.clone()))
+            .unwrap_or(VectorDraft::Pending);
+        let Some(old) = self.tx.rows().memory(id) else {
+            let new = Memory {
+                namespace: namespace_of(&memory.scope.project),
+                version: 1,
+                text_version: 1,
+                evidence_count: 0,
+                link_count: 0,
+                open_conflict_count: 0,
+                ..memory
+            };
+            enter(self.tx, &new);
+            self.tx.insert_memory(new, &vector);
+            return self.enqueue_dependents(id.bytes());
+        };
+        let mut new = Memory {
+            namespace: old.namespace.clone(),
+            updated_at: old.updated_at,
+            version: old.version,
+            text_version: old.text_version,
+            evidence_count: old.evidence_count,
+            link_count: old.link_count,
+            open_conflict_count: old.open_conflict_count,
+            ..memory
+        };
+        if new == old || new.scope.project_key() != old.scope.project_key() {
+            return;
+        }
+        if new.label != old.label || new.content != old.content {
+            new.text_version = old.version.saturating_add(1);
+            self.tx.set_vector(Item::Memory(id), &vector);
+        }
+        let is_reworded = new.statement != old.statement;
+        self.tx.change_memory(&old, new, ChangeReason::Import);
+        if is_reworded {
+            crate::apply::conflicts::refresh_reasons(self.tx, id);
+        }
+    }
+
+    /// Gives each text that lost to a concurrent edit or merge a memory of its own, in conflict with the original.
+    ///
+    /// The copy's record holds the losing revision unchanged, so every site derives the same one, with the true origin.
+    fn keep_losers(&mut self, id: MemoryId, record: &Record, merged_text: Option<Stamp>) {
+        let survivor = merged_text.and_then(|_| self.tx.rows().resolved(id));
+        let mut seen: Vec<&Memory> = survivor.iter().collect();
+        for (rank, head) in record.heads.iter().rev().enumerate() {
+            let Revision {
+                value: Value::Memory(text),
+                ..
+            } = head
+            else {
+                continue;
+            };
+            let lost = rank > 0 || merged_text.is_some_and(|merged| head.id.stamp > merged);
+            if lost && text.id == id && !seen.iter().any(|other| same_text(other, text)) {
+                let copy = head.id.conflict_copy(id);
+                if self.get(RecordKey::Memory(copy)).is_none() {
+                    self.store(Record {
+                        key: RecordKey::Memory(copy),
+                        projects: record.projects.clone(),
+                        heads: vec![head.clone()],
+                        superseded: BTreeSet::new(),
+                    });
+                    self.open_conflict(copy, id, record.projects.clone());
+                }
+            }
+            seen.push(text);
+        }
+    }
+
+    pub(super) fn write_merge(&mut self, id: MemoryId, into: MemoryId, projects: Projects) {
+        let text = self
+            .get(RecordKey::Memory(id))
+            .and_then(|record| Some(record.winner()?.id.stamp));
+        self.write(
+            RecordKey::Merge(id),
+            projects,
+            Value::Merged {
+                into,
+                text: text.unwrap_or_default(),
+            },
+        );
+    }
+
+    /// The merge of a memory. Where concurrent merges form a cycle, that of the lowest id is removed, so one survives.
+    fn merge_without_cycle(&mut self, id: MemoryId, projects: &Projects) -> Option<(MemoryId, Stamp)> {
+        let merge_of = |id| match self
+            .get(RecordKey::Merge(id))
+            .filter(|record| record.projects == *projects)?
+            .value()?
+        {
+            Value::Merged { into, text } => Some((*into, *text)),
+            _ => None,
+        };
+        let merge = merge_of(id)?;
+        let (mut chain, mut at) = (BTreeSet::from([id]), merge.0);
+        while chain.len() < MERGES_MAX && chain.insert(at) {
+            let Some((next, _)) = merge_of(at) else { break };
+            at = next;
+        }
+        if at != id {
+            return Some(merge);
+        }
+        let survivor = *chain.first()?;
+        self.write(RecordKey::Merge(survivor), projects.clone(), Value::Removed);
+        (survivor != id).then_some(merge)
+    }
+
+    /// A merge waits until its target has arrived. The chain is cut at `id`, so a redirect never forms a loop.
+    fn can_redirect(&self, id: MemoryId, into: MemoryId, projects: &Projects) -> bool {
+        let rows = self.tx.rows();
+        let chain = std::iter::successors(Some(into), |at| rows.redirect(*at));
+        let end = chain.take(MERGES_MAX).take_while(|at| *at != id).last();
+        end.and_then(|end| rows.memory(end))
+            .is_some_and(|end| projects.contains(&end.scope.project_key()))
+    }
+
+    fn set_redirect(&mut self, id: MemoryId, target: Option<MemoryId>) {
+        let home = self.tx.rows().follow(id);
+        match target {
+            Some(into) => self.tx.put(TenantKey::Redirect(id), Row::Redirect(into)),
+            None => self.tx.delete(TenantKey::Redirect(id)),
+        }
+        self.remove_evidence(home, |rows, evidence| {
+            let record = rows.record(RecordKey::Evidence(evidence.id));
+            home == id || matches!(record.as_ref().and_then(Record::value), Some(Value::Evidence(of, _)) if rows.follow(*of) != home)
+        });
+        if let (Some(memory), Some(into)) = (self.tx.rows().memory(id), target) {
+            self.detach_links(&memory, self.tx.rows().follow(into));
+            remove_versions(self.tx, &memory);
+            self.tx.note_memory(ChangeKind::Merged, &memory, target);
+            self.tx.remove_memory(&memory);
+        }
+        self.enqueue_dependents(id.bytes());
+    }
+}
+
+/// Concurrent changes of attributes: tags and aliases add up, and the newer one decides the rest.
+fn unite(mut newer: Attributes, older: Attributes) -> Attributes {
+    newer.tags = united(&newer.tags, &older.tags);
+    for alias in older.aliases {
+        if newer.aliases.len() < Memory::ALIASES_MAX && !newer.aliases.iter().any(|known| known.text == alias.text) {
+            newer.aliases.push(alias);
+        }
+    }
+    newer
+}

@@ -1,0 +1,231 @@
+//! The records of a tenant while one command changes them, with the feed and the index of dependents.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::apply::transaction::Transaction;
+use crate::federation::{
+    FederationKey, FederationRow, FeedState, Record, RecordKey, Revision, RevisionId, Shipped, Value,
+};
+use crate::id::MemoryId;
+use crate::memory::VectorDraft;
+use crate::tables::{Row, TenantKey};
+use crate::time::Stamp;
+
+/// The newest feed entries are all kept. Of older ones, only the latest of each record is.
+const FEED_KEPT: u64 = 1_000_000;
+
+pub(super) type Projects = BTreeSet<String>;
+
+pub(super) struct Records<'t, 'a> {
+    pub(super) tx: &'t mut Transaction<'a>,
+    pub(super) state: FeedState,
+    stored_state: FeedState,
+    /// The stamp of the log entry.
+    stamp: Stamp,
+    /// The hybrid clock, advanced by what was received.
+    clock: Stamp,
+    /// Records to project. Key order puts memories before their evidence and links.
+    queue: BTreeSet<RecordKey>,
+    /// Shipped vectors, by the revision that they were made for.
+    pub(super) vectors: BTreeMap<(MemoryId, RevisionId), VectorDraft>,
+    /// The highest erased position of each session that lost turns.
+    pub(super) gaps: BTreeMap<(String, String), u32>,
+}
+
+impl<'t, 'a> Records<'t, 'a> {
+    pub(super) fn new(tx: &'t mut Transaction<'a>, state: FeedState, stamp: Stamp) -> Self {
+        Self {
+            tx,
+            stored_state: state.clone(),
+            state,
+            stamp,
+            clock: stamp,
+            queue: BTreeSet::new(),
+            vectors: BTreeMap::new(),
+            gaps: BTreeMap::new(),
+        }
+    }
+
+    /// Projects what is left, and returns the hybrid clock.
+    pub(super) fn finish(mut self) -> Stamp {
+        self.project();
+        self.close_gaps();
+        if self.state != self.stored_state {
+            self.put(FederationKey::State, FederationRow::State(self.state.clone()));
+        }
+        self.clock
+    }
+
+    pub(super) fn put(&mut self, key: FederationKey, row: FederationRow) {
+        self.tx.put(TenantKey::Federation(key), Row::Federation(Box::new(row)));
+    }
+
+    pub(super) fn get(&self, key: RecordKey) -> Option<Record> {
+        self.tx.rows().record(key)
+    }
+
+    /// The winning value of a record, with this site's authors in their local form.
+    pub(super) fn local_value(&self, record: &Record) -> Option<Value> {
+        Some(record.value()?.clone().localized(&self.state.site))
+    }
+
+    /// Writes a revision of this site over all current ones.
+    pub(super) fn write(&mut self, key: RecordKey, projects: Projects, value: Value) {
+        let heads = self.get(key).map(|record| record.heads).unwrap_or_default();
+        let stamp = heads
+            .last()
+            .map_or(self.clock, |newest| self.clock.max(newest.id.stamp.next()));
+        let site = self.state.site.clone();
+        let revision = Revision {
+            value: value.qualified(&site),
+            id: RevisionId { stamp, site },
+            mac: None,
+        };
+        let superseded = heads.into_iter().map(|head| head.id).collect();
+        self.store(Record {
+            key,
+            projects,
+            heads: vec![revision],
+            superseded,
+        });
+    }
+
+    /// Like [`Self::write`], but only if there is no record yet.
+    pub(super) fn create(&mut self, key: RecordKey, projects: Projects, value: Value) {
+        if self.get(key).is_none_or(|record| record.projects != projects) {
+            self.write(key, projects, value);
+        }
+    }
+
+    /// Deletes a record, if there is one.
+    pub(super) fn delete(&mut self, key: RecordKey) {
+        if let Some(record) = self.get(key) {
+            self.store(Record::tombstone(key, record.projects));
+        }
+    }
+
+    /// Merges a checked record from a peer. Returns whether it brought anything new.
+    pub(super) fn receive(&mut self, shipped: &Shipped) -> bool {
+        let mut record = shipped.record.clone();
+        if let Some(newest) = record.heads.last() {
+            self.clock = self.clock.max(newest.id.stamp);
+            if let RecordKey::Memory(id) = record.key {
+                self.vectors.insert((id, newest.id.clone()), shipped.vector.clone());
+            }
+        }
+        self.receive_turn(&mut record, &shipped.vector);
+        // Projected even if it is known, which repairs a graph that differs from its records.
+        self.enqueue(record.key);
+        self.store(record)
+    }
+
+    /// Merges a record into the stored one. Returns whether that changed.
+    pub(super) fn store(&mut self, record: Record) -> bool {
+        let key = record.key;
+        let (sequence, old) = self.tx.rows().sequenced_record(key).unzip();
+        let new = match &old {
+            Some(old) if old.projects == record.projects => old.clone().merge(record),
+            // Only a local write gets here with other projects. It must not inherit a peer's claim about them.
+            _ => record,
+        };
+        if old.as_ref() == Some(&new) {
+            return false;
+        }
+        let (before, after) = (old.as_ref().map(dependencies).unwrap_or_default(), dependencies(&new));
+        for id in before.difference(&after) {
+            self.tx
+                .delete(TenantKey::Federation(FederationKey::Dependent(*id, key)));
+        }
+        for id in after.difference(&before) {
+            self.put(FederationKey::Dependent(*id, key), FederationRow::Dependent);
+        }
+        let sequence = self.append_to_feed(key, sequence);
+        let (is_deleted, replaced) = (new.is_deleted(), old.filter(|old| old.value() != new.value()));
+        self.put(FederationKey::Record(key), FederationRow::Record(sequence, new));
+        // These two need the old value, which the projection no longer has.
+        match (key, replaced.as_ref().and_then(Record::value)) {
+            (RecordKey::Evidence(id), Some(Value::Evidence(memory, _))) => {
+                let home = self.tx.rows().follow(*memory);
+                self.remove_evidence(home, |_, evidence| evidence.id == id);
+            }
+            (RecordKey::Memory(id), Some(Value::Memory(memory))) if is_deleted => {
+                self.remove_merged_wording(id, memory)
+            }
+            _ => {}
+        }
+        self.enqueue(key);
+        true
+    }
+
+    fn append_to_feed(&mut self, key: RecordKey, previous: Option<u64>) -> u64 {
+        self.state.head += 1;
+        let head = self.state.head;
+        self.put(FederationKey::Feed(head), FederationRow::Feed(key, self.stamp));
+        if let Some(horizon) = head.checked_sub(FEED_KEPT) {
+            let rows = self.tx.rows();
+            let is_outdated = matches!(
+                rows.federation(FederationKey::Feed(horizon)),
+                Some(FederationRow::Feed(key, _)) if rows.sequenced_record(key).is_some_and(|(latest, _)| latest > horizon)
+            );
+            let outdated = [
+                is_outdated.then_some(horizon),
+                previous.filter(|previous| *previous <= horizon),
+            ];
+            for sequence in outdated.into_iter().flatten() {
+                self.tx.delete(TenantKey::Federation(FederationKey::Feed(sequence)));
+            }
+        }
+        head
+    }
+
+    pub(super) fn enqueue(&mut self, key: RecordKey) {
+        self.queue.insert(key.memory().map_or(key, RecordKey::Memory));
+    }
+
+    /// Enqueues what refers to a memory or turn, directly or through merges.
+    pub(super) fn enqueue_dependents(&mut self, id: [u8; 16]) {
+        let (mut pending, mut seen) = (vec![id], BTreeSet::from([id]));
+        while let Some(id) = pending.pop() {
+            let at = |key| FederationKey::Dependent(id, key);
+            for (entry, _) in self
+                .tx
+                .rows()
+                .federation_range(at(RecordKey::FIRST), at(RecordKey::LAST), usize::MAX)
+            {
+                let FederationKey::Dependent(_, key) = entry else {
+                    continue;
+                };
+                self.enqueue(key);
+                pending.extend(key.memory().map(MemoryId::bytes).filter(|id| seen.insert(*id)));
+            }
+        }
+    }
+
+    /// Makes the graph show what the enqueued records say.
+    pub(super) fn project(&mut self) {
+        while let Some(key) = self.queue.pop_first() {
+            match key {
+                RecordKey::Turn(id) => self.project_turn(id),
+                RecordKey::Memory(id) | RecordKey::Attributes(id) | RecordKey::Validity(id) | RecordKey::Merge(id) => {
+                    self.project_memory(id)
+                }
+                RecordKey::Evidence(id) => self.project_evidence(id),
+                RecordKey::Link(source, relationship, target) => self.project_link(source, relationship, target),
+            }
+        }
+    }
+}
+
+fn dependencies(record: &Record) -> BTreeSet<[u8; 16]> {
+    let turn = match record.value() {
+        None => return BTreeSet::new(),
+        Some(Value::Evidence(_, evidence)) => evidence.turn.as_ref().map(|span| span.turn.bytes()),
+        Some(_) => None,
+    };
+    record
+        .references()
+        .into_iter()
+        .map(MemoryId::bytes)
+        .chain(turn)
+        .collect()
+}

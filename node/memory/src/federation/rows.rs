@@ -1,0 +1,148 @@
+//! The federation rows of a tenant. They move with it between shards.
+
+use std::collections::BTreeSet;
+
+use super::{FederationKey, Record, RecordKey, Refusal, Sharing, site_of};
+use crate::id::Principal;
+use crate::policy::Pattern;
+use crate::scope::namespace_of;
+use crate::tables::typed::TenantRows;
+use crate::tables::{Row, TenantKey};
+use crate::time::{Millis, Stamp};
+
+/// The row under a [`FederationKey`] of the same name.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum FederationRow {
+    State(FeedState),
+    /// With the sequence of its latest change.
+    Record(u64, Record),
+    /// Which record changed, and when.
+    Feed(RecordKey, Stamp),
+    Dependent,
+    Peer(PeerState),
+    Quarantine(Quarantined),
+}
+
+/// Present once a tenant has shared anything.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct FeedState {
+    /// The name of this site.
+    pub site: String,
+    /// The newest sequence.
+    pub head: u64,
+    /// The namespaces that have records. Only grows, so that changes made while unshared are known when sharing resumes.
+    pub tracked: BTreeSet<Pattern>,
+    /// The next row of the initial scan, while one runs.
+    pub scan: Option<TenantKey>,
+}
+
+impl FeedState {
+    pub fn tracks(&self, project: &str) -> bool {
+        Pattern::covering(&namespace_of(project)).any(|pattern| self.tracked.contains(&pattern))
+    }
+}
+
+/// A position in a feed. The sender restarts from 0 if `stamp` or `rules` do not match its own.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Checkpoint {
+    pub sequence: u64,
+    /// The stamp of that entry. A site restored from an older copy reuses sequences, but with other stamps.
+    pub stamp: Stamp,
+    /// A hash of both sides' rules. Wider rules need the records that narrower ones skipped.
+    pub rules: u64,
+}
+
+/// Progress with one peer.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct PeerState {
+    /// How far its feed is merged here.
+    pub checkpoint: Checkpoint,
+    /// The newest sequence that it reported.
+    pub head: u64,
+    /// How far it has merged our feed.
+    pub acknowledged: u64,
+    pub acknowledged_at: Millis,
+    /// The number of its records in quarantine.
+    pub quarantined: u32,
+}
+
+/// A refused record. Its content is not kept: a retry fetches the current state from the peer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Quarantined {
+    pub reason: Refusal,
+    pub at: Millis,
+}
+
+impl TenantRows<'_> {
+    pub fn federation(&self, key: FederationKey) -> Option<FederationRow> {
+        match self.get(TenantKey::Federation(key))? {
+            Row::Federation(row) => Some(*row),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn federation_range(
+        &self,
+        from: FederationKey,
+        to: FederationKey,
+        limit: usize,
+    ) -> Vec<(FederationKey, FederationRow)> {
+        let rows = self.range(TenantKey::Federation(from), TenantKey::Federation(to), limit);
+        let typed = |entry| match entry {
+            (TenantKey::Federation(key), Row::Federation(row)) => Some((key, *row)),
+            _ => None,
+        };
+        rows.into_iter().filter_map(typed).collect()
+    }
+
+    pub fn feed_state(&self) -> Option<FeedState> {
+        match self.federation(FederationKey::State)? {
+            FederationRow::State(state) => Some(state),
+            _ => None,
+        }
+    }
+
+    /// Whether the installed policy shares data that has no records yet.
+    pub fn needs_scan(&self) -> bool {
+        let state = self.feed_state().unwrap_or_default();
+        state.scan.is_some() || Sharing::patterns(&self.policy()).any(|pattern| !state.tracked.contains(pattern))
+    }
+
+    pub fn record(&self, key: RecordKey) -> Option<Record> {
+        self.sequenced_record(key).map(|(_, record)| record)
+    }
+
+    pub(crate) fn sequenced_record(&self, key: RecordKey) -> Option<(u64, Record)> {
+        match self.federation(FederationKey::Record(key))? {
+            FederationRow::Record(sequence, record) => Some((sequence, record)),
+            _ => None,
+        }
+    }
+
+    pub fn peer_state(&self, peer: &str) -> PeerState {
+        match self.federation(FederationKey::Peer(peer.to_owned())) {
+            Some(FederationRow::Peer(state)) => state,
+            _ => PeerState::default(),
+        }
+    }
+
+    /// A peer's quarantine, in key order.
+    pub fn quarantine(&self, peer: &str) -> Vec<(RecordKey, Quarantined)> {
+        let at = |key| FederationKey::Quarantine(peer.to_owned(), key);
+        let typed = |entry| match entry {
+            (FederationKey::Quarantine(_, key), FederationRow::Quarantine(entry)) => Some((key, entry)),
+            _ => None,
+        };
+        let rows = self.federation_range(at(RecordKey::FIRST), at(RecordKey::LAST), usize::MAX);
+        rows.into_iter().filter_map(typed).collect()
+    }
+
+    /// The other site that a memory or turn comes from: the one that wrote its current text, or else its author's.
+    pub fn origin_site(&self, key: RecordKey, author: &Principal) -> Option<String> {
+        let written_at = self.feed_state().and_then(|state| {
+            let site = self.record(key)?.heads.pop()?.id.site;
+            (site != state.site).then_some(site)
+        });
+        written_at.or_else(|| site_of(author).map(str::to_owned))
+    }
+}

@@ -1,0 +1,143 @@
+//! What users see after two sites changed the same thing.
+
+use waggle_memory::command::{Command, ResolveConflict};
+use waggle_memory::federation::Share;
+
+use super::Step;
+use super::sites::{ALL, Sites};
+use super::world::tenant;
+
+fn store(text: u8, slot: u8, value: u8) -> Step {
+    Step::Store {
+        project: 0,
+        text,
+        slot,
+        value,
+        negated: false,
+        change: false,
+        ends: false,
+        kind: 0,
+        pending: false,
+    }
+}
+
+const fn edit(which: u8, text: u8) -> Step {
+    Step::Update { which, text, value: 0 }
+}
+
+fn merge(which: u8, canonical: u8) -> Step {
+    Step::Canonicalize {
+        which: vec![which],
+        canonical,
+    }
+}
+
+/// Two sites that share "content 1" and "content 2" each take a step during a partition.
+fn after(a: Step, b: Step) -> Sites {
+    let mut sites = Sites::new(2);
+    sites.join(0, 1, "*", ALL);
+    sites.step(0, &store(1, 1, 0));
+    sites.step(0, &store(2, 2, 0));
+    sites.settle();
+    sites.step(0, &a);
+    sites.step(1, &b);
+    sites.settle();
+    sites.assert_equal(&["P0"]);
+    sites
+}
+
+/// The texts that hold at a site, and the number of open conflicts.
+fn seen(sites: &Sites, site: usize) -> (String, u64) {
+    let current = sites
+        .rows(site)
+        .memories_after(None, 99)
+        .into_iter()
+        .filter(|memory| memory.valid_to.is_none());
+    let mut texts: Vec<_> = current.map(|memory| memory.content.replace("content ", "")).collect();
+    texts.sort();
+    (texts.join(" "), sites.rows(site).state().counters.open_conflicts)
+}
+
+#[test]
+fn the_loser_of_a_concurrent_edit_stays_as_a_conflict() {
+    assert_eq!(seen(&after(edit(1, 5), edit(1, 7)), 0), ("1 5 7".into(), 1));
+    assert_eq!(seen(&after(merge(1, 0), edit(1, 7)), 0), ("1 7".into(), 1));
+}
+
+#[test]
+fn equal_edits_and_repeats_are_no_conflict() {
+    assert_eq!(seen(&after(edit(1, 5), edit(1, 5)), 0), ("1 5".into(), 0));
+    assert_eq!(seen(&after(edit(1, 5), store(3, 2, 0)), 0), ("1 5".into(), 0));
+}
+
+#[test]
+fn a_deletion_wins_and_leaves_no_text_in_any_row() {
+    for other in [edit(1, 7), merge(1, 0)] {
+        let sites = after(Step::Delete { which: 1 }, other);
+        assert_eq!(seen(&sites, 1), ("1".into(), 0));
+        let rows = format!("{:?}", sites.models);
+        assert!(rows.contains("content 1") && !rows.contains("content 2") && !rows.contains("content 7"));
+    }
+}
+
+#[test]
+fn opposite_merges_keep_one_memory_with_all_evidence() {
+    let sites = after(merge(0, 1), merge(1, 0));
+    assert_eq!(seen(&sites, 0), ("1".into(), 0));
+    assert_eq!(sites.rows(0).evidence(sites.world.memories[0], 9).len(), 2);
+}
+
+#[test]
+fn a_fact_learned_twice_is_shown_once() {
+    assert_eq!(seen(&after(store(5, 0, 0), store(5, 0, 0)), 0), ("1 2 5".into(), 0));
+}
+
+#[test]
+fn contradicting_facts_conflict_and_opposite_resolutions_keep_one() {
+    let mut sites = after(store(5, 0, 0), store(7, 0, 1));
+    assert_eq!(seen(&sites, 0), ("1 2 5 7".into(), 1));
+    let link = sites.rows(0).conflicts_back(false, None, 1)[0];
+    for site in [0, 1] {
+        let winner = Some(sites.world.memories[2 + site]);
+        sites.apply(
+            site,
+            Command::ResolveConflict(ResolveConflict {
+                tenant: tenant(),
+                link,
+                winner,
+                note: String::new(),
+                valid_to: None,
+            }),
+        );
+    }
+    sites.settle();
+    sites.assert_equal(&["P0"]);
+    assert_eq!(seen(&sites, 0), ("1 2 7".into(), 0));
+}
+
+#[test]
+fn a_restored_site_that_edits_again_loses_neither_edit() {
+    let mut sites = after(Step::Attach, Step::Attach);
+    let copy = sites.models[0].clone();
+    sites.step(0, &edit(1, 5));
+    sites.settle();
+    sites.restore(0, copy);
+    sites.step(0, &edit(1, 7));
+    sites.settle();
+    assert_eq!(seen(&sites, 0), ("1 5 7".into(), 1));
+}
+
+#[test]
+fn a_hub_forwards_only_when_both_sides_allow_transit() {
+    let mut sites = Sites::new(3);
+    sites.join(0, 1, "*", ALL);
+    sites.join(0, 2, "*", ALL);
+    sites.step(1, &store(1, 0, 0));
+    for (site, peer) in [(0, 2), (2, 0)] {
+        sites.settle();
+        assert!(!format!("{:?}", sites.models[2]).contains("content"));
+        sites.share(site, peer, "*", Some(Share { transit: true, ..ALL }));
+    }
+    sites.settle();
+    assert_eq!(sites.rows(2).memories_after(None, 1)[0].author.0, "site:s1/key:k");
+}

@@ -1,0 +1,228 @@
+//! Federation within a node: routes the network layer's calls to shard leaders, and serves the operator's commands.
+
+mod admin;
+mod background;
+mod registry;
+mod shard;
+mod status;
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use tokio::sync::watch;
+use waggle_config::identity::{self, Access};
+use waggle_config::runtime::tasks::Tasks;
+use waggle_federation::{Code, Directory, Error, Federation, Host};
+use waggle_memory::id::TenantId;
+use waggle_memory::meta::{NodeId, ShardId};
+use waggle_proto::wire::federation::call::Kind;
+use waggle_proto::wire::federation::{Call, Reply};
+
+use crate::cluster::at_leader;
+use crate::engine::Engine;
+use crate::error::CallError;
+
+/// This node's part in its site.
+pub(crate) struct Site {
+    engine: Arc<Engine>,
+    network: Arc<Federation>,
+    directory: watch::Sender<Arc<Directory>>,
+    /// Where to listen once a peer is invited.
+    listen: OnceLock<SocketAddr>,
+    /// Remembers a port that the system chose, because peers keep dialing it.
+    port_file: PathBuf,
+}
+
+impl Site {
+    pub(crate) fn new(engine: Arc<Engine>, tasks: Tasks, port_file: PathBuf) -> Arc<Self> {
+        let (directory, watched) = watch::channel(Arc::default());
+        Arc::new_cyclic(|site| Self {
+            engine,
+            network: Federation::new(Arc::new(SiteHost(Weak::clone(site))), watched, tasks),
+            directory,
+            listen: OnceLock::new(),
+            port_file,
+        })
+    }
+
+    pub(crate) fn set_listen(&self, mut address: SocketAddr) {
+        if address.port() == 0 {
+            let remembered = std::fs::read_to_string(&self.port_file).unwrap_or_default();
+            address.set_port(remembered.trim().parse().unwrap_or(0));
+        }
+        self.listen.get_or_init(|| address);
+    }
+
+    fn listen(&self) -> Result<SocketAddr, Error> {
+        let wanted = self
+            .listen
+            .get()
+            .ok_or_else(|| Code::Connection.with("this node has no federation address"))?;
+        let bound = self.network.listen(*wanted)?;
+        if wanted.port() == 0 && !self.port_file.exists() {
+            identity::write(&self.port_file, bound.port().to_string().as_bytes(), Access::Everyone)
+                .map_err(|error| Code::Connection.with(error))?;
+        }
+        Ok(bound)
+    }
+
+    fn directory(&self) -> Arc<Directory> {
+        Arc::clone(&self.directory.borrow())
+    }
+
+    /// Whether this node leads a shard and is in contact with its quorum.
+    fn leads(&self, shard: ShardId) -> bool {
+        self.engine
+            .shards
+            .get(shard)
+            .is_some_and(|handle| handle.leads() && handle.status().is_led)
+    }
+
+    fn shard_of(&self, call: &Call) -> Result<ShardId, CallError> {
+        if call.tenant.is_empty() {
+            return Ok(ShardId::META);
+        }
+        let shard = self.engine.placement.load().shard_of(&tenant_of(&call.tenant)?);
+        shard.ok_or_else(|| CallError::invalid("tenant", "has no shard"))
+    }
+
+    /// Runs a call at the leader of its tenant's shard, or without a tenant at the leader of the meta shard.
+    async fn at_leader(&self, call: Call) -> Result<Reply, Error> {
+        let shard = self.shard_of(&call).map_err(unavailable)?;
+        let reply = at_leader(
+            &self.engine,
+            shard,
+            || self.handle(call.clone()),
+            |mut client| {
+                let call = call.clone();
+                async move { client.federate(call).await }
+            },
+        );
+        checked(reply.await.map_err(unavailable)?)
+    }
+
+    async fn at_node(&self, node: NodeId, call: Call, timeout: Duration) -> Result<Reply, Error> {
+        let reply = async {
+            if node == self.engine.node {
+                return self.handle(call).await.map_err(unavailable);
+            }
+            let mut client = self
+                .engine
+                .peers
+                .cluster(node, "")
+                .map_err(|error| Code::Unavailable.with(error))?;
+            Ok(client.federate(call).await.map_err(unavailable)?.into_inner())
+        };
+        checked(tokio::time::timeout(timeout, reply).await??)
+    }
+
+    /// Runs a call on this node. An error is this site's and may pass; a peer's fault travels inside the reply.
+    pub(crate) fn handle(&self, call: Call) -> BoxFuture<'_, Result<Reply, CallError>> {
+        Box::pin(async move {
+            let shard = self.shard_of(&call)?;
+            let session = || self.network.session(&call.peer).ok_or(Code::Connection);
+            match call.kind.ok_or_else(|| CallError::invalid("kind", "is missing"))? {
+                Kind::Links(_) => Ok(Reply {
+                    links: self.network.links(),
+                    ..Reply::default()
+                }),
+                Kind::Verify(page) => {
+                    let tenant = tenant_of(&call.tenant)?;
+                    let verified = async { session()?.verify(&tenant, page).await }.await;
+                    Ok(verified.map_or_else(refusal, |verified| Reply {
+                        verified: Some(verified),
+                        ..Reply::default()
+                    }))
+                }
+                Kind::Retry(wanted) => {
+                    let tenant = tenant_of(&call.tenant)?;
+                    let retried = async { session()?.retry(&tenant, &wanted.keys).await }.await;
+                    Ok(retried.err().map(refusal).unwrap_or_default())
+                }
+                _ if !self.leads(shard) => {
+                    let leader = self.engine.shard(shard)?.status().leader;
+                    Err(CallError::not_leader(leader.map_or(0, |(_, member)| member.node)))
+                }
+                Kind::Directory(_) => Ok(registry::encode(&self.directory())),
+                Kind::Redeem(redeem) => self.redeem(redeem).await,
+                kind => {
+                    shard::Feed {
+                        site: self,
+                        shard,
+                        tenant: tenant_of(&call.tenant)?,
+                        peer: call.peer,
+                    }
+                    .handle(kind)
+                    .await
+                }
+            }
+        })
+    }
+}
+
+/// Weak, because the site owns the network layer.
+struct SiteHost(Weak<Site>);
+
+impl Host for SiteHost {
+    fn call(&self, call: Call) -> BoxFuture<'_, Result<Reply, Error>> {
+        Box::pin(async move { self.0.upgrade().ok_or(Code::Unavailable)?.at_leader(call).await })
+    }
+
+    fn dials(&self) -> bool {
+        self.0.upgrade().is_some_and(|site| site.leads(ShardId::META))
+    }
+
+    fn is_isolated(&self) -> bool {
+        self.0
+            .upgrade()
+            .is_none_or(|site| !site.engine.shards.handles().iter().any(|handle| handle.status().is_led))
+    }
+}
+
+fn call(tenant: &TenantId, peer: &str, kind: Kind) -> Call {
+    Call {
+        tenant: tenant.to_string(),
+        peer: peer.to_owned(),
+        kind: Some(kind),
+    }
+}
+
+fn tenant_of(text: &str) -> Result<TenantId, CallError> {
+    text.parse()
+        .map_err(|why| CallError::invalid("tenant", format!("{why}")))
+}
+
+fn unavailable(error: impl Into<tonic::Status>) -> Error {
+    Code::Unavailable.with(error.into().message())
+}
+
+fn refusal(error: Error) -> Reply {
+    Reply {
+        error: error.code.word().to_owned(),
+        detail: error.detail,
+        ..Reply::default()
+    }
+}
+
+fn checked(reply: Reply) -> Result<Reply, Error> {
+    if reply.error.is_empty() {
+        Ok(reply)
+    } else {
+        Err(Code::parse(&reply.error).with(reply.detail))
+    }
+}
+
+impl From<Error> for CallError {
+    /// Final for the gateway, whose retries would hide the cause from the operator.
+    fn from(error: Error) -> Self {
+        match error.code {
+            Code::Unavailable | Code::Connection | Code::Timeout | Code::Paused => {
+                Self::rejected("service_unavailable", error.to_string())
+            }
+            _ => Self::rejected("validation_failed", error.to_string()),
+        }
+    }
+}

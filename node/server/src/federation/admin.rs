@@ -1,0 +1,258 @@
+//! The operator's commands, at the leader of the meta shard.
+
+use std::time::Duration;
+
+use waggle_federation::{Code, Directory, TENANTS_PER_PEER_MAX, convert};
+use waggle_memory::command::Command;
+use waggle_memory::federation::{BATCH_RECORDS_MAX, Sharing};
+use waggle_memory::format::FormatVersion;
+use waggle_memory::id::TenantId;
+use waggle_memory::meta::ShardId;
+use waggle_memory::policy::Pattern;
+use waggle_memory::tables::typed;
+use waggle_proto::wire::federation::call::Kind;
+use waggle_proto::wire::federation::{Call, Keys, Reply};
+use waggle_proto::wire::site::request::Action;
+use waggle_proto::wire::site::response::Result as Output;
+use waggle_proto::wire::site::{Quarantine, Request, Selection, Shared};
+
+use super::registry::encode_policy;
+use super::{Site, call, tenant_of};
+use crate::error::CallError;
+
+const LEADER_TIMEOUT: Duration = Duration::from_secs(2);
+const PEER_TIMEOUT: Duration = Duration::from_secs(30);
+
+impl Site {
+    pub(crate) async fn administer(&self, request: Request) -> Result<Output, CallError> {
+        self.engine
+            .shard(ShardId::META)?
+            .linearizable_read(LEADER_TIMEOUT)
+            .await?;
+        self.engine.require_format(FormatVersion::SECOND)?;
+        let directory = self.refresh().await?;
+        let (peer, by) = (request.peer.as_str(), request.principal.as_str());
+        let action = request
+            .action
+            .ok_or_else(|| CallError::invalid("action", "is missing"))?;
+        if !matches!(
+            (&action, peer),
+            (Action::Invite(_) | Action::Accept(_), _) | (Action::List(_), "")
+        ) {
+            check_peer(&directory, peer)?;
+        }
+        Ok(match action {
+            Action::List(_) => Output::Overview(self.overview(peer).await),
+            Action::Invite(invite) => {
+                let invited = self.invite(peer, invite).await?;
+                tracing::info!(peer, by, "invited a peer");
+                Output::Invited(invited)
+            }
+            Action::Accept(accept) => {
+                let peer = self.accept(&accept.invitation).await?;
+                tracing::info!(peer, by, "accepted an invitation");
+                Output::Overview(self.overview(&peer).await)
+            }
+            Action::Share(share) => {
+                let (pattern, rule) = convert::rule_of(&share.rule.unwrap_or_default())
+                    .map_err(|why| CallError::invalid("pattern", why))?;
+                let tenant = self.tenant(&share.tenant).await?;
+                let set = |sharing: &mut Sharing| sharing.set(pattern.clone(), Some(rule));
+                Output::Shared(self.change_rules(&tenant, peer, by, share.dry_run, set).await?)
+            }
+            Action::Unshare(unshare) => {
+                let pattern: Pattern = unshare
+                    .pattern
+                    .parse()
+                    .map_err(|why: String| CallError::invalid("pattern", why))?;
+                let tenant = self.tenant(&unshare.tenant).await?;
+                if directory
+                    .sharing(&tenant, peer)
+                    .rules()
+                    .all(|(known, _)| *known != pattern)
+                {
+                    return Err(CallError::rejected(
+                        "not_found",
+                        format!(
+                            "there is no rule for '{pattern}'; see `waggle site show {peer}`. To exclude it from a wider rule, share it with --direction none"
+                        ),
+                    ));
+                }
+                Output::Shared(
+                    self.change_rules(&tenant, peer, by, false, |sharing| sharing.set(pattern.clone(), None))
+                        .await?,
+                )
+            }
+            Action::Pause(_) | Action::Resume(_) => {
+                let paused = matches!(action, Action::Pause(_));
+                self.change_sites(|sites| {
+                    sites
+                        .peers
+                        .iter_mut()
+                        .filter(|known| known.name == peer)
+                        .for_each(|known| known.paused = paused);
+                    Ok(())
+                })
+                .await?;
+                tracing::info!(peer, by, paused, "changed a peer's state");
+                Output::Overview(self.overview(peer).await)
+            }
+            Action::Remove(_) => {
+                self.remove(&directory, peer).await?;
+                tracing::info!(peer, by, "removed a peer");
+                Output::Overview(self.overview("").await)
+            }
+            Action::Verify(page) => {
+                let tenant = self.tenant(&page.tenant).await?;
+                Output::Verified(
+                    self.at_connection(call(&tenant, peer, Kind::Verify(page)))
+                        .await?
+                        .verified
+                        .unwrap_or_default(),
+                )
+            }
+            Action::Quarantine(selection) => Output::Quarantine(self.quarantine(peer, selection, None).await?),
+            Action::Retry(selection) => Output::Quarantine(self.quarantine(peer, selection, Some(Kind::Retry)).await?),
+            Action::Drop(selection) => Output::Quarantine(self.quarantine(peer, selection, Some(Kind::Drop)).await?),
+        })
+    }
+
+    async fn tenant(&self, name: &str) -> Result<TenantId, CallError> {
+        let id = tenant_of(name)?;
+        let found = self
+            .engine
+            .few_rows(ShardId::META, move |_, tables| typed::tenant_info(tables, &id))
+            .await?;
+        Ok(found.ok_or_else(|| CallError::not_found("tenant", name))?.id)
+    }
+
+    async fn at_connection(&self, call: Call) -> Result<Reply, CallError> {
+        let link = self.links().await.remove(&call.peer).filter(|(_, link)| link.connected);
+        let (node, _) =
+            link.ok_or_else(|| Code::Connection.with(format!("not connected; see `waggle site show {}`", call.peer)))?;
+        Ok(self.at_node(node, call, PEER_TIMEOUT).await?)
+    }
+
+    /// Changes a tenant's rules for a peer. They are in force in the data shard when this returns.
+    async fn change_rules(
+        &self,
+        tenant: &TenantId,
+        peer: &str,
+        by: &str,
+        dry_run: bool,
+        change: impl Fn(&mut Sharing) + Sync,
+    ) -> Result<Shared, CallError> {
+        let mut sharing = self.directory().sharing(tenant, peer);
+        change(&mut sharing);
+        if !dry_run {
+            sharing = self
+                .commit(|directory| next_policy(directory, tenant, peer, &change))
+                .await?
+                .sharing(tenant, peer);
+            tracing::info!(peer, by, %tenant, "changed share rules");
+        }
+        let rules = convert::rules(&sharing);
+        let policy = encode_policy(&sharing.into_policy());
+        if !dry_run {
+            let installed = self.at_leader(call(tenant, "", Kind::Install(policy.clone()))).await;
+            installed.map_err(|error| {
+                error.code.with(format!(
+                    "the rule is saved, and takes effect when the tenant's shard is available: {}",
+                    error.detail
+                ))
+            })?;
+        }
+        let outbound = self.at_leader(call(tenant, peer, Kind::Plan(policy))).await?.planned;
+        Ok(Shared {
+            applied: !dry_run,
+            rules,
+            outbound,
+        })
+    }
+
+    /// Removes the rules first, so that a later peer of the same name never inherits them.
+    async fn remove(&self, directory: &Directory, peer: &str) -> Result<(), CallError> {
+        for tenant in directory.tenants(peer) {
+            self.commit(|directory| next_policy(directory, &tenant, peer, Sharing::clear))
+                .await?;
+        }
+        self.change_sites(|sites| {
+            sites.peers.retain(|known| known.name != peer);
+            Ok(())
+        })
+        .await
+        .map(drop)
+    }
+
+    /// Lists a quarantine, after retrying or dropping the selected records.
+    async fn quarantine(
+        &self,
+        peer: &str,
+        selection: Selection,
+        action: Option<fn(Keys) -> Kind>,
+    ) -> Result<Quarantine, CallError> {
+        let tenant = self.tenant(&selection.tenant).await?;
+        let list = || self.at_leader(call(&tenant, peer, Kind::Quarantine(true)));
+        let before = list().await?;
+        let Some(action) = action else {
+            return Ok(Quarantine {
+                records: before.quarantined,
+                removed: 0,
+            });
+        };
+        let key_of = |name: &String| {
+            let found = before
+                .quarantined
+                .iter()
+                .zip(&before.keys)
+                .find(|(entry, _)| entry.record == *name);
+            found.map(|(_, key)| key.clone()).ok_or_else(|| {
+                CallError::rejected("not_found", format!("'{}' is not in quarantine", name.escape_debug()))
+            })
+        };
+        let selected = selection.records.iter().map(key_of).collect::<Result<Vec<_>, _>>()?;
+        let selected = if selected.is_empty() { &before.keys } else { &selected };
+        for keys in selected.chunks(BATCH_RECORDS_MAX) {
+            match action(Keys { keys: keys.to_vec() }) {
+                retry @ Kind::Retry(_) => self.at_connection(call(&tenant, peer, retry)).await?,
+                drop => self.at_leader(call(&tenant, peer, drop)).await?,
+            };
+        }
+        let records = list().await?.quarantined;
+        Ok(Quarantine {
+            removed: before.keys.len().saturating_sub(records.len()) as u64,
+            records,
+        })
+    }
+}
+
+fn check_peer(directory: &Directory, peer: &str) -> Result<(), CallError> {
+    let unknown = || {
+        CallError::rejected(
+            "not_found",
+            format!("there is no peer '{}'; see `waggle site list`", peer.escape_debug()),
+        )
+    };
+    directory.sites.peer(peer).map(drop).ok_or_else(unknown)
+}
+
+fn next_policy(
+    directory: &Directory,
+    tenant: &TenantId,
+    peer: &str,
+    change: impl Fn(&mut Sharing),
+) -> Result<Command, CallError> {
+    check_peer(directory, peer)?;
+    let tenants = directory.tenants(peer);
+    if tenants.len() >= TENANTS_PER_PEER_MAX && !tenants.contains(tenant) {
+        return Err(CallError::rejected(
+            "limit_exceeded",
+            format!("at most {TENANTS_PER_PEER_MAX} tenants can be shared with one peer"),
+        ));
+    }
+    let mut sharing = directory.sharing(tenant, peer);
+    change(&mut sharing);
+    let mut policy = sharing.into_policy();
+    policy.version += 1;
+    Ok(Command::SetPolicy(tenant.clone(), policy))
+}

@@ -1,0 +1,302 @@
+//! The site registry: keeping this node's copy current, and joining sites by invitation.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use waggle_federation::tls::SiteKey;
+use waggle_federation::{Code, Directory, connect, invitation};
+use waggle_memory::command::Command;
+use waggle_memory::federation::{Peer, Sites, check_site_name};
+use waggle_memory::meta::{NodeState, ShardId};
+use waggle_memory::policy::Policy;
+use waggle_memory::tables::{Row, typed};
+use waggle_memory::time::Millis;
+use waggle_proto::log::{RowKind, decode_row, encode_row};
+use waggle_proto::wire::federation::call::Kind;
+use waggle_proto::wire::federation::{Call, Invitation, Redeem, Reply};
+use waggle_proto::wire::site::{Invite, Invited};
+
+use super::{Site, refusal, tenant_of};
+use crate::error::CallError;
+
+const TTL_DEFAULT: u64 = 24 * 60 * 60;
+const TTL_MAX: u64 = 7 * TTL_DEFAULT;
+
+impl Site {
+    /// Reloads the directory from this node's meta replica, or from the leader if it has none.
+    pub(super) async fn refresh(&self) -> Result<Arc<Directory>, CallError> {
+        let loaded = if self.engine.shards.get(ShardId::META).is_some() {
+            self.engine
+                .few_rows(ShardId::META, |_, tables| Directory {
+                    sites: typed::sites(tables),
+                    policies: typed::policies(tables),
+                })
+                .await?
+        } else {
+            decode(
+                self.at_leader(Call {
+                    kind: Some(Kind::Directory(true)),
+                    ..Call::default()
+                })
+                .await?,
+            )?
+        };
+        // Versions only grow, so their sum orders two loads that raced.
+        let version = |directory: &Directory| {
+            directory.sites.version + directory.policies.values().map(|policy| policy.version).sum::<u64>()
+        };
+        self.directory.send_modify(|current| {
+            if version(&loaded) > version(current) {
+                *current = Arc::new(loaded);
+            }
+        });
+        Ok(self.directory())
+    }
+
+    /// Commits the command that `change` makes of the newest directory, again if another change came between.
+    pub(super) async fn commit(
+        &self,
+        change: impl Fn(&Directory) -> Result<Command, CallError>,
+    ) -> Result<Arc<Directory>, CallError> {
+        loop {
+            let command = change(&*self.refresh().await?)?;
+            match self.engine.execute(ShardId::META, command).await {
+                Ok(()) => return self.refresh().await,
+                Err(error) if error.is_version_conflict() => {}
+                Err(error) => return Err(error),
+            }
+        }
+    }
+
+    pub(super) async fn change_sites(
+        &self,
+        change: impl Fn(&mut Sites) -> Result<(), CallError> + Sync,
+    ) -> Result<Arc<Directory>, CallError> {
+        self.commit(|directory| {
+            let mut sites = directory.sites.clone();
+            sites.version += 1;
+            change(&mut sites)?;
+            Ok(Command::SetSites(sites))
+        })
+        .await
+    }
+
+    /// Gives the site its key, once.
+    async fn key(&self) -> Result<SiteKey, CallError> {
+        let directory = self.change_sites(|sites| {
+            if sites.private_key.is_empty() {
+                sites.private_key = SiteKey::generate()?.to_pkcs8();
+            }
+            Ok(())
+        });
+        Ok(SiteKey::from_pkcs8(&directory.await?.sites.private_key)?)
+    }
+
+    pub(super) async fn invite(&self, peer: &str, invite: Invite) -> Result<Invited, CallError> {
+        check_site_name(peer).map_err(|why| CallError::invalid("peer", why))?;
+        let ttl = invite.ttl_seconds.unwrap_or(TTL_DEFAULT);
+        if !(1..=TTL_MAX).contains(&ttl) {
+            return Err(CallError::invalid(
+                "ttl_seconds",
+                format!("must be between 1 and {TTL_MAX}"),
+            ));
+        }
+        let name = own_name(&self.directory().sites, &invite.name, peer)?;
+        let fingerprint = self.key().await?.fingerprint();
+        let bound = self.listen()?;
+        let addresses = if invite.addresses.is_empty() {
+            self.addresses(bound)
+        } else {
+            invite.addresses
+        };
+        invitation::check_addresses(&addresses).map_err(|why| CallError::invalid("addresses", why))?;
+        let secret = invitation::new_secret()?;
+        let expires = self.engine.clock.wall().plus(ttl.cast_signed() * Millis::SECOND);
+        self.change_sites(|sites| {
+            sites.name = own_name(sites, &name, peer)?;
+            update_peer(sites, peer, |peer| {
+                (peer.invitation, peer.invitation_expires) = (invitation::hash(&secret), expires)
+            });
+            Ok(())
+        })
+        .await?;
+        let invitation = Invitation {
+            inviter: name,
+            invitee: peer.to_owned(),
+            fingerprint,
+            secret,
+            addresses,
+        };
+        Ok(Invited {
+            invitation: invitation::encode(&invitation),
+            addresses: invitation.addresses,
+            expires_at: expires.to_string(),
+        })
+    }
+
+    /// The nodes' advertised addresses, if this node listens on the port that it advertises; else its own socket.
+    fn addresses(&self, bound: SocketAddr) -> Vec<String> {
+        let placement = self.engine.placement.load();
+        let active = placement.nodes.iter().filter(|node| node.state == NodeState::Active);
+        if placement
+            .node(self.engine.node)
+            .is_some_and(|node| node.address.ends_with(&format!(":{}", bound.port())))
+        {
+            return active
+                .map(|node| node.address.clone())
+                .take(invitation::ADDRESSES_MAX)
+                .collect();
+        }
+        Vec::from_iter((active.count() == 1 && !bound.ip().is_unspecified()).then(|| bound.to_string()))
+    }
+
+    /// Redeems an invitation at the site that made it. Returns that site's name.
+    pub(super) async fn accept(&self, text: &str) -> Result<String, CallError> {
+        let invitation = invitation::decode(text)
+            .ok_or_else(|| CallError::invalid("invitation", "is not the complete output of `waggle site invite`"))?;
+        let inviter = Peer {
+            name: invitation.inviter,
+            fingerprint: invitation.fingerprint,
+            addresses: invitation.addresses,
+            ..Peer::default()
+        };
+        let key = self.key().await?;
+        if key.fingerprint() == inviter.fingerprint {
+            return Err(CallError::invalid(
+                "invitation",
+                "this site made it; accept it at the other site",
+            ));
+        }
+        let join = |sites: &mut Sites| {
+            sites.name = own_name(sites, &invitation.invitee, &inviter.name)?;
+            // The inviter chooses its own name, and must not inherit the share rules of another site.
+            let clashes = |peer: &&Peer| (peer.name == inviter.name) != (peer.fingerprint == inviter.fingerprint);
+            if let Some(Peer { name, .. }) = sites.peers.iter().find(clashes) {
+                return Err(CallError::invalid(
+                    "invitation",
+                    format!(
+                        "its name and key do not both match the peer '{name}'; to replace that peer, run `waggle site remove {name}` first"
+                    ),
+                ));
+            }
+            update_peer(sites, &inviter.name, |peer| {
+                *peer = Peer {
+                    paused: peer.paused,
+                    ..inviter.clone()
+                }
+            });
+            Ok(())
+        };
+        join(&mut self.directory().sites.clone())?;
+        connect(&key.to_pkcs8(), &inviter, &invitation.secret).await?;
+        self.change_sites(join).await?;
+        Ok(inviter.name)
+    }
+
+    /// Pins the key of an invited site. The site that used an invitation may repeat that, in case it lost our response.
+    pub(super) async fn redeem(&self, redeem: Redeem) -> Result<Reply, CallError> {
+        let (hash, now) = (invitation::hash(&redeem.secret), self.engine.clock.wall());
+        let invited = |sites: &Sites| {
+            let peer = sites.peers.iter().find(|peer| peer.invitation == hash)?;
+            let is_valid = match sites
+                .peers
+                .iter()
+                .find(|holder| holder.fingerprint == redeem.fingerprint)
+            {
+                Some(holder) => holder.name == peer.name,
+                None => now < peer.invitation_expires,
+            };
+            is_valid.then(|| peer.clone())
+        };
+        let Some(peer) = invited(&self.refresh().await?.sites) else {
+            return Ok(refusal(Code::BadInvitation.into()));
+        };
+        if peer.invitation_expires != Millis::default() {
+            self.change_sites(|sites| {
+                let name = invited(sites).ok_or(Code::BadInvitation.with("it was just used"))?.name;
+                update_peer(sites, &name, |peer| {
+                    peer.fingerprint.clone_from(&redeem.fingerprint);
+                    peer.addresses.clear();
+                    peer.invitation_expires = Millis::default();
+                });
+                Ok(())
+            })
+            .await?;
+            tracing::info!(
+                peer = peer.name,
+                fingerprint = invitation::show_fingerprint(&redeem.fingerprint),
+                "a peer accepted its invitation"
+            );
+        }
+        Ok(Reply::default())
+    }
+}
+
+/// A site is named once: its name is in the records of every peer.
+fn own_name(sites: &Sites, wanted: &str, peer: &str) -> Result<String, CallError> {
+    let name = if wanted.is_empty() { &sites.name } else { wanted };
+    let checked = if name.is_empty() {
+        Err("this site has no name yet; choose one with --as NAME".to_owned())
+    } else if !sites.name.is_empty() && sites.name != name {
+        Err(format!(
+            "this site is named '{}' and cannot become '{}'; use its name in the invitation",
+            sites.name,
+            name.escape_debug()
+        ))
+    } else if name == peer {
+        Err("the two sites need different names".to_owned())
+    } else {
+        check_site_name(name)
+    };
+    checked
+        .map(|()| name.to_owned())
+        .map_err(|why| CallError::invalid("name", why))
+}
+
+/// Changes a peer, which is added if it is new.
+fn update_peer(sites: &mut Sites, name: &str, change: impl FnMut(&mut Peer)) {
+    if sites.peer(name).is_none() {
+        sites.peers.push(Peer {
+            name: name.to_owned(),
+            ..Peer::default()
+        });
+    }
+    sites.peers.iter_mut().filter(|peer| peer.name == name).for_each(change);
+}
+
+pub(super) fn encode(directory: &Directory) -> Reply {
+    Reply {
+        sites: encode_row(&Row::Sites(directory.sites.clone())),
+        policies: directory
+            .policies
+            .iter()
+            .map(|(tenant, policy)| (tenant.to_string(), encode_policy(policy)))
+            .collect(),
+        ..Reply::default()
+    }
+}
+
+fn decode(reply: Reply) -> Result<Directory, CallError> {
+    let Ok(Row::Sites(sites)) = decode_row(RowKind::Sites, &reply.sites) else {
+        return Err(CallError::invalid("sites", "is malformed"));
+    };
+    let policies = reply
+        .policies
+        .iter()
+        .map(|(tenant, policy)| Ok((tenant_of(tenant)?, decode_policy(policy)?)));
+    Ok(Directory {
+        sites,
+        policies: policies.collect::<Result<_, CallError>>()?,
+    })
+}
+
+pub(super) fn encode_policy(policy: &Policy) -> Vec<u8> {
+    encode_row(&Row::Policy(policy.clone()))
+}
+
+pub(super) fn decode_policy(bytes: &[u8]) -> Result<Policy, CallError> {
+    match decode_row(RowKind::Policy, bytes) {
+        Ok(Row::Policy(policy)) => Ok(policy),
+        _ => Err(CallError::invalid("policy", "is malformed")),
+    }
+}

@@ -1,0 +1,238 @@
+//! The federation calls that the leader of a tenant's shard serves.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+use waggle_federation::inbound::{Receiver, compare};
+use waggle_federation::{Code, Directory, convert, outbound, telemetry};
+use waggle_memory::command::Command;
+use waggle_memory::federation::{Action, Federate, FederationKey, FederationRow, RecordKey};
+use waggle_memory::id::TenantId;
+use waggle_memory::memory::Vector;
+use waggle_memory::meta::ShardId;
+use waggle_memory::policy::Policy;
+use waggle_memory::tables::typed::TenantRows;
+use waggle_memory::time::Millis;
+use waggle_proto::wire::federation::call::Kind;
+use waggle_proto::wire::federation::{Merge, Reply, Request, request};
+
+use super::registry::decode_policy;
+use super::{Site, refusal, status};
+use crate::engine::Engine;
+use crate::error::CallError;
+
+/// How long a pull waits for a change. Below the timeout of a call between nodes.
+const WAIT_MAX: Duration = Duration::from_secs(2);
+/// How often a waiting pull checks for commits. This also batches a busy feed.
+const POLL_EVERY: Duration = Duration::from_millis(20);
+/// A peer's acknowledgement is written to the log at most this often.
+const ACKNOWLEDGE_EVERY: i64 = Millis::SECOND;
+
+/// The exchange between one tenant and one peer.
+pub(super) struct Feed<'a> {
+    pub(super) site: &'a Site,
+    pub(super) shard: ShardId,
+    pub(super) tenant: TenantId,
+    pub(super) peer: String,
+}
+
+impl Feed<'_> {
+    pub(super) async fn handle(&self, kind: Kind) -> Result<Reply, CallError> {
+        let mut reply = Reply::default();
+        match kind {
+            Kind::Serve(request) => return self.serve(request).await,
+            Kind::Merge(merge) => return self.merge(merge).await,
+            Kind::Install(policy) => reply.scanning = self.install(decode_policy(&policy)?).await?,
+            Kind::Drop(dropped) => {
+                self.propose(&self.peer, Action::Drop(convert::keys_of(&dropped.keys)?))
+                    .await?
+            }
+            Kind::Checkpoint(_) => {
+                let checkpoint = self
+                    .read(|_, rows, peer| (!rows.needs_scan()).then(|| rows.peer_state(peer).checkpoint))
+                    .await?;
+                let checkpoint =
+                    checkpoint.ok_or_else(|| CallError::unavailable("the initial scan is running", WAIT_MAX))?;
+                reply.checkpoint = Some(convert::checkpoint(checkpoint));
+            }
+            Kind::Compare(inventory) => match self.read(move |_, rows, peer| compare(rows, peer, &inventory)).await? {
+                Ok((verified, keys)) => (reply.verified, reply.keys) = (Some(verified), keys),
+                Err(error) => return Ok(refusal(error)),
+            },
+            Kind::Status(_) => reply.feed = Some(self.read(status::feed).await?),
+            Kind::Plan(policy) => {
+                let policy = decode_policy(&policy)?;
+                reply.planned = self.read(|_, rows, peer| status::plan(rows, policy, peer)).await?;
+            }
+            Kind::Quarantine(_) => {
+                (reply.keys, reply.quarantined) = self.read(|_, rows, peer| status::quarantine(rows, peer)).await?
+            }
+            Kind::Redeem(_) | Kind::Directory(_) | Kind::Links(_) | Kind::Verify(_) | Kind::Retry(_) => {
+                return Err(CallError::invalid("kind", "is not a call for a data shard"));
+            }
+        }
+        Ok(reply)
+    }
+
+    async fn read<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&Engine, TenantRows<'_>, &str) -> T + Send + 'static,
+    ) -> Result<T, CallError> {
+        let (shard, tenant, peer) = (self.shard, self.tenant.clone(), self.peer.clone());
+        self.site
+            .engine
+            .blocking(move |engine| engine.with_rows(shard, &tenant, |rows| Ok(read(engine, rows, &peer))))
+            .await
+    }
+
+    async fn propose(&self, site: &str, action: Action) -> Result<(), CallError> {
+        let command = Federate {
+            tenant: self.tenant.clone(),
+            site: site.to_owned(),
+            action,
+        };
+        self.site
+            .engine
+            .execute(self.shard, Command::Federate(Box::new(command)))
+            .await
+    }
+
+    /// The directory, once it has reached this node with the site's name and key.
+    fn directory(&self) -> Result<Arc<Directory>, CallError> {
+        let directory = Some(self.site.directory()).filter(|directory| !directory.sites.name.is_empty());
+        directory.ok_or_else(|| CallError::unavailable("the site registry has not reached this node yet", POLL_EVERY))
+    }
+
+    fn check_room(&self) -> Result<(), CallError> {
+        if self.site.engine.has_no_room(self.shard) {
+            return Err(CallError::storage_full(
+                "the disks of the tenant's shard have reached their reserve",
+            ));
+        }
+        Ok(())
+    }
+
+    /// Installs a policy and runs a step of its scan. Returns whether more steps are needed.
+    async fn install(&self, policy: Policy) -> Result<bool, CallError> {
+        if self.read(|_, rows, _| rows.policy().version).await? < policy.version {
+            self.site
+                .engine
+                .execute(self.shard, Command::InstallPolicy(self.tenant.clone(), policy))
+                .await?;
+        }
+        if self.read(|_, rows, _| rows.needs_scan()).await? {
+            self.check_room()?;
+            self.propose(&self.directory()?.sites.name, Action::Scan).await?;
+        }
+        self.read(|_, rows, _| rows.needs_scan()).await
+    }
+
+    async fn serve(&self, request: Request) -> Result<Reply, CallError> {
+        let (engine, request) = (&self.site.engine, Arc::new(request));
+        let (handle, deadline) = (engine.shard(self.shard)?, Instant::now() + WAIT_MAX);
+        let mut is_linearized = false;
+        loop {
+            let (seen, directory, asked) = (handle.answered_index(), self.directory()?, Arc::clone(&request));
+            let read = self.read(move |_, rows, peer| {
+                (
+                    outbound::respond(rows, &directory.sites, peer, &asked),
+                    rows.peer_state(peer),
+                )
+            });
+            let (response, peer) = match read.await? {
+                (Ok(response), peer) => (response, peer),
+                (Err(error), _) => return Ok(refusal(error)),
+            };
+            if let (Some(request::Kind::Pull(pull)), Some(batch)) = (&request.kind, &response.batch) {
+                // A new leader may not have applied the entry of the checkpoint yet, which is no reason to restart the feed.
+                if batch.from != pull.from && !std::mem::replace(&mut is_linearized, true) {
+                    handle.linearizable_read(WAIT_MAX).await?;
+                    continue;
+                }
+                let from = batch.from.unwrap_or_default().sequence;
+                if from != peer.acknowledged
+                    && (engine.clock.wall().0 - peer.acknowledged_at.0).abs() >= ACKNOWLEDGE_EVERY
+                {
+                    self.propose(&self.peer, Action::Acknowledge(from)).await?;
+                }
+                if from == batch.head && batch.from == pull.from && !pull.large && Instant::now() < deadline {
+                    tokio::time::sleep(POLL_EVERY).await;
+                    while handle.answered_index() == seen && handle.leads() && Instant::now() < deadline {
+                        tokio::time::sleep(POLL_EVERY).await;
+                    }
+                    if handle.leads() {
+                        continue;
+                    }
+                }
+            }
+            return Ok(Reply {
+                response: Some(response),
+                ..Reply::default()
+            });
+        }
+    }
+
+    async fn merge(&self, merge: Merge) -> Result<Reply, CallError> {
+        let directory = self.directory()?;
+        let prepared = self.read(move |engine, rows, _| {
+            // The pull used the meta shard's rules. Checking it against older ones would quarantine good records.
+            if rows.needs_scan()
+                || directory
+                    .policies
+                    .get(rows.tenant())
+                    .is_none_or(|policy| policy.version > rows.policy().version)
+            {
+                return Err(Code::Unavailable.with("a new policy is being installed"));
+            }
+            Receiver {
+                rows,
+                sites: &directory.sites,
+                now: engine.clock.wall(),
+                model: engine.embedder.model(),
+                is_valid_vector,
+            }
+            .prepare(merge)
+        });
+        let batch = match prepared.await? {
+            Ok(Some(batch)) => batch,
+            Ok(None) => {
+                return Ok(Reply {
+                    recover: true,
+                    ..Reply::default()
+                });
+            }
+            Err(error) => return Ok(refusal(error)),
+        };
+        if batch.records.iter().any(|shipped| !shipped.record.is_deleted()) {
+            self.check_room()?;
+        }
+        let records = batch.records.iter().map(|shipped| shipped.record.key);
+        let keys: Vec<RecordKey> = records.chain(batch.refused.iter().map(|(key, _)| *key)).collect();
+        self.propose(&self.peer, Action::Merge(batch)).await?;
+        self.read(|_, rows, peer| report_refused(rows, peer, keys)).await?;
+        Ok(Reply::default())
+    }
+}
+
+fn report_refused(rows: TenantRows<'_>, peer: &str, keys: Vec<RecordKey>) {
+    let refused = |key| match rows.federation(FederationKey::Quarantine(peer.to_owned(), key))? {
+        FederationRow::Quarantine(entry) => Some((key, entry.reason)),
+        _ => None,
+    };
+    if rows.peer_state(peer).quarantined > 0 {
+        telemetry::refused(
+            peer,
+            rows.tenant().as_str(),
+            &keys.into_iter().filter_map(refused).collect::<Vec<_>>(),
+        );
+    }
+}
+
+fn is_valid_vector(vector: &Vector) -> bool {
+    let vector = waggle_recall::encoder::Vector {
+        components: vector.components.as_slice().into(),
+        scale: f32::from_bits(vector.scale_bits),
+    };
+    vector.check().is_ok()
+}

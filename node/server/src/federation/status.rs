@@ -1,0 +1,158 @@
+//! What operators see of peers, feeds and quarantines.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures::future::join_all;
+use waggle_federation::invitation::show_fingerprint;
+use waggle_federation::tls::SiteKey;
+use waggle_federation::{Directory, convert};
+use waggle_memory::federation::feed::Outbound;
+use waggle_memory::federation::{Peer, Sharing};
+use waggle_memory::meta::{NodeId, NodeState};
+use waggle_memory::policy::Policy;
+use waggle_memory::scope::namespace_of;
+use waggle_memory::tables::typed::TenantRows;
+use waggle_proto::wire::federation::call::Kind;
+use waggle_proto::wire::federation::{Call, Link};
+use waggle_proto::wire::site;
+
+use super::{Site, call};
+use crate::engine::Engine;
+
+const LINKS_TIMEOUT: Duration = Duration::from_secs(1);
+const DELETIONS_LISTED_MAX: usize = 100;
+
+impl Site {
+    /// Each peer's link, from the node that holds its connection, or else from one that knows why there is none.
+    pub(super) async fn links(&self) -> BTreeMap<String, (NodeId, Link)> {
+        let placement = self.engine.placement.load().clone();
+        let asked = placement
+            .nodes
+            .iter()
+            .filter(|node| node.state != NodeState::Gone)
+            .map(|node| async {
+                let call = Call {
+                    kind: Some(Kind::Links(true)),
+                    ..Call::default()
+                };
+                let links = self
+                    .at_node(node.id, call, LINKS_TIMEOUT)
+                    .await
+                    .unwrap_or_default()
+                    .links;
+                links
+                    .into_iter()
+                    .map(|(peer, link)| (peer, (node.id, link)))
+                    .collect::<Vec<_>>()
+            });
+        let mut links = join_all(asked).await.concat();
+        links.sort_by_key(|(_, (_, link))| (link.connected, !link.errors.is_empty()));
+        links.into_iter().collect()
+    }
+
+    /// This site with one peer, or with all of them if `only` is empty.
+    pub(super) async fn overview(&self, only: &str) -> site::Overview {
+        let (directory, mut links) = (self.directory(), self.links().await);
+        let mut peers = Vec::new();
+        for peer in directory
+            .sites
+            .peers
+            .iter()
+            .filter(|peer| only.is_empty() || peer.name == only)
+        {
+            let link = links.remove(&peer.name).map(|(_, link)| link).unwrap_or_default();
+            peers.push(self.describe(&directory, peer, &link).await);
+        }
+        let fingerprint = SiteKey::from_pkcs8(&directory.sites.private_key).map(|key| key.fingerprint());
+        site::Overview {
+            name: directory.sites.name.clone(),
+            fingerprint: show_fingerprint(&fingerprint.unwrap_or_default()),
+            peers,
+        }
+    }
+
+    async fn describe(&self, directory: &Directory, peer: &Peer, link: &Link) -> site::Peer {
+        let feeds = directory.tenants(&peer.name).into_iter().map(|tenant| async move {
+            let (feed, error) = match self.at_leader(call(&tenant, &peer.name, Kind::Status(true))).await {
+                Ok(reply) => (
+                    reply.feed,
+                    link.errors.get(tenant.as_str()).filter(|_| !peer.paused).cloned(),
+                ),
+                Err(error) => (None, Some(error.to_string())),
+            };
+            site::Feed {
+                tenant: tenant.to_string(),
+                rules: convert::rules(&directory.sharing(&tenant, &peer.name)),
+                error,
+                ..feed.unwrap_or_default()
+            }
+        });
+        let state = match (peer.paused, peer.fingerprint.is_empty(), link.connected) {
+            (true, ..) => "paused",
+            (_, true, _) => "invited",
+            (.., true) => "connected",
+            _ => "disconnected",
+        };
+        site::Peer {
+            name: peer.name.clone(),
+            state: state.to_owned(),
+            fingerprint: show_fingerprint(&peer.fingerprint),
+            addresses: peer.addresses.clone(),
+            error: link.errors.get("").filter(|_| state.ends_with("connected")).cloned(),
+            feeds: join_all(feeds).await,
+        }
+    }
+}
+
+pub(super) fn feed(engine: &Engine, rows: TenantRows<'_>, peer: &str) -> site::Feed {
+    let (state, backlog) = (rows.peer_state(peer), Outbound::new(rows, peer, None).backlog());
+    site::Feed {
+        scanning: rows.needs_scan(),
+        outbound_lag_records: backlog.records,
+        outbound_lag_seconds: backlog
+            .oldest
+            .map_or(0.0, |oldest| (engine.now(rows).0 - oldest.0) as f64 / 1_000.0),
+        truncated: backlog.truncated,
+        unconfirmed_deletions: backlog.deletions.len() as u64,
+        unconfirmed: backlog
+            .deletions
+            .iter()
+            .take(DELETIONS_LISTED_MAX)
+            .map(ToString::to_string)
+            .collect(),
+        inbound_lag_records: state.head.saturating_sub(state.checkpoint.sequence),
+        quarantined: state.quarantined,
+        ..site::Feed::default()
+    }
+}
+
+/// The projects that a policy lets leave, with their sizes.
+pub(super) fn plan(rows: TenantRows<'_>, policy: Policy, peer: &str) -> Vec<site::Planned> {
+    let sharing = Sharing::new(policy, peer);
+    let planned = rows.projects(usize::MAX).into_iter().filter_map(|project| {
+        let (share, counters) = (sharing.of_project(&project.name), &project.counters);
+        share.send.then(|| site::Planned {
+            namespace: namespace_of(&project.name),
+            project: project.name.clone(),
+            memories: counters.memories(),
+            links: counters.links_total(),
+            turns: if share.turns { counters.turns } else { 0 },
+        })
+    });
+    planned.collect()
+}
+
+pub(super) fn quarantine(rows: TenantRows<'_>, peer: &str) -> (Vec<Vec<u8>>, Vec<site::Quarantined>) {
+    let entries = rows.quarantine(peer).into_iter().map(|(key, entry)| {
+        (
+            key.to_bytes(),
+            site::Quarantined {
+                record: key.to_string(),
+                reason: entry.reason.code().to_owned(),
+                at: entry.at.to_string(),
+            },
+        )
+    });
+    entries.unzip()
+}

@@ -1,0 +1,15 @@
+//! Federation between real processes.
+
+mod bad_peer;
+mod chaos;
+mod fake_peer;
+mod guide;
+mod sharing;
+
+use std::fmt::Debug;
+
+#[track_caller]
+fn assert_fails<T: Debug>(result: anyhow::Result<T>, cause: &str) {
+    let error = format!("{:#}", result.expect_err(cause));
+    assert!(error.contains(cause), "{error}");
+}

@@ -1,0 +1,77 @@
+//! `make test-upgrade`: rolls a loaded three-node cluster from the released binary to this one.
+
+use std::path::PathBuf;
+use std::time::Instant;
+
+use anyhow::{Context, Result};
+use serde_json::json;
+use waggle_tests::balancer::Balancer;
+use waggle_tests::busy::{Writers, nothing_is_lost};
+use waggle_tests::cluster::Cluster;
+use waggle_tests::server::Dev;
+use waggle_tests::site::{Site, eventually};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_call_fails_and_replicas_stay_equal() -> Result<()> {
+    let released = PathBuf::from(std::env::var_os("WAGGLE_OLD_BIN").context("run `make test-upgrade`")?);
+    let folder = tempfile::tempdir()?;
+    let data = folder.path().join("data");
+    // Time for the balancer to notice that a gateway is stopping.
+    let settings = [("WAGGLE__GATEWAY__LEAVE_TIME", "2s")];
+    let dev = Dev::start_binary(
+        &released,
+        &data,
+        &["--nodes", "3", "--gateways", "2", "--shards", "2"],
+        &settings,
+    )?;
+    let mut cluster = Cluster::of(dev, &data, &settings)?;
+    let site = Site::of(&cluster.dev.ready)?;
+    let balancer = Balancer::start(&cluster.gateways).await?;
+    let gateways = std::mem::replace(&mut cluster.gateways, vec![balancer.mcp_url.clone()]);
+    let writers = Writers::start(&cluster, 8)?;
+    cluster.gateways = gateways;
+    let check = async |cluster: &Cluster, stage: &str| {
+        cluster.whole().await?;
+        let told = writers.progress(Instant::now(), 100).await?;
+        assert_eq!(told.repeated, 0, "failed calls: {stage}");
+        eventually(async || cluster.replicas_are_equal().await).await?;
+        println!("{stage}: {} writes, none failed, replicas equal", told.writes.len());
+        anyhow::Ok(())
+    };
+    check(&cluster, "released binary").await?;
+    for node in 1..=3 {
+        cluster.stop_node(node)?;
+        cluster.start_node(node)?;
+        check(&cluster, &format!("node {node} upgraded")).await?;
+        // Old and new nodes each lead the other kind.
+        for leader in [3, 1] {
+            let shard = cluster.admin("/api/admin/tenants/dev").await?["shard"].take();
+            let path = format!("/api/admin/shards/{shard}/leader");
+            eventually(async || cluster.post(&path, &json!({"to_node": leader})).await).await?;
+            check(&cluster, &format!("  node {leader} leads")).await?;
+        }
+    }
+    for gateway in [1, 2] {
+        cluster.stop_gateway(gateway)?;
+        cluster.start_gateway(gateway)?;
+        cluster.gateway_is_ready(gateway).await?;
+        check(&cluster, &format!("gateway {gateway} upgraded")).await?;
+    }
+    let refused = site
+        .run("invite b --as a")
+        .await
+        .err()
+        .context("federation needs format 2")?;
+    assert!(
+        refused.to_string().contains("waggle cluster finalize-upgrade"),
+        "{refused}"
+    );
+    let finalized = cluster.post("/api/admin/cluster/finalize-upgrade", &json!({})).await?;
+    assert_eq!(finalized["format_version"], json!({"before": 1, "after": 2}));
+    check(&cluster, "finalized").await?;
+    site.run("invite b --as a").await?;
+    site.run("share b *").await?;
+    check(&cluster, "format 2 in use").await?;
+    nothing_is_lost(&cluster, &writers.end().await?).await?;
+    cluster.stop()
+}
