@@ -74,3 +74,24 @@ groups:
         annotations:
           summary: "The certificate ({{ $labels.kind }}) on {{ $labels.instance }} expires within 14 days"
           runbook: "Run waggle cert renew; see docs/operate/certificates.md#renewing"
+      - alert: WagglePeerDisconnected
+        expr: max by (peer) (waggle_federation_connected) == 0
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "Site {{ $labels.peer }} is not connected"
+          runbook: "Run waggle site show {{ $labels.peer }}; see docs/operate/federation.md#errors"
+      - alert: WagglePeerBehind
+        expr: max by (peer) (waggle_federation_lag_seconds) > 300
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "Site {{ $labels.peer }} is over five minutes behind"
+          runbook: "Run waggle site show {{ $labels.peer }}; see docs/operate/federation.md#errors"
+      - alert: WagglePeerQuarantine
+        expr: max by (peer) (waggle_federation_quarantined_records) > 0
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "Site {{ $labels.peer }} has records in quarantine"
+          runbook: "Run waggle site quarantine list {{ $labels.peer }}; see docs/operate/federation.md#errors"
