@@ -17,7 +17,8 @@ const NODE: &str = "/api/graph/nodes/07070707-0707-0707-0707-070707070701";
 const EDGE: &str = "/api/graph/edges/07070707-0707-0707-0707-0707070707ca";
 
 /// Routes of the public listener as they stand in the code, with an address that leads there.
-const PUBLIC: [(Method, &str, &str); 21] = [
+const PUBLIC: [(Method, &str, &str); 22] = [
+    (Method::POST, "/api/graph/split-alias", "/api/graph/split-alias"),
     (Method::GET, "/api/exports/{sealed}", "/api/exports/abc"),
     (Method::GET, "/api/graph", "/api/graph"),
     (Method::GET, "/api/graph/nodes", "/api/graph/nodes"),
@@ -42,7 +43,16 @@ const PUBLIC: [(Method, &str, &str); 21] = [
 ];
 
 /// The same of the admin listener.
-const ADMIN: [(Method, &str, &str); 16] = [
+const ADMIN: [(Method, &str, &str); 21] = [
+    (Method::GET, "/api/admin/sites", "/api/admin/sites"),
+    (Method::POST, "/api/admin/sites", "/api/admin/sites"),
+    (Method::GET, "/api/admin/sites/{peer}", "/api/admin/sites/b"),
+    (Method::DELETE, "/api/admin/sites/{peer}", "/api/admin/sites/b"),
+    (
+        Method::POST,
+        "/api/admin/sites/{peer}/{action}",
+        "/api/admin/sites/b/share",
+    ),
     (Method::GET, "/api/admin/tenants", "/api/admin/tenants"),
     (Method::POST, "/api/admin/tenants", "/api/admin/tenants"),
     (Method::GET, "/api/admin/tenants/{id}", "/api/admin/tenants/acme"),

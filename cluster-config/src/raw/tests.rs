@@ -48,8 +48,8 @@ fn all_mistakes_of_form_are_found_at_once() {
         &[
             "f.toml:2: unknown key 'node.data_dri'; did you mean 'node.data_dir'?",
             "f.toml:3: node.listen: 'here' is not an IP address and a port, such as 127.0.0.1:7700",
-            "f.toml:4: node.store_bytes_max: 0 is out of range; expected bytes from 32MiB to 1TiB, such as 512MiB",
-            "f.toml:7: raft.heartbeat_interval: 150 does not fit; expected a time from 10ms to 10s, such as 150ms or 30s",
+            "f.toml:4: node.store_bytes_max: 0 is out of range; expected bytes from 32MiB to 1TiB",
+            "f.toml:7: raft.heartbeat_interval: 150 does not fit; expected a time from 10ms to 10s",
         ],
     );
     check(
@@ -60,9 +60,7 @@ fn all_mistakes_of_form_are_found_at_once() {
     check(
         "[recall]\nindex_bytes_max = \"1MiB\"",
         &[],
-        &[
-            "f.toml:2: recall.index_bytes_max: 1048576 is out of range; expected bytes from 16MiB to 1TiB, such as 512MiB",
-        ],
+        &["f.toml:2: recall.index_bytes_max: 1048576 is out of range; expected bytes from 16MiB to 1TiB"],
     );
     check(
         "",

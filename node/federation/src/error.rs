@@ -31,7 +31,7 @@ codes! {
     Timeout "timeout" "no complete response in time",
     Handshake "handshake_failed" "the TLS handshake failed",
     UnknownSite "unknown_site" "the site key is unknown or was removed",
-    BadInvitation "invalid_invitation" "the invitation is unknown, used or expired",
+    BadInvitation "invalid_invitation" "the invitation is unknown, used or expired, or its name belongs to another site's key",
     Paused "paused" "federation is paused",
     NotShared "not_shared" "no share rule for this tenant and direction; both sites must run `waggle site share`",
     TooLarge "frame_too_large" "a message exceeds its size limit",

@@ -334,6 +334,7 @@ fn a_wrong_merge_is_found_and_split_with_its_evidence() {
         let again = stored_again.then(|| shard.store(lost));
         let new_id = MemoryId::from_bytes(shard.next_id());
         let command = SplitAlias::plan(shard.rows(), id, lost, new_id).expect("an alias");
+        shard.run(Command::ActivateFormat(waggle_memory::format::FormatVersion::SECOND));
         shard.run(Command::SplitAlias(Box::new(command)));
         assert!(shard.findings().is_empty());
         assert_eq!(shard.rows().evidence(id, 10).len(), 1);

@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use crate::generate::Draw;
 use waggle_memory::apply::apply;
-use waggle_memory::id::ErasedId;
+use waggle_memory::federation::{FederationKey, RecordKey};
+use waggle_memory::id::TenantId;
 use waggle_memory::meta::{ClusterId, NodeId, ShardId};
-use waggle_memory::moving::MoveId;
 use waggle_memory::tables::model::Model;
 use waggle_memory::tables::{Key, ReadTables, Row, ShardKey, Tables, TenantKey};
 use waggle_store::{Database, Identity, Start, StoreOptions};
@@ -50,12 +50,15 @@ fn check_reads(draw: &mut Draw, model: &Model, stored: &dyn ReadTables, what: &s
 
 /// All rows of a shard: those of the shard as a whole, then those of each tenant that the generators know.
 fn all_rows(stored: &dyn ReadTables) -> Vec<(Key, Row)> {
-    let end = Key::Shard(ShardKey::MoveNote(MoveId(u64::MAX), u64::MAX));
+    let end = Key::Shard(ShardKey::Policy(TenantId::after_all()));
     let mut rows = stored.scan(&Key::Shard(ShardKey::LastStamp), &end, usize::MAX);
     for tenant in ["0", "acme", "acme-2", "acme.eu", "zeta_9"] {
         let key = |rest| Key::Tenant(tenant.parse().unwrap(), rest);
         // The last kind: keys of a tenant are compared up to its end.
-        let end = key(TenantKey::Erased(ErasedId::from_bytes([0xff; 16])));
+        let end = key(TenantKey::Federation(FederationKey::Quarantine(
+            "~".to_owned(),
+            RecordKey::LAST,
+        )));
         rows.extend(stored.scan(&key(TenantKey::State), &end, usize::MAX));
     }
     rows

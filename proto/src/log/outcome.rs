@@ -49,6 +49,7 @@ const WORDS: &[&str] = &[
     "session_id",
     "shard",
     "slot",
+    "site",
     "source_id",
     "source_prompt",
     "tags",

@@ -392,16 +392,16 @@ async fn bad_batches_and_floods_move_no_checkpoint_and_stop_no_other_peer() -> R
     }
 
     // Bombs on many streams at once: the connection is closed.
-    for _ in 0..80 {
+    for _ in 0..64 {
         if let Ok((mut send, _)) = scene.peer.connection.open_bi().await {
             let _ = send.write_all(&bomb).await;
         }
     }
     tokio::time::timeout(Duration::from_secs(60), scene.peer.connection.closed()).await?;
-    // As many streams as the site allows: half never finish their request, half never read the response.
+    // A stream for each tenant that a peer may have: half never finish their request, half never read the response.
     scene.peer.reconnect().await?;
     let mut stalled = Vec::new();
-    for number in 0..80 {
+    for number in 0..64 {
         let (mut send, receive) = scene.peer.connection.open_bi().await?;
         let request = framed(&frame::encode(&FakePeer::everything("dev")));
         send.write_all(&request[..request.len() - number % 2]).await?;
@@ -409,7 +409,7 @@ async fn bad_batches_and_floods_move_no_checkpoint_and_stop_no_other_peer() -> R
     }
     b.store("shared", "The healthy peer carries on").await?;
     scene.site.holds("carries on", true).await?;
-    scene.reported(Code::Timeout.word(), 40).await?;
+    scene.reported(Code::Timeout.word(), 32).await?;
     scene.site.holds("planted", false).await?;
     let grown = machine::peak_resident_bytes(scene.dev.pid())?.saturating_sub(resident);
     println!("peak resident memory grew by {} MiB", grown >> 20);

@@ -10,6 +10,7 @@ use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, Command};
 use waggle_config::identity::DataDir;
 use waggle_config::runtime::tasks::Tasks;
+use waggle_proto::wire::site::Overview;
 
 use super::{Args, TENANT, admin_address, ended_well, program_as_called, refuse_what_one_process_has};
 use crate::client::Client;
@@ -145,11 +146,20 @@ async fn start(args: &Args, root: &Path, index: u16, children: &mut Vec<Child>) 
     Ok(Site { name, ready, context })
 }
 
-/// Joins each pair at every start, because ports may have changed. Rules that the user has set stay.
+/// Joins each pair at every start, because ports may have changed. What the user has changed or removed stays so.
 fn join(sites: &[Site], turns: bool) -> Result<()> {
     let admin = |site: &Site| Client::for_admin(&site.context.admin_url, &site.context.operator_key_file);
     for (index, inviter) in sites.iter().enumerate() {
         for invitee in sites.iter().skip(index + 1) {
+            let marker = inviter.context.data_dir.join(format!("joined-{}", invitee.name));
+            let is_new = !marker.exists();
+            let knows = |site: &Site, peer: &Site| -> Result<bool> {
+                let overview: Overview = serde_json::from_value(admin(site)?.get(SITES)?)?;
+                Ok(overview.peers.iter().any(|known| known.name == peer.name))
+            };
+            if !(is_new || (knows(inviter, invitee)? && knows(invitee, inviter)?)) {
+                continue;
+            }
             let invited = admin(inviter)?.post(
                 &format!("{SITES}/{}/invite", invitee.name),
                 &json!({"name": inviter.name}),
@@ -157,11 +167,17 @@ fn join(sites: &[Site], turns: bool) -> Result<()> {
             admin(invitee)?.post(SITES, &json!({"invitation": invited["invitation"]}))?;
             for (site, peer) in [(inviter, invitee), (invitee, inviter)] {
                 let (client, path) = (admin(site)?, format!("{SITES}/{}", peer.name));
-                if turns || client.get(&path)?["peers"][0]["feeds"] == json!([]) {
-                    let rule = json!({"pattern": PATTERN, "send": true, "receive": true, "turns": turns});
+                let mut rule =
+                    json!({"pattern": PATTERN, "send": true, "receive": true, "turns": false, "transit": false});
+                let has_default = client.get(&path)?["peers"][0]["feeds"][0]["rules"]
+                    .as_array()
+                    .is_some_and(|rules| rules.contains(&rule));
+                if is_new || (turns && has_default) {
+                    rule["turns"] = json!(turns);
                     client.post(&format!("{path}/share"), &json!({"tenant": TENANT, "rule": rule}))?;
                 }
             }
+            std::fs::write(marker, "")?;
         }
     }
     Ok(())

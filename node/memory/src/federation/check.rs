@@ -63,11 +63,14 @@ pub fn check(rows: TenantRows<'_>, site: &str, peer: &str, sharing: &Sharing, re
             Refusal::ForgedOrigin,
         )?;
     }
-    let kept = stored
+    let merged = stored.map(|stored| stored.merge(record.clone()));
+    let sizes: Vec<usize> = merged
+        .as_ref()
+        .unwrap_or(record)
+        .heads
         .iter()
-        .flat_map(|stored| &stored.heads)
-        .filter(|head| !record.knows(&head.id));
-    let sizes: Vec<usize> = kept.chain(&record.heads).map(|head| head.value.text_bytes()).collect();
+        .map(|head| head.value.text_bytes())
+        .collect();
     require(
         sizes.len() <= Record::HEADS_MAX && sizes.iter().sum::<usize>() <= Record::BYTES_MAX,
         Refusal::TooLarge,
@@ -97,7 +100,7 @@ fn is_well_formed(record: &Record) -> bool {
     };
     let newest = record.heads.last().map(|head| &head.id);
     let mut ids = record.heads.iter().map(|head| &head.id).chain(&record.superseded);
-    record.projects.len() <= projects_max
+    !record.is_derived_tombstone() && record.projects.len() <= projects_max
         // Case folding makes a name at most three times as long.
         && record.projects.iter().all(|project| project.len() <= 3 * Scope::FIELD_BYTES_MAX)
         && record.superseded.len() <= Record::SUPERSEDED_MAX

@@ -146,7 +146,7 @@ impl<'a> Outbound<'a> {
     fn allowed(&self, mut record: Record) -> Option<Record> {
         let ours = self.ours.of_record(&record);
         let theirs = self.theirs.map(|theirs| theirs.of_record(&record));
-        if !ours.send || theirs.is_some_and(|theirs| !theirs.receive) {
+        if !ours.send || record.is_derived_tombstone() || theirs.is_some_and(|theirs| !theirs.receive) {
             return None;
         }
         let transit = ours.transit && theirs.is_none_or(|theirs| theirs.transit);
@@ -247,7 +247,7 @@ pub fn digest(rows: TenantRows<'_>, key: RecordKey) -> u64 {
                 .memory(id)
                 .map(|m| format!("{} {}", m.valid_from, m.valid_to.unwrap_or_default()))?,
             RecordKey::Merge(id) => rows.redirect(id)?.to_string(),
-            // From the record: which 1,000 pieces of evidence a memory shows depends on their order of arrival.
+            // From the record: finding its row would mean reading all of the memory's evidence.
             RecordKey::Evidence(_) => match rows.record(key)?.value()? {
                 Value::Evidence(memory, evidence) => format!("{memory} {}", evidence.text),
                 _ => return None,

@@ -69,6 +69,16 @@ impl Record {
         self.heads.is_empty()
     }
 
+    /// Whether it is a tombstone that each site derives from a deleted memory. Those never cross: for a live memory, one
+    /// would void every later change.
+    pub const fn is_derived_tombstone(&self) -> bool {
+        self.is_deleted()
+            && !matches!(
+                self.key,
+                RecordKey::Memory(_) | RecordKey::Turn(_) | RecordKey::Evidence(_)
+            )
+    }
+
     /// Merges two states of one record. Commutative, associative and idempotent.
     ///
     /// In a valid record every superseded id is below the newest head, so the newest head of all always survives.

@@ -2,7 +2,7 @@
 
 use super::{Record, RecordKey};
 use crate::policy::{Pattern, Policy};
-use crate::scope::namespace_of;
+use crate::scope::{name_key, namespace_of};
 
 const PREFIX: &str = "share.";
 
@@ -76,7 +76,13 @@ impl Sharing {
     }
 
     pub fn of_project(&self, project: &str) -> Share {
-        Share::from_bits(self.policy.resolve(&self.setting, &namespace_of(project)).unwrap_or(0))
+        let bits = self.policy.resolve(&self.setting, &namespace_of(project)).unwrap_or(0);
+        // "hr/Q1 reviews" is no path and so lives in `default`, but a rule for `hr/*` still restricts it.
+        let (key, values) = (name_key(project), self.policy.settings.get(&self.setting));
+        let by_name = Pattern::covering(&key)
+            .filter(|pattern| pattern.to_string() != "*")
+            .find_map(|pattern| values?.get(&pattern));
+        Share::from_bits(bits & by_name.unwrap_or(&bits))
     }
 
     /// What all projects of a record allow for its kind.
@@ -97,5 +103,19 @@ impl Sharing {
             .flat_map(|(_, values)| values)
             .filter(|(_, bits)| **bits != 0)
             .map(|(pattern, _)| pattern)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_exclusion_covers_projects_whose_names_are_not_paths() {
+        let sharing = Sharing::from_rules(
+            [("*", 3), ("hr/*", 0)].map(|(pattern, bits)| (pattern.parse().unwrap(), Share::from_bits(bits))),
+        );
+        assert!(sharing.of_project("Q1 reviews").send);
+        assert!(!sharing.of_project("HR/Q1 reviews").send);
     }
 }

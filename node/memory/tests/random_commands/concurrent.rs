@@ -1,7 +1,8 @@
 //! What users see after two sites changed the same thing.
 
 use waggle_memory::command::{Command, ResolveConflict};
-use waggle_memory::federation::Share;
+use waggle_memory::federation::{Action, Batch, Record, RecordKey, Refusal, Share, Shipped, Value};
+use waggle_memory::memory::VectorDraft;
 
 use super::Step;
 use super::sites::{ALL, Sites};
@@ -140,4 +141,79 @@ fn a_hub_forwards_only_when_both_sides_allow_transit() {
     }
     sites.settle();
     assert_eq!(sites.rows(2).memories_after(None, 1)[0].author.0, "site:s1/key:k");
+}
+
+#[test]
+fn a_deletion_takes_only_the_twins_that_its_site_has_seen() {
+    let mut sites = after(store(5, 0, 0), store(5, 0, 0));
+    sites.step(0, &Step::Delete { which: 2 });
+    sites.settle();
+    assert_eq!(seen(&sites, 1), ("1 2".into(), 0));
+
+    sites.share(1, 0, "*", Some(Share { send: false, ..ALL }));
+    sites.step(0, &store(7, 0, 0));
+    sites.step(1, &store(7, 0, 0));
+    sites.settle();
+    sites.step(0, &Step::Delete { which: 4 });
+    sites.settle();
+    assert_eq!(seen(&sites, 1), ("1 2 7".into(), 0));
+    assert_eq!(sites.rows(1).evidence(sites.world.memories[5], 9).len(), 1);
+}
+
+#[test]
+fn a_deleted_link_does_not_return_through_a_merge() {
+    let mut sites = after(
+        store(5, 0, 0),
+        Step::Link {
+            a: 0,
+            b: 1,
+            relationship: 1,
+        },
+    );
+    assert_eq!(sites.rows(0).state().counters.links_total(), 1);
+    sites.step(0, &Step::Unlink { which: 0 });
+    sites.step(1, &merge(1, 2));
+    sites.settle();
+    assert_eq!(sites.rows(0).state().counters.links_total(), 0);
+}
+
+#[test]
+fn a_peer_cannot_grow_a_record_past_its_limit_or_freeze_a_live_memory() {
+    let mut sites = after(Step::Attach, Step::Attach);
+    let id = sites.world.memories[0];
+    let mut record = sites.rows(1).record(RecordKey::Memory(id)).expect("a record");
+    let mut deliver = |record| {
+        let records = vec![Shipped {
+            record,
+            vector: VectorDraft::None,
+        }];
+        sites.federate(
+            1,
+            0,
+            Action::Merge(Batch {
+                records,
+                ..Batch::default()
+            }),
+        );
+    };
+    deliver(Record::tombstone(RecordKey::Validity(id), record.projects.clone()));
+    // Each batch adds one large revision, and repeats the earlier ones with small values.
+    for number in 1..40 {
+        let mut head = record.heads[0].clone();
+        head.id.stamp.logical += number;
+        record.heads.push(head);
+        let mut sent = record.clone();
+        let Value::Memory(memory) = &mut sent.heads[number as usize].value else {
+            panic!("a memory")
+        };
+        memory.content = "x".repeat(65_000);
+        deliver(sent);
+    }
+    let reasons: Vec<_> = sites
+        .rows(1)
+        .quarantine("s0")
+        .into_iter()
+        .map(|(_, entry)| entry.reason)
+        .collect();
+    assert_eq!(reasons, [Refusal::TooLarge, Refusal::InvalidRecord]);
 }

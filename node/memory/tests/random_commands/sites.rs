@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use waggle_memory::apply::apply;
 use waggle_memory::command::{Command, Entry};
 use waggle_memory::federation::feed::{Outbound, Summary};
-use waggle_memory::federation::{Action, Batch, Federate, Share, Sharing};
+use waggle_memory::federation::{Action, Batch, Federate, RecordKey, Share, Sharing};
 use waggle_memory::format::FormatVersion;
 use waggle_memory::id::Principal;
 use waggle_memory::invariant;
@@ -153,7 +153,7 @@ impl Sites {
         assert_eq!(invariant::check(self.models[site].rows()), []);
     }
 
-    /// What users see of these projects, read from the graph without the help of records.
+    /// What users see of these projects, read from the graph.
     pub(super) fn graph(&self, site: usize, projects: &[&str]) -> BTreeSet<String> {
         let rows = self.rows(site);
         let inside = |id| {
@@ -182,7 +182,10 @@ impl Sites {
                     )
                 }
                 (TenantKey::Evidence(id, _), Row::Evidence(e)) if inside(*id) => format!("{:?}", (e.id, id, &e.text)),
-                (TenantKey::Redirect(id), Row::Redirect(into)) if inside(*id) => format!("{id} merged into {into}"),
+                // An id that was merged away before sharing began was never known elsewhere.
+                (TenantKey::Redirect(id), Row::Redirect(into)) if rows.record(RecordKey::Memory(*id)).is_some() => {
+                    format!("{id} merged into {into}")
+                }
                 (_, Row::Link(l)) if inside(l.source) && inside(l.target) => {
                     let resolution = l.resolution.as_ref().map(|r| (r.resolved, r.winner));
                     format!(

@@ -204,7 +204,8 @@ impl Site {
                 .find(|holder| holder.fingerprint == redeem.fingerprint)
             {
                 Some(holder) => holder.name == peer.name,
-                None => now < peer.invitation_expires,
+                // Another key could not authenticate the revisions that were written under this name.
+                None => peer.fingerprint.is_empty() && now < peer.invitation_expires,
             };
             is_valid.then(|| peer.clone())
         };

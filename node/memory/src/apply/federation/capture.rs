@@ -43,6 +43,12 @@ impl Records<'_, '_> {
                 _ => {}
             }
         }
+        // A running scan will reach these, and keeps them behind the older turns of their session.
+        if let Some(next @ TenantKey::TurnAt(..)) = &self.state.scan {
+            turns.retain(|turn| {
+                TenantKey::TurnAt(turn.scope.project_key(), turn.scope.session_id.clone(), turn.turn_index) < *next
+            });
+        }
         turns.sort_by_key(|turn| turn.turn_index);
         turns.into_iter().for_each(|turn| self.capture_turn(turn));
         for (id, old) in memories {

@@ -24,7 +24,7 @@ impl Records<'_, '_> {
         };
         let rows = self.tx.rows();
         let memory = rows.resolved(of);
-        if Erased::by(rows).evidence(&evidence) || (memory.is_none() && rows.tombstone(rows.follow(of)).is_some()) {
+        if Erased::by(rows).evidence(&evidence) || (memory.is_none() && rows.tombstone(of).is_some()) {
             return self.delete(record.key);
         }
         let Some(mut memory) = memory.filter(|memory| record.projects.contains(&memory.scope.project_key())) else {
@@ -47,8 +47,14 @@ impl Records<'_, '_> {
         let is_among = |shown: Vec<(u32, Evidence)>| shown.iter().any(|(_, shown)| shown.id == id);
         if !is_among(self.tx.rows().evidence_of(&memory, 1)) && !is_among(self.evidence_of(&memory)) {
             enter_evidence(self.tx, &memory, &evidence);
+            let oldest = memory.evidence_count.checked_sub(Memory::EVIDENCE_KEPT_MAX - 1);
+            let evicted = oldest.and_then(|number| self.tx.rows().get(TenantKey::Evidence(memory.id, number)));
             self.tx.add_evidence(&mut memory, *evidence);
             self.tx.rewrite_memory(memory);
+            // A record without a row would outlive the clearing of its session.
+            if let Some(Row::Evidence(evicted)) = evicted {
+                self.delete(RecordKey::Evidence(evicted.id));
+            }
         }
     }
 

@@ -60,16 +60,38 @@ impl Records<'_, '_> {
     }
 
     /// Draws a link of a merged memory at the survivor. The old record stays, in case the merge is removed.
-    fn follow_merge(&mut self, mut link: Link, record: Record) {
+    fn follow_merge(&mut self, link: Link, record: Record) {
+        let link = self.at_survivors(link);
+        let closes_cycle = link.relationship == Relationship::Updates && leads_to(self.tx, link.target, link.source);
+        if link.source != link.target && !closes_cycle {
+            self.create(key_of(&link), record.projects, Value::of_link(link));
+        }
+    }
+
+    fn at_survivors(&self, mut link: Link) -> Link {
         let rows = self.tx.rows();
         (link.source, link.target) = (rows.follow(link.source), rows.follow(link.target));
         if let Some(resolution) = &mut link.resolution {
             resolution.winner = resolution.winner.map(|winner| rows.follow(winner));
         }
-        let closes_cycle = link.relationship == Relationship::Updates && leads_to(self.tx, link.target, link.source);
-        if link.source != link.target && !closes_cycle {
-            self.create(key_of(&link), record.projects, Value::of_link(link));
-        }
+        link
+    }
+
+    /// A link was changed or removed at a site that had not seen the merge which moved it here.
+    pub(super) fn forward_change(&mut self, key: RecordKey, old: &Link) {
+        let old = self.at_survivors(old.clone());
+        let Some(moved) = self
+            .get(key_of(&old))
+            .filter(|moved| moved.key != key && moved.value() == Some(&Value::of_link(old)))
+        else {
+            return;
+        };
+        let value = match self.get(key).as_ref().and_then(Record::value) {
+            Some(Value::Link(new)) => Value::of_link(self.at_survivors(Link::clone(new))),
+            Some(_) => Value::Removed,
+            None => return,
+        };
+        self.write(moved.key, moved.projects, value);
     }
 
     /// Takes the links off a memory that is being merged. Those into unshared projects have no record, so they move now.

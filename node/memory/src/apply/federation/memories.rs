@@ -29,6 +29,13 @@ impl Records<'_, '_> {
         }
         let Some(record) = record else { return };
         let redirect = self.tx.rows().redirect(id);
+        // A deletion covers what was merged into the memory at the deleting site. What only others had merged is shown again.
+        if redirect.is_some()
+            && self.tx.rows().tombstone(self.tx.rows().follow(id)).is_some()
+            && (site_of(self.tx.principal).is_none() || self.get(RecordKey::Merge(id)).is_none())
+        {
+            return self.delete_memory(id);
+        }
         if let Some(into) = redirect
             && self.get(RecordKey::Merge(id)).is_none()
         {
@@ -36,9 +43,6 @@ impl Records<'_, '_> {
             self.write_merge(id, into, record.projects.clone());
         }
         let merge = self.merge_without_cycle(id, &record.projects);
-        if merge.is_some_and(|(into, _)| self.tx.rows().tombstone(into).is_some()) {
-            return self.delete_memory(id);
-        }
         let merge = merge.filter(|(into, _)| self.can_redirect(id, *into, &record.projects));
         let target = merge.map(|(into, _)| into);
         if target != redirect {

@@ -142,7 +142,7 @@ impl<'t, 'a> Records<'t, 'a> {
         let sequence = self.append_to_feed(key, sequence);
         let (is_deleted, replaced) = (new.is_deleted(), old.filter(|old| old.value() != new.value()));
         self.put(FederationKey::Record(key), FederationRow::Record(sequence, new));
-        // These two need the old value, which the projection no longer has.
+        // These need the old value, which the projection no longer has.
         match (key, replaced.as_ref().and_then(Record::value)) {
             (RecordKey::Evidence(id), Some(Value::Evidence(memory, _))) => {
                 let home = self.tx.rows().follow(*memory);
@@ -151,6 +151,7 @@ impl<'t, 'a> Records<'t, 'a> {
             (RecordKey::Memory(id), Some(Value::Memory(memory))) if is_deleted => {
                 self.remove_merged_wording(id, memory)
             }
+            (RecordKey::Link(..), Some(Value::Link(old))) => self.forward_change(key, old),
             _ => {}
         }
         self.enqueue(key);
@@ -203,7 +204,11 @@ impl<'t, 'a> Records<'t, 'a> {
 
     /// Makes the graph show what the enqueued records say.
     pub(super) fn project(&mut self) {
-        while let Some(key) = self.queue.pop_first() {
+        // In sweeps: going back to the lowest key each time would project a chain of merges once per member.
+        let mut at = RecordKey::FIRST;
+        while let Some(key) = self.queue.range(at..).next().or(self.queue.first()).copied() {
+            self.queue.remove(&key);
+            at = key;
             match key {
                 RecordKey::Turn(id) => self.project_turn(id),
                 RecordKey::Memory(id) | RecordKey::Attributes(id) | RecordKey::Validity(id) | RecordKey::Merge(id) => {
