@@ -3,6 +3,8 @@
 
 use waggle_memory::apply::apply;
 use waggle_memory::command::{Command, Entry, NewEvidence, NewMemory, Remember, ResolveConflict};
+use waggle_memory::extract::{ExtractInput, extract};
+use waggle_memory::format::FormatVersion;
 use waggle_memory::id::{EvidenceId, LinkId, MemoryId, PairId, Principal, TenantId};
 use waggle_memory::invariant;
 use waggle_memory::kind::{Confidence, Kind, Origin};
@@ -445,4 +447,39 @@ fn p15_a_conflict_of_yes_and_no_says_what_was_said_and_denied() {
         .link(second.conflicts[0])
         .expect("a conflict");
     assert_eq!(link.reason, "said and denied: i like dark mode");
+}
+
+#[test]
+fn ending_one_of_several_uses_closes_the_memory_only_in_format_1() {
+    let (both, ended) = ("We use PostgreSQL and Redis", "We no longer use Redis");
+    let closed = "keep, updates resolved, first closed";
+    assert_eq!(pair(Kind::Decision, both, ended), closed);
+    for (content, expected) in [(both, "keep, updates open"), ("We use Redis", closed)] {
+        let mut shard = Shard::new();
+        shard.run("system", Command::ActivateFormat(FormatVersion::SECOND));
+        let first = shard.store("key:a", "p", "s1", Kind::Decision, content).memories[0].id;
+        let second = shard.store("key:a", "p", "s2", Kind::Decision, ended);
+        assert_eq!(shard.outcome(first, &second), expected, "{content}");
+    }
+}
+
+#[test]
+fn an_observed_change_that_is_retracted_ends_nothing() {
+    for (rest, expected) in [
+        (".", true),
+        (". The cache is faster.", true),
+        (", but we reverted.", false),
+        (", but we switched back.", false),
+        (". Just kidding.", false),
+    ] {
+        let message = format!("We switched from Redis to Memcached{rest}");
+        let found = extract(&ExtractInput {
+            user_message: &message,
+            assistant_response: "",
+            author: "key:a",
+            observed_at: Millis(START),
+        });
+        let has_ends = found.drafts.iter().any(|draft| !draft.statement.ends.is_empty());
+        assert_eq!(has_ends, expected, "{message}");
+    }
 }

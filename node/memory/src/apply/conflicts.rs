@@ -3,10 +3,12 @@
 
 use super::links::leads_to;
 use super::transaction::{Transaction, is_open};
+use crate::format::FormatVersion;
 use crate::id::{LinkId, MemoryId};
 use crate::kind::{Confidence, Modality, Origin, Relationship};
 use crate::link::{Link, Resolution};
 use crate::memory::{ChangeReason, Memory};
+use crate::read::ends_only_part;
 use crate::statement::{Claim, StatedEnd};
 use crate::tables::Form;
 use crate::time::Millis;
@@ -39,7 +41,7 @@ pub(super) fn detect(tx: &mut Transaction<'_>, id: MemoryId) -> Vec<LinkId> {
 }
 
 /// "From X to Y", "no longer X": closes the memories that claim X; said by the assistant or not plainly asserted, it
-/// only opens the question.
+/// only opens the question. From format 2, so does the end of one of several things that a memory names.
 fn apply_stated_end(tx: &mut Transaction<'_>, memory: &Memory, end: &StatedEnd) -> Vec<LinkId> {
     let mut made = Vec::new();
     for other in in_slot(tx, memory, end.slot) {
@@ -52,7 +54,8 @@ fn apply_stated_end(tx: &mut Transaction<'_>, memory: &Memory, end: &StatedEnd) 
             continue;
         }
         let by_the_user = !memory.tags.iter().any(|tag| tag == SAID_BY_ASSISTANT);
-        let stated = by_the_user && memory.statement.modality == Modality::Asserted;
+        let partial = tx.format >= FormatVersion::SECOND && ends_only_part(&other.statement, &memory.statement);
+        let stated = by_the_user && !partial && memory.statement.modality == Modality::Asserted;
         let reason = format!("'{}' is stated to have ended", end.value_text);
         let relationship = replacing(tx, memory.id, other.id);
         let mut link = conflict_link(tx, relationship, memory.id, other.id, reason);

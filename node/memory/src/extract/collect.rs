@@ -20,7 +20,7 @@ use crate::read::dates::day_of;
 use crate::read::term::{Term, terms};
 use crate::read::token::tokens;
 use crate::read::words::is_content;
-use crate::read::{Sentence, StatementInput, read_sentence, read_statement};
+use crate::read::{Sentence, StatementInput, read_sentence, read_statement, retracts_earlier_change};
 use crate::statement::Statement;
 use crate::time::Millis;
 
@@ -88,7 +88,13 @@ impl Collected {
                 continue;
             }
             let sentence = read_sentence(&piece.terms, piece.asked, said.author, said.observed_at);
+            let first_draft = self.drafts.len();
             let place = self.piece(text, piece, &sentence, speaker, said, first_sentence);
+            for draft in self.drafts.iter_mut().skip(first_draft) {
+                if !draft.statement.ends.is_empty() && is_retracted_later(&source, piece, &found, said.observed_at) {
+                    withdraw_ends(&mut draft.statement);
+                }
+            }
             if let Some(slot) = places.get_mut(index) {
                 *slot = place;
             }
@@ -326,7 +332,17 @@ fn promises(found: &[Piece], speaker: Speaker) -> Vec<bool> {
     found.iter().map(|p| promised.contains(&p.sentence)).collect()
 }
 
-/// The assistant never closes anything: what it says ended is an open update.
+/// Whether the rest of the piece's sentence, or the next sentence, takes its change back.
+fn is_retracted_later(text: &str, piece: &Piece, found: &[Piece], observed_at: Millis) -> bool {
+    let end = found
+        .iter()
+        .find(|later| later.sentence > piece.sentence + 1)
+        .map_or(text.len(), |later| later.span.0);
+    let following = text.get(piece.span.1..end).unwrap_or_default();
+    retracts_earlier_change(&terms(following, &tokens(following), day_of(observed_at)))
+}
+
+/// Turns stated ends into open updates: neither the assistant nor a retracted change closes anything.
 fn withdraw_ends(statement: &mut Statement) {
     if !statement.ends.is_empty() {
         for claim in &mut statement.claims {

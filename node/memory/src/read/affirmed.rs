@@ -54,6 +54,18 @@ pub(super) fn drop_doubtful_ends(reading: &mut Reading) {
     }
 }
 
+/// Whether the terms that follow a change take it back.
+pub(crate) fn retracts_earlier_change(following: &[Term]) -> bool {
+    const RETURNS: [&str; 5] = [
+        "switched back",
+        "moved back",
+        "went back",
+        "changed back",
+        "migrated back",
+    ];
+    is_retracted(following) || RETURNS.iter().any(|phrase| has_phrase(following, phrase))
+}
+
 fn is_retracted(terms: &[Term]) -> bool {
     const PHRASES: [&str; 6] = [
         "and back",

@@ -81,6 +81,18 @@ fn may_conflict(kind: Kind) -> bool {
     matches!(kind, Kind::Decision | Kind::Preference | Kind::Fact | Kind::Concept)
 }
 
+/// Whether `old` names several things in use and `new` leaves one of them: "We use PostgreSQL and Redis" still holds
+/// in part when Redis is gone. Apply depends on the result, so changing it needs a new format.
+pub(crate) fn ends_only_part(old: &Statement, new: &Statement) -> bool {
+    let uses = || {
+        old.claims
+            .iter()
+            .filter(|c| c.slot_text.starts_with(USE_OF) && !c.negated)
+    };
+    let is_ended = |c: &Claim| new.ends.iter().any(|end| end.slot == c.slot && end.value == c.value);
+    uses().count() > 1 && !uses().all(is_ended)
+}
+
 fn update(old: &Statement, new: &Statement) -> Option<PairOutcome> {
     let in_force = matches!(old.modality, Modality::Asserted | Modality::Planned);
     if !in_force || new.modality != Modality::Asserted {
@@ -100,16 +112,8 @@ fn update(old: &Statement, new: &Statement) -> Option<PairOutcome> {
             None if claim.value_text == HOLDS => format!("no longer: {}", claim.slot_text),
             None => format!("{}: {} ended", claim.slot_text, claim.value_text),
         };
-        // "We use PostgreSQL and Redis" still holds half when Redis is gone.
-        let is_use = |c: &&Claim| c.slot_text.starts_with(USE_OF) && !c.negated;
-        let ended_all = old
-            .claims
-            .iter()
-            .filter(is_use)
-            .all(|c| new.ends.iter().any(|end| end.slot == c.slot && end.value == c.value));
-        let one_of_several = old.claims.iter().filter(is_use).count() > 1 && !ended_all;
         return Some(PairOutcome::Updates {
-            resolved: !one_of_several,
+            resolved: !ends_only_part(old, new),
             reason,
             at: end.at,
         });

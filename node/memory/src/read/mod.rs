@@ -36,8 +36,9 @@ pub(crate) mod verbs;
 mod when_levels;
 pub(crate) mod words;
 
-pub(crate) use compare::is_repeat;
+pub(crate) use affirmed::retracts_earlier_change;
 pub use compare::{PairOutcome, compare};
+pub(crate) use compare::{ends_only_part, is_repeat};
 pub use gates::{Gate, blocking_gates};
 
 use crate::kind::{Kind, Modality};
