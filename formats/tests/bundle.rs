@@ -90,6 +90,15 @@ fn graph() -> Graph {
 }
 
 #[test]
+fn a_long_item_shows_the_matching_passage() {
+    let content = format!("{}The database is Postgres.", "Nothing happened. ".repeat(40));
+    let graph = Graph::collect([Record::Memory(Box::new(memory(1, "Minutes", &content)))]).unwrap();
+    let text = Asked::of(&[1]).markdown(&graph);
+    let item = text.lines().find(|line| line.starts_with("- Minutes: ")).unwrap();
+    assert!(item.contains("The database is Postgres."), "{item}");
+}
+
+#[test]
 fn a_bundle_has_its_sections_in_order_and_only_what_holds() {
     let text = Asked::of(&[1, 2, 3, 4]).markdown(&graph());
     let sections: Vec<&str> = text.lines().filter_map(|line| line.strip_prefix("## ")).collect();

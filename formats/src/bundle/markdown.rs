@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 
 use waggle_memory::kind::{Kind, Relationship};
 use waggle_memory::link::Link;
+use waggle_memory::passage::PassageFinder;
 
 use super::dates::day;
 use super::fill::kept;
@@ -44,7 +45,7 @@ pub(super) fn render(view: &View<'_>, request: &BundleRequest<'_>, token_budget:
     if out.len() + summary.len() + FOOTER_BYTES <= bytes_max {
         out.push_str(&summary);
     }
-    let mut sections = sections(view, request.audience);
+    let mut sections = sections(view, request.audience, &PassageFinder::new(request.query));
     let left = bytes_max.saturating_sub(out.len() + FOOTER_BYTES);
     let sizes: Vec<Vec<usize>> = BY_WORTH.iter().map(|key| sizes(&sections, key)).collect();
     let mut counts = kept(&sizes, left);
@@ -187,7 +188,7 @@ fn summary(view: &View<'_>, request: &BundleRequest<'_>) -> String {
     text
 }
 
-fn sections(view: &View<'_>, audience: Audience) -> Vec<Section> {
+fn sections(view: &View<'_>, audience: Audience, passages: &PassageFinder) -> Vec<Section> {
     let of_kind = |decisions: bool| {
         view.nodes
             .iter()
@@ -198,12 +199,14 @@ fn sections(view: &View<'_>, audience: Audience) -> Vec<Section> {
         Section::new(
             "key_facts",
             "Key Facts By Node Type",
-            of_kind(false).map(|node| fact(node, audience)).collect(),
+            of_kind(false).map(|node| fact(node, audience, passages)).collect(),
         ),
         Section::new(
             "decisions",
             "Decisions With Reasons",
-            of_kind(true).map(|node| item(decision(node, view, audience))).collect(),
+            of_kind(true)
+                .map(|node| item(decision(node, view, audience, passages)))
+                .collect(),
         ),
         Section::new(
             "conflicts",
@@ -232,7 +235,7 @@ fn sections(view: &View<'_>, audience: Audience) -> Vec<Section> {
                 .map(|link| item(relation(link, view, audience)))
                 .collect(),
         ),
-        Section::new("replay", "Replay Evidence", replay(view, audience)),
+        Section::new("replay", "Replay Evidence", replay(view, audience, passages)),
         Section::new(
             "appendix",
             "Full Node Appendix",
@@ -241,19 +244,19 @@ fn sections(view: &View<'_>, audience: Audience) -> Vec<Section> {
     ]
 }
 
-fn fact(node: &Node<'_>, audience: Audience) -> Item {
+fn fact(node: &Node<'_>, audience: Audience, passages: &PassageFinder) -> Item {
     let group = GROUPS
         .iter()
         .find(|(kind, _)| *kind == node.memory.kind)
         .map(|(_, title)| *title);
     Item {
         group,
-        text: format!("- {}{}\n", statement(node), id_mark(node, audience)),
+        text: format!("- {}{}\n", statement(node, passages), id_mark(node, audience)),
     }
 }
 
-fn decision(node: &Node<'_>, view: &View<'_>, audience: Audience) -> String {
-    let mut text = format!("- {}{}", statement(node), id_mark(node, audience));
+fn decision(node: &Node<'_>, view: &View<'_>, audience: Audience, passages: &PassageFinder) -> String {
+    let mut text = format!("- {}{}", statement(node, passages), id_mark(node, audience));
     let reasons: Vec<String> = view
         .links
         .iter()
@@ -303,8 +306,8 @@ fn relation(link: &Link, view: &View<'_>, audience: Audience) -> String {
 }
 
 /// Turns that were found, then what the memories rest on.
-fn replay(view: &View<'_>, audience: Audience) -> Vec<Item> {
-    let quoted = |text: &str| cut_text(&one_line(text), ITEM_BYTES_MAX);
+fn replay(view: &View<'_>, audience: Audience, passages: &PassageFinder) -> Vec<Item> {
+    let quoted = |text: &str| excerpt(text, passages);
     let hit = |hit: &Hit| {
         let at = day(hit.observed_at, audience);
         let id = match audience {
@@ -354,14 +357,23 @@ fn in_full(node: &Node<'_>, audience: Audience) -> String {
 }
 
 /// Label and content, or the content alone where it says the label already.
-fn statement(node: &Node<'_>) -> String {
+fn statement(node: &Node<'_>, passages: &PassageFinder) -> String {
     let label = cut_text(&one_line(&node.label), LABEL_BYTES_MAX);
-    let content = cut_text(&one_line(&node.content), ITEM_BYTES_MAX);
+    let content = excerpt(&node.content, passages);
     if content.to_lowercase().starts_with(&label.to_lowercase()) {
         content
     } else {
         format!("{label}: {content}")
     }
+}
+
+/// The text on one line, or its passage that best matches the query if it is too long for an item.
+fn excerpt(text: &str, passages: &PassageFinder) -> String {
+    let line = one_line(text);
+    if line.len() <= ITEM_BYTES_MAX {
+        return line;
+    }
+    passages.excerpt(&line, ITEM_BYTES_MAX - '…'.len_utf8())
 }
 
 fn id_mark(node: &Node<'_>, audience: Audience) -> String {
