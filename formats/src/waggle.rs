@@ -47,7 +47,8 @@ pub struct Loss {
     pub id: String,
     /// The name of the field.
     pub field: &'static str,
-    /// `truncated` (over a limit), `invalid` (the value was dropped) or `self_link` (the edge was dropped).
+    /// `truncated` (over a limit), `invalid` (the value was dropped), `unsupported` (the record has no place for
+    /// the value) or `self_link` (the edge was dropped).
     pub reason: &'static str,
 }
 

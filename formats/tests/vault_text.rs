@@ -109,3 +109,22 @@ fn a_legacy_note_keeps_multiline_evidence_and_reports_unusable_metadata() {
     let plan = plan_of(&format!("---\nnode_id: {id}\nmetadata: plain\n---\n{body}"));
     assert!(plan.conflicts().any(|conflict| conflict.field == "metadata"));
 }
+
+#[test]
+fn edits_that_cannot_be_stored_are_reported() {
+    let (_, graph) = three();
+    for (field, from, to) in [
+        ("metadata", "metadata: {}", "metadata: {owner: ops}"),
+        ("confidence", "confidence: \"inferred\"", "confidence: weak"),
+        ("comment", "## Content", "<!-- Ask ops. -->\n## Content"),
+    ] {
+        let plan = import(&edited(&export(&graph), 3, from, to), &graph);
+        assert_eq!(only_conflict(&plan).field, field);
+    }
+}
+
+#[test]
+fn carriage_returns_alone_end_lines() {
+    let store = stored("---\rnode_type: decision\r---\r# Rule\r\rText.\r");
+    assert_eq!((store.kind, store.content.as_str()), (Kind::Decision, "Text."));
+}

@@ -193,6 +193,9 @@ fn every_truncated_or_dropped_field_is_named() {
         ("nodes", A, "valid_to", json!("2020-01-01"), "invalid"),
         ("transcripts", "t", "transcript_text", long.clone(), "truncated"),
         ("edges", "e", "target_id", json!(A), "self_link"),
+        ("edges", "e", "metadata", json!({"owner": "ops"}), "unsupported"),
+        ("edges", "e", "metadata", json!("not JSON"), "invalid"),
+        ("transcripts", "t", "metadata", json!({"owner": "ops"}), "unsupported"),
     ] {
         let mut file = backup();
         file[list][0][field] = value;

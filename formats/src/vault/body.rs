@@ -36,6 +36,8 @@ pub(super) struct Body {
     pub(super) unreadable: Vec<String>,
     /// Text added to an exported note that has no content to append it to.
     pub(super) unplaced: Option<String>,
+    /// Whole-line HTML comments of an exported note.
+    pub(super) comments: Vec<String>,
 }
 
 /// One line of the relations.
@@ -108,7 +110,7 @@ fn unescaped(line: &str) -> &str {
     }
 }
 
-/// A comment on a line of its own says nothing.
+/// A comment on a line of its own is not content in an exported note.
 fn is_comment(line: &str) -> bool {
     line.starts_with("<!--") && line.split_once("-->").is_some_and(|(_, rest)| rest.trim().is_empty())
 }

@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 use std::str::FromStr;
 
 use waggle_memory::id::MemoryId;
-use waggle_memory::kind::Kind;
+use waggle_memory::kind::{Confidence, Kind};
 use waggle_memory::memory::Memory;
 use waggle_memory::record::MemoryRecord;
 use waggle_memory::scope::name_key;
 use waggle_memory::time::Millis;
 
 use super::fields::{Fields, plain_text, same_tags, same_text, shown_label};
-use super::leftovers::added_evidence;
+use super::leftovers::{added_evidence, flattened};
 use super::note::{BadField, Note, Said};
 use super::plan::{Conflict, ConflictReason, UpdateMemory};
 use super::yaml::Yaml;
@@ -94,6 +94,8 @@ impl<'a> Comparison<'a> {
         // Files of the older product show these in forms of their own.
         if note.version().is_some() {
             this.compare_aliases();
+            this.compare_metadata();
+            this.compare_confidence();
         }
         this.compare_evidence();
         let update = &this.update;
@@ -293,6 +295,43 @@ impl<'a> Comparison<'a> {
                 current,
                 ConflictReason::ReadOnly,
             );
+        }
+    }
+
+    /// Metadata cannot be edited in a note, so a difference is reported.
+    fn compare_metadata(&mut self) {
+        let Some(given) = self.note.front.get("metadata") else {
+            return;
+        };
+        let vault = flattened(given).unwrap_or_default();
+        // A merge may have added metadata since the export.
+        if vault.is_empty() && self.note.version() != Some(self.memory.version) {
+            return;
+        }
+        let stored = &self.memory.metadata;
+        // A separate redactor, because a comparison must not add to the count of redactions.
+        let current = if stored.is_empty() {
+            String::new()
+        } else {
+            Redactor::default().metadata(stored)
+        };
+        if !same_text(&vault, stored) && !same_text(&vault, &current) {
+            self.conflict("metadata", None, Some(vault), Some(current), ConflictReason::ReadOnly);
+        }
+    }
+
+    /// Confidence cannot be edited either. It rises with later versions, so an older note may show a weaker one.
+    fn compare_confidence(&mut self) {
+        let Some(vault) = self.note.text("confidence").map(str::to_owned) else {
+            return;
+        };
+        let current = self.memory.confidence;
+        let outdated = self.note.version() != Some(self.memory.version);
+        let unedited =
+            Confidence::from_str(&vault).is_ok_and(|given| given == current || (outdated && given > current));
+        if !unedited {
+            let current = Some(current.word().to_owned());
+            self.conflict("confidence", None, Some(vault), current, ConflictReason::ReadOnly);
         }
     }
 

@@ -55,7 +55,8 @@ pub(super) fn properties(note: &Note) -> Option<String> {
     (!lines.is_empty()).then(|| lines.join("\n"))
 }
 
-fn flattened(value: &Yaml) -> Option<String> {
+/// A value as one line of text; `None` if it is empty.
+pub(super) fn flattened(value: &Yaml) -> Option<String> {
     let parts: Vec<String> = match value {
         Yaml::Null => Vec::new(),
         Yaml::Scalar(text) => vec![text.trim().to_owned()],
@@ -117,6 +118,10 @@ pub(super) fn of_note(note: &Note, id: Option<MemoryId>) -> Vec<Conflict> {
                 .clone()
                 .map(|text| conflict(note, id, "body", text, why)),
         );
+    }
+    if !note.body.comments.is_empty() {
+        let why = "was not stored; remove the comment marks to keep the text";
+        found.push(conflict(note, id, "comment", note.body.comments.join("\n"), why));
     }
     found
 }

@@ -55,8 +55,11 @@ impl Note {
         let text = if text.split('\n').next().is_some_and(|first| first.ends_with('\r')) {
             converted = text.replace("\r\n", "\n");
             converted.as_str()
-        } else {
+        } else if text.contains('\n') {
             text
+        } else {
+            converted = text.replace('\r', "\n");
+            converted.as_str()
         };
         let (front, rest) = split(text);
         let front = yaml::parse(front).map_err(|e| BadField::new("front_matter", "", e.to_string()))?;

@@ -14,6 +14,19 @@ use crate::shape::link::LinkShape;
 
 /// Fields that both have.
 const SHARED: [&str; 4] = ["id", "relationship", "source_id", "target_id"];
+/// Members of the metadata that determine fields of a link.
+const METADATA_USED: [&str; 10] = [
+    "edge_confidence",
+    "inferred_by",
+    "origin",
+    "reason",
+    "resolution_note",
+    "resolved",
+    "resolved_at",
+    "source",
+    "winner",
+    "winner_id",
+];
 const NOTE_BYTES_MAX: usize = 4_096;
 const TERMS_MAX: usize = 8;
 const TERM_BYTES_MAX: usize = 256;
@@ -44,6 +57,7 @@ pub(crate) fn to_line(link: &Link, tenant: &str) -> Result<Value, String> {
 pub(crate) fn from_line(line: Value, importer: &Importer, changes: &mut ChangeLog) -> Result<Option<Link>, String> {
     let mut line = fields::object(line)?;
     let mut metadata = fields::metadata(&line);
+    fields::report_unused_metadata(&line, &metadata, &METADATA_USED, changes);
     if let Some(Value::Object(ours)) = metadata.shift_remove(OURS) {
         let mut shape = ours;
         take(&mut line, &SHARED, &mut shape);

@@ -4,7 +4,7 @@ use serde_json::{Map, Value};
 use uuid::Uuid;
 use waggle_memory::time::Millis;
 
-use super::ChangeLog;
+use super::{ChangeLog, OURS};
 use crate::json::{self, Word};
 
 pub(crate) type Object = Map<String, Value>;
@@ -104,6 +104,16 @@ pub(crate) fn metadata(line: &Object) -> Object {
             _ => Object::new(),
         },
         _ => Object::new(),
+    }
+}
+
+/// Reports the metadata of a record that stores none, except for the members that are read into fields.
+pub(crate) fn report_unused_metadata(line: &Object, members: &Object, used: &[&str], changes: &mut ChangeLog) {
+    let is_lost = |key: &str| key != OURS && !used.contains(&key) && has_value(members, key);
+    if members.is_empty() && has_value(line, "metadata") {
+        changes.record("metadata", "invalid");
+    } else if members.keys().map(String::as_str).any(is_lost) {
+        changes.record("metadata", "unsupported");
     }
 }
 

@@ -61,6 +61,7 @@ pub(crate) fn from_line(
 ) -> Result<(Turn, Option<Message>), String> {
     let line = fields::object(line)?;
     let mut metadata = fields::metadata(&line);
+    fields::report_unused_metadata(&line, &metadata, &[], changes);
     if let Some(Value::Object(mut shape)) = metadata.shift_remove(OURS) {
         for shared in ["agent_id", "observed_at", "project", "role", "session_id", "turn_index"] {
             shape.insert(shared.to_owned(), line.get(shared).cloned().unwrap_or(Value::Null));

@@ -75,7 +75,11 @@ fn read_exported(lines: &[&str], layout: Layout, body: &mut Body) -> Result<(), 
     let mut section = Section::Head;
     let mut seen = Vec::new();
     let (mut before, mut content, mut after) = (Vec::new(), Vec::new(), Vec::new());
-    for &line in lines.iter().filter(|line| !is_comment(line)) {
+    for &line in lines {
+        if is_comment(line) {
+            body.comments.push(line.to_owned());
+            continue;
+        }
         if let Some((next, name)) = heading(line) {
             if seen.contains(&next) {
                 return Err(DoubledSection(name));
