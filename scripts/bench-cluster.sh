@@ -10,7 +10,7 @@ source "$(dirname "$0")/steps.sh"
 cd "$WAGGLE_ROOT"
 bin=$(scripts/dist.sh -p waggle-tests --bins --features tools)
 export WAGGLE_BIN=$bin/waggle
-# One that was unpacked without installing it, so that no service starts (docs/benchmarks.md).
+# One that was unpacked without installing it, so that no service starts (docs/reference/benchmarks.md).
 if [ -z "${ETCD:-}" ] && ! command -v etcd > /dev/null && [ -x "$WAGGLE_CACHE/etcd/usr/bin/etcd" ]; then
     export ETCD=$WAGGLE_CACHE/etcd/usr/bin/etcd
 fi
