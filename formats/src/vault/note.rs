@@ -52,7 +52,7 @@ impl Note {
         let text = text.strip_prefix('\u{feff}').unwrap_or(text);
         let converted;
         // An editor that writes CR LF does so on every line, the first included.
-        let text = if text.split('\n').next().is_some_and(|first| first.ends_with('\r')) {
+        let text = if text.split_once('\n').is_some_and(|(first, _)| first.ends_with('\r')) {
             converted = text.replace("\r\n", "\n");
             converted.as_str()
         } else if text.contains('\n') {

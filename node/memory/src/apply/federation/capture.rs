@@ -33,6 +33,11 @@ impl Records<'_, '_> {
                 Some(Row::Link(old)) => _ = links.insert(key_of(old), Some(Link::clone(old))),
                 _ => {}
             }
+            if let Some(Row::Turn(turn)) = &new
+                && self.state.tracks(&turn.scope.project)
+            {
+                self.unname_without_evidence(turn);
+            }
             match (key, old, new) {
                 (_, None, Some(Row::Turn(turn))) => turns.push(*turn),
                 (TenantKey::Turn(id), _, None) => self.delete(RecordKey::Turn(id)),

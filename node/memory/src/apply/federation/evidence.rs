@@ -58,6 +58,23 @@ impl Records<'_, '_> {
         }
     }
 
+    /// Peers derive a turn's memories from evidence, and an import can name one whose evidence was cleared or moved.
+    pub(super) fn unname_without_evidence(&mut self, turn: &Turn) {
+        let cites = |all: Vec<(u32, Evidence)>| {
+            all.iter()
+                .any(|(_, evidence)| evidence.turn.as_ref().is_some_and(|span| span.turn == turn.id))
+        };
+        for id in &turn.memories {
+            let rows = self.tx.rows();
+            if !rows
+                .memory(*id)
+                .is_some_and(|memory| cites(rows.evidence_of(&memory, 1)) || cites(self.evidence_of(&memory)))
+            {
+                unname(self.tx, &BTreeSet::from([turn.id]), *id);
+            }
+        }
+    }
+
     /// All evidence rows of a memory, newest first.
     pub(super) fn evidence_of(&self, memory: &Memory) -> Vec<(u32, Evidence)> {
         self.tx
