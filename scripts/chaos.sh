@@ -10,8 +10,8 @@ cd "$WAGGLE_ROOT"
 scripts/rocksdb.sh > /dev/null
 source scripts/env.sh
 say "building"
-# Both at once, also where another binary is tried: features of their dependencies differ otherwise, and all is built again.
-cargo build -p waggle -p waggle-chaos
+# As `make test` builds, also where another binary is tried: features of their dependencies differ otherwise, and all is built again.
+cargo build --workspace --bins --tests
 seconds=${CHAOS_SECONDS:-60} runs=${CHAOS_RUNS:-1}
 say "$runs times $seconds s of chaos"
 bounded $((runs * (seconds * 2 + 1200))) "$CARGO_TARGET_DIR/debug/waggle-chaos" \

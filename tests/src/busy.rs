@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use futures::stream::{StreamExt as _, TryStreamExt as _};
 use serde_json::json;
-use tokio::sync::watch;
+use tokio::sync::{RwLock, RwLockWriteGuard, watch};
 use tokio::task::JoinSet;
 
 use crate::cluster::Cluster;
@@ -46,6 +46,7 @@ impl Told {
 
 /// Clients at all gateways. A call that was not answered is repeated under its request id until it is.
 pub struct Writers {
+    gate: Arc<RwLock<()>>,
     tasks: JoinSet<Result<Vec<String>>>,
     stop: Arc<AtomicBool>,
     told: Arc<watch::Sender<Told>>,
@@ -59,13 +60,31 @@ impl Writers {
     /// With another pause of each client between two writes.
     pub fn start_with_pause(cluster: &Cluster, writers: usize, pause: Duration) -> Result<Self> {
         let (stop, told) = (Arc::new(AtomicBool::new(false)), Arc::default());
+        let gate = Arc::default();
         let mut tasks = JoinSet::new();
         for writer in 0..writers {
             let url = &cluster.gateways[writer % cluster.gateways.len()];
             let client = Client::new(url, &cluster.dev.api_key)?;
-            tasks.spawn(write(client, writer, pause, Arc::clone(&stop), Arc::clone(&told)));
+            tasks.spawn(write(
+                client,
+                writer,
+                pause,
+                Arc::clone(&stop),
+                Arc::clone(&told),
+                Arc::clone(&gate),
+            ));
         }
-        Ok(Self { tasks, stop, told })
+        Ok(Self {
+            gate,
+            tasks,
+            stop,
+            told,
+        })
+    }
+
+    /// Waits for the calls in flight, and starts no others until the guard is dropped.
+    pub async fn hold(&self) -> RwLockWriteGuard<'_, ()> {
+        self.gate.write().await
     }
 
     /// Waits until so many writes are acknowledged that began after a moment; gives all so far.
@@ -94,9 +113,11 @@ async fn write(
     pause: Duration,
     stop: Arc<AtomicBool>,
     told: Arc<watch::Sender<Told>>,
+    gate: Arc<RwLock<()>>,
 ) -> Result<Vec<String>> {
     let mut ids = Vec::new();
     while !stop.load(Ordering::Relaxed) {
+        let _running = gate.read().await;
         let number = ids.len();
         let memory = Cluster::memory(writer, number);
         let request = format!("busy-{writer}-{number}");

@@ -34,6 +34,8 @@ async fn no_call_fails_and_replicas_stay_equal() -> Result<()> {
         cluster.whole().await?;
         let told = writers.progress(Instant::now(), 100).await?;
         assert_eq!(told.repeated, 0, "failed calls: {stage}");
+        // Digests can only be compared at one log index.
+        let _quiet = writers.hold().await;
         eventually(async || cluster.replicas_are_equal().await).await?;
         println!("{stage}: {} writes, none failed, replicas equal", told.writes.len());
         anyhow::Ok(())
