@@ -25,4 +25,6 @@ done < <(git ls-files --cached --others --exclude-standard '*.sh' '*.py' | grep 
 [ ${#shell[@]} = 0 ] || shellcheck --external-sources "${shell[@]}"
 [ ${#python[@]} = 0 ] || "$tools/bin/ruff" check --no-cache "${python[@]}"
 [ ${#typed[@]} = 0 ] || "$tools/bin/mypy" --strict --cache-dir "$tools/mypy-cache" "${typed[@]}"
+# The durability classifier is judged by these cases, so it must not be trained on them.
+python3 scripts/durability/overlap.py node/*/tests tests/tests
 echo "checked ${#shell[@]} shell and ${#python[@]} Python files"

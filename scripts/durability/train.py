@@ -2,7 +2,8 @@
 """Train the durability classifier: train.py > node/memory/src/rank/durability.txt
 
 Needs numpy, onnxruntime, tokenizers<1, huggingface_hub and scikit-learn. The examples beside this file are invented and
-model-labelled; evaluation cases do not belong in them. Prints the bias, then one weight for each dimension.
+model-labelled; evaluation cases do not belong in them, which overlap.py checks. Prints the bias, then one weight
+for each dimension.
 """
 
 import importlib
@@ -12,6 +13,7 @@ from typing import Any
 
 MODEL = "Xenova/all-MiniLM-L6-v2"
 REGULARISATION = 10.0
+TOKENS_MAX = 256
 
 
 def embed(texts: list[str]) -> Any:
@@ -20,6 +22,7 @@ def embed(texts: list[str]) -> Any:
     download = importlib.import_module("huggingface_hub").hf_hub_download
     tokenizer = importlib.import_module("tokenizers").Tokenizer.from_file(download(MODEL, "tokenizer.json"))
     tokenizer.no_padding()
+    tokenizer.enable_truncation(TOKENS_MAX)
     session = importlib.import_module("onnxruntime").InferenceSession(download(MODEL, "onnx/model.onnx"))
     vectors = []
     for text in texts:
