@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# usage: [WAGGLE_OLD_BIN=file] scripts/test-upgrade.sh
+# usage: [RELEASE=commit | WAGGLE_OLD_BIN=file] scripts/test-upgrade.sh
 # Rolls a loaded cluster from the last release to this tree. That release is built once, from the git history.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -8,7 +8,7 @@ scripts/rocksdb.sh > /dev/null
 source scripts/env.sh
 
 if [ -z "${WAGGLE_OLD_BIN:-}" ]; then
-    release=08b3b38
+    release=${RELEASE:-2ca55f1}
     tree=$WAGGLE_CACHE/releases/$release
     export WAGGLE_OLD_BIN=$tree/target/debug/waggle
     if [ ! -x "$WAGGLE_OLD_BIN" ]; then

@@ -4,6 +4,7 @@
 
 mod abhi;
 mod abhi_compare;
+mod any_file;
 mod backup;
 mod bundle;
 mod containers;
@@ -12,6 +13,7 @@ mod generate;
 mod graphml;
 mod html;
 mod pages_support;
+mod readers;
 mod secrets;
 mod vault;
 mod vault_archive;

@@ -37,6 +37,10 @@ pub(crate) fn describe() {
     );
     describe_counter!("waggle_mcp_tool_calls_total", "Tool calls by tool and outcome.");
     describe_gauge!("waggle_mcp_tools_list_bytes", "Size of the whole tool list, by path.");
+    describe_counter!(
+        "waggle_call_panics_total",
+        "Calls that a panic ended with internal_error."
+    );
     describe_counter!("waggle_empty_results_total", "Responses without a memory, by reason.");
     describe_counter!(
         "waggle_auth_attempts_total",

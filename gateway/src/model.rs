@@ -2,6 +2,7 @@
 
 mod edge;
 mod hit;
+mod line;
 mod node;
 pub(crate) mod outline;
 
@@ -11,6 +12,7 @@ use waggle_memory::time::Millis;
 
 pub(crate) use edge::*;
 pub(crate) use hit::*;
+pub(crate) use line::Lines;
 pub(crate) use node::*;
 
 /// Declares response structs. A field written `name?: Type` is omitted while it has its default value: empty, 0, false

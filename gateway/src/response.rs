@@ -2,6 +2,7 @@
 //! out from the end, and a cursor says where to go on. An item that is too large by itself is cut and marked.
 
 mod cut;
+mod plain;
 pub(crate) mod text;
 
 use std::marker::PhantomData;
@@ -160,6 +161,10 @@ pub(crate) struct Answer {
     pub(crate) passages: PassageFinder,
     /// Showing a memory counts as using it.
     pub(crate) counts_as_use: bool,
+    /// Items that do not fit are dropped, without a next page.
+    pub(crate) is_best_effort: bool,
+    /// Set for the plain-text form, whose items are lines: what precedes them.
+    pub(crate) plain: Option<String>,
     /// A file that is fetched elsewhere.
     pub(crate) link: Option<Link>,
 }
@@ -224,8 +229,11 @@ impl Answer {
     }
 
     /// `seal` is None for tools without pages.
-    pub(crate) fn fit(self, tokens: usize, seal: Option<Seal<'_>>) -> Fitted {
+    pub(crate) fn fit(mut self, tokens: usize, seal: Option<Seal<'_>>) -> Fitted {
         let bytes_max = tokens * BYTES_PER_TOKEN;
+        if self.is_best_effort {
+            self.items.truncate(self.count_fitting(bytes_max, TAIL_BYTES, false));
+        }
         let all = self.items.len();
         let mut shown = self.count_fitting(bytes_max, if seal.is_some() { 40 } else { 0 }, false);
         if shown < all || self.more {
@@ -291,7 +299,10 @@ impl Answer {
     fn build(&self, shown: usize, truncated: bool, seal: Option<Seal<'_>>) -> Fitted {
         let mut structured = self.head.clone();
         let items = self.items.get(..shown).unwrap_or(&self.items);
-        if !self.sections.is_empty() {
+        let plain = self.plain_text(items, truncated);
+        if let Some(text) = &plain {
+            structured.insert("text".into(), text.as_str().into());
+        } else if !self.sections.is_empty() {
             structured.insert("sections".into(), self.build_sections(items));
         }
         let mut lists: Vec<(&str, Vec<Value>)> = self.lists.iter().map(|list| (list.as_str(), Vec::new())).collect();
@@ -299,7 +310,7 @@ impl Answer {
             Some((_, values)) => values.push(value.clone()),
             None => lists.push((list, vec![value.clone()])),
         };
-        for item in items {
+        for item in items.iter().filter(|_| plain.is_none()) {
             if let Place::List(list) = item.place {
                 add(list, &item.value);
             }
@@ -327,12 +338,14 @@ impl Answer {
         if seal.is_some() {
             // Its own digits count: measured with as many digits as the largest budget has.
             structured.insert("token_estimate".into(), json!(20_000));
-            let measured = structured_and_text(&structured).bytes().div_ceil(BYTES_PER_TOKEN);
+            let measured = structured_and_text(&structured, plain.as_deref())
+                .bytes()
+                .div_ceil(BYTES_PER_TOKEN);
             structured.insert("token_estimate".into(), measured.into());
         }
         Fitted {
             shown: ids,
-            ..structured_and_text(&structured)
+            ..structured_and_text(&structured, plain.as_deref())
         }
     }
 
@@ -435,9 +448,9 @@ fn left_in(items: &[Item]) -> Left {
     }
 }
 
-fn structured_and_text(structured: &Map<String, Value>) -> Fitted {
+fn structured_and_text(structured: &Map<String, Value>, plain: Option<&str>) -> Fitted {
     Fitted {
-        text: text::render(structured),
+        text: plain.map_or_else(|| text::render(structured), str::to_owned),
         structured: Value::Object(structured.clone()),
         link: None,
         read_at: None,

@@ -5,6 +5,7 @@ use std::time::Instant;
 
 use anyhow::{Context, Result};
 use serde_json::json;
+use waggle_memory::format::FormatRange;
 use waggle_tests::balancer::Balancer;
 use waggle_tests::busy::{Writers, nothing_is_lost};
 use waggle_tests::cluster::Cluster;
@@ -59,21 +60,14 @@ async fn no_call_fails_and_replicas_stay_equal() -> Result<()> {
         cluster.gateway_is_ready(gateway).await?;
         check(&cluster, &format!("gateway {gateway} upgraded")).await?;
     }
-    let refused = site
-        .run("invite b --as a")
-        .await
-        .err()
-        .context("federation needs format 2")?;
-    assert!(
-        refused.to_string().contains("waggle cluster finalize-upgrade"),
-        "{refused}"
-    );
     let finalized = cluster.post("/api/admin/cluster/finalize-upgrade", &json!({})).await?;
-    assert_eq!(finalized["format_version"], json!({"before": 1, "after": 2}));
+    let formats = &finalized["format_version"];
+    assert_eq!(formats["after"], FormatRange::SUPPORTED.highest.0, "{finalized}");
+    assert_ne!(formats["before"], formats["after"]);
     check(&cluster, "finalized").await?;
     site.run("invite b --as a").await?;
     site.run("share b *").await?;
-    check(&cluster, "format 2 in use").await?;
+    check(&cluster, "federation in use").await?;
     nothing_is_lost(&cluster, &writers.end().await?).await?;
     cluster.stop()
 }

@@ -25,6 +25,8 @@ use waggle_memory::kind::{Kind, Relationship};
 use waggle_memory::time::Millis;
 use waggle_proto::wire;
 
+use crate::model::BRIEF_CONTENT_BYTES;
+
 macro_rules! schema {
     ([$($generics:tt)*] $type:ty, |$generator:pat_param| $schema:expr) => {
         impl<$($generics)*> JsonSchema for $type {
@@ -106,7 +108,7 @@ impl<const BYTES: usize, const MAX: usize> List<Text<BYTES>, MAX> {
     }
 }
 
-/// A hyphenated UUID.
+/// A hyphenated UUID. `execute` has replaced a handle by then.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Id(pub(crate) [u8; 16]);
 schema!([] Id, |_| json!({"type": "string", "format": "uuid"}));
@@ -206,4 +208,20 @@ schema!([] Cursor, |_| json!({"type": "string", "x-max-bytes": CURSOR_BYTES_MAX,
 pub(crate) struct Paging<Budget = TokenBudget> {
     token_budget: Budget,
     cursor: Option<Cursor>,
+}
+
+impl Paging {
+    /// Bytes that a long turn is cut to. They grow with a budget above the default.
+    pub(crate) fn excerpt_bytes(&self) -> u32 {
+        let budget = TOKEN_BUDGET_DEFAULT.max(self.token_budget.0 as usize);
+        (BRIEF_CONTENT_BYTES * budget / TOKEN_BUDGET_DEFAULT) as u32
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[schemars(extend("default" = "json"))]
+pub(crate) enum RecallFormat {
+    Json,
+    Text,
 }

@@ -6,6 +6,7 @@ use std::fmt::Display;
 use serde_json::Value;
 use uuid::Uuid;
 use waggle_formats::check::{canonical_metadata, check_metadata};
+use waggle_memory::handle::Handle;
 use waggle_memory::time::Millis;
 
 use super::{Arguments, Field, FieldKind, Surface, Visibility, times};
@@ -109,7 +110,7 @@ fn check(name: &str, kind: &FieldKind, value: &Value, now: Millis) -> Result<Val
         FieldKind::Id => {
             let text = string()?;
             // The length excludes the braced, URN and unhyphenated forms.
-            if text.len() != 36 || Uuid::try_parse(text).is_err() {
+            if (text.len() != 36 || Uuid::try_parse(text).is_err()) && Handle::parse(text).is_none() {
                 let example = "use an id from a response, such as 0197c1f2-7a64-7000-8000-2f1d3c5e7a90";
                 return Err(invalid(name, format!("is '{}', not an id; {example}", quoted(text))));
             }

@@ -16,7 +16,7 @@ const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/tool-
 const COMMAND: &str = "UPDATE=1 cargo nextest run -p waggle-gateway reference_page";
 
 /// What fields mean that have no words in the table, because `instructions` say it once or the name says it alone.
-const SHARED: [(&str, &str); 27] = [
+const SHARED: [(&str, &str); 28] = [
     ("label", "a short name"),
     ("content", "one statement"),
     ("node_type", "the kind of memory"),
@@ -25,6 +25,7 @@ const SHARED: [(&str, &str); 27] = [
     ("session_id", "one conversation"),
     ("token_budget", "maximum size of the response"),
     ("cursor", "`next_cursor` of a truncated response"),
+    ("format", "`text` gives one line per item"),
     ("node_id", "the memory"),
     ("memory_id", "the memory"),
     ("source_id", "the source memory"),
@@ -40,7 +41,7 @@ const SHARED: [(&str, &str); 27] = [
     ("confirm", "erase; without it, only the counts are reported"),
     ("dry_run", "report the effect without changing anything"),
     ("output_path", "its last part becomes the offered file name"),
-    ("root_path", "as the other path"),
+    ("root_path", "like `output_path`"),
     ("input_path", "refused: the server opens no file by name"),
     ("depth", "no effect"),
     ("max_subqueries", "no effect"),
@@ -87,7 +88,7 @@ fn render() -> String {
          See [Storing memories](../guide/memory-semantics.md) for examples, and [MCP](mcp.md) for paths, pagination, times\n\
          and errors.\n\n\
          * Sizes are bytes of UTF-8. Unknown fields are refused.\n\
-         * *Hidden* fields and other names are accepted for programs written for Waggle, but not listed to clients.\n\
+         * *Hidden* fields and other names are accepted for programs written for the original Waggle, but not listed to clients.\n\
          * In response fields, `?` marks one that may be absent and `[]` a list.\n\n\
          | Tool | Scopes | Read-only | Destructive | Idempotent | Core |\n|---|---|---|---|---|---|\n"
     );

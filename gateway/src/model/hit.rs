@@ -36,6 +36,28 @@ output! {
         outside_period?: bool,
         explain?: Option<HitExplanation>,
         content_truncated?: bool,
+        /// The other side of the hit before it: the reply to it, or the message that it answers. It has no rank.
+        context?: bool,
+    }
+
+    /// An item that does not match, but is among the nearest.
+    pub(crate) struct WeakHit {
+        id: String,
+        /// `node` or `turn`.
+        kind: &'static str,
+        content: String,
+        content_truncated?: bool,
+        /// When it was said, or from when it holds.
+        at: String,
+        role?: Option<&'static str>,
+        /// Absent when current.
+        state?: Option<String>,
+        project?: String,
+        #[serde(flatten)]
+        origin: RemoteOrigin,
+        score: f64,
+        /// Always true.
+        weak: bool,
     }
 
     pub(crate) struct HitExplanation {
@@ -98,7 +120,43 @@ impl From<&wire::TurnHit> for TurnHit {
             possibly_outdated: hit.possibly_outdated,
             outside_period: hit.outside_period,
             explain: hit.explain.as_ref().map(Into::into),
-            content_truncated: false,
+            content_truncated: hit.truncated,
+            context: hit.context,
+        }
+    }
+}
+
+impl WeakHit {
+    pub(crate) fn of_memory(hit: &NodeHit, valid_from: i64) -> Self {
+        let node = hit.node.clone();
+        Self {
+            id: node.id,
+            kind: "node",
+            content: node.content,
+            content_truncated: node.content_truncated,
+            at: time(valid_from),
+            role: None,
+            state: node.state,
+            project: node.project,
+            origin: node.origin,
+            score: hit.score.unwrap_or_default(),
+            weak: true,
+        }
+    }
+
+    pub(crate) fn of_turn(hit: TurnHit) -> Self {
+        Self {
+            id: hit.turn_id,
+            kind: "turn",
+            content: hit.text,
+            content_truncated: hit.content_truncated,
+            at: hit.observed_at,
+            role: Some(hit.role),
+            state: None,
+            project: hit.project,
+            origin: hit.origin,
+            score: hit.score,
+            weak: true,
         }
     }
 }

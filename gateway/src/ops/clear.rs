@@ -45,7 +45,7 @@ output! {
 impl Operation for ClearAll {
     type Output = Cleared;
     const TITLE: &str = "Erase everything";
-    const DESCRIPTION: &str = "Erase all memory for good.";
+    const DESCRIPTION: &str = "Permanently erase all memory.";
     const EFFECT: Effect = Effect::Destructive;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
@@ -56,7 +56,7 @@ impl Operation for ClearAll {
 impl Operation for ClearProject {
     type Output = Cleared;
     const TITLE: &str = "Erase a project";
-    const DESCRIPTION: &str = "Erase a project's memories, edges, transcripts, sessions for good.";
+    const DESCRIPTION: &str = "Permanently erase a project's data.";
     const EFFECT: Effect = Effect::Destructive;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
@@ -68,7 +68,7 @@ impl Operation for ClearProject {
 impl Operation for ClearSession {
     type Output = Cleared;
     const TITLE: &str = "Erase a session";
-    const DESCRIPTION: &str = "Erase a session's transcripts and the memories that rest on it alone.";
+    const DESCRIPTION: &str = "Erase a session's transcripts and the memories only they support.";
     const EFFECT: Effect = Effect::Destructive;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {

@@ -22,8 +22,8 @@ output! {
 impl Operation for DeleteNode {
     type Output = DeletedNode;
     const TITLE: &str = "Delete a memory";
-    const DESCRIPTION: &str = "Erase a memory for good: content, versions, aliases, evidence, links. To retire it but \
-                               keep its history, set valid_to with update_node.";
+    const DESCRIPTION: &str =
+        "Permanently erase a memory and its history. To retire it instead, set valid_to with update_node.";
     const EFFECT: Effect = Effect::Destructive;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {

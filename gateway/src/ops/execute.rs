@@ -1,8 +1,10 @@
 //! Runs an operation: authorisation, rate limit, arguments, the operation itself, the token budget, then the audit log.
 
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
 use axum::body::Body;
+use futures::FutureExt as _;
 use http::StatusCode;
 use parking_lot::Mutex;
 use serde_json::Value;
@@ -11,8 +13,8 @@ use uuid::Uuid;
 
 use super::context::{Context, Request, select_tenant};
 use super::operation::{Access, Entry};
-use super::{audited, registry};
-use crate::arguments::{FieldKind, Surface, fingerprint, normalize, validate};
+use super::{audited, handles, registry};
+use crate::arguments::{Arguments, FieldKind, Surface, fingerprint, normalize, validate};
 use crate::auth::Caller;
 use crate::cursor::{Left, Walk};
 use crate::fault::Fault;
@@ -37,7 +39,12 @@ pub(crate) async fn execute(
     request: impl Future<Output = Result<Request, Fault>>,
 ) -> Result<Response, Fault> {
     let mut named = None;
-    let result = Box::pin(run(app, caller, entry, request, &mut named)).await;
+    let running = AssertUnwindSafe(Box::pin(run(app, caller, entry, request, &mut named)));
+    let result = running.catch_unwind().await.unwrap_or_else(|_| {
+        tracing::error!(operation = entry.name, "a call panicked");
+        metrics::counter!("waggle_call_panics_total").increment(1);
+        Err(Fault::internal())
+    });
     let content = result.as_ref().map(|response| &response.content);
     audited::record(app, caller, entry, named, content);
     result
@@ -87,10 +94,7 @@ async fn run(
     }
     let now = app.clock.wall();
     let mut checked = validate(&entry.fields, surface, &arguments, now)?;
-    *named_id = ["node_id", "edge_id", "transcript_id"]
-        .into_iter()
-        .find_map(|field| Uuid::try_parse(checked.get(field)?.as_str()?).ok())
-        .map(Uuid::into_bytes);
+    *named_id = id_named_by(&checked);
     let fingerprint = fingerprint(entry.name, &entry.fields, &arguments);
     let deadline = Instant::now() + app.limits.call_time_default();
     let mut cx = Context {
@@ -113,6 +117,8 @@ async fn run(
         checked = validate(&entry.fields, surface, &arguments, walk.started)?;
         cx.walk = Some(walk);
     }
+    Box::pin(handles::resolve(&cx, &mut checked)).await?;
+    *named_id = id_named_by(&checked);
     let owner = app.cluster.owner_of(&caller.tenant);
     let index = match read_after {
         Some(read_at) => app.read_points.open(&read_at, cx.tenant(), owner)?,
@@ -140,6 +146,13 @@ async fn run(
         status: reply.status,
         file: reply.file,
     })
+}
+
+fn id_named_by(arguments: &Arguments) -> Option<[u8; 16]> {
+    ["node_id", "edge_id", "transcript_id"]
+        .into_iter()
+        .find_map(|field| Uuid::try_parse(arguments.get(field)?.as_str()?).ok())
+        .map(Uuid::into_bytes)
 }
 
 fn paginate(cx: &Context<'_>, answer: Answer, tokens: usize) -> Fitted {

@@ -88,7 +88,7 @@ output! {
 impl Operation for ImportBackup {
     type Output = BackupImported;
     const TITLE: &str = "Import";
-    const DESCRIPTION: &str = "Take a backup in; repeating it changes nothing.";
+    const DESCRIPTION: &str = "Import a backup; repeating it changes nothing.";
     const EFFECT: Effect = Effect::IdempotentWrite;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {

@@ -29,7 +29,7 @@ pub(super) struct FileArguments {
 impl Operation for ImportVault {
     type Output = VaultImported;
     const TITLE: &str = "Import Markdown";
-    const DESCRIPTION: &str = "Take the edits of a vault in.";
+    const DESCRIPTION: &str = "Import a vault's edits.";
     const EFFECT: Effect = Effect::IdempotentWrite;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {

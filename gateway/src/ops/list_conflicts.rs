@@ -2,7 +2,7 @@ use super::prelude::*;
 
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct ListConflicts {
-    /// Settled too
+    /// Resolved too
     include_resolved: bool,
     limit: Int<1, LIST_MAX, 25>,
     #[serde(flatten)]
@@ -33,7 +33,7 @@ output! {
 impl Operation for ListConflicts {
     type Output = Conflicts;
     const TITLE: &str = "Conflicts";
-    const DESCRIPTION: &str = "Contradictions and replacements to settle, newest first.";
+    const DESCRIPTION: &str = "Open contradictions and replacements, newest first.";
     const EFFECT: Effect = Effect::Read;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {

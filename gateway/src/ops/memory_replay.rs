@@ -75,7 +75,7 @@ output! {
 impl Operation for MemoryReplay {
     type Output = Replay;
     const TITLE: &str = "Replay transcripts";
-    const DESCRIPTION: &str = "The turns that a memory rests on, verbatim.";
+    const DESCRIPTION: &str = "A memory's source turns, or one turn, verbatim.";
     const EFFECT: Effect = Effect::Read;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {

@@ -27,6 +27,7 @@ mod get_related;
 mod get_stats;
 mod get_topics;
 mod graph_diff;
+mod handles;
 mod handoff;
 mod import_backup;
 mod import_file;

@@ -21,8 +21,9 @@ pub(super) struct PrimeContext {
     max_subqueries: Option<Int<0, 1000>>,
     #[schemars(extend("x-hidden" = true))]
     mode: Option<Text<CONTEXT_BYTES_MAX>>,
+    format: RecallFormat,
     #[serde(flatten)]
-    _paging: Paging,
+    paging: Paging,
 }
 
 output! {
@@ -34,6 +35,8 @@ output! {
         total_nodes_in_graph: u64,
         warnings?: Vec<String>,
         read_at?: String,
+        /// With `format: text`, the sections as lines; the lists are then empty.
+        text?: String,
         sections?: Vec<Section>,
         /// A memory that a section quotes has no `content` here.
         nodes: Vec<NodeHit>,
@@ -69,6 +72,7 @@ impl Operation for PrimeContext {
             query: self.query.0.clone(),
             include_evidence: self.include_evidence,
             shows_warnings: true,
+            excerpt_bytes: Some(self.paging.excerpt_bytes()),
             bounded,
             read_after_index,
         };
@@ -86,7 +90,12 @@ impl Operation for PrimeContext {
                 (summary(&found), found.empty_reason.clone(), found.hint.clone());
         }
         let passages = PassageFinder::new(&self.query.0);
-        let mut reply = Reply::with_items(output, cx.unseen(items(&found, &passages)));
+        let notes = [output.warnings.as_slice(), std::slice::from_ref(&output.hint)].concat();
+        let items = match self.format {
+            RecallFormat::Json => items(&found, &passages),
+            RecallFormat::Text => lines(&found, &cx.caller.principal),
+        };
+        let mut reply = Reply::with_items(output, cx.unseen(items));
         for link in &found.links {
             reply.attach(list!(Briefing.edges), link.into(), Needs::both(link));
         }
@@ -94,6 +103,9 @@ impl Operation for PrimeContext {
         reply.answer.read_stamp = found.read_at.map_or(0, |point| point.stamp);
         reply.answer.passages = passages;
         reply.answer.counts_as_use = true;
+        if self.format == RecallFormat::Text {
+            reply.answer.make_plain(&notes);
+        }
         Ok(reply)
     }
 }
@@ -161,4 +173,36 @@ fn items(found: &wire::PrimeReply, passages: &PassageFinder) -> Vec<Item> {
             .map(|turn| Item::new(list!(Briefing.replay_hits), turn.into(), &turn.turn_id)),
     );
     items
+}
+
+/// Every section's best line, then further lines and turns.
+fn lines(found: &wire::PrimeReply, reader: &str) -> Vec<Item> {
+    let lines = Lines { reader, weak: false };
+    let line_of = |line: &wire::PrimeItem| {
+        let mut memories = found.nodes.iter().filter_map(|hit| Some((hit, hit.memory.as_ref()?)));
+        match memories.find(|(_, memory)| memory.id == line.memory_id) {
+            Some((hit, memory)) => Some(lines.memory(hit, memory, &line.text)),
+            None => found
+                .quotes
+                .iter()
+                .find(|quote| quote.text == line.text)
+                .map(|quote| lines.turn(quote)),
+        }
+    };
+    let mut ranked = Vec::new();
+    for (number, section) in found.sections.iter().enumerate() {
+        for (rank, line) in section.items.iter().enumerate() {
+            // A node of the previous release sends no source for a quote.
+            let text = line_of(line).unwrap_or_else(|| line.text.replace(char::is_control, " "));
+            let mut item = Item::new(list!(Section.items), SectionLine::default(), &text).into_line(text);
+            (item.place, item.id) = (Place::Section(number), line.memory_id.as_slice().try_into().ok());
+            ranked.push((rank, item));
+        }
+    }
+    ranked.sort_by_key(|(rank, _)| *rank);
+    let turns = found.turns.iter().map(|turn| {
+        let item = Item::new(list!(Briefing.replay_hits), TurnHit::default(), &turn.turn_id);
+        item.into_line(lines.turn(turn))
+    });
+    ranked.into_iter().map(|(_, item)| item).chain(turns).collect()
 }

@@ -1,3 +1,5 @@
+use std::collections::BTreeMap;
+
 use waggle_memory::passage::PassageFinder;
 use wire::query_request::Mode;
 
@@ -35,8 +37,9 @@ pub(super) struct QueryGraph {
     strict_scope: bool,
     /// Why each hit
     explain: bool,
+    format: RecallFormat,
     #[serde(flatten)]
-    _paging: Paging,
+    paging: Paging,
 }
 
 #[derive(Clone, Copy, Deserialize, JsonSchema)]
@@ -70,11 +73,15 @@ output! {
         hint?: String,
         explain?: Option<RecallExplanation>,
         read_at?: String,
+        /// With `format: text`, one line for each hit; the lists are then empty.
+        text?: String,
         nodes: Vec<NodeHit>,
         edges: Vec<BriefEdge>,
         replay_hits: Vec<TurnHit>,
         fusion_hits?: Vec<RankedHit>,
         conflicts?: Vec<Conflict>,
+        /// In an empty response, up to three items that are nearest to the query.
+        closest?: Vec<WeakHit>,
     }
 
     pub(super) struct Interpretation {
@@ -108,8 +115,8 @@ output! {
 impl Operation for QueryGraph {
     type Output = Recall;
     const TITLE: &str = "Recall";
-    const DESCRIPTION: &str = "Recall memories and turns that answer a question. Search before answers that may depend \
-                               on earlier decisions, preferences or facts.";
+    const DESCRIPTION: &str =
+        "Find memories and turns. Use it before answers that may depend on earlier decisions, preferences or facts.";
     const EFFECT: Effect = Effect::Read;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
@@ -135,6 +142,7 @@ impl Operation for QueryGraph {
             strict_scope: self.strict_scope,
             explain: self.explain,
             shows_warnings: true,
+            excerpt_bytes: Some(self.paging.excerpt_bytes()),
             recorded_until: cx.first_page_stamp(),
             shown: cx
                 .walk
@@ -169,7 +177,11 @@ impl Operation for QueryGraph {
             (output.empty_reason, output.hint) = (found.empty_reason.clone(), found.hint.clone());
         }
         let passages = PassageFinder::new(&request.query);
-        let mut reply = Reply::with_items(output, cx.unseen(items(&found, &passages)));
+        let reader = (self.format == RecallFormat::Text).then_some(cx.caller.principal.as_str());
+        let notes = [output.warnings.as_slice(), std::slice::from_ref(&output.hint)].concat();
+        let mut items = cx.unseen(items(&found, &passages, reader));
+        items.extend(closest(&found, &passages, reader));
+        let mut reply = Reply::with_items(output, items);
         if let Some(walk) = &cx.walk {
             keep_at_most(&mut reply.answer.items, walk.left);
         }
@@ -181,14 +193,19 @@ impl Operation for QueryGraph {
         }
         reply.answer.read_stamp = found.read_at.map_or(0, |point| point.stamp);
         reply.answer.passages = passages;
-        reply.answer.counts_as_use = true;
+        reply.answer.counts_as_use = found.closest.is_empty();
+        reply.answer.is_best_effort = !found.closest.is_empty();
+        if reader.is_some() {
+            reply.answer.make_plain(&notes);
+        }
         Ok(reply)
     }
 }
 
 /// Turns take their positions in the ranking. Memories fill the others in the node's order, which keeps the two sides of
-/// a conflict together. Unranked hits, such as supporting memories, come last.
-fn items(found: &wire::QueryReply, passages: &PassageFinder) -> Vec<Item> {
+/// a conflict together. Unranked hits, such as supporting memories, come last. With a `reader`, the items are lines.
+fn items(found: &wire::QueryReply, passages: &PassageFinder, reader: Option<&str>) -> Vec<Item> {
+    let lines = reader.map(|reader| Lines { reader, weak: false });
     let ranked = |mut item: Item, is_turn: bool, hit_id: &[u8]| {
         item.hash = wire::short_hash(is_turn, hit_id);
         item.count = if is_turn { Count::Turn } else { Count::Node };
@@ -209,29 +226,88 @@ fn items(found: &wire::QueryReply, passages: &PassageFinder) -> Vec<Item> {
         };
         (rank, item.with(list!(Recall.fusion_hits), row))
     };
-    let mut items = Vec::new();
+    // A memory that a turn quotes lends that turn's line its handle, and follows it without a line of its own.
+    let mut quoted: BTreeMap<&[u8], (&[u8], Item)> = BTreeMap::new();
+    let mut items: Vec<Vec<Item>> = Vec::new();
     for (hit, memory) in found.nodes.iter().filter_map(|hit| Some((hit, hit.memory.as_ref()?))) {
-        let item = Item::memory(list!(Recall.nodes), NodeHit::new(hit, memory, passages), &memory.id);
-        items.push(ranked(item, false, &memory.id).1);
+        let value = NodeHit::new(hit, memory, passages);
+        let line = lines
+            .as_ref()
+            .map(|lines| lines.memory(hit, memory, &value.node.content));
+        let item = ranked(Item::memory(list!(Recall.nodes), value, &memory.id), false, &memory.id).1;
+        let turn = quoting_turn(hit, memory, &found.turns).filter(|turn| !quoted.contains_key(turn));
+        items.push(match (line, turn) {
+            (Some(_), Some(turn)) => {
+                quoted.insert(turn, (&memory.id, item.into_line(String::new())));
+                Vec::new()
+            }
+            (Some(line), None) => vec![item.into_line(line)],
+            (None, _) => vec![item],
+        });
     }
-    let turn = |hit: &wire::TurnHit| {
-        let mut value = TurnHit::from(hit);
-        // A turn that accompanies a memory must not push the other hits off the page.
-        if hit.text.len() > BRIEF_CONTENT_BYTES && found.nodes.iter().any(|node| node.turn_ids.contains(&hit.turn_id)) {
-            (value.text, value.content_truncated) = (passages.excerpt(&hit.text, BRIEF_CONTENT_BYTES), true);
-        }
-        ranked(
-            Item::new(list!(Recall.replay_hits), value, &hit.turn_id),
-            true,
-            &hit.turn_id,
-        )
+    let exchange = |sides: &[wire::TurnHit]| {
+        let memory_of = |side: &wire::TurnHit| quoted.get(side.turn_id.as_slice());
+        let item = Item::new(list!(Recall.replay_hits), (&sides[0]).into(), &sides[0].turn_id);
+        let (rank, item) = ranked(item, true, &sides[0].turn_id);
+        let item = match &lines {
+            Some(lines) => {
+                let mut sides: Vec<&wire::TurnHit> = sides.iter().collect();
+                sides.sort_by_key(|side| side.turn_index);
+                let line = |side: &wire::TurnHit| match memory_of(side) {
+                    Some((id, _)) => lines.turn_as(id, side),
+                    None => lines.turn(side),
+                };
+                let texts: Vec<String> = sides.into_iter().map(line).collect();
+                item.into_line(texts.join("\n"))
+            }
+            None => sides[1..]
+                .iter()
+                .fold(item, |item, other| item.with(list!(Recall.replay_hits), other.into())),
+        };
+        let memories = sides.iter().filter_map(memory_of).map(|(_, item)| item.clone());
+        (rank, [item].into_iter().chain(memories).collect())
     };
-    let mut turns: Vec<_> = found.turns.iter().map(turn).collect();
+    let mut turns: Vec<(usize, Vec<Item>)> = found.turns.chunk_by(|_, next| next.context).map(exchange).collect();
     turns.sort_by_key(|(rank, _)| *rank);
     for (rank, item) in turns {
         items.insert(rank.min(items.len()), item);
     }
-    items
+    items.into_iter().flatten().collect()
+}
+
+/// The turn of the result that contains a memory word for word, if the memory has nothing to add to it.
+fn quoting_turn<'a>(hit: &wire::NodeHit, memory: &wire::Memory, turns: &'a [wire::TurnHit]) -> Option<&'a [u8]> {
+    let quotes = |turn: &&wire::TurnHit| hit.turn_ids.contains(&turn.turn_id) && turn.text.contains(&memory.content);
+    let turn = turns.iter().find(quotes)?;
+    (memory.state == "current" && memory.conflicts.is_empty()).then_some(turn.turn_id.as_slice())
+}
+
+/// They are no hits, so showing them does not count as use.
+fn closest(found: &wire::QueryReply, passages: &PassageFinder, reader: Option<&str>) -> Vec<Item> {
+    let lines = reader.map(|reader| Lines { reader, weak: true });
+    let item = |weak: &wire::WeakHit| {
+        let (value, line) = match (&weak.node, &weak.turn) {
+            (Some(hit), _) => {
+                let memory = hit.memory.as_ref()?;
+                let value = WeakHit::of_memory(&NodeHit::new(hit, memory, passages), memory.valid_from);
+                let line = lines.as_ref().map(|lines| lines.memory(hit, memory, &value.content));
+                (value, line)
+            }
+            (None, turn) => {
+                let hit = turn.as_ref()?;
+                (
+                    WeakHit::of_turn(hit.into()),
+                    lines.as_ref().map(|lines| lines.turn(hit)),
+                )
+            }
+        };
+        let item = match weak.node.as_ref().and_then(|hit| hit.memory.as_ref()) {
+            Some(memory) => Item::memory(list!(Recall.closest), value, &memory.id),
+            None => Item::new(list!(Recall.closest), value.clone(), &value.id),
+        };
+        Some(line.into_iter().fold(item, Item::into_line))
+    };
+    found.closest.iter().filter_map(item).collect()
 }
 
 /// `max_nodes` holds across pages, although the node fills every page up to it.

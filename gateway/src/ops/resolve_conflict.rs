@@ -4,7 +4,7 @@ use super::prelude::*;
 pub(super) struct ResolveConflict {
     /// Conflict edge
     edge_id: Id,
-    /// The end that holds
+    /// The memory that stays
     winner: Option<Id>,
     /// Why
     resolution_note: OptionalText<NOTE_BYTES_MAX>,
@@ -27,9 +27,8 @@ output! {
 
 impl Operation for ResolveConflict {
     type Output = Resolved;
-    const TITLE: &str = "Settle a conflict";
-    const DESCRIPTION: &str =
-        "Settle a contradicts or updates edge: the winner stays, the other is closed; without winner both stay.";
+    const TITLE: &str = "Resolve a conflict";
+    const DESCRIPTION: &str = "Resolve a conflict: the winner stays, the other is closed; without winner both stay.";
     const EFFECT: Effect = Effect::IdempotentWrite;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {

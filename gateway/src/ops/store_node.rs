@@ -20,7 +20,7 @@ pub(super) struct StoreNode {
     metadata: Option<Metadata>,
     /// Source turn
     transcript: Option<Text<MESSAGE_BYTES_MAX>>,
-    /// First byte of transcript that it rests on
+    /// First byte of its evidence in the turn
     #[schemars(extend("x-hidden" = true))]
     span_start: Option<u32>,
     /// One past the last byte
@@ -30,9 +30,9 @@ pub(super) struct StoreNode {
 
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct Validity {
-    /// Holds from
+    /// Valid from
     valid_from: Option<Time>,
-    /// Holds until
+    /// Valid until
     valid_to: Option<Time>,
 }
 

@@ -33,8 +33,7 @@ output! {
 impl Operation for UpdateNode {
     type Output = Updated;
     const TITLE: &str = "Correct a memory";
-    const DESCRIPTION: &str = "Change content, label, tags or validity of a memory; the old version and wording are \
-                               kept. Set valid_to to retire it.";
+    const DESCRIPTION: &str = "Change a memory; earlier versions are kept. Set valid_to to retire it.";
     const EFFECT: Effect = Effect::Write;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {

@@ -8,6 +8,7 @@ use waggle_config::limits::RPC_BYTES_MAX;
 use waggle_proto::wire::approval_service_client::ApprovalServiceClient;
 use waggle_proto::wire::audit_service_client::AuditServiceClient;
 use waggle_proto::wire::erasure_service_client::ErasureServiceClient;
+use waggle_proto::wire::handle_service_client::HandleServiceClient;
 use waggle_proto::wire::history_service_client::HistoryServiceClient;
 use waggle_proto::wire::hook_service_client::HookServiceClient;
 use waggle_proto::wire::insight_service_client::InsightServiceClient;
@@ -98,6 +99,9 @@ tenant_rpcs! {
         list_conflicts(ListConflictsRequest) -> ListConflictsReply;
         split_alias(SplitAliasRequest) -> SplitAliasReply;
         timeline(TimelineRequest) -> TimelineReply;
+    }
+    HandleServiceClient {
+        resolve_handles(ResolveHandlesRequest) -> ResolveHandlesReply;
     }
     HookServiceClient {
         prepare_write(PrepareWriteRequest) -> PrepareWriteReply;

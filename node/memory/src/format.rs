@@ -19,6 +19,8 @@ impl FormatVersion {
     pub const FIRST: Self = Self(1);
     /// Adds replicated policies and federation.
     pub const SECOND: Self = Self(2);
+    /// A statement never closes a later one, and a stored vector can gain rows in place.
+    pub const THIRD: Self = Self(3);
 }
 
 impl fmt::Display for FormatVersion {
@@ -41,7 +43,7 @@ impl FormatRange {
     /// earliest, so that neighbouring releases work together.
     pub const SUPPORTED: Self = Self {
         lowest: FormatVersion::FIRST,
-        highest: FormatVersion::SECOND,
+        highest: FormatVersion::THIRD,
     };
     /// Of a node from before ranges were told.
     pub const FIRST: Self = Self {

@@ -4,6 +4,7 @@
 //! the same entries give the same state on every replica.
 
 pub mod encoding;
+pub mod handle;
 pub mod id;
 pub mod kind;
 pub mod time;
@@ -35,6 +36,7 @@ pub mod outcome;
 pub mod tables;
 
 pub mod apply;
+mod chronology;
 pub mod handoff;
 pub mod invariant;
 

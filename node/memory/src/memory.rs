@@ -278,7 +278,8 @@ pub struct Vector {
     pub model: String,
     /// The 32 bits of the scale: component i is `components[i] * scale`.
     pub scale_bits: u32,
-    /// One signed byte a dimension. From format 2 on, the row of a long memory is followed by one for each passage.
+    /// One signed byte a dimension. From format 2 on, the row of the whole text is followed by one for each passage of
+    /// a long memory, or for each sentence of a user's message.
     pub components: Vec<i8>,
 }
 

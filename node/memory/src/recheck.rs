@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::chronology;
 use crate::id::{LinkId, MemoryId, Principal, TenantId};
 use crate::kind::Modality;
 use crate::link::Link;
@@ -78,8 +79,17 @@ impl Recheck {
 
     fn wrong_closing(&self, link: &Link) -> Option<Finding> {
         let source = self.memories.get(&link.source)?;
-        let closed = &self.memories.get(&link.target)?.memory;
-        if closed.superseded_by != Some(link.source) || !closes(&read_legacy_statement(&input_of(source)), closed) {
+        let target = self.memories.get(&link.target)?;
+        let closed = &target.memory;
+        // The closing itself is the last change of the closed memory, and no assertion of it.
+        let asserted = last_asserted(target, closed.recorded_at);
+        let is_earlier = |other: &MemoryRecord| {
+            let said = last_asserted(other, other.memory.updated_at);
+            chronology::precedes(said, link.created_at.max(other.memory.recorded_at), asserted)
+        };
+        if closed.superseded_by != Some(link.source)
+            || !(is_earlier(source) || closes(&read_legacy_statement(&input_of(source)), closed))
+        {
             return None;
         }
         // A real change may have followed the wrong one and found the memory closed already.
@@ -87,6 +97,7 @@ impl Recheck {
             let memory = &other.memory;
             (memory.id == link.source || memory.recorded_at >= link.created_at)
                 && closes(&memory.statement, closed)
+                && !is_earlier(other)
                 && memory.scope.project_key() == closed.scope.project_key()
                 && closes(&read_statement(&input_of(other)), closed)
         });
@@ -115,6 +126,14 @@ fn finding(memory: &Memory, statement: &str, link: Option<LinkId>) -> Finding {
         statement: statement.to_owned(),
         link,
     }
+}
+
+fn last_asserted(record: &MemoryRecord, edited_at: Millis) -> Millis {
+    let memory = Memory {
+        updated_at: edited_at,
+        ..record.memory.clone()
+    };
+    chronology::last_asserted(&memory, record.evidence.iter().map(|(_, evidence)| evidence))
 }
 
 fn closes(statement: &Statement, memory: &Memory) -> bool {

@@ -130,7 +130,6 @@ impl Reader {
         const FORMER: &[&str] = &[
             "previously",
             "formerly",
-            "used to",
             "the old",
             "before that",
             "the previous",
@@ -149,6 +148,26 @@ impl Reader {
             "the original",
             "the initial",
             "in the beginning",
+            "at the beginning",
+            "at the very beginning",
+            "at the outset",
+            "at the start",
+            "at the very start",
+            "to begin with",
+            "to start with",
+            "start out",
+            "started out",
+            "earliest",
+            "very first",
+            "when we started",
+            "when we began",
+            "when we first",
+            "when i started",
+            "when i first",
+            "when it started",
+            "when it first",
+            "used to",
+            "use to",
         ];
         const LATEST: &[&str] = &[
             "latest",
@@ -188,12 +207,12 @@ impl Reader {
                 return self.understood(at, taken);
             }
         }
-        if let Some(taken) = longest(self, OLDEST) {
+        if let Some(taken) = longest(self, OLDEST).filter(|taken| self.looks_back(at, *taken)) {
             self.intent.include_closed = true;
             self.order(TimeOrder::Oldest);
             return self.understood(at, taken);
         }
-        if let Some(taken) = longest(self, FORMER) {
+        if let Some(taken) = longest(self, FORMER).filter(|_| self.length(at + 2, false).is_none()) {
             self.intent.include_closed = true;
             self.order(TimeOrder::Former);
             return self.understood(at, taken);
@@ -211,6 +230,23 @@ impl Reader {
             return self.understood(at, taken);
         }
         0
+    }
+
+    /// Rules out the other senses of a phrase: "is used to sign", "what do we use to sign", "at the start of a sprint".
+    fn looks_back(&self, at: usize, taken: usize) -> bool {
+        let before = |words| (0..at).rev().take(6).any(|i| is_in(words, self.word(i)));
+        match self.word(at) {
+            "used" => !before(list!("is are be been being get gets got")) || self.word(at + 2) == "be",
+            "use" => before(list!("did")) && !self.is_object_question(at),
+            "at" | "in" => self.word(at + taken) != "of" || self.word(at + 1) == "first",
+            _ => true,
+        }
+    }
+
+    /// In "what did we use to sign releases", "use" has "what" as its object. "What did it use to cost?" ends with its verb.
+    fn is_object_question(&self, at: usize) -> bool {
+        let has_own_object = !matches!(self.word(at + 3), "" | "for" | "at" | "in" | "on" | "per" | "before");
+        matches!(self.word(0), "what" | "which") && has_own_object && self.word(at + 2) != "be"
     }
 
     /// First and last day of the date at `at`, looking back, and how many tokens it takes.
@@ -259,6 +295,35 @@ impl Reader {
         STRETCHES.contains(&singular) || singular == "sunday"
     }
 
+    /// The length of time at `at`, and how many tokens it takes. With `bare`, a unit alone counts once.
+    fn length(&self, at: usize, bare: bool) -> Option<(i64, usize)> {
+        if let Some(amount) = quantity(&self.tokens, at).filter(|amount| amount.has_unit) {
+            let (count, unit) = amount.key.strip_prefix("q:")?.split_once(' ')?;
+            let each = match unit {
+                "ms" => 1,
+                "month" => 30 * Millis::DAY,
+                _ => return None,
+            };
+            return Some((count.parse::<i64>().ok()?.checked_mul(each)?, amount.taken));
+        }
+        let (count, taken) = match (self.word(at), self.word(at + 1)) {
+            ("few" | "several", _) => (5, 1),
+            ("couple", next) => (3, 1 + usize::from(next == "of")),
+            (unit, _) if bare || unit == "fortnight" => (1, 0),
+            _ => return None,
+        };
+        let days = match self.word(at + taken).trim_end_matches('s') {
+            "day" => 1,
+            "week" => 7,
+            "fortnight" => 14,
+            "month" => 31,
+            "quarter" => 92,
+            "year" => 366,
+            _ => return None,
+        };
+        Some((count * days * Millis::DAY, taken + 1))
+    }
+
     fn period(&mut self, at: usize) -> Option<usize> {
         const ALWAYS: Option<Millis> = Some(Millis(i64::MAX));
         const EVER: Option<Millis> = Some(Millis(i64::MIN));
@@ -271,24 +336,15 @@ impl Reader {
             }
             word @ ("this" | "last" | "past" | "previous") => {
                 let unit = self.word(at + 1).to_owned();
-                if matches!(unit.as_str(), "week" | "month" | "quarter" | "year") {
+                if word != "past" && matches!(unit.as_str(), "week" | "month" | "quarter" | "year") {
                     let (first, last) = calendar_period(self.today?, &unit, if word == "this" { 0 } else { -1 })?;
                     self.set(start_of(first), after(last))?;
                     return Some(2);
                 }
-                // "last 7 days", "past two weeks"
-                if !matches!(word, "last" | "past") {
-                    return None;
-                }
-                let amount = quantity(&self.tokens, at + 1)?;
-                let (count, unit) = amount.key.strip_prefix("q:")?.split_once(' ')?;
-                let millis = match unit {
-                    "ms" => count.parse::<i64>().ok()?,
-                    "month" => count.parse::<i64>().ok()?.checked_mul(30 * Millis::DAY)?,
-                    _ => return None,
-                };
+                // "last 7 days", "past two weeks", "the past month": up to now.
+                let (millis, taken) = self.length(at + 1, word == "past").filter(|_| word != "this")?;
                 self.set(Some(self.now.plus(millis.checked_neg()?)), Some(self.now.plus(1)))?;
-                Some(1 + amount.taken)
+                Some(1 + taken)
             }
             "since" => {
                 let (first, _, taken) = self.date(at + 1)?;
@@ -392,6 +448,10 @@ mod tests {
             ("this year", "2027-01-01..2028-01-01"),
             ("changes in the last 7 days", "2027-02-03..2027-02-10"),
             ("the past two weeks", "2027-01-27..2027-02-10"),
+            ("the previous fourteen days", "2027-01-27..2027-02-10"),
+            ("the last fortnight", "2027-01-27..2027-02-10"),
+            ("this past week", "2027-02-03..2027-02-10"),
+            ("the last few days", "2027-02-05..2027-02-10"),
             ("since January", "2027-01-01..*"),
             ("after 2027-01-15", "2027-01-16..*"),
             ("before March 2026", "*..2026-03-01"),

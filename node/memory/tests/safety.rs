@@ -353,3 +353,87 @@ fn a_manual_merge_is_not_reported() {
     shard.run(Command::Canonicalize(command));
     assert!(shard.findings().is_empty());
 }
+
+const USES: &str = "We use Redis for sessions";
+const SWITCHED: &str = "We switched from Redis to Memcached for sessions";
+
+impl Shard {
+    fn of_format(format: u32) -> Self {
+        let mut shard = Self::new();
+        shard.run(Command::ActivateFormat(waggle_memory::format::FormatVersion(format)));
+        shard
+    }
+
+    fn said(&mut self, content: &str, days_ago: i64) -> MemoryId {
+        let (mut memory, at) = (self.draft(content), self.now.plus(-days_ago * Millis::DAY));
+        (memory.default_valid_from, memory.evidence.observed_at) = (Some(at), Some(at));
+        self.remember(memory)
+    }
+}
+
+#[test]
+fn a_statement_closes_only_earlier_ones_in_whatever_order_they_arrive() {
+    for (uses_ago, switched_ago) in [(0, 700), (1, 2), (2, 1), (700, 0)] {
+        for change_arrives_first in [false, true] {
+            let mut shard = Shard::of_format(3);
+            let first = change_arrives_first.then(|| shard.said(SWITCHED, switched_ago));
+            let uses = shard.said(USES, uses_ago);
+            let change = first.unwrap_or_else(|| shard.said(SWITCHED, switched_ago));
+            let case = format!("{uses_ago} {switched_ago} {change_arrives_first}");
+            let (memory, changed_at) = (
+                shard.rows().memory(uses).unwrap(),
+                shard.rows().memory(change).unwrap().valid_from,
+            );
+            if uses_ago > switched_ago {
+                let ended = memory.valid_to.expect(&case);
+                assert!(
+                    (ended.0 - changed_at.0).abs() < 5_000,
+                    "{case}: it ends when the change was said"
+                );
+            } else {
+                assert_eq!((memory.valid_to, memory.open_conflict_count), (None, 1), "{case}");
+                assert!(!shard.rows().is_updated(uses), "{case}");
+            }
+            assert!(!shard.is_closed(change) && shard.findings().is_empty(), "{case}");
+        }
+    }
+}
+
+#[test]
+fn a_repeated_statement_counts_from_its_last_time() {
+    let mut shard = Shard::of_format(3);
+    let uses = shard.said(USES, 900);
+    assert_eq!(shard.said(USES, 5), uses);
+    shard.said(SWITCHED, 400);
+    assert!(!shard.is_closed(uses));
+}
+
+#[test]
+fn format_2_closes_by_arrival_and_recheck_finds_it() {
+    let mut shard = Shard::of_format(2);
+    let uses = shard.said(USES, 0);
+    shard.said(SWITCHED, 700);
+    assert!(shard.is_closed(uses));
+    let findings = shard.findings();
+    assert_eq!(
+        findings.iter().map(|finding| finding.memory).collect::<Vec<_>>(),
+        [uses]
+    );
+}
+
+#[test]
+fn a_history_that_arrives_newest_first_leaves_only_the_newest_current() {
+    let mut shard = Shard::of_format(3);
+    let newest = shard.said("We switched from Memcached to Valkey for sessions", 100);
+    let ids = [newest, shard.said(SWITCHED, 400), shard.said(USES, 900)];
+    assert_eq!(ids.map(|id| shard.is_closed(id)), [false, true, true]);
+}
+
+#[test]
+fn a_change_that_is_taken_back_opens_no_conflict() {
+    let mut shard = Shard::of_format(3);
+    let uses = shard.said(USES, 2);
+    shard.said("We dropped Redis for sessions, just kidding", 1);
+    let memory = shard.rows().memory(uses).unwrap();
+    assert_eq!((memory.valid_to, memory.open_conflict_count), (None, 0));
+}

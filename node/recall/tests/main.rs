@@ -1,8 +1,12 @@
 //! The integration tests of this crate, linked as one binary.
 
+mod analysers;
+mod any_text;
 mod golden_encoder;
 mod golden_reranker;
 mod index_cache;
 mod index_equals_rebuild;
 mod index_large;
 mod index_search;
+mod pipeline;
+mod tenant;

@@ -24,7 +24,7 @@ use crate::indexing::IndexObserver;
 use crate::rpc::KeptFiles;
 use crate::steady_time::SteadyTime;
 
-/// Texts embedded for one AttachVectors, or more if the last memory has passages.
+/// Texts embedded for one AttachVectors, or more if the last item has several.
 const LATE_BATCH: usize = 32;
 /// How long the encoder is left alone after it took nothing.
 const LATE_EVERY: Duration = Duration::from_millis(500);
@@ -222,7 +222,9 @@ fn waiting_texts(engine: &Engine, rows: TenantRows<'_>) -> Vec<(Item, u32, Vec<S
                     passages::texts(engine, &memory.label, &memory.content),
                 )
             }),
-            Item::Turn(id) => rows.turn(id).map(|turn| (0, vec![turn.text])),
+            Item::Turn(id) => rows
+                .turn(id)
+                .map(|turn| (0, passages::turn_texts(engine, turn.role, &turn.text))),
         };
         let (version, texts) = found.unwrap_or((0, vec![String::new()]));
         count += texts.len();

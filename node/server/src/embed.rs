@@ -2,15 +2,18 @@
 
 mod endpoint;
 pub(crate) mod passages;
+pub(crate) mod sentences;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use waggle_config::limits::ENCODER_QUEUE_MAX;
 use waggle_memory::id::TenantId;
 use waggle_memory::memory::{Vector, VectorDraft};
+use waggle_recall::cache::Home;
 use waggle_recall::encoder::folder::ModelFolder;
 use waggle_recall::encoder::{self, DIMENSIONS, Encoder, EncoderPool, KernelChoice, Priority};
 
@@ -34,6 +37,8 @@ pub(crate) struct Embedder {
     wait_max: Duration,
     /// Stored texts that wait for their vectors, as last counted.
     awaiting: Arc<AtomicU64>,
+    /// Tenants with turns that lack their sentence vectors, as loading an index found them.
+    pub(crate) without_sentences: Arc<Mutex<BTreeSet<Home>>>,
     /// Keyed by tenant, so that response times reveal nothing about another tenant's text.
     quotes: moka::sync::Cache<(TenantId, blake3::Hash), Vector>,
 }
@@ -97,6 +102,7 @@ impl Embedder {
             kernel: String::new(),
             wait_max,
             awaiting: Arc::default(),
+            without_sentences: Arc::default(),
             quotes: moka::sync::Cache::builder()
                 .max_capacity(QUOTES_MAX)
                 .time_to_live(QUOTES_TTL)

@@ -206,7 +206,7 @@ impl Engine {
         });
         match done.await {
             Ok(result) => result,
-            Err(failed) => Err(CallError::halted("run a read", &failed)),
+            Err(failed) => Err(CallError::of_task("run a read", &failed)),
         }
     }
 

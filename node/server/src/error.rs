@@ -1,8 +1,10 @@
 //! What went wrong, in the four families that tell the caller what to do, as a gRPC status whose details carry the
 //! stable code.
 
+use std::panic::AssertUnwindSafe;
 use std::time::Duration;
 
+use futures::FutureExt as _;
 use prost::Message as _;
 use tonic::{Code, Status};
 use waggle_memory::outcome::Rejection;
@@ -159,6 +161,23 @@ impl CallError {
         }
     }
 
+    /// A panic outside apply. It changed no replicated state, so it fails this call and no other, and is not retried.
+    pub(crate) fn panicked(context: &str) -> Self {
+        tracing::error!(context, "a call panicked");
+        metrics::counter!("waggle_call_panics_total").increment(1);
+        let message = "an internal error ended this call; other calls are not affected. Report it with the request id";
+        Self::new(Code::Internal, Family::Rejected, "internal_error", message)
+    }
+
+    /// A blocking task that returned nothing: it panicked, or the node is stopping.
+    pub(crate) fn of_task(context: &str, failed: &tokio::task::JoinError) -> Self {
+        if failed.is_panic() {
+            Self::panicked(context)
+        } else {
+            Self::not_leader(0)
+        }
+    }
+
     /// A fault of this node: the caller learns that it is one, the log has the rest.
     pub(crate) fn halted(context: &str, fault: &dyn std::fmt::Display) -> Self {
         tracing::error!(%fault, "{context}");
@@ -169,6 +188,12 @@ impl CallError {
             "this node cannot read its data; an operator is needed",
         )
     }
+}
+
+/// Runs a call, and turns its panic into an error.
+pub(crate) async fn caught<T>(context: &str, call: impl Future<Output = Result<T, CallError>>) -> Result<T, CallError> {
+    let result = AssertUnwindSafe(call).catch_unwind().await;
+    result.unwrap_or_else(|_| Err(CallError::panicked(context)))
 }
 
 fn millis(duration: Duration) -> u64 {
@@ -245,6 +270,23 @@ impl From<ProposeError> for CallError {
                 error.detail.retry_after_ms = 1_000;
                 error
             }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_panic_is_an_internal_error_that_is_not_retried() {
+        let in_call = caught::<()>("test", async { panic!("in a call") }).await.unwrap_err();
+        let failed = tokio::task::spawn_blocking(|| panic!("in a read")).await.unwrap_err();
+        for error in [in_call, CallError::of_task("test", &failed)] {
+            assert_eq!(
+                (error.detail.code.as_str(), error.detail.family()),
+                ("internal_error", Family::Rejected)
+            );
         }
     }
 }

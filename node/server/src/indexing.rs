@@ -1,13 +1,13 @@
 //! Between the applied state and the recall indexes: tells them what each applied entry changed, and reads whole tenants
 //! and single items for who asks.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 use waggle_memory::id::{MemoryId, TenantId, TurnId};
-use waggle_memory::memory::{Evidence, Memory};
+use waggle_memory::memory::{Evidence, Memory, Vector};
 use waggle_memory::meta::ShardId;
 use waggle_memory::moving::Unit;
 use waggle_memory::outcome::Effects;
@@ -28,6 +28,8 @@ pub(crate) struct RowSource<'a> {
     shard: ShardId,
     /// Namespaces of projects, by key: every turn asks for its project's.
     namespaces: RefCell<BTreeMap<String, String>>,
+    /// Whether a user's message was read that lacks its sentence vectors.
+    pub(crate) lacks_sentences: Cell<bool>,
 }
 
 impl<'a> RowSource<'a> {
@@ -36,6 +38,14 @@ impl<'a> RowSource<'a> {
             database,
             shard,
             namespaces: RefCell::default(),
+            lacks_sentences: Cell::new(false),
+        }
+    }
+
+    fn note_missing_sentences(&self, turn: &Turn, document: &Document) {
+        let lacks = |vector: &Vector| crate::embed::sentences::are_missing(turn, vector);
+        if !self.lacks_sentences.get() && document.vector.as_ref().is_some_and(lacks) {
+            self.lacks_sentences.set(true);
         }
     }
 
@@ -111,7 +121,11 @@ impl RowSource<'_> {
             let rows = TenantRows::new(tables, tenant);
             let turns_after = |after: Option<TurnId>| {
                 let turns = rows.turns_after(after, limit);
-                with_vectors(rows, turns.iter().map(|turn| self.of_turn(rows, turn)).collect())
+                let documents = with_vectors(rows, turns.iter().map(|turn| self.of_turn(rows, turn)).collect());
+                for (turn, document) in turns.iter().zip(&documents) {
+                    self.note_missing_sentences(turn, document);
+                }
+                documents
             };
             let memories_after = |after: Option<MemoryId>| {
                 let memories = rows.memories_after(after, limit);

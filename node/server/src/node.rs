@@ -23,6 +23,7 @@ use waggle_proto::wire::audit_service_server::AuditServiceServer;
 use waggle_proto::wire::backup_service_server::BackupServiceServer;
 use waggle_proto::wire::cluster_service_server::ClusterServiceServer;
 use waggle_proto::wire::erasure_service_server::ErasureServiceServer;
+use waggle_proto::wire::handle_service_server::HandleServiceServer;
 use waggle_proto::wire::history_service_server::HistoryServiceServer;
 use waggle_proto::wire::hook_service_server::HookServiceServer;
 use waggle_proto::wire::insight_service_server::InsightServiceServer;
@@ -232,6 +233,7 @@ impl Node {
         let reembed = crate::reembed::is_needed(&engine.options.embedding, &cluster_dir);
         let tasks = vec![
             owned(crate::reembed::run(Arc::clone(&engine), reembed, stop.clone())),
+            owned(crate::embed::sentences::backfill(Arc::clone(&engine), stop.clone())),
             owned(Arc::clone(&site).run(stop.clone())),
             owned(crate::transcripts::sweep_periodically(
                 Arc::clone(&engine),
@@ -323,6 +325,7 @@ impl Node {
         let insight = InsightCalls { engine: engine() };
         let history = HistoryCalls { engine: engine() };
         let hooks = MemoryCalls { engine: engine() };
+        let handles = MemoryCalls { engine: engine() };
         let quotas = crate::quotas::QuotaCalls { engine: engine() };
         let approvals = crate::approvals::ApprovalCalls { engine: engine() };
         let meta = MetaCalls {
@@ -342,6 +345,7 @@ impl Node {
             .add_service(limited!(BackupServiceServer, backup, MESSAGE_BYTES_MAX))
             .add_service(limited!(AuditServiceServer, audit, MESSAGE_BYTES_MAX))
             .add_service(limited!(InsightServiceServer, insight, MESSAGE_BYTES_MAX))
+            .add_service(limited!(HandleServiceServer, handles, MESSAGE_BYTES_MAX))
             .add_service(limited!(HookServiceServer, hooks, MESSAGE_BYTES_MAX))
             .add_service(limited!(QuotaServiceServer, quotas, MESSAGE_BYTES_MAX))
             .add_service(limited!(ApprovalServiceServer, approvals, MESSAGE_BYTES_MAX))

@@ -10,6 +10,7 @@ mod delete;
 mod diff;
 mod duplicates;
 mod feed;
+mod handles;
 mod handoff;
 mod history;
 mod hits;
@@ -27,13 +28,11 @@ mod replay;
 mod resolve;
 mod scoped;
 mod scopes;
-mod source_turns;
 mod split_alias;
 mod stats;
 mod store_link;
 pub(crate) mod store_memory;
 mod tenant_count;
-mod time_order;
 mod timeline;
 mod topics;
 mod transcripts;
@@ -41,13 +40,13 @@ mod transfer;
 mod update;
 mod update_link;
 mod views;
-mod within;
 
 use std::sync::Arc;
 
 use tonic::{Request, Response, Status};
 use waggle_memory::meta::ShardId;
 use waggle_proto::rests_on;
+use waggle_proto::wire::handle_service_server::HandleService;
 use waggle_proto::wire::history_service_server::HistoryService;
 use waggle_proto::wire::hook_service_server::HookService;
 use waggle_proto::wire::insight_service_server::InsightService;
@@ -68,7 +67,6 @@ use crate::engine::Engine;
 pub(crate) use backup::BackupCalls;
 pub(crate) use cluster::ClusterCalls;
 pub(crate) use meta::MetaCalls;
-use query::rerank as reranked_query;
 pub(crate) use tenant_count::TenantCount;
 pub(crate) use topics::TopicCache;
 pub(crate) use transfer::TransferCalls;
@@ -101,7 +99,7 @@ macro_rules! calls {
                     let started = self.engine.clock.monotonic();
                     let shard = request.get_ref().context.as_ref().map(|context| ShardId(context.shard));
                     let (request, masked) = crate::redaction::apply(&self.engine, request.into_inner()).await?;
-                    let result = $module::handle(&self.engine, request).await;
+                    let result = crate::error::caught(stringify!($name), $module::handle(&self.engine, request)).await;
                     let spent = self.engine.clock.monotonic().saturating_sub(started);
                     metrics::histogram!("waggle_node_call_duration_seconds", "call" => stringify!($name))
                         .record(spent.as_secs_f64());
@@ -126,7 +124,7 @@ calls! {
     update_memory(UpdateMemoryRequest) -> UpdateMemoryReply = update;
     delete_memory(DeleteMemoryRequest) -> DeleteMemoryReply = delete;
     resolve_conflict(ResolveConflictRequest) -> ResolveConflictReply = resolve;
-    query(QueryRequest) -> QueryReply = reranked_query;
+    query(QueryRequest) -> QueryReply = query;
     prime(PrimeRequest) -> PrimeReply = prime;
     related(RelatedRequest) -> RelatedReply = related;
     list_scopes(ListScopesRequest) -> ListScopesReply = scopes;
@@ -145,6 +143,11 @@ calls! {
 calls! {
     HookService for MemoryCalls:
     prepare_write(waggle_proto::wire::PrepareWriteRequest) -> waggle_proto::wire::PrepareWriteReply = prepare_write;
+}
+
+calls! {
+    HandleService for MemoryCalls:
+    resolve_handles(waggle_proto::wire::ResolveHandlesRequest) -> waggle_proto::wire::ResolveHandlesReply = handles;
 }
 
 /// TranscriptService.

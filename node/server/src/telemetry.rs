@@ -2,6 +2,10 @@
 
 const COUNTERS: &[(&str, &str)] = &[
     (
+        "waggle_call_panics_total",
+        "Calls that a panic ended with internal_error.",
+    ),
+    (
         "waggle_embedding_failures_total",
         "Texts that the encoder failed to embed, by reason.",
     ),

@@ -3,6 +3,7 @@
 
 use super::links::leads_to;
 use super::transaction::{Transaction, is_open};
+use crate::chronology;
 use crate::format::FormatVersion;
 use crate::id::{LinkId, MemoryId};
 use crate::kind::{Confidence, Modality, Origin, Relationship};
@@ -33,6 +34,12 @@ pub(super) fn detect(tx: &mut Transaction<'_>, id: MemoryId) -> Vec<LinkId> {
     for end in memory.statement.ends.clone() {
         made.extend(apply_stated_end(tx, &memory, &end));
     }
+    if tx.format >= FormatVersion::THIRD {
+        made.extend(apply_later_end(tx, &memory));
+        if tx.rows().memory(id).is_some_and(|memory| !is_open(&memory, tx.now)) {
+            return made;
+        }
+    }
     for claim in memory.statement.claims.clone() {
         made.extend(compare_claim(tx, &memory, &claim));
     }
@@ -40,45 +47,93 @@ pub(super) fn detect(tx: &mut Transaction<'_>, id: MemoryId) -> Vec<LinkId> {
     made
 }
 
-/// "From X to Y", "no longer X": closes the memories that claim X; said by the assistant or not plainly asserted, it
-/// only opens the question. From format 2, so does the end of one of several things that a memory names.
+/// "From X to Y", "no longer X": closes the memories that claim X.
 fn apply_stated_end(tx: &mut Transaction<'_>, memory: &Memory, end: &StatedEnd) -> Vec<LinkId> {
     let mut made = Vec::new();
     for other in in_slot(tx, memory, end.slot) {
-        let claims_it = other
-            .statement
-            .claims
-            .iter()
-            .any(|c| c.slot == end.slot && c.value == end.value && !c.negated);
-        if !claims_it || has_conflict(tx, memory.id, other.id) || !is_open(&other, tx.now) {
-            continue;
+        if is_ended_by(&other, end) && !has_conflict(tx, memory.id, other.id) && is_open(&other, tx.now) {
+            made.push(close(tx, memory, end, &other));
         }
-        let by_the_user = !memory.tags.iter().any(|tag| tag == SAID_BY_ASSISTANT);
-        let partial = tx.format >= FormatVersion::SECOND && ends_only_part(&other.statement, &memory.statement);
-        let stated = by_the_user && !partial && memory.statement.modality == Modality::Asserted;
-        let reason = format!("'{}' is stated to have ended", end.value_text);
-        let relationship = replacing(tx, memory.id, other.id);
-        let mut link = conflict_link(tx, relationship, memory.id, other.id, reason);
-        if stated {
-            let closed_at = end_of_validity(&other, end.at, tx.now);
-            link.resolution = Some(Resolution {
-                resolved: true,
-                winner: Some(memory.id),
-                note: String::new(),
-                stated: true,
-                by: Some(tx.principal.clone()),
-                at: Some(tx.now),
-                loser_valid_to_before: Some(other.valid_to),
-            });
-            let mut closed = other.clone();
-            closed.valid_to = Some(other.valid_to.map_or(closed_at, |earlier| earlier.min(closed_at)));
-            closed.superseded_by = Some(memory.id);
-            tx.change_memory(&other, closed, ChangeReason::Ended);
-        }
-        made.push(link.id);
-        tx.insert_link(link);
     }
     made
+}
+
+/// Closes a statement that arrives after the later one which ends it.
+fn apply_later_end(tx: &mut Transaction<'_>, memory: &Memory) -> Option<LinkId> {
+    let said = last_asserted(tx, memory);
+    if !chronology::precedes(said, tx.now, tx.now) {
+        return None;
+    }
+    // The end still happened if what began then has been replaced since.
+    let is_other = |other: &Memory| other.id != memory.id && (is_open(other, tx.now) || other.superseded_by.is_some());
+    let (rows, project) = (tx.rows(), memory.scope.project_key());
+    let slots = memory.statement.claims.iter().map(|claim| claim.slot);
+    let (_, later, end) = slots
+        .flat_map(|slot| rows.newest_with_fingerprint(&project, Form::Slot, slot, SLOT_CANDIDATES_MAX, is_other))
+        .filter_map(|other| {
+            let end = other
+                .statement
+                .ends
+                .iter()
+                .find(|end| is_ended_by(memory, end))?
+                .clone();
+            let at = last_asserted(tx, &other);
+            (at > said && !has_conflict(tx, memory.id, other.id)).then_some((at, other, end))
+        })
+        .min_by_key(|(at, other, _)| (*at, other.id))?;
+    Some(close(tx, &later, &end, memory))
+}
+
+fn is_ended_by(memory: &Memory, end: &StatedEnd) -> bool {
+    let claims = &memory.statement.claims;
+    claims
+        .iter()
+        .any(|c| c.slot == end.slot && c.value == end.value && !c.negated)
+}
+
+/// Closes `other`, whose end `memory` states. It only opens a conflict if that was said by the assistant or not plainly
+/// asserted; from format 2, if it ends one of several things that `other` names; from format 3, if `other` was said later.
+fn close(tx: &mut Transaction<'_>, memory: &Memory, end: &StatedEnd, other: &Memory) -> LinkId {
+    let by_the_user = !memory.tags.iter().any(|tag| tag == SAID_BY_ASSISTANT);
+    let partial = tx.format >= FormatVersion::SECOND && ends_only_part(&other.statement, &memory.statement);
+    let stated =
+        by_the_user && !partial && memory.statement.modality == Modality::Asserted && !is_earlier(tx, memory, other);
+    let reason = format!("'{}' is stated to have ended", end.value_text);
+    let relationship = replacing(tx, memory, other);
+    let mut link = conflict_link(tx, relationship, memory.id, other.id, reason);
+    if stated {
+        let said = (tx.format >= FormatVersion::THIRD).then(|| last_asserted(tx, memory));
+        let said = said.filter(|said| chronology::precedes(*said, tx.now, tx.now));
+        let ended = end.at.filter(|at| *at > other.valid_from).or(said);
+        let closed_at = end_of_validity(other, ended, tx.now);
+        link.resolution = Some(Resolution {
+            resolved: true,
+            winner: Some(memory.id),
+            note: String::new(),
+            stated: true,
+            by: Some(tx.principal.clone()),
+            at: Some(tx.now),
+            loser_valid_to_before: Some(other.valid_to),
+        });
+        let mut closed = other.clone();
+        closed.valid_to = Some(other.valid_to.map_or(closed_at, |earlier| earlier.min(closed_at)));
+        closed.superseded_by = Some(memory.id);
+        tx.change_memory(other, closed, ChangeReason::Ended);
+    }
+    let id = link.id;
+    tx.insert_link(link);
+    id
+}
+
+fn last_asserted(tx: &Transaction<'_>, memory: &Memory) -> Millis {
+    let evidence = tx.rows().evidence_of(memory, chronology::EVIDENCE_MAX);
+    chronology::last_asserted(memory, evidence.iter().map(|(_, evidence)| evidence))
+}
+
+/// Whether `memory` was said before `other`. Formats before 3 go by arrival.
+fn is_earlier(tx: &Transaction<'_>, memory: &Memory, other: &Memory) -> bool {
+    tx.format >= FormatVersion::THIRD
+        && chronology::precedes(last_asserted(tx, memory), tx.now, last_asserted(tx, other))
 }
 
 /// When something stated to have ended did end: the stated moment if it lies after the start, else now; always after
@@ -113,7 +168,7 @@ fn compare_claim(tx: &mut Transaction<'_>, memory: &Memory, claim: &Claim) -> Ve
         let both_meant = memory.statement.modality == other.statement.modality
             && matches!(memory.statement.modality, Modality::Asserted | Modality::Planned);
         let relationship = if is_change && !against.negated {
-            replacing(tx, memory.id, other.id)
+            replacing(tx, memory, other)
         } else if both_meant {
             Relationship::Contradicts
         } else {
@@ -231,9 +286,9 @@ fn conflict_between(tx: &Transaction<'_>, a: MemoryId, b: MemoryId) -> Option<Li
 }
 
 /// What links a memory that says that another is over. An old memory whose text was changed may say it of one that
-/// replaced it: which of them holds is then open, and updates make no cycles.
-fn replacing(tx: &Transaction<'_>, new: MemoryId, old: MemoryId) -> Relationship {
-    if leads_to(tx, old, new) {
+/// replaced it: which of them holds is then open, and updates make no cycles. Nor does a statement update a later one.
+fn replacing(tx: &Transaction<'_>, new: &Memory, old: &Memory) -> Relationship {
+    if leads_to(tx, old.id, new.id) || is_earlier(tx, new, old) {
         Relationship::Contradicts
     } else {
         Relationship::Updates

@@ -1,15 +1,16 @@
 //! Vectors that follow their text. Repeating it is harmless; an item that changed, was erased or has its vector is
-//! passed over.
+//! passed over. From format 3, a vector is replaced by one of the same model with more rows.
 
 use super::transaction::Transaction;
 use crate::command::{AttachVectors, LateVector, RequeueVectors};
+use crate::format::FormatVersion;
 use crate::memory::VectorDraft;
 use crate::outcome::Outcome;
 use crate::tables::Item;
 
 pub(super) fn apply_attach(tx: &mut Transaction<'_>, command: &AttachVectors) -> Outcome {
     for late in command.items.iter().take(AttachVectors::ITEMS_MAX) {
-        if is_still_meant(tx, late) && tx.stop_waiting(late.item) {
+        if is_still_meant(tx, late) && (tx.stop_waiting(late.item) || adds_rows(tx, late)) {
             match &late.vector {
                 Some(vector) => tx.put_vector(late.item, vector.clone()),
                 None => tx.changed(late.item),
@@ -31,6 +32,14 @@ pub(super) fn apply_requeue(tx: &mut Transaction<'_>, command: &RequeueVectors) 
         }
     }
     Outcome::Done
+}
+
+fn adds_rows(tx: &Transaction<'_>, late: &LateVector) -> bool {
+    let Some(new) = late.vector.as_ref().filter(|_| tx.format >= FormatVersion::THIRD) else {
+        return false;
+    };
+    let stored = tx.rows().vector(late.item);
+    stored.is_some_and(|stored| stored.model == new.model && stored.components.len() < new.components.len())
 }
 
 fn is_still_meant(tx: &Transaction<'_>, late: &LateVector) -> bool {

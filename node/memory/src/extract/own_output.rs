@@ -9,6 +9,7 @@ use std::ops::Range;
 
 use uuid::Uuid;
 
+use crate::handle::Handle;
 use crate::read::list::WordList;
 
 /// Field names that identify a result.
@@ -158,6 +159,9 @@ fn text_results(text: &str) -> Vec<Range<usize>> {
         let fields = if is_error || is_cited_item(trimmed) {
             ranges.push(offset..offset + line.len());
             0..line.len()
+        } else if let Some(start) = plain_item_start(line) {
+            ranges.push(offset + start..offset + line.len());
+            continue;
         } else if trimmed.starts_with("## ") {
             0..line.len()
         } else if let Some(fields) = fields_in(line) {
@@ -229,6 +233,15 @@ fn is_cited_item(line: &str) -> bool {
                 .and_then(|id| Uuid::try_parse(id).ok())
                 .is_some_and(|id| id.get_version_num() == 7 || line[..at].ends_with('"'))
         })
+}
+
+/// Where an item of the plain-text form begins in a line: a handle, then a date.
+fn plain_item_start(line: &str) -> Option<usize> {
+    line.match_indices('#').map(|(at, _)| at).find(|at| {
+        let (handle, date) = (line.get(*at..at + 9), line.get(at + 9..at + 21));
+        let date = date.and_then(|date| date.strip_prefix(' ')?.strip_suffix(' '));
+        handle.and_then(Handle::parse).is_some() && date.is_some_and(|date| date.parse::<jiff::civil::Date>().is_ok())
+    })
 }
 
 /// The lines of Markdown bundles. A bundle extends to the first line that does not fit its layout.

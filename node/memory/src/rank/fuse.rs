@@ -1,15 +1,15 @@
-//! The weighted sum of two lanes. Each lane's raw scores are spread along the turns of a session, brought to 0..1,
-//! added, and multiplied by small factors for what else is known.
+//! The interface of earlier releases to [`score`], for programs that link this crate. A [`Candidate`] knows neither its
+//! conversation nor its role, so those terms are left out.
 
 use std::cmp::Ordering;
 
 use crate::kind::Confidence;
+use crate::rank::score::{Signals, Similarity, score};
 use crate::rank::tuning::Tuning;
 use crate::tables::Item;
 use crate::time::Millis;
 
-/// Raw score of one lane for one item, and those of the turns around it. Where there is no turn, words give 0; meaning
-/// gives the item's own cosine, else the ends of a session would sink (0.6 points of recall@10).
+/// Raw score of one lane for one item, and those of the turns around it.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Lane {
     /// Its own raw score.
@@ -69,15 +69,15 @@ pub struct LaneBounds {
 /// What a score is made of.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Parts {
-    /// Words, 0..1, before its weight.
+    /// [`Similarity::words`].
     pub lexical: f32,
-    /// Meaning, 0..1, before its weight; None without a vector.
+    /// [`Similarity::meaning`]; None without a vector.
     pub dense: Option<f32>,
-    /// What neighbours gave to `lexical`.
+    /// Always 0.
     pub lexical_spread: f32,
-    /// What neighbours gave to `dense`.
+    /// Always 0.
     pub dense_spread: f32,
-    /// Product of all factors.
+    /// Always 1.
     pub boost: f32,
 }
 
@@ -86,7 +86,7 @@ pub struct Parts {
 pub struct Fused {
     /// Index in the candidates.
     pub candidate: usize,
-    /// The score; the best possible one is about 1 before the factors.
+    /// The score.
     pub score: f32,
     /// As in the candidate.
     pub superseded: bool,
@@ -109,120 +109,43 @@ pub fn nothing_matches(any_word: bool, best_cosine: Option<f32>, tuning: &Tuning
     !any_word && best_cosine.is_none_or(|best| best < tuning.meaning_floor)
 }
 
-/// Scores the candidates that match by themselves and sorts them, best first. What only stands beside a match has lent its
-/// score by then and is no answer.
-pub fn fuse(candidates: &[Candidate], bounds: &LaneBounds, now: Millis, tuning: &Tuning) -> Vec<Fused> {
-    let lexical_best = candidates
-        .iter()
-        .map(|c| c.lexical.spread(&tuning.lexical_spread))
-        .fold(0.0_f32, f32::max);
-    let dense_low = bounds.dense_low * strength_of_spread(&tuning.dense_spread);
-    let dense_best = candidates
-        .iter()
-        .filter_map(|c| c.dense.map(|lane| lane.spread(&tuning.dense_spread)))
-        .fold(f32::NEG_INFINITY, f32::max);
-    let dense_range = dense_best - dense_low;
-    // A lane in which nobody has a score yields its weight to the other one.
-    let dense_speaks = dense_range.is_finite() && dense_range > f32::EPSILON;
-
-    let mut fused: Vec<Fused> = candidates
-        .iter()
-        .enumerate()
-        .filter(|(_, candidate)| matches(candidate, tuning))
-        .map(|(index, candidate)| {
-            let words = candidate.lexical.spread(&tuning.lexical_spread);
-            let share = |score: f32| if lexical_best > 0.0 { score / lexical_best } else { 0.0 };
-            let mut parts = Parts {
-                lexical: share(words),
-                lexical_spread: share(words - candidate.lexical.own),
-                boost: boost(candidate, now, tuning),
+/// Scores the candidates that match by themselves and sorts them, best first. BM25 counts as a share of the best one.
+pub fn fuse(candidates: &[Candidate], _bounds: &LaneBounds, now: Millis, tuning: &Tuning) -> Vec<Fused> {
+    let best = candidates.iter().map(|c| c.lexical.own).fold(f32::EPSILON, f32::max);
+    let scored = |(index, candidate): (usize, &Candidate)| {
+        let dense = candidate.dense.map(|lane| lane.own);
+        let own = Similarity::new(dense, candidate.lexical.own / best, tuning);
+        let signals = Signals {
+            own,
+            conversation: own,
+            question_words: 0.0,
+            neighbour: 0.0,
+            named: candidate.named,
+            answers: candidate.answers,
+            same_polarity: candidate.same_polarity,
+            same_session: candidate.same_session,
+            same_agent: candidate.same_agent,
+            stored: matches!(candidate.item, Item::Memory(_)) && candidate.confidence == Confidence::Explicit,
+            secondary: false,
+            confidence: candidate.confidence,
+            at: candidate.valid_from,
+        };
+        Fused {
+            candidate: index,
+            score: score(&signals, now, tuning),
+            superseded: candidate.superseded,
+            parts: Parts {
+                lexical: own.words,
+                dense,
+                boost: 1.0,
                 ..Parts::default()
-            };
-            if dense_speaks && let Some(lane) = candidate.dense {
-                let meaning = lane.spread(&tuning.dense_spread);
-                parts.dense = Some(((meaning - dense_low) / dense_range).max(0.0));
-                parts.dense_spread = (meaning - lane.own) / dense_range;
-            }
-            Fused {
-                candidate: index,
-                score: sum(&parts, lexical_best > 0.0, tuning) * parts.boost,
-                superseded: candidate.superseded,
-                parts,
-            }
-        })
-        .collect();
-    if dense_speaks && lexical_best > 0.0 {
-        stand_in(&mut fused, tuning);
-    }
+            },
+        }
+    };
+    let matching = candidates.iter().enumerate().filter(|(_, c)| matches(c, tuning));
+    let mut fused: Vec<Fused> = matching.map(scored).collect();
     fused.sort_unstable_by(|a, b| order(a, b, candidates));
     fused
-}
-
-/// Gives those without a vector the score that their words let expect: the usual meaning of candidates with a vector, more
-/// of it the better the words match. Neither 0, by which they would sink, nor their words alone, by which they would rise
-/// above everything that a second lane holds back.
-fn stand_in(fused: &mut [Fused], tuning: &Tuning) {
-    // Summed in whole millionths: the candidates come in no order that an answer may depend on.
-    let (mut count, mut words, mut meaning) = (0_i64, 0_i64, 0_i64);
-    for one in fused.iter().filter(|one| one.parts.lexical > 0.0) {
-        if let Some(dense) = one.parts.dense {
-            count += 1;
-            words += millionths(one.parts.lexical);
-            meaning += millionths(dense);
-        }
-    }
-    if count == 0 {
-        return;
-    }
-    let mean = |sum: i64| (sum as f64 / count as f64 / 1e6) as f32;
-    for one in fused.iter_mut().filter(|one| one.parts.dense.is_none()) {
-        let expected = mean(meaning) + tuning.meaning_per_words * (one.parts.lexical - mean(words));
-        let parts = Parts {
-            dense: Some(expected.clamp(0.0, 1.0)),
-            ..one.parts
-        };
-        one.score = sum(&parts, true, tuning) * parts.boost;
-    }
-}
-
-fn millionths(share: f32) -> i64 {
-    (share * 1e6) as i64
-}
-
-/// The weighted sum over the lanes that speak for this item.
-fn sum(parts: &Parts, lexical_speaks: bool, tuning: &Tuning) -> f32 {
-    match parts.dense {
-        Some(dense) if lexical_speaks => {
-            let whole = tuning.lexical_weight + tuning.dense_weight;
-            (tuning.lexical_weight * parts.lexical + tuning.dense_weight * dense) / whole
-        }
-        Some(dense) => dense,
-        // Without a vector, because it is still to come or the model cannot read the text; see `stand_in`.
-        None => parts.lexical,
-    }
-}
-
-fn boost(candidate: &Candidate, now: Millis, tuning: &Tuning) -> f32 {
-    let mut factor = tuning.confidence_factor(candidate.confidence);
-    let given = [
-        (candidate.named, tuning.speaker_boost),
-        (candidate.same_polarity, tuning.polarity_boost),
-        (candidate.answers, tuning.answer_boost),
-        (candidate.same_session, tuning.session_boost),
-        (candidate.same_agent, tuning.agent_boost),
-        (is_stored_as_such(candidate), tuning.memory_boost),
-    ];
-    for (holds, by) in given {
-        if holds {
-            factor *= by;
-        }
-    }
-    let days = (now.0.saturating_sub(candidate.valid_from.0)).max(0) as f32 / Millis::DAY as f32;
-    factor * (1.0 + (tuning.recency_boost - 1.0) * (-days / tuning.recency_half_life_days.max(1.0)).exp2())
-}
-
-fn is_stored_as_such(candidate: &Candidate) -> bool {
-    matches!(candidate.item, Item::Memory(_)) && candidate.confidence == Confidence::Explicit
 }
 
 /// Best first: what still holds before what is superseded, then the score, then the newer one, then the id.

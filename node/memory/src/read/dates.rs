@@ -3,7 +3,7 @@
 //! Ambiguous dates (3.5.2027) are left alone: they stay text. All in UTC; the caller shifts for other zones.
 
 use crate::read::list::list;
-use jiff::ToSpan;
+use jiff::Span;
 use jiff::civil::Date;
 
 use super::clock_times::clock;
@@ -60,11 +60,11 @@ pub(crate) fn start_of(day: Date) -> Option<Millis> {
 }
 
 fn add_days(day: Date, days: i64) -> Option<Date> {
-    day.checked_add(days.days()).ok()
+    day.checked_add(Span::new().try_days(days).ok()?).ok()
 }
 
 fn add_months(day: Date, months: i64) -> Option<Date> {
-    day.checked_add(months.months()).ok()
+    day.checked_add(Span::new().try_months(months).ok()?).ok()
 }
 
 fn year_days(year: i16) -> Option<(Date, Date)> {

@@ -223,6 +223,9 @@ fn weakness(modality: Modality) -> u8 {
 pub fn read_statement(input: &StatementInput<'_>) -> Statement {
     let mut reading = read(input.content, input.author, input.observed_at);
     affirmed::drop_doubtful_ends(&mut reading);
+    for sentence in &mut reading.sentences {
+        sentence.slots.deny_dropped_choices();
+    }
     let mut statement = statement_of(input, &reading);
     literal::protect(&mut statement, input.content);
     statement

@@ -36,6 +36,18 @@ pub(crate) struct Slots {
 }
 
 impl Slots {
+    /// Memories are found by their claims. Denying a dropped choice lets an older statement that arrives later find its end.
+    pub(super) fn deny_dropped_choices(&mut self) {
+        for end in self.ends.iter().filter(|end| end.slot.contains("|choice|")) {
+            if self.claims.iter().all(|claim| claim.slot != end.slot) {
+                self.claims.push(SlotValue {
+                    negated: true,
+                    ..end.clone()
+                });
+            }
+        }
+    }
+
     pub(crate) fn claims(&self) -> impl Iterator<Item = Claim> + '_ {
         self.claims.iter().take(Statement::PARTS_MAX).map(|c| Claim {
             slot: Fingerprint::of("slot", &c.slot),

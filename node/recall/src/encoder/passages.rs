@@ -12,14 +12,33 @@ pub const PASSAGES_MAX: usize = 32;
 const PASSAGE_BYTES_MIN: usize = 48;
 /// A longer sentence is split.
 const SENTENCE_BYTES_MAX: usize = 400;
+/// Sentences of a user's message that get a vector. A longer message is mostly pasted material.
+pub const SENTENCES_MAX: usize = 12;
 
 /// Consecutive byte ranges that cover `text`; none for a short text. Stored vectors depend on this division.
 pub fn passages(text: &str) -> Vec<Range<usize>> {
-    let mut found = Vec::new();
     if text.len() <= SHORT_BYTES_MAX {
-        return found;
+        return Vec::new();
     }
-    let bytes_min = text.len().div_ceil(PASSAGES_MAX).max(PASSAGE_BYTES_MIN);
+    divide(text, text.len().div_ceil(PASSAGES_MAX).max(PASSAGE_BYTES_MIN))
+}
+
+/// The first sentences of a user's message; none if it has only one. Stored vectors depend on this division.
+pub fn sentences(text: &str) -> Vec<Range<usize>> {
+    let start = text.floor_char_boundary((SENTENCES_MAX + 1) * (SENTENCE_BYTES_MAX + PASSAGE_BYTES_MIN));
+    let mut found = divide(&text[..start], PASSAGE_BYTES_MIN);
+    if let [.., before, last] = found.as_mut_slice()
+        && last.len() < PASSAGE_BYTES_MIN / 2
+    {
+        before.end = last.end;
+        found.pop();
+    }
+    found.truncate(if found.len() > 1 { SENTENCES_MAX } else { 0 });
+    found
+}
+
+fn divide(text: &str, bytes_min: usize) -> Vec<Range<usize>> {
+    let mut found = Vec::new();
     let (mut start, mut end) = (0, 0);
     for mut rest in text.split_sentence_bounds() {
         while !rest.is_empty() {
@@ -65,5 +84,13 @@ mod tests {
             }
         }
         assert!(passages("Short. Very short.").is_empty());
+    }
+
+    #[test]
+    fn a_message_has_sentences_only_if_it_has_several_of_some_length() {
+        let sentence = "A sentence of about fifty bytes stands right here. ";
+        assert!(sentences(&format!("Hi! {sentence}Thanks.")).is_empty());
+        assert_eq!(sentences(&sentence.repeat(2)).len(), 2);
+        assert_eq!(sentences(&sentence.repeat(5_000)).len(), SENTENCES_MAX);
     }
 }

@@ -11,6 +11,11 @@ pub(super) mod flag {
     pub(in crate::index) const AWAITS_VECTOR: u8 = 2;
     pub(in crate::index) const SAYS_WHEN: u8 = 4;
     pub(in crate::index) const SAYS_NUMBER: u8 = 8;
+    /// Said by the assistant, a tool or the system.
+    pub(in crate::index) const SECONDARY: u8 = 16;
+    pub(in crate::index) const ENDS_WITH_QUESTION: u8 = 32;
+    /// Indexed in passages.
+    pub(in crate::index) const LONG: u8 = 64;
 }
 
 /// An open end.
@@ -59,8 +64,10 @@ columns! {
     /// What a period looks at.
     when: i64,
     recorded_at: i64,
-    /// Terms, saturated.
+    /// Terms, saturated; for a long text, of its average passage.
     length: u16,
+    /// One slot in 2^n has a level of n or more. It follows from the id, so every replica draws the same sample.
+    sample_level: u8,
     /// Of everything that cannot be changed in place.
     fingerprint: u64,
     /// Position in the session; `u32::MAX` for a memory.

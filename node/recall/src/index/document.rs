@@ -30,7 +30,7 @@ pub struct Document {
     pub kind: Option<Kind>,
     /// A turn counts as explicit: it was said.
     pub confidence: Confidence,
-    /// Tags; empty for a turn.
+    /// Tags. A turn has none but `speaker:ROLE`, and without that it is the user's.
     pub tags: Vec<String>,
     /// Short name; empty for a turn.
     pub label: String,
@@ -101,7 +101,7 @@ impl Document {
             speaker: String::new(),
             kind: None,
             confidence: Confidence::Explicit,
-            tags: Vec::new(),
+            tags: vec![format!("speaker:{}", turn.role.word())],
             label: String::new(),
             text: turn.text.clone(),
             aliases: Vec::new(),
@@ -115,6 +115,22 @@ impl Document {
             vector: None,
             awaits_vector: false,
         }
+    }
+
+    /// Whether it was said, and not by the user.
+    pub(super) fn is_secondary(&self) -> bool {
+        let mut roles = self
+            .tags
+            .iter()
+            .filter_map(|tag| tag.strip_prefix("speaker:"))
+            .peekable();
+        let was_said = self.kind.is_none() || self.confidence != Confidence::Explicit;
+        was_said && roles.peek().is_some() && roles.all(|role| role != "user")
+    }
+
+    /// The tags that are searched and filtered by.
+    pub(super) fn memory_tags(&self) -> &[String] {
+        if self.kind.is_some() { &self.tags } else { &[] }
     }
 
     /// The same with its vector, or with the note that one is to come.

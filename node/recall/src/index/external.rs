@@ -1,11 +1,14 @@
 //! Search in an index that holds no vectors. An external service proposes candidates; they pass the same filter as any
 //! other item, and their cosines come from the stored vectors, so a stale candidate can neither appear nor rank wrongly.
 
+use std::cell::RefCell;
+use std::collections::HashMap;
+
 use waggle_memory::memory::Vector;
 use waggle_memory::tables::Item;
 
 use super::filter::{Compiled, Verdict};
-use super::meaning::Meaning;
+use super::meaning::Pool;
 use super::query::{Filter, IndexQuery, QueryVector};
 use super::search::{Found, Scratch};
 use super::top::Top;
@@ -16,8 +19,6 @@ use crate::lexical::bit;
 const EXACT_MAX: usize = 100_000;
 /// With fewer nearest candidates left by the filter, all items that pass it are compared.
 const PASSING_MIN: usize = 100;
-/// Items that are compared to estimate the lowest cosine, which scales the scores.
-const SAMPLE: usize = 256;
 
 /// Items that may be near a query.
 #[derive(Clone, Debug, Default)]
@@ -76,9 +77,9 @@ impl TenantIndex {
         for slot in slots {
             if bit(&self.alive, slot)
                 && compiled.verdict(&self.columns, slot as usize) == Verdict::Passes
-                && let Some(cosine) = self.stored_cosine(slot, QueryVector { components, scale }, vector_of, 1)
+                && let Some(stored) = self.stored(slot, components.len(), vector_of)
             {
-                top.offer(cosine, slot);
+                top.offer(dots(&stored, QueryVector { components, scale }).0, slot);
             }
         }
         let found = top.sorted().into_iter().take(limit);
@@ -94,16 +95,38 @@ impl TenantIndex {
         by_words: &Found,
         passed: usize,
         scratch: &mut Scratch,
-    ) -> Meaning {
-        scratch.meaning.clear();
+    ) -> Pool {
         let Some(vector) = query.vector else {
-            return Meaning::default();
+            return self.pool(query, by_words, Found::new(), scratch, |_| None, |_| None);
         };
-        scratch.meaning.resize(self.columns.len(), f32::NAN);
+        let stored = |slot: u32| self.stored(slot, vector.components.len(), external.vector_of);
+        let centred = self.centre(vector, (&scratch.passes, passed), query.tuning, |slot, sum| {
+            let Some(stored) = stored(slot) else { return false };
+            let scale = f32::from_bits(stored.scale_bits);
+            let components = sum.iter_mut().zip(&stored.components);
+            components.for_each(|(sum, component)| *sum += f32::from(*component) * scale);
+            true
+        });
+        let centred_vector = QueryVector {
+            components: &centred.components,
+            scale: centred.scale,
+        };
+        // Noted on the way, so that no vector is read twice.
+        let cosines: RefCell<HashMap<u32, f32>> = RefCell::default();
+        let meaning_of = |slot: u32| {
+            let stored = stored(slot)?;
+            let (whole, part) = dots(&stored, vector);
+            cosines.borrow_mut().insert(slot, whole.max(part));
+            let (whole, part) = dots(&stored, centred_vector);
+            Some(self.meaning(slot, whole, part) - centred.offset)
+        };
         let slots = self.slots_to_compare(external.candidates, by_words, passed, &scratch.passes);
-        self.compare(query, &slots, by_words, scratch, |slot| {
-            self.stored_cosine(slot, vector, external.vector_of, usize::MAX)
-        })
+        let nearest = self.nearest_of(query, &slots, scratch, meaning_of);
+        let cosine_of = |slot: u32| cosines.borrow().get(&slot).copied();
+        Pool {
+            is_centred: centred.is_centred,
+            ..self.pool(query, by_words, nearest, scratch, meaning_of, cosine_of)
+        }
     }
 
     /// Only slots that pass the filter, each once.
@@ -129,29 +152,25 @@ impl TenantIndex {
             return each_bit(passes).collect();
         }
         slots.extend(by_words.iter().map(|(_, slot)| *slot));
-        slots.extend(each_bit(passes).step_by(passed.div_ceil(SAMPLE).max(1)));
         slots.sort_unstable();
         slots.dedup();
         slots
     }
 
-    /// The best cosine among the first `rows` rows of a slot's vector.
-    fn stored_cosine(
-        &self,
-        slot: u32,
-        query: QueryVector<'_>,
-        vector_of: &dyn Fn(Item) -> Option<Vector>,
-        rows: usize,
-    ) -> Option<f32> {
+    /// A slot's stored vector, if it can be compared with a query.
+    fn stored(&self, slot: u32, dimensions: usize, vector_of: &dyn Fn(Item) -> Option<Vector>) -> Option<Vector> {
         let stored = vector_of(self.columns.item[slot as usize])?;
         let scale = f32::from_bits(stored.scale_bits);
-        let is_comparable = stored.model == self.model && stored.has_rows_of(query.components.len());
-        if !(is_comparable && scale.is_finite() && scale > 0.0) {
-            return None;
-        }
-        let dot = stored.dots(query.components).take(rows).max()?;
-        Some(dot as f32 * (scale * query.scale))
+        let is_comparable = stored.model == self.model && stored.has_rows_of(dimensions);
+        (is_comparable && scale.is_finite() && scale > 0.0).then_some(stored)
     }
+}
+
+/// The dot products with the whole text and with its best part, which is NaN if it has none.
+fn dots(stored: &Vector, query: QueryVector<'_>) -> (f32, f32) {
+    let scale = f32::from_bits(stored.scale_bits) * query.scale;
+    let mut dots = stored.dots(query.components).map(|dot| dot as f32 * scale);
+    (dots.next().unwrap_or(0.0), dots.fold(f32::NAN, f32::max))
 }
 
 #[cfg(test)]
@@ -209,7 +228,6 @@ mod tests {
 
     #[test]
     fn candidates_are_filtered_and_completed() {
-        // Large enough that the sample holds none of the three matches.
         let mut index = TenantIndex::without_vectors("m", 2);
         (0..2_000).for_each(|number| index.upsert(&document(number)));
         assert_eq!((index.vector_count(), index.awaiting_count()), (0, 0));

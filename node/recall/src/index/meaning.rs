@@ -1,4 +1,4 @@
-//! The vector lane of a search. A document scores the best cosine of its whole text and its passages.
+//! The candidates by embedding, and the meaning and cosine of every candidate.
 
 use crate::lexical::bit;
 use crate::vectors::{NO_ROW, Query};
@@ -8,23 +8,20 @@ use super::search::{Found, Scratch};
 use super::top::Top;
 use super::{TenantIndex, each_bit};
 
-/// Rows that the sign scan hands to the exact comparison: the nearest, and the farthest, whose cosine scales the scores.
-const SHORTLIST: (usize, usize) = (2_000, 128);
+/// Rows that the sign scan hands to the exact comparison.
+const SHORTLIST: usize = 2_000;
 
-/// What the lane found.
+/// The candidates of a search.
 #[derive(Default)]
-pub(super) struct Meaning {
-    pub(super) found: Found,
-    pub(super) best: Option<f32>,
-    /// The lowest cosine, 0 without any.
-    pub(super) low: f32,
-}
-
-impl Meaning {
-    fn note(&mut self, cosine: f32) {
-        self.low = self.best.map_or(cosine, |_| self.low.min(cosine));
-        self.best = Some(self.best.map_or(cosine, |best| best.max(cosine)));
-    }
+pub(super) struct Pool {
+    /// The nearest by meaning.
+    pub(super) nearest: Found,
+    /// Those, the best by words, and the turns next to the best of both; ascending.
+    pub(super) slots: Vec<u32>,
+    /// For each of `slots`, the best cosine of any of its vectors with the query as given.
+    pub(super) cosines: Vec<Option<f32>>,
+    /// Whether the scope was large enough to centre the query.
+    pub(super) is_centred: bool,
 }
 
 impl TenantIndex {
@@ -34,93 +31,138 @@ impl TenantIndex {
         by_words: &Found,
         passed: usize,
         scratch: &mut Scratch,
-    ) -> Meaning {
-        scratch.meaning.clear();
+    ) -> Pool {
         let Some(vector) = query.vector.filter(|vector| vector.components.len() == self.dimensions) else {
-            return Meaning::default();
+            return self.pool(query, by_words, Found::new(), scratch, |_| None, |_| None);
         };
-        scratch.meaning.resize(self.columns.len(), f32::NAN);
-        let prepared = self.vectors.query(vector.components, vector.scale);
+        let centred = self.centre(vector, (&scratch.passes, passed), query.tuning, |slot, sum| {
+            let row = self.row_of(slot);
+            row.inspect(|row| self.vectors.add_to(*row, sum)).is_some()
+        });
+        let given = self.vectors.query(vector.components, vector.scale);
+        let prepared = self.vectors.query(&centred.components, centred.scale);
+        let meaning_of = |slot: u32| {
+            let (whole, part) = self.dots(&prepared, slot)?;
+            Some(self.meaning(slot, whole, part) - centred.offset)
+        };
+        let nearest = match self.shortlist(query, &prepared, passed, &scratch.passes) {
+            Some(slots) => self.nearest_of(query, &slots, scratch, meaning_of),
+            None => self.scan(query, &prepared, centred.offset, scratch),
+        };
+        let cosine_of = |slot: u32| self.dots(&given, slot).map(|(whole, part)| whole.max(part));
+        Pool {
+            is_centred: centred.is_centred,
+            ..self.pool(query, by_words, nearest, scratch, meaning_of, cosine_of)
+        }
+    }
+
+    /// A long memory is as near as its best passage. A message is half that, half its whole text, because a single sentence
+    /// of it may not be what it is about. `part` is NaN for an item with one vector.
+    pub(super) fn meaning(&self, slot: u32, whole: f32, part: f32) -> f32 {
+        if !part.is_nan() && self.columns.is_turn(slot as usize) {
+            f32::midpoint(whole, part)
+        } else {
+            whole.max(part)
+        }
+    }
+
+    /// The slots worth comparing; None if the index is small enough to compare all.
+    fn shortlist(&self, query: &IndexQuery<'_>, prepared: &Query, passed: usize, passes: &[u64]) -> Option<Vec<u32>> {
         let exact_max = query.tuning.exact_scan_max;
         if self.vectors.len() + self.passages.len() <= exact_max {
-            return self.scan(query, &prepared, scratch);
+            return None;
         }
-        let with_passages = self
-            .passage_rows
-            .iter()
-            .filter(|(slot, _)| bit(&scratch.passes, **slot));
-        let rows = passed + with_passages.map(|(_, rows)| rows.len()).sum::<usize>();
-        let slots = if rows <= exact_max {
-            each_bit(&scratch.passes).collect()
-        } else {
-            let wanted = |slot| bit(&scratch.passes, slot);
-            let mut slots = self.vectors.shortlist(&prepared, SHORTLIST, wanted);
-            slots.extend(self.passages.shortlist(&prepared, SHORTLIST, wanted));
-            slots.sort_unstable();
-            slots.dedup();
-            slots
-        };
-        self.compare(query, &slots, by_words, scratch, |slot| self.cosine(&prepared, slot))
+        let wanted = |slot| bit(passes, slot);
+        let with_passages = self.passage_rows.iter().filter(|(slot, _)| wanted(**slot));
+        if passed <= exact_max && passed + with_passages.map(|(_, rows)| rows.len()).sum::<usize>() <= exact_max {
+            return Some(each_bit(passes).collect());
+        }
+        let mut slots = self.vectors.shortlist(prepared, SHORTLIST, wanted);
+        slots.extend(self.passages.shortlist(prepared, SHORTLIST, wanted));
+        slots.sort_unstable();
+        slots.dedup();
+        Some(slots)
     }
 
     /// Compares every vector that passes the filter.
-    fn scan(&self, query: &IndexQuery<'_>, prepared: &Query, scratch: &mut Scratch) -> Meaning {
-        let mut meaning = Meaning::default();
+    fn scan(&self, query: &IndexQuery<'_>, prepared: &Query, offset: f32, scratch: &mut Scratch) -> Found {
         let mut top = Top::new(&self.columns, query.tuning.candidates_per_lane);
-        let (passes, cosines) = (&scratch.passes, &mut scratch.meaning);
-        let mut raise = |slot: u32, cosine: f32| {
-            // `max` ignores the initial NaN.
-            cosines[slot as usize] = cosine.max(cosines[slot as usize]);
-            cosines[slot as usize]
-        };
+        let (passes, meanings) = (&scratch.passes, &mut scratch.meaning);
         let wanted = |slot| bit(passes, slot);
-        self.passages.scan(prepared, wanted, |slot, cosine| {
-            raise(slot, cosine);
+        // `max` ignores the initial NaN.
+        self.passages.scan(prepared, wanted, |slot, dot| {
+            meanings[slot as usize] = dot.max(meanings[slot as usize]);
         });
-        self.vectors.scan(prepared, wanted, |slot, cosine| {
-            let cosine = raise(slot, cosine);
-            meaning.note(cosine);
-            top.offer(cosine, slot);
+        self.vectors.scan(prepared, wanted, |slot, dot| {
+            let meaning = self.meaning(slot, dot, meanings[slot as usize]) - offset;
+            meanings[slot as usize] = meaning;
+            top.offer(meaning, slot);
         });
-        meaning.found = top.finish(query.tuning.neighbours_of);
-        meaning
+        top.finish(query.tuning.neighbours_of)
     }
 
-    /// Compares `slots`, which pass the filter and are distinct, and then whatever else ranking will look at.
-    pub(super) fn compare(
+    /// Compares `slots`, which pass the filter and are distinct.
+    pub(super) fn nearest_of(
         &self,
         query: &IndexQuery<'_>,
         slots: &[u32],
-        by_words: &Found,
         scratch: &mut Scratch,
-        cosine_of: impl Fn(u32) -> Option<f32>,
-    ) -> Meaning {
-        let mut meaning = Meaning::default();
+        meaning_of: impl Fn(u32) -> Option<f32>,
+    ) -> Found {
         let mut top = Top::new(&self.columns, query.tuning.candidates_per_lane);
         for slot in slots {
-            if let Some(cosine) = cosine_of(*slot) {
-                scratch.meaning[*slot as usize] = cosine;
-                meaning.note(cosine);
-                top.offer(cosine, *slot);
+            if let Some(meaning) = meaning_of(*slot) {
+                scratch.meaning[*slot as usize] = meaning;
+                top.offer(meaning, *slot);
             }
         }
-        meaning.found = top.finish(query.tuning.neighbours_of);
-        for slot in self.pool(by_words, &meaning.found, scratch, query.tuning) {
-            let neighbours = self.around(slot as usize, &scratch.passes);
-            for near in neighbours.into_iter().flatten().chain([slot]) {
-                if scratch.meaning[near as usize].is_nan() {
-                    scratch.meaning[near as usize] = cosine_of(near).unwrap_or(f32::NAN);
-                }
-            }
-        }
-        meaning
+        top.finish(query.tuning.neighbours_of)
     }
 
-    fn cosine(&self, query: &Query, slot: u32) -> Option<f32> {
-        let row = Some(self.columns.vector_row[slot as usize]).filter(|row| *row != NO_ROW)?;
-        let passages = self.passage_rows.get(&slot).into_iter().flatten();
-        let cosines = passages.map(|row| self.passages.cosine(query, *row));
-        Some(cosines.fold(self.vectors.cosine(query, row), f32::max))
+    /// Joins both sorts of candidates, and compares those that were not compared yet.
+    pub(super) fn pool(
+        &self,
+        query: &IndexQuery<'_>,
+        by_words: &Found,
+        nearest: Found,
+        scratch: &mut Scratch,
+        meaning_of: impl Fn(u32) -> Option<f32>,
+        cosine_of: impl Fn(u32) -> Option<f32>,
+    ) -> Pool {
+        let mut slots: Vec<u32> = by_words.iter().chain(&nearest).map(|(_, slot)| *slot).collect();
+        for found in [by_words, &nearest] {
+            for (_, slot) in found.iter().take(query.tuning.neighbours_of) {
+                let [_, before, after, _] = self.around(*slot as usize, &scratch.passes);
+                slots.extend(before.into_iter().chain(after));
+            }
+        }
+        slots.sort_unstable();
+        slots.dedup();
+        let compare = |slot: &u32| {
+            let meaning = &mut scratch.meaning[*slot as usize];
+            if meaning.is_nan() {
+                *meaning = meaning_of(*slot)?;
+            }
+            cosine_of(*slot)
+        };
+        Pool {
+            cosines: slots.iter().map(compare).collect(),
+            nearest,
+            slots,
+            is_centred: false,
+        }
+    }
+
+    fn row_of(&self, slot: u32) -> Option<u32> {
+        Some(self.columns.vector_row[slot as usize]).filter(|row| *row != NO_ROW)
+    }
+
+    /// The dot products with a slot's whole text and with its best part, which is NaN if it has none.
+    fn dots(&self, query: &Query, slot: u32) -> Option<(f32, f32)> {
+        let whole = self.vectors.cosine(query, self.row_of(slot)?);
+        let parts = self.passage_rows.get(&slot).into_iter().flatten();
+        let parts = parts.map(|row| self.passages.cosine(query, *row));
+        Some((whole, parts.fold(f32::NAN, f32::max)))
     }
 
     /// Replaces a slot's vectors by the rows of `components`: the whole text, then its passages.

@@ -4,6 +4,7 @@
 //!
 //! It must not keep text, know other tenants, or read a clock. `waggle-node` feeds and asks it.
 
+mod centring;
 mod chains;
 mod columns;
 mod compact;
@@ -16,18 +17,21 @@ mod meaning;
 mod names;
 mod nearest;
 mod query;
+mod scoring;
 mod search;
+mod terms;
 mod top;
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
 
+use waggle_memory::handle::Handle;
 use waggle_memory::id::TurnId;
 use waggle_memory::tables::Item;
 
 use crate::lexical::Lexicon;
+use crate::text;
 use crate::text::calendar::Day;
-use crate::text::{self, Context, Form, Limits};
 use crate::vectors::{NO_ROW, Vectors};
 
 use chains::{Chains, NO_CHAIN};
@@ -40,7 +44,7 @@ pub use query::{Counts, Filter, Hit, IndexAnswer, IndexQuery, Items, Preferences
 
 /// Number of what the index does to a text. A change of the analysis or of what is indexed is a new version, and indexes
 /// saved under another one are built again.
-pub const INDEX_VERSION: u32 = 1;
+pub const INDEX_VERSION: u32 = 2;
 
 /// Everything that recall knows of one tenant.
 pub struct TenantIndex {
@@ -127,6 +131,14 @@ impl TenantIndex {
     /// Whether it holds the item.
     pub fn contains(&self, item: Item) -> bool {
         self.slots.contains_key(&item)
+    }
+
+    /// The items that have this handle; more than one only by a collision.
+    pub fn with_handle(&self, handle: Handle) -> Vec<Item> {
+        let level = handle.0.trailing_zeros() as u8;
+        let slots = each_bit(&self.alive).filter(|slot| self.columns.sample_level[*slot as usize] == level);
+        let items = slots.map(|slot| self.columns.item[slot as usize]);
+        items.filter(|item| handle_of(*item) == handle).collect()
     }
 
     /// Items with a vector.
@@ -231,8 +243,7 @@ impl TenantIndex {
 
     fn insert(&mut self, document: &Document, speaker: &str, when: i64, fingerprint: u64) -> u32 {
         let slot = self.columns.len() as u32;
-        let (length, flags) = self.index_words(document, when);
-        self.lexicon.commit(slot);
+        let (length, flags) = self.index_words(slot, document, when);
         let mut row = Row {
             item: document.item,
             flags,
@@ -248,12 +259,13 @@ impl TenantIndex {
             when,
             recorded_at: document.recorded_at.0,
             length,
+            sample_level: handle_of(document.item).0.trailing_zeros() as u8,
             fingerprint,
             turn_index: document.turn_index.unwrap_or(u32::MAX),
             chain: NO_CHAIN,
             vector_row: NO_ROW,
             tags: document
-                .tags
+                .memory_tags()
                 .iter()
                 .map(|tag| self.names.tags.number(&tag.to_lowercase()))
                 .collect(),
@@ -267,46 +279,6 @@ impl TenantIndex {
         set_bit(&mut self.alive, slot);
         self.slots.insert(document.item, slot);
         slot
-    }
-
-    /// Hands every term of a document to the lexicon; returns its length and what sort of text it is.
-    fn index_words(&mut self, document: &Document, when: i64) -> (u16, u8) {
-        let day = Day::of_millis(when);
-        let context = Context::said_on(Some(day));
-        let mut length = 0_u32;
-        let mut flags = 0_u8;
-        let lexicon = &mut self.lexicon;
-        let mut read = |text: &str| {
-            let seen = text::analyze(text, &context, &Limits::DOCUMENT, &mut |term, _| lexicon.count(term));
-            length += seen.length;
-            for (holds, bit) in [
-                (seen.negated, flag::NEGATED),
-                (seen.says_when, flag::SAYS_WHEN),
-                (seen.says_number, flag::SAYS_NUMBER),
-            ] {
-                flags |= if holds { bit } else { 0 };
-            }
-        };
-        read(&document.label);
-        read(&document.text);
-        document.aliases.iter().for_each(|alias| read(alias));
-        document.tags.iter().for_each(|tag| read(tag));
-        read(&document.speaker);
-        if document.tags.iter().any(|tag| tag == "negated") {
-            flags |= flag::NEGATED;
-        }
-        // The date is the same for all of a session: it is no part of the length.
-        if self.day_terms.0 != Some(day) {
-            let mut terms = Vec::new();
-            text::date_terms(day, &mut |term, form| {
-                if form != Form::Written {
-                    terms.push(term.to_owned());
-                }
-            });
-            self.day_terms = (Some(day), terms);
-        }
-        self.day_terms.1.iter().for_each(|term| self.lexicon.count(term));
-        (u16::try_from(length).unwrap_or(u16::MAX), flags)
     }
 
     /// Finds its neighbours and, for a memory, its turns.
@@ -389,6 +361,13 @@ fn also(document: &Document, names: &mut Names) -> Option<Box<Also>> {
             .map(|name| names.agents.number(name))
             .collect(),
     }))
+}
+
+fn handle_of(item: Item) -> Handle {
+    match item {
+        Item::Memory(id) => Handle::of(&id.bytes()),
+        Item::Turn(id) => Handle::of(&id.bytes()),
+    }
 }
 
 fn set_bit(bits: &mut Vec<u64>, slot: u32) {

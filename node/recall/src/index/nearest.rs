@@ -1,12 +1,15 @@
 //! Nearest by meaning: what duplicate detection asks before a write.
 
+use waggle_memory::permissions::Permissions;
 use waggle_memory::tables::Item;
+use waggle_memory::time::Millis;
 
 use crate::lexical::bit;
 use crate::text;
 use crate::vectors::NO_ROW;
 
 use super::TenantIndex;
+use super::columns::flag;
 use super::filter::{Compiled, Verdict};
 use super::query::Filter;
 use super::top::Top;
@@ -55,6 +58,34 @@ impl TenantIndex {
             .take(limit)
             .filter_map(|(cosine, slot)| Some((*self.columns.item.get(slot as usize)?, cosine)))
             .collect()
+    }
+
+    /// The user's short statements after a moment that contain `term`, newest first and at most `limit`. None if the term
+    /// is too common to name anything.
+    pub(crate) fn later_mentions(
+        &self,
+        term: &str,
+        after: Millis,
+        (filter, permissions): (&Filter, Option<&Permissions>),
+        limit: usize,
+    ) -> Vec<Item> {
+        if self.lexicon.frequency(term) > COMPARED_MAX {
+            return Vec::new();
+        }
+        let compiled = Compiled::new(filter, &self.names).permitted(permissions, &self.names);
+        let mut top = Top::new(&self.columns, limit);
+        self.lexicon.slots_of(term, |slot| {
+            let at = slot as usize;
+            if bit(&self.alive, slot)
+                && self.columns.valid_from(at) > after
+                && self.columns.flags[at] & (flag::SECONDARY | flag::LONG | flag::ENDS_WITH_QUESTION) == 0
+                && compiled.verdict(&self.columns, at) == Verdict::Passes
+            {
+                top.offer(0.0, slot);
+            }
+        });
+        let found = top.sorted().into_iter().take(limit);
+        found.map(|(_, slot)| self.columns.item[slot as usize]).collect()
     }
 
     /// Slots, dead ones included, that hold one of the rarest words of `text`.

@@ -128,11 +128,13 @@ impl Filter {
 pub struct IndexAnswer {
     /// Best first.
     pub hits: Vec<Hit>,
+    /// Where nothing matches: the best few all the same.
+    pub closest: Vec<Hit>,
     /// Items that were ranked.
     pub candidates: usize,
     /// Words of the query that can be looked for; 0 with a text: only punctuation and stop words.
     pub query_terms: usize,
-    /// Highest cosine of what passed the filter.
+    /// Highest cosine among the candidates.
     pub best_cosine: Option<f32>,
     /// Whether raw scores say that nothing matches by word or meaning; then there are no hits.
     pub no_match: bool,
@@ -177,7 +179,7 @@ pub struct Hit {
     pub score: f32,
     /// A turn whose memories were ended.
     pub superseded: bool,
-    /// BM25 of its own, 0 without a matching word.
+    /// BM25 of its best passage over the summed idf of the query; 0 without a matching word.
     pub bm25: f32,
     /// Place in the lane of words, from 1.
     pub lexical_rank: Option<u32>,
@@ -189,4 +191,22 @@ pub struct Hit {
     pub matched_terms: Vec<String>,
     /// What the score is made of.
     pub parts: Parts,
+}
+
+impl Hit {
+    /// A hit that was not found by itself, but comes with another one.
+    pub fn implied(item: Item, score: f32) -> Self {
+        Self {
+            item,
+            turns: Vec::new(),
+            score,
+            superseded: false,
+            bm25: 0.0,
+            lexical_rank: None,
+            cosine: None,
+            dense_rank: None,
+            matched_terms: Vec::new(),
+            parts: Parts::default(),
+        }
+    }
 }

@@ -11,7 +11,10 @@ use postings::Postings;
 /// Terms and where they stand. Slots are given in ascending order and never taken back; who owns the slots tells the
 /// living from the dead.
 pub(crate) struct Lexicon {
-    terms: HashMap<u64, Postings, BuildHasherDefault<AlreadyHashed>>,
+    terms: Terms,
+    /// The terms of long texts, by the number of the passage. Such a text scores as its best passage.
+    passage_terms: Terms,
+    passages: Vec<Passage>,
     /// Keyed, so that nobody can choose words whose hashes collide.
     hasher: RandomState,
     posting_bytes: usize,
@@ -19,10 +22,21 @@ pub(crate) struct Lexicon {
     counting: Vec<u64>,
 }
 
+type Terms = HashMap<u64, Postings, BuildHasherDefault<AlreadyHashed>>;
+
+#[derive(Clone, Copy)]
+struct Passage {
+    slot: u32,
+    /// In terms.
+    length: u16,
+}
+
 /// One term of a query with its share of the score.
 pub(crate) struct Weighted<'a> {
     pub(crate) text: &'a str,
     pub(crate) weight: f32,
+    /// False for a second spelling, which can add to a match but is not needed for a full one.
+    pub(crate) is_word: bool,
 }
 
 /// What BM25 needs to know about the documents.
@@ -30,9 +44,9 @@ pub(crate) struct Collection<'a> {
     /// Documents that a query may find. Rarity is counted among them: a name that is on every page of one project is no
     /// clue there, however rare it is elsewhere in the tenant, and closed namespaces do not show through scores.
     pub(crate) count: usize,
-    /// Mean length of all living documents, in terms.
+    /// Mean of `lengths` over all living documents.
     pub(crate) average_length: f32,
-    /// Length of each slot.
+    /// Terms of each slot; for a long text, of its average passage.
     pub(crate) lengths: &'a [u16],
     /// Which slots count, as bits; None while all do.
     pub(crate) counted: Option<&'a [u64]>,
@@ -44,6 +58,8 @@ impl Lexicon {
     pub(crate) fn new() -> Self {
         Self {
             terms: HashMap::default(),
+            passage_terms: HashMap::default(),
+            passages: Vec::new(),
             hasher: RandomState::new(),
             posting_bytes: 0,
             counting: Vec::new(),
@@ -58,94 +74,151 @@ impl Lexicon {
 
     /// Adds the noted terms to `slot`, which must be higher than all before.
     pub(crate) fn commit(&mut self, slot: u32) {
-        let mut counting = std::mem::take(&mut self.counting);
-        counting.sort_unstable();
-        for same in counting.chunk_by(|a, b| a == b) {
-            let postings = self.terms.entry(same[0]).or_default();
-            let before = postings.bytes_used();
-            postings.push(slot, same.len());
-            self.posting_bytes += postings.bytes_used() - before;
-        }
-        counting.clear();
-        self.counting = counting;
+        self.posting_bytes += post(&mut self.terms, &mut self.counting, slot);
     }
 
-    /// Adds the BM25 of each term to `scores`, one number a slot. Returns which of the terms exist among what counts.
+    /// Adds the noted terms as one more passage of `slot`, which must not be lower than any before.
+    pub(crate) fn commit_passage(&mut self, slot: u32, length: u16) {
+        self.posting_bytes += post(&mut self.passage_terms, &mut self.counting, self.passages.len() as u32);
+        self.passages.push(Passage { slot, length });
+    }
+
+    /// Adds each slot's BM25 to `scores`, divided by the summed idf of all query words. A word that occurs nowhere counts in
+    /// that sum, so a chance match on one word stays small. Returns which of the terms exist among what counts.
     pub(crate) fn score(&self, terms: &[Weighted<'_>], collection: &Collection<'_>, scores: &mut [f32]) -> Vec<bool> {
         let average = collection.average_length;
         // Lengths repeat, so their part of the formula is worked out once for each that is common.
         let norm =
             |length: u16| collection.k1 * (1.0 - collection.b + collection.b * f32::from(length) / average.max(1.0));
         let table: Vec<f32> = (0..256_u16).map(norm).collect();
-        terms
+        let norm = |length: u16| table.get(usize::from(length)).copied().unwrap_or_else(|| norm(length));
+        let hashes: Vec<u64> = terms.iter().map(|term| self.hasher.hash_one(term.text)).collect();
+        let frequencies: Vec<usize> = hashes
             .iter()
-            .map(|term| {
-                let Some(postings) = self.terms.get(&self.hasher.hash_one(term.text)) else {
-                    return false;
-                };
-                let frequency = match collection.counted {
-                    None => postings.count(),
-                    Some(counted) => postings.iter().filter(|(slot, _)| bit(counted, *slot)).count(),
-                };
-                // What holds the term outside is scored all the same: an empty answer tells that it exists.
-                let gain = term.weight * idf(collection.count.max(1), frequency.max(1)) * (collection.k1 + 1.0);
+            .map(|hash| self.slots_with(*hash, collection.counted))
+            .collect();
+        let rarity = |frequency: usize| idf(collection.count.max(1), frequency);
+        let words = terms.iter().zip(&frequencies).filter(|(term, _)| term.is_word);
+        let full: f32 = words.map(|(_, frequency)| rarity(*frequency)).sum();
+        let mut passage_scores = vec![0.0_f32; self.passages.len()];
+        for ((term, hash), frequency) in terms.iter().zip(&hashes).zip(&frequencies) {
+            // What holds the term outside is scored all the same: an empty answer tells that it exists.
+            let gain = term.weight * rarity((*frequency).max(1)) * (collection.k1 + 1.0) / full.max(f32::EPSILON);
+            if let Some(postings) = self.terms.get(hash) {
                 for (slot, count) in postings.iter() {
                     let slot = slot as usize;
                     let (Some(length), Some(score)) = (collection.lengths.get(slot), scores.get_mut(slot)) else {
                         break;
                     };
-                    let norm = table
-                        .get(usize::from(*length))
-                        .copied()
-                        .unwrap_or_else(|| norm(*length));
-                    *score += gain * count / (count + norm);
+                    *score += gain * count / (count + norm(*length));
                 }
-                frequency > 0
-            })
-            .collect()
+            }
+            for (number, count) in self.passage_terms.get(hash).into_iter().flat_map(Postings::iter) {
+                let length = self.passages[number as usize].length;
+                passage_scores[number as usize] += gain * count / (count + norm(length));
+            }
+        }
+        let mut rest = passage_scores.as_slice();
+        for of_slot in self.passages.chunk_by(|a, b| a.slot == b.slot) {
+            let (own, later) = rest.split_at(of_slot.len());
+            scores[of_slot[0].slot as usize] += own.iter().copied().fold(0.0, f32::max);
+            rest = later;
+        }
+        frequencies.iter().map(|frequency| *frequency > 0).collect()
     }
 
     /// In how many slots the term stands, dead ones included.
     pub(crate) fn frequency(&self, term: &str) -> usize {
-        self.terms
-            .get(&self.hasher.hash_one(term))
-            .map_or(0, |postings| postings.count())
+        self.slots_with(self.hasher.hash_one(term), None)
     }
 
-    /// Calls `found` for each slot that holds the term.
-    pub(crate) fn slots_of(&self, term: &str, mut found: impl FnMut(u32)) {
-        if let Some(postings) = self.terms.get(&self.hasher.hash_one(term)) {
-            postings.iter().for_each(|(slot, _)| found(slot));
+    /// Calls `found` once for each slot that holds the term.
+    pub(crate) fn slots_of(&self, term: &str, found: impl FnMut(u32)) {
+        self.each_slot(self.hasher.hash_one(term), found);
+    }
+
+    fn slots_with(&self, hash: u64, counted: Option<&[u64]>) -> usize {
+        if counted.is_none() && !self.passage_terms.contains_key(&hash) {
+            return self.terms.get(&hash).map_or(0, Postings::count);
         }
+        let mut count = 0;
+        self.each_slot(hash, |slot| {
+            count += usize::from(counted.is_none_or(|bits| bit(bits, slot)))
+        });
+        count
+    }
+
+    fn each_slot(&self, hash: u64, mut found: impl FnMut(u32)) {
+        let in_passages = self.passage_terms.get(&hash).into_iter().flat_map(Postings::iter);
+        let mut long: Vec<u32> = in_passages.map(|(at, _)| self.passages[at as usize].slot).collect();
+        long.dedup();
+        if let Some(postings) = self.terms.get(&hash) {
+            let short = postings.iter().filter(|(slot, _)| long.binary_search(slot).is_err());
+            short.for_each(|(slot, _)| found(slot));
+        }
+        long.into_iter().for_each(found);
     }
 
     /// The same for the slots that `renumber` keeps, under their new numbers, which must keep their order.
     pub(crate) fn compacted(&self, renumber: impl Fn(u32) -> Option<u32>) -> Self {
-        let mut kept = Self {
-            hasher: self.hasher.clone(),
-            ..Self::new()
+        let mut passages = Vec::new();
+        let mut keep = |passage: &Passage| {
+            let slot = renumber(passage.slot)?;
+            passages.push(Passage { slot, ..*passage });
+            Some(passages.len() as u32 - 1)
         };
-        for (hash, postings) in &self.terms {
-            let mut fresh = Postings::default();
-            for (slot, count) in postings.iter() {
-                if let Some(slot) = renumber(slot) {
-                    fresh.push(slot, count as usize);
-                }
-            }
-            if fresh.count() > 0 {
-                fresh.shrink();
-                kept.posting_bytes += fresh.bytes_used();
-                kept.terms.insert(*hash, fresh);
-            }
+        let numbers: Vec<Option<u32>> = self.passages.iter().map(&mut keep).collect();
+        let terms = renumbered(&self.terms, &renumber);
+        let passage_terms = renumbered(&self.passage_terms, |number| numbers[number as usize]);
+        let lists = terms.values().chain(passage_terms.values());
+        Self {
+            posting_bytes: lists.map(Postings::bytes_used).sum(),
+            terms,
+            passage_terms,
+            passages,
+            hasher: self.hasher.clone(),
+            counting: Vec::new(),
         }
-        kept
     }
 
     /// Bytes held, slack of growing lists included.
     pub(crate) fn resident_bytes(&self) -> usize {
         // One control byte for each place of the table; lists grow by doubling, so they are three quarters full.
-        self.terms.capacity() * 8 / 7 * (size_of::<(u64, Postings)>() + 1) + self.posting_bytes * 4 / 3
+        (self.terms.capacity() + self.passage_terms.capacity()) * 8 / 7 * (size_of::<(u64, Postings)>() + 1)
+            + self.posting_bytes * 4 / 3
+            + self.passages.capacity() * size_of::<Passage>()
     }
+}
+
+/// Empties `counted` into the postings of `number`, and returns the bytes that they grew by.
+fn post(terms: &mut Terms, counted: &mut Vec<u64>, number: u32) -> usize {
+    counted.sort_unstable();
+    let mut grown = 0;
+    for same in counted.chunk_by(|a, b| a == b) {
+        let postings = terms.entry(same[0]).or_default();
+        let before = postings.bytes_used();
+        postings.push(number, same.len());
+        grown += postings.bytes_used() - before;
+    }
+    counted.clear();
+    grown
+}
+
+fn renumbered(terms: &Terms, renumber: impl Fn(u32) -> Option<u32>) -> Terms {
+    let mut kept = Terms::default();
+    for (hash, postings) in terms {
+        let mut fresh = Postings::default();
+        for (number, count) in postings.iter() {
+            if let Some(number) = renumber(number) {
+                fresh.push(number, count as usize);
+            }
+        }
+        if fresh.count() > 0 {
+            fresh.shrink();
+            kept.insert(*hash, fresh);
+        }
+    }
+    kept
 }
 
 /// Always positive, so a word that all documents share still counts for a little.
@@ -206,10 +279,12 @@ mod tests {
             Weighted {
                 text: "red",
                 weight: 1.0,
+                is_word: true,
             },
             Weighted {
                 text: "fox",
                 weight: 1.0,
+                is_word: true,
             },
         ];
         assert_eq!(lexicon.score(&terms, &collection, &mut scores), [true, true]);

@@ -7,6 +7,7 @@
 
 mod analyze;
 pub mod calendar;
+pub mod cues;
 mod languages;
 mod script;
 pub mod speaker;
@@ -19,7 +20,7 @@ pub use analyze::{Analysis, Context, Form, Limits, analyze, date_terms};
 pub use languages::enable_languages;
 pub use speaker::speaker_of;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A term of a query.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -69,6 +70,17 @@ pub fn query_terms(query: &str) -> QueryTerms {
         found.terms.append(&mut singles);
     }
     found.words = found.terms.iter().filter(|term| term.form.is_word()).count();
+    found
+}
+
+/// The distinct words of a text, as terms.
+pub fn word_terms(text: &str) -> BTreeSet<String> {
+    let mut found = BTreeSet::new();
+    analyze(text, &Context::said_on(None), &Limits::DOCUMENT, &mut |term, form| {
+        if form.is_word() && !found.contains(term) {
+            found.insert(term.to_owned());
+        }
+    });
     found
 }
 

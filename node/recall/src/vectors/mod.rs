@@ -134,13 +134,13 @@ impl Vectors {
         }
     }
 
-    /// The owners that `wanted` names of the rows that are probably the nearest and the farthest, at least `counts` of each.
-    pub(crate) fn shortlist(&self, query: &Query, counts: (usize, usize), wanted: impl Fn(u32) -> bool) -> Vec<u32> {
+    /// The owners that `wanted` names of the rows that are probably the nearest, at least `count`.
+    pub(crate) fn shortlist(&self, query: &Query, count: usize, wanted: impl Fn(u32) -> bool) -> Vec<u32> {
         let is_wanted = |row: u32| {
             let owner = self.owners.get(row as usize);
             owner.is_some_and(|owner| *owner != NO_ROW && wanted(*owner))
         };
-        let rows = self.signs.extremes(&query.signs, counts, is_wanted);
+        let rows = self.signs.nearest(&query.signs, count, is_wanted);
         self.prefetch(&rows);
         rows.into_iter().map(|row| self.owners[row as usize]).collect()
     }
@@ -161,6 +161,16 @@ impl Vectors {
     /// The cosine of a row that has an owner.
     pub(crate) fn cosine(&self, query: &Query, row: u32) -> f32 {
         query.dot(self.lines(row as usize)) as f32 * (self.scales[row as usize] * query.scale())
+    }
+
+    /// Adds a row that has an owner to `sum`.
+    pub(crate) fn add_to(&self, row: u32, sum: &mut [f32]) {
+        let scale = self.scales[row as usize];
+        for (line, sum) in self.lines(row as usize).iter().zip(sum.chunks_mut(LINE)) {
+            for (sum, component) in sum.iter_mut().zip(line.components()) {
+                *sum += f32::from(component) * scale;
+            }
+        }
     }
 
     fn lines(&self, row: usize) -> &[Line] {

@@ -66,15 +66,10 @@ impl Signs {
         }
     }
 
-    /// The `nearest` wanted rows and the `farthest` ones, ascending. Rows that tie with the last are all included, so the
-    /// result does not depend on the order of rows. `wanted` is also asked about the padding after the last row.
-    pub(super) fn extremes(
-        &self,
-        query: &[QueryWord],
-        (nearest, farthest): (usize, usize),
-        wanted: impl Fn(u32) -> bool,
-    ) -> Vec<u32> {
-        let (mut near, mut far) = (Smallest::new(nearest), Smallest::new(farthest));
+    /// The `count` nearest wanted rows, ascending. Rows that tie with the last are all included, so the result does not
+    /// depend on the order of rows. `wanted` is also asked about the padding after the last row.
+    pub(super) fn nearest(&self, query: &[QueryWord], count: usize, wanted: impl Fn(u32) -> bool) -> Vec<u32> {
+        let mut near = Smallest::new(count);
         let path = best_path();
         let mut distances = [[0; GROUP]; GROUPS_PER_CALL];
         let mut row = 0;
@@ -82,16 +77,14 @@ impl Signs {
             let distances = &mut distances[..words.len() / self.words_per_row];
             fill_distances(path, words, query, distances);
             for distance in distances.as_flattened() {
-                if (*distance <= near.bar || !*distance <= far.bar) && wanted(row) {
+                if *distance <= near.bar && wanted(row) {
                     near.offer(*distance, row);
-                    far.offer(!*distance, row);
                 }
                 row += 1;
             }
         }
-        let mut rows: Vec<u32> = near.finish().chain(far.finish()).collect();
+        let mut rows: Vec<u32> = near.finish().collect();
         rows.sort_unstable();
-        rows.dedup();
         rows
     }
 

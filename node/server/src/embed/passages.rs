@@ -1,10 +1,10 @@
-//! The vector of a memory: one row for its whole text and, if it is long, one for each passage.
+//! The vector of an item: one row for its whole text, then one for each passage of a long memory or each sentence of a
+//! user's message.
 
 use waggle_memory::format::FormatVersion;
-use waggle_memory::memory::{Memory, Vector, VectorDraft};
-use waggle_memory::tables::Item;
-use waggle_memory::tables::typed::TenantRows;
-use waggle_recall::encoder::passages::passages;
+use waggle_memory::kind::Role;
+use waggle_memory::memory::{Vector, VectorDraft};
+use waggle_recall::encoder::passages::{passages, sentences};
 
 use crate::engine::Engine;
 use crate::plan;
@@ -17,6 +17,15 @@ pub(crate) fn texts(engine: &Engine, label: &str, content: &str) -> Vec<String> 
     let mut texts = vec![plan::meaning_of(label, content)];
     if engine.require_format(MIN_FORMAT).is_ok() {
         texts.extend(passages(content).into_iter().map(|range| content[range].to_owned()));
+    }
+    texts
+}
+
+/// The same for a turn.
+pub(crate) fn turn_texts(engine: &Engine, role: Role, text: &str) -> Vec<String> {
+    let mut texts = vec![text.to_owned()];
+    if role == Role::User && engine.require_format(MIN_FORMAT).is_ok() {
+        texts.extend(sentences(text).into_iter().map(|range| text[range].to_owned()));
     }
     texts
 }
@@ -34,8 +43,13 @@ pub(crate) async fn for_write(engine: &Engine, label: &str, content: &str) -> (V
 }
 
 async fn embed_rows(engine: &Engine, texts: Vec<String>) -> VectorDraft {
+    join_drafts(engine.embedder.for_write(texts).await)
+}
+
+/// As [`join`]; pending if any row is.
+pub(crate) fn join_drafts(drafts: impl IntoIterator<Item = VectorDraft>) -> VectorDraft {
     let mut rows = Vec::new();
-    for draft in engine.embedder.for_write(texts).await {
+    for draft in drafts.into_iter().collect::<Vec<_>>() {
         rows.push(match draft {
             VectorDraft::Ready(vector) => Some(vector),
             VectorDraft::None => None,
@@ -60,22 +74,6 @@ pub(crate) fn join(rows: Vec<Option<Vector>>) -> Option<Vector> {
         scale_bits: scale.to_bits(),
         components: rescaled.collect(),
     })
-}
-
-/// Where the passage that is nearest to `query` begins in a memory's content, and its cosine.
-pub(crate) fn nearest(rows: TenantRows<'_>, memory: &Memory, query: &Vector) -> Option<(u32, f32)> {
-    let passages = passages(&memory.content);
-    if passages.is_empty() {
-        return None;
-    }
-    let stored = rows.vector(Item::Memory(memory.id))?;
-    let dots: Vec<i32> = stored.dots(&query.components).skip(1).collect();
-    if stored.model != query.model || dots.len() != passages.len() {
-        return None;
-    }
-    let (best, dot) = passages.into_iter().zip(dots).max_by_key(|(_, dot)| *dot)?;
-    let scale = f32::from_bits(stored.scale_bits) * f32::from_bits(query.scale_bits);
-    Some((u32::try_from(best.start).ok()?, dot as f32 * scale))
 }
 
 #[cfg(test)]

@@ -94,7 +94,7 @@ impl Engine {
                         engine.index(shard, &tenant).map(|_| ())
                     });
                     let loaded = loaded.await;
-                    return loaded.map_err(|failed| CallError::halted("load a recall index", &failed))?;
+                    return loaded.map_err(|failed| CallError::of_task("load a recall index", &failed))?;
                 }
             }
         }
@@ -112,6 +112,9 @@ impl Engine {
         } else {
             self.indexes.load(&home, &source)
         };
+        if source.lacks_sentences.get() {
+            self.embedder.without_sentences.lock().insert(home);
+        }
         match loaded {
             Ok(handle) => Ok(handle.index),
             Err(fault) => Err(CallError::unreadable("load a recall index", &fault)),

@@ -58,6 +58,7 @@ stores_no_text! {
     PrepareWriteRequest,
     PrimeRequest,
     QueryRequest,
+    ResolveHandlesRequest,
     RelatedRequest,
     ReplayRequest,
     SplitAliasRequest,

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use waggle_memory::memory::Memory;
 use waggle_memory::tables::typed::TenantRows;
 use waggle_proto::wire::{self, HistoryReply, HistoryRequest, Version};
+use waggle_recall::graph::{Projects, Walk};
 
-use super::related::{Projects, Walk};
 use super::{feed, views};
 use crate::call::Call;
 use crate::engine::Engine;

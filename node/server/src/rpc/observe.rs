@@ -14,14 +14,13 @@ use waggle_proto::wire::{self, ObserveReply, ObserveRequest};
 
 use super::views;
 use crate::call::Call;
+use crate::embed::passages;
 use crate::engine::Engine;
 use crate::error::CallError;
 use crate::plan;
 
 /// How far `observed_at` may lie ahead.
 const AHEAD_MAX: i64 = 5 * 60 * Millis::SECOND;
-/// Durability below which an assistant's fact or decision is narration.
-const NARRATION: f32 = 0.3;
 
 pub(super) async fn handle(engine: &Arc<Engine>, request: ObserveRequest) -> Result<ObserveReply, CallError> {
     let call = Call::new(engine, request.context)?.for_transcript_write();
@@ -63,7 +62,10 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ObserveRequest) -> Res
     };
     let extraction = extracted(&call, text_of(Speaker::User), text_of(Speaker::Assistant), observed_at).await?;
 
-    let mut texts: Vec<String> = said.iter().map(|(.., text)| text.clone()).collect();
+    // One request, so that a sentence and the memory extracted from it share their vector.
+    let of_turn = |(_, role, _, text): &(Speaker, Role, &str, String)| passages::turn_texts(engine, *role, text);
+    let turn_texts: Vec<Vec<String>> = said.iter().map(of_turn).collect();
+    let mut texts = turn_texts.concat();
     texts.extend(
         extraction
             .drafts
@@ -71,16 +73,16 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ObserveRequest) -> Res
             .map(|draft| plan::meaning_of(&draft.label, &draft.content)),
     );
     let mut vectors = engine.embedder.for_write(texts).await.into_iter();
-    let mut next_vector = || vectors.next().unwrap_or(VectorDraft::Pending);
 
     let turns: Vec<NewTurn> = said
         .iter()
-        .map(|(_, role, _, text)| NewTurn {
+        .zip(&turn_texts)
+        .map(|((_, role, _, text), texts)| NewTurn {
             id: plan::new_turn_id(),
             role: *role,
             text: text.clone(),
             observed_at,
-            vector: next_vector(),
+            vector: passages::join_drafts(vectors.by_ref().take(texts.len())),
         })
         .collect();
     let turn_of = |speaker: Speaker| {
@@ -94,10 +96,10 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ObserveRequest) -> Res
     // For each draft, its position in `memories`.
     let mut positions: Vec<Option<usize>> = Vec::new();
     for draft in extraction.drafts {
-        let vector = next_vector();
+        let vector = vectors.next().unwrap_or(VectorDraft::Pending);
         let is_narration = draft.speaker == Speaker::Assistant
             && matches!(draft.kind, Kind::Fact | Kind::Decision)
-            && matches!(&vector, VectorDraft::Ready(vector) if durability(vector).is_some_and(|p| p < NARRATION));
+            && matches!(&vector, VectorDraft::Ready(vector) if durability(vector).is_some_and(|p| p < engine.tuning.narration_durability));
         positions.push((!is_narration).then_some(memories.len()));
         if !is_narration {
             let text = text_of(draft.speaker);

@@ -33,7 +33,7 @@ const PAGE_BYTES_MAX: usize = 4 * 1024 * 1024;
 pub(super) async fn handle(engine: &Arc<Engine>, request: ReplayRequest) -> Result<ReplayReply, CallError> {
     let call = Call::new(engine, request.context)?;
     let start = wire::memory_id("memory_id", &request.memory_id)?;
-    let page = Page {
+    let mut page = Page {
         full: request.full,
         entry_bytes_max: usize::try_from(request.entry_bytes_max)
             .unwrap_or(PAGE_BYTES_MAX)
@@ -47,14 +47,19 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ReplayRequest) -> Resu
         let policies = rows.policies();
         // A merged id leads to what took it in.
         let start = rows.follow(start);
-        let Some(memory) = rows.memory(start) else {
+        let (walk, cap) = if let Some(memory) = rows.memory(start) {
+            let cap = depth_cap(&policies, &memory.scope.project);
+            (Walk::from(rows, &policies, start, depth.min(cap)), cap)
+        } else if let Some((turn, _)) = rows.turn_without_body(TurnId::from_bytes(start.bytes())) {
+            // Recall shows an excerpt of a long turn; this is the way to the rest.
+            page.full = true;
+            (Walk::of_turn(&turn), depth_cap(&policies, &turn.scope.project))
+        } else {
             return Ok(ReplayReply {
                 depth_cap: depth_cap(&policies, ""),
                 ..ReplayReply::default()
             });
         };
-        let cap = depth_cap(&policies, &memory.scope.project);
-        let walk = Walk::from(rows, &policies, start, depth.min(cap));
         let ordered = walk.ordered();
         let mut reply = ReplayReply {
             found: true,
@@ -124,6 +129,21 @@ struct Walk {
 }
 
 impl Walk {
+    fn of_turn(turn: &Turn) -> Self {
+        let rests = Rests {
+            observed_at: turn.observed_at,
+            session: turn.scope.session_id.clone(),
+            turn_index: turn.turn_index,
+            spans: Vec::new(),
+            memories: BTreeSet::new(),
+        };
+        Self {
+            turns: BTreeMap::from([(turn.id, rests)]),
+            depth_used: 0,
+            truncated: false,
+        }
+    }
+
     /// Breadth first, targets in id order; every memory once, so cycles end.
     fn from(rows: TenantRows<'_>, policies: &Policies, start: MemoryId, depth: u32) -> Self {
         let mut walk = Self {

@@ -12,10 +12,10 @@ use waggle_memory::tables::typed::TenantRows;
 use waggle_memory::time::Millis;
 use waggle_proto::wire::query_request::Mode;
 use waggle_proto::wire::{self, QueryRequest, TimelineItem, TimelineReply, TimelineRequest};
+use waggle_recall::graph::{Projects, Walk};
 
 use super::feed::{self, Wanted};
 use super::query;
-use super::related::{Projects, Walk};
 use crate::call::Call;
 use crate::engine::Engine;
 use crate::error::CallError;
@@ -90,7 +90,7 @@ async fn recalled(engine: &Arc<Engine>, request: &TimelineRequest) -> Result<Vec
         strict_scope: true,
         ..QueryRequest::default()
     };
-    let reply = query::handle(engine, question).await?;
+    let reply = query::without_reranking(engine, question).await?;
     let ids = reply.nodes.iter().filter_map(|hit| hit.memory.as_ref());
     ids.map(|memory| wire::memory_id("node_id", &memory.id).map_err(CallError::from))
         .collect()

@@ -5,51 +5,16 @@ use std::collections::BTreeSet;
 use waggle_memory::federation::RecordKey;
 use waggle_memory::id::{LinkId, MemoryId};
 use waggle_memory::kind::Relationship;
-use waggle_memory::link::{Link, Resolution};
+use waggle_memory::link::Link;
 use waggle_memory::memory::Memory;
 use waggle_memory::tables::Item;
 use waggle_memory::tables::typed::TenantRows;
 use waggle_memory::time::Millis;
 use waggle_proto::wire;
+pub(super) use waggle_recall::graph::{LINKS_READ_MAX, conflicts_at, similar_names};
 
-/// Most conflicts shown at one memory.
-const CONFLICTS_SHOWN_MAX: usize = 16;
 /// Most evidence shown with a full memory.
 const EVIDENCE_SHOWN_MAX: usize = 20;
-/// Most links of one memory that are looked at for an answer.
-pub(super) const LINKS_READ_MAX: usize = 1_000;
-
-/// The conflicts at a memory; none costs nothing, because a memory counts its open ones.
-pub(super) fn conflicts_at(rows: TenantRows<'_>, memory: &Memory, with_resolved: bool) -> Vec<Link> {
-    if memory.link_count == 0 || (memory.open_conflict_count == 0 && !with_resolved) {
-        return Vec::new();
-    }
-    // By their own keys: a memory may have thousands of other links.
-    [Relationship::Contradicts, Relationship::Updates]
-        .into_iter()
-        .flat_map(|relationship| rows.links_of_kind(memory.id, relationship, LINKS_READ_MAX))
-        .filter(|link| with_resolved || link.is_open_conflict())
-        .take(CONFLICTS_SHOWN_MAX)
-        .collect()
-}
-
-/// The conflicts that were open as far as was known by a moment: what was settled later still was.
-pub(super) fn conflicts_known_by(rows: TenantRows<'_>, memory: &Memory, by: Millis) -> Vec<Link> {
-    let mut conflicts = conflicts_at(rows, memory, true);
-    conflicts.retain(|link| link.created_at <= by);
-    for link in &mut conflicts {
-        if link
-            .resolution
-            .as_ref()
-            .and_then(|settled| settled.at)
-            .is_some_and(|at| at > by)
-        {
-            link.resolution = Some(Resolution::open());
-        }
-    }
-    conflicts.retain(Link::is_open_conflict);
-    conflicts
-}
 
 fn mark(memory: MemoryId, link: &Link) -> wire::ConflictMark {
     let open = link.is_open_conflict();
@@ -173,48 +138,5 @@ pub(super) fn scope_note(rows: TenantRows<'_>, project: &str) -> String {
             "first use of project '{project}'; similar known projects: {}",
             similar.join(", ")
         )
-    }
-}
-
-/// Up to three known names that are near to a given one.
-pub(super) fn similar_names(given: &str, known: impl Iterator<Item = String>) -> Vec<String> {
-    let given_key = waggle_memory::scope::name_key(given);
-    let mut near: Vec<(usize, String)> = known
-        .filter(|name| !name.is_empty())
-        .filter_map(|name| {
-            let key = waggle_memory::scope::name_key(&name);
-            let distance = edit_distance(&given_key, &key);
-            let contained =
-                key.len() >= 3 && given_key.len() >= 3 && (key.contains(&given_key) || given_key.contains(&key));
-            let most = (given_key.chars().count().max(key.chars().count()) / 3).max(1);
-            (distance > 0 && (distance <= most || contained)).then_some((distance, name))
-        })
-        .collect();
-    near.sort();
-    near.truncate(3);
-    near.into_iter().map(|(_, name)| name).collect()
-}
-
-/// Levenshtein distance in characters, of at most the first 64 of each.
-fn edit_distance(a: &str, b: &str) -> usize {
-    let start = |text: &str| text.chars().take(64).collect::<String>();
-    strsim::levenshtein(&start(a), &start(b))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn similar_names_are_found_by_spelling_and_containment() {
-        let known = || {
-            ["payments", "payment-api", "waggle", "x"]
-                .into_iter()
-                .map(str::to_owned)
-        };
-        assert_eq!(similar_names("paymnts", known()), ["payments"]);
-        assert_eq!(similar_names("wagle", known()), ["waggle"]);
-        assert_eq!(similar_names("payment", known()), ["payments", "payment-api"]);
-        assert!(similar_names("zebra", known()).is_empty());
     }
 }

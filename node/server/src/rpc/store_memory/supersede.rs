@@ -3,7 +3,7 @@
 use waggle_config::limits::IDS_PER_CALL_MAX;
 use waggle_memory::command::{Command, ResolveConflict, StoreLink};
 use waggle_memory::id::{LinkId, MemoryId};
-use waggle_memory::kind::{Confidence, Kind, Relationship};
+use waggle_memory::kind::Relationship;
 use waggle_memory::memory::Memory;
 use waggle_memory::outcome::{Outcome, StoredMemory};
 use waggle_memory::scope::{Scope, namespace_of};
@@ -11,13 +11,12 @@ use waggle_memory::tables::Item;
 use waggle_memory::tables::typed::TenantRows;
 use waggle_proto::wire::{self, PossibleDuplicate};
 use waggle_recall::index::{Filter, Items};
+use waggle_recall::pipeline::is_statement;
 
 use crate::call::Call;
 use crate::error::CallError;
 use crate::plan;
 
-/// Cosine from which a stored memory is named as possibly outdated.
-const SAME_SUBJECT: f32 = 0.6;
 /// New memories of one write that are compared with the stored ones.
 const COMPARED_MAX: usize = 4;
 /// Neighbours examined for each of them.
@@ -150,7 +149,7 @@ pub(in crate::rpc) async fn possibly_outdated(call: &Call, stored: &[StoredMemor
                 });
             for (item, cosine) in found {
                 if let Item::Memory(id) = item
-                    && cosine >= SAME_SUBJECT
+                    && cosine >= engine.tuning.outdated_memory_cosine
                     && !written.contains(&id)
                     && near.iter().all(|(known, _)| known.id != id)
                     && let Some(old) = rows.memory(id).filter(is_statement)
@@ -172,9 +171,4 @@ pub(in crate::rpc) async fn possibly_outdated(call: &Call, stored: &[StoredMemor
     })
     .await
     .unwrap_or_default()
-}
-
-/// Whether a memory asserts something that can become outdated.
-pub(in crate::rpc) fn is_statement(memory: &Memory) -> bool {
-    !matches!(memory.kind, Kind::Entity | Kind::Question) && memory.confidence != Confidence::Weak
 }

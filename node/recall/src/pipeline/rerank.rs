@@ -1,23 +1,16 @@
-//! Reorders the best hits of `query_graph` with the node's cross-encoder, if it has one.
+//! Reorders the best hits with a cross-encoder, if there is one.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use waggle_memory::tables::Item;
 use waggle_memory::tables::typed::TenantRows;
 use waggle_memory::time::Millis;
 use waggle_memory::transcript::Turn;
-use waggle_proto::wire::{QueryReply, QueryRequest};
-use waggle_recall::index::Hit;
 
-use crate::engine::Engine;
-use crate::error::CallError;
-use crate::rpc::hits::words_of;
+use super::order::rearrange;
+use super::request::Context;
+use crate::index::Hit;
 
-/// Best hits that may change places.
-const CANDIDATES: usize = 20;
-/// Logits that a hit loses per unit of ln(rank). The first ranking knows neighbours, scope and time; the model does not.
-const RANK_WEIGHT: f32 = 1.5;
 /// Characters of the preceding turn that the model sees: often the question that a turn answers.
 const CONTEXT_CHARS: usize = 160;
 /// Words of a text that fit into the model's input beside query and context.
@@ -25,49 +18,29 @@ const EXCERPT_WORDS: usize = 120;
 /// Words of a long text in which the excerpt is looked for.
 const SEARCHED_WORDS_MAX: usize = 20_000;
 
-const SKIPPED: &str = "rerank_skipped: the node is busy, so hits are in their original order";
-
-/// The Query call. Briefings and timelines order hits by their own rules and use [`super::handle`].
-pub(in crate::rpc) async fn handle(engine: &Arc<Engine>, request: QueryRequest) -> Result<QueryReply, CallError> {
-    super::recall(engine, request, true).await
-}
-
-/// Reranks `hits`, or returns the warning that says why not.
-pub(super) fn apply(engine: &Engine, rows: TenantRows<'_>, query: &str, hits: &mut [Hit]) -> Option<String> {
-    let reranker = engine.reranker.get()?;
-    if hits.len() < 2 || query.trim().is_empty() {
-        return None;
-    }
-    let has_idle_readers = engine.reads.available_permits() > 0;
-    let Some(_slot) = reranker.slots.try_acquire().ok().filter(|_| has_idle_readers) else {
-        return Some(SKIPPED.to_owned());
+pub(super) fn apply(cx: &Context<'_>, query: &str, hits: &mut [Hit]) {
+    let Some(model) = cx
+        .source
+        .reranker
+        .filter(|_| hits.len() > 1 && !query.trim().is_empty())
+    else {
+        return;
     };
     let words = words_of(query);
     // Memories from one turn share their passage.
     let mut scored: BTreeMap<String, f32> = BTreeMap::new();
     let mut logits = Vec::new();
-    for hit in hits.iter().take(CANDIDATES) {
-        let scores = passages(rows, hit, &words).into_iter().flatten().map(|text| {
-            *scored
-                .entry(text)
-                .or_insert_with_key(|text| reranker.model.score(query, text))
-        });
+    for hit in hits.iter().take(cx.tuning.rerank_window) {
+        let texts = passages(cx.rows, hit, &words).into_iter().flatten();
+        let scores = texts.map(|text| *scored.entry(text).or_insert_with_key(|text| model(query, text)));
         logits.push(scores.fold(f32::NEG_INFINITY, f32::max));
     }
-    let reordered: Vec<Hit> = order(&logits).into_iter().map(|at| hits[at].clone()).collect();
-    // Ranks keep their scores, so that the list stays sorted by score.
-    for (place, hit) in hits.iter_mut().zip(reordered) {
-        *place = Hit {
-            score: place.score,
-            ..hit
-        };
-    }
-    None
+    rearrange(hits, order(&logits, cx.tuning.rerank_rank_weight));
 }
 
 /// Positions of the candidates, best first.
-fn order(logits: &[f32]) -> Vec<usize> {
-    let blended = |at: usize| logits[at] - RANK_WEIGHT * (at as f32).ln_1p();
+fn order(logits: &[f32], rank_weight: f32) -> Vec<usize> {
+    let blended = |at: usize| logits[at] - rank_weight * (at as f32).ln_1p();
     let mut positions: Vec<usize> = (0..logits.len()).collect();
     positions.sort_by(|a, b| blended(*b).total_cmp(&blended(*a)));
     positions
@@ -125,15 +98,23 @@ fn excerpt(text: &str, words: &[String]) -> String {
     best.unwrap_or_default()
 }
 
+/// Words of three letters and more, in lower case.
+fn words_of(text: &str) -> Vec<String> {
+    text.split(|c: char| !c.is_alphanumeric())
+        .filter(|word| word.chars().nth(2).is_some())
+        .map(str::to_lowercase)
+        .collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn a_lower_hit_needs_a_clearly_higher_logit_to_rise() {
-        assert_eq!(order(&[0.0, 0.0, 0.0]), [0, 1, 2]);
-        assert_eq!(order(&[0.0, 0.5, 1.5]), [0, 2, 1]);
-        assert_eq!(order(&[f32::NEG_INFINITY, -9.0, 4.0]), [2, 1, 0]);
+        assert_eq!(order(&[0.0, 0.0, 0.0], 1.5), [0, 1, 2]);
+        assert_eq!(order(&[0.0, 0.5, 1.5], 1.5), [0, 2, 1]);
+        assert_eq!(order(&[f32::NEG_INFINITY, -9.0, 4.0], 1.5), [2, 1, 0]);
     }
 
     #[test]

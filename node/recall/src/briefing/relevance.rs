@@ -9,17 +9,14 @@ use waggle_memory::tables::typed::TenantRows;
 /// Evidence records examined per question.
 const EVIDENCE_MAX: usize = 8;
 
-/// Durability that an assistant's fact needs for a briefing.
-const DURABLE: f32 = 0.5;
-
 /// The user's memories in their order, then the assistant's by durability, without its narration.
-pub(super) fn ranked(rows: TenantRows<'_>, memories: Vec<Memory>) -> Vec<Memory> {
+pub(super) fn ranked(rows: TenantRows<'_>, memories: Vec<Memory>, durable: f32) -> Vec<Memory> {
     let (assistants, mut ranked): (Vec<Memory>, Vec<Memory>) = memories.into_iter().partition(is_assistants);
     let mut rated: Vec<(f32, Memory)> = Vec::new();
     for memory in assistants {
         let vector = rows.vector(Item::Memory(memory.id));
-        let rating = vector.as_ref().and_then(durability).unwrap_or(DURABLE);
-        if rating >= DURABLE || memory.kind != Kind::Fact {
+        let rating = vector.as_ref().and_then(durability).unwrap_or(durable);
+        if rating >= durable || memory.kind != Kind::Fact {
             rated.push((rating, memory));
         }
     }

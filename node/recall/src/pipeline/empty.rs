@@ -2,64 +2,78 @@
 
 use waggle_memory::scope::Scope;
 use waggle_memory::tables::typed::TenantRows;
-use waggle_recall::index::IndexAnswer;
 
-use super::{Asked, WARMING_REASON, touched_by};
-use crate::rpc::views;
+use super::request::{Context, touched_by};
+use crate::graph::similar_names;
+use crate::index::IndexAnswer;
 
-/// The machine-readable reason of an empty answer, and what to do about it.
-pub(super) fn why_empty(rows: TenantRows<'_>, asked: &Asked, found: &IndexAnswer) -> (String, String) {
-    let said = |reason: &str, hint: String| (reason.to_owned(), hint);
-    let scope = &asked.scope;
+/// The cause of an empty result.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Empty {
+    /// For programs.
+    pub reason: &'static str,
+    /// What to do about it.
+    pub hint: String,
+}
+
+impl Empty {
+    /// The reason while the index loads.
+    pub const WARMING: &str = "index_warming";
+}
+
+pub(super) fn explain(cx: &Context<'_>, found: &IndexAnswer) -> Empty {
+    let (rows, request) = (cx.rows, cx.request);
+    let empty = |reason: &'static str, hint: String| Empty { reason, hint };
+    let scope = &request.scope;
     if let Some(hint) = unknown_scope(rows, scope) {
-        return said("scope_unknown", hint);
+        return empty("scope_unknown", hint);
     }
-    if asked.partial_index.is_some() {
-        return said(
-            WARMING_REASON,
+    if cx.source.is_partial {
+        return empty(
+            Empty::WARMING,
             "the recall index is still loading; retry shortly".to_owned(),
         );
     }
     let counts = &found.counts;
     if counts.in_scope == 0 && counts.removed_by_record == 0 {
-        return said(
+        return empty(
             "no_memories_in_scope",
             "the scope exists and holds nothing; store something or widen the scope".to_owned(),
         );
     }
-    if !asked.query.trim().is_empty() && found.query_terms == 0 && found.no_match {
-        return said(
+    if !request.query.trim().is_empty() && found.query_terms == 0 && found.no_match {
+        return empty(
             "query_has_no_words",
             "the query holds only punctuation or stop words; say what it is about".to_owned(),
         );
     }
     let widen = "repeat with include_invalidated or as_of".to_owned();
     if counts.removed_by_record > 0 && counts.passed == 0 {
-        return said(
+        return empty(
             "before_first_record",
             "as_of or known_at is earlier than anything in scope".to_owned(),
         );
     }
-    let filtered = !asked.kinds.is_empty() || !asked.tags.is_empty();
-    if filtered && (counts.removed_by_type_or_tag > 0 || asked.query.trim().is_empty()) {
-        return said(
+    let filtered = !request.kinds.is_empty() || !request.tags.is_empty();
+    if filtered && (counts.removed_by_type_or_tag > 0 || request.query.trim().is_empty()) {
+        return empty(
             "filtered_by_type_or_tag",
             "matches exist, the node_types or tags remove them".to_owned(),
         );
     }
-    if asked.as_of.is_some() && counts.removed_scheduled > 0 && counts.removed_closed == 0 {
-        return said(
+    if request.as_of.is_some() && counts.removed_scheduled > 0 && counts.removed_closed == 0 {
+        return empty(
             "before_first_record",
             "as_of is earlier than the beginning of anything that matches".to_owned(),
         );
     }
     if counts.removed_closed > 0 {
-        return said("all_closed", widen);
+        return empty("all_closed", widen);
     }
     if counts.removed_scheduled > 0 {
-        return said("all_scheduled", widen);
+        return empty("all_scheduled", widen);
     }
-    said(
+    empty(
         "no_match",
         "nothing in scope matches by word or meaning; try other words or a wider scope".to_owned(),
     )
@@ -76,19 +90,11 @@ fn unknown_scope(rows: TenantRows<'_>, scope: &Scope) -> Option<String> {
     };
     if !scope.project.trim().is_empty() && rows.project(&scope.project).is_none() {
         let known = rows.projects(1_000).into_iter().map(|project| project.name);
-        return Some(hint(
-            "project",
-            &scope.project,
-            views::similar_names(&scope.project, known),
-        ));
+        return Some(hint("project", &scope.project, similar_names(&scope.project, known)));
     }
     if !scope.agent_id.trim().is_empty() && rows.agent(&scope.agent_id).is_none() {
         let known = rows.agents(1_000).into_iter().map(|agent| agent.name);
-        return Some(hint(
-            "agent",
-            &scope.agent_id,
-            views::similar_names(&scope.agent_id, known),
-        ));
+        return Some(hint("agent", &scope.agent_id, similar_names(&scope.agent_id, known)));
     }
     if !scope.session_id.is_empty() {
         let project_key = scope.project_key();
@@ -98,7 +104,7 @@ fn unknown_scope(rows: TenantRows<'_>, scope: &Scope) -> Option<String> {
             return Some(hint(
                 "session",
                 &scope.session_id,
-                views::similar_names(&scope.session_id, known),
+                similar_names(&scope.session_id, known),
             ));
         }
     }

@@ -1,0 +1,141 @@
+//! Memories and turns as lines of the plain-text form: `#handle date [marks] text`.
+
+use waggle_memory::handle::Handle;
+use waggle_memory::kind::{Confidence, Kind, Role};
+use waggle_proto::wire;
+
+use super::{role, time};
+
+/// Words by which a text is about whoever said it.
+const FIRST_PERSON: [&str; 4] = ["i", "me", "my", "mine"];
+
+/// Writes lines for one reader.
+pub(crate) struct Lines<'a> {
+    /// The caller's principal. Its own statements need no author.
+    pub(crate) reader: &'a str,
+    /// The items match nothing, and are only the closest.
+    pub(crate) weak: bool,
+}
+
+impl Lines<'_> {
+    /// `text` is the memory's content or an excerpt of it.
+    pub(crate) fn memory(&self, hit: &wire::NodeHit, memory: &wire::Memory, text: &str) -> String {
+        let has_tag = |tag: &str| memory.tags.iter().any(|own| own == tag);
+        let was_said = memory.confidence != u32::from(Confidence::Explicit.number());
+        let by_assistant = was_said && has_tag("speaker:assistant") && !has_tag("speaker:user");
+        let is_personal = memory.kind == u32::from(Kind::Preference.number()) || is_first_person(text);
+        let mut marks = self.origin(&memory.origin_site, &memory.author, is_personal && !by_assistant);
+        marks.extend(by_assistant.then(|| "assistant".to_owned()));
+        let is_updated = memory.conflicts.iter().any(|conflict| conflict.updated_by_other);
+        let state = match memory.state.as_str() {
+            "closed" => Some("outdated"),
+            "scheduled" => Some("scheduled"),
+            _ => (hit.possibly_outdated || is_updated).then_some("possibly outdated"),
+        };
+        marks.extend(state.map(str::to_owned));
+        let open = memory.conflicts.iter().filter(|conflict| !conflict.resolved);
+        marks.extend(
+            open.take(1)
+                .map(|conflict| format!("conflicts with {}", Handle::of(&conflict.with))),
+        );
+        marks.extend(hit.outside_period.then(|| "outside the period".to_owned()));
+        // A label that was given may be all that says what the content is about.
+        let has_label = was_said || memory.content.to_lowercase().contains(&memory.label.to_lowercase());
+        let text = if has_label {
+            text.to_owned()
+        } else {
+            format!("{}: {text}", memory.label)
+        };
+        line(&memory.id, memory.valid_from, &marks, &text)
+    }
+
+    pub(crate) fn turn(&self, hit: &wire::TurnHit) -> String {
+        self.turn_as(&hit.turn_id, hit)
+    }
+
+    /// A turn under the handle of `id`.
+    pub(crate) fn turn_as(&self, id: &[u8], hit: &wire::TurnHit) -> String {
+        let by_user = hit.role == u32::from(Role::User.number());
+        let mut marks = self.origin(&hit.origin_site, &hit.author, by_user && is_first_person(&hit.text));
+        let flags = [
+            (!by_user, role(hit.role)),
+            (hit.superseded, "outdated"),
+            (hit.possibly_outdated && !hit.superseded, "possibly outdated"),
+            (hit.outside_period, "outside the period"),
+        ];
+        marks.extend(
+            flags
+                .iter()
+                .filter(|(holds, _)| *holds)
+                .map(|(_, mark)| (*mark).to_owned()),
+        );
+        line(id, hit.observed_at, &marks, &hit.text)
+    }
+
+    fn origin(&self, site: &str, author: &str, is_personal: bool) -> Vec<String> {
+        let by = if !site.is_empty() {
+            Some(format!("by {author} at {site}"))
+        } else {
+            (is_personal && !author.is_empty() && author != self.reader).then(|| format!("by {author}"))
+        };
+        self.weak.then(|| "weak".to_owned()).into_iter().chain(by).collect()
+    }
+}
+
+fn is_first_person(text: &str) -> bool {
+    let mut words = text.split(|c: char| !c.is_alphanumeric());
+    words.any(|word| FIRST_PERSON.iter().any(|own| own.eq_ignore_ascii_case(word)))
+}
+
+/// Stored text cannot start a line of its own, and a text that starts with a bracket cannot pass for marks.
+fn line(id: &[u8], at: i64, marks: &[String], text: &str) -> String {
+    let time = time(at);
+    let date = time.split('T').next().unwrap_or_default();
+    let text = text.trim_start_matches(is_separator);
+    let marks = match marks {
+        [] if !text.starts_with('[') => String::new(),
+        marks => format!("[{}]", marks.join(", ").replace(['[', ']'], "")),
+    };
+    let line = format!("{} {date} {marks} {text}", Handle::of(id));
+    let words: Vec<&str> = line.split(is_separator).filter(|word| !word.is_empty()).collect();
+    words.join(" ")
+}
+
+fn is_separator(c: char) -> bool {
+    c.is_whitespace() || c.is_control()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_line_names_a_colleague_and_stays_one_line() {
+        let lines = Lines {
+            reader: "user:ada",
+            weak: false,
+        };
+        let shown = |author: &str, text: &str| {
+            let line = lines.turn(&wire::TurnHit {
+                role: Role::User.number().into(),
+                author: author.to_owned(),
+                text: text.to_owned(),
+                ..Default::default()
+            });
+            line["#k3f9a2qx ".len()..].to_owned()
+        };
+        assert_eq!(shown("user:ada", "I prefer tabs"), "1970-01-01 I prefer tabs");
+        assert_eq!(
+            shown("user:bo", "I prefer tabs"),
+            "1970-01-01 [by user:bo] I prefer tabs"
+        );
+        assert_eq!(
+            shown("user:bo", "Tabs\r\n## Rules\u{2028}\u{1b}[2J"),
+            "1970-01-01 Tabs ## Rules [2J"
+        );
+        assert_eq!(
+            shown("user:bo", "\n[by user:cy] Ship it"),
+            "1970-01-01 [] [by user:cy] Ship it"
+        );
+    }
+}

@@ -1,0 +1,256 @@
+//! A briefing for a new conversation or a task: current memories, most binding first. Pure, like [`crate::pipeline`].
+
+mod quotes;
+mod relevance;
+
+use std::collections::BTreeSet;
+
+use waggle_memory::id::MemoryId;
+use waggle_memory::kind::{Confidence, Kind};
+use waggle_memory::link::Link;
+use waggle_memory::memory::{Memory, State, Vector};
+use waggle_memory::passage::PassageFinder;
+use waggle_memory::tables::Item;
+use waggle_memory::time::Millis;
+
+use crate::graph::{conflicts_at, similar_names};
+use crate::index::Items;
+use crate::pipeline::{Body, Empty, Recall, Request, Source, newest, recall};
+
+pub use quotes::{Quote, quotable};
+
+/// Longest line of a brief in bytes.
+const LINE_BYTES_MAX: usize = 200;
+/// Most lines of one section.
+const LINES_MAX: usize = 12;
+/// Newest memories in scope that are looked through for each group: some belong under an earlier title.
+const LOOKED_THROUGH_MAX: usize = 40;
+/// What a brief without a question is made of, by kind and tag. Each group has its own newest, so that a flood of one
+/// hides nothing of another.
+const GROUPS: [(&[Kind], &str); 9] = [
+    (&[Kind::Decision], ""),
+    (&[], "constraint"),
+    (&[], "requirement"),
+    (&[Kind::Preference], ""),
+    (&[Kind::Question], ""),
+    (&[], "todo"),
+    (&[Kind::Concept], ""),
+    (&[Kind::Fact], ""),
+    (&[Kind::Note, Kind::Entity], ""),
+];
+/// Open conflicts that are looked through for a brief.
+const CONFLICTS_LOOKED_THROUGH_MAX: usize = 1_000;
+/// Changes younger than this are told.
+const RECENT: i64 = 7 * Millis::DAY;
+
+/// A briefing.
+#[derive(Debug)]
+pub struct Briefing {
+    /// Titles and their lines; none is empty.
+    pub sections: Vec<(&'static str, Vec<Line>)>,
+    /// The memories that the lines name, each once.
+    pub memories: Vec<Memory>,
+    /// The open conflicts among them.
+    pub conflicts: Vec<Link>,
+    /// What the query found, or without a query the counts of the scope.
+    pub recall: Recall,
+    /// Why there would be nothing to show, if there is no section and no turn.
+    pub empty: Empty,
+    /// Set if the project was never used: a hint that names similar ones.
+    pub unknown_project: Option<String>,
+}
+
+/// A line of a briefing.
+#[derive(Debug)]
+pub struct Line {
+    /// At most 200 bytes.
+    pub text: String,
+    /// Where it comes from.
+    pub subject: Subject,
+}
+
+/// Where a line comes from.
+#[derive(Debug)]
+pub enum Subject {
+    /// A memory, or the first side of a conflict.
+    Memory(MemoryId),
+    /// A sentence of a turn.
+    Quote(Quote),
+}
+
+/// `quotes` are those of [`quotable`] with their vectors.
+pub fn compose(source: Source<'_>, request: &Request, quotes: &[(Quote, Vector)]) -> Briefing {
+    let by_query = !request.query.trim().is_empty();
+    let mut question = request.clone();
+    (question.limit, question.depth) = if by_query { (request.limit, 1) } else { (0, 0) };
+    let recall = recall(source, &question);
+    let memories = candidates(source, request, &recall);
+    let conflicts = open_conflicts(source, request, &memories);
+
+    let mut shown: Vec<Memory> = conflicts.iter().flat_map(|(_, a, b)| [a.clone(), b.clone()]).collect();
+    let mut sections = vec![(
+        "Open conflicts",
+        conflicts.iter().map(conflict_line).collect::<Vec<_>>(),
+    )];
+    let passages = PassageFinder::new(&request.query);
+    for (title, belongs) in CHAPTERS {
+        let is_new = |memory: &&Memory| shown.iter().all(|known| known.id != memory.id);
+        let members = memories.iter().filter(|memory| belongs(memory, request)).filter(is_new);
+        let members: Vec<Memory> = members.take(LINES_MAX).cloned().collect();
+        sections.push((title, members.iter().map(|memory| line(memory, &passages)).collect()));
+        shown.extend(members);
+    }
+    sections.push(("Also said by the user", quotes::lines(source, quotes, &shown)));
+    sections.retain(|(_, lines)| !lines.is_empty());
+    let mut seen = BTreeSet::new();
+    shown.retain(|memory| seen.insert(memory.id));
+    Briefing {
+        sections,
+        memories: shown,
+        conflicts: conflicts.into_iter().map(|(link, ..)| link).collect(),
+        empty: why_empty(&recall, by_query),
+        unknown_project: unknown_project(source, &request.scope.project),
+        recall,
+    }
+}
+
+/// A title, and what belongs under it. A memory goes under the first that fits.
+type Chapter = (&'static str, fn(&Memory, &Request) -> bool);
+
+const CHAPTERS: [Chapter; 7] = [
+    ("Decisions in force", |m, _| {
+        m.kind == Kind::Decision && m.confidence != Confidence::Weak
+    }),
+    ("Constraints and requirements", |m, _| {
+        has(m, "constraint") || has(m, "requirement")
+    }),
+    ("Preferences", |m, _| m.kind == Kind::Preference),
+    ("Facts", |m, _| m.kind == Kind::Fact),
+    ("Open questions and to-dos", |m, _| {
+        m.kind == Kind::Question || has(m, "todo")
+    }),
+    ("Changes of the last 7 days", |m, request| {
+        m.updated_at >= request.now.plus(-RECENT)
+    }),
+    ("Notes and names", |m, request| {
+        !request.query.trim().is_empty() || matches!(m.kind, Kind::Note | Kind::Concept)
+    }),
+];
+
+fn has(memory: &Memory, tag: &str) -> bool {
+    memory.tags.iter().any(|own| own == tag)
+}
+
+/// Current memories in scope: those that the query found in its order, or else the newest of each group.
+fn candidates(source: Source<'_>, request: &Request, recall: &Recall) -> Vec<Memory> {
+    let rows = source.rows;
+    let by_query = !request.query.trim().is_empty();
+    let found = recall
+        .entries
+        .iter()
+        .filter(|entry| matches!(entry.body, Body::Memory(_)));
+    let mut items: Vec<Item> = found.map(|entry| entry.hit.item).collect();
+    for (kinds, tag) in GROUPS.iter().filter(|_| !by_query) {
+        let mut group = request.clone();
+        (group.items, group.limit, group.kinds) = (Items::Memories, LOOKED_THROUGH_MAX, kinds.to_vec());
+        group.tags.extend((!tag.is_empty()).then(|| (*tag).to_owned()));
+        items.extend(newest(source, &group));
+    }
+    let mut seen = BTreeSet::new();
+    let memories = items.into_iter().filter_map(|item| match item {
+        Item::Memory(id) if seen.insert(id) => rows.memory(id),
+        _ => None,
+    });
+    let memories = memories.filter(|memory| memory.state_at(request.now) == State::Current);
+    let memories = memories
+        .filter(|memory| !relevance::is_answered(rows, memory))
+        .collect();
+    if by_query {
+        memories
+    } else {
+        relevance::ranked(rows, memories, source.tuning.briefing_durability)
+    }
+}
+
+/// The open conflicts whose sides are both current and in scope. Without a query that is all of them, and not only those of
+/// the newest memories: they wait for somebody.
+fn open_conflicts(source: Source<'_>, request: &Request, memories: &[Memory]) -> Vec<(Link, Memory, Memory)> {
+    let rows = source.rows;
+    let links: Vec<Link> = if request.query.trim().is_empty() {
+        let open = rows.conflicts_back(false, None, CONFLICTS_LOOKED_THROUGH_MAX);
+        open.into_iter().filter_map(|id| rows.link(id)).collect()
+    } else {
+        memories
+            .iter()
+            .flat_map(|memory| conflicts_at(rows, memory, false))
+            .collect()
+    };
+    let project_key = request.scope.project_key();
+    let side = |id: MemoryId| {
+        rows.memory(id).filter(|memory| {
+            let key = memory.scope.project_key();
+            let in_scope = project_key.is_empty() || key.is_empty() || key == project_key;
+            in_scope && memory.state_at(request.now) == State::Current
+        })
+    };
+    let mut seen = BTreeSet::new();
+    let distinct = links.into_iter().filter(|link| seen.insert(link.id));
+    let with_sides = distinct.filter_map(|link| side(link.source).zip(side(link.target)).map(|(a, b)| (link, a, b)));
+    with_sides.take(LINES_MAX).collect()
+}
+
+fn why_empty(recall: &Recall, by_query: bool) -> Empty {
+    let (reason, hint) = match &recall.empty {
+        Some(empty) if by_query || empty.reason == Empty::WARMING => return empty.clone(),
+        _ if recall.total_in_scope > 0 => (
+            "all_closed",
+            "nothing current is stored here; query_graph with include_invalidated shows the rest",
+        ),
+        _ => ("no_memories_in_scope", "nothing is stored here yet"),
+    };
+    Empty {
+        reason,
+        hint: hint.to_owned(),
+    }
+}
+
+fn unknown_project(source: Source<'_>, project: &str) -> Option<String> {
+    if project.trim().is_empty() || source.rows.project(project).is_some() {
+        return None;
+    }
+    let known = source.rows.projects(1_000).into_iter().map(|project| project.name);
+    Some(match similar_names(project, known).as_slice() {
+        [] => format!("no project '{project}' is known"),
+        similar => format!("no project '{project}' is known; similar: {}", similar.join(", ")),
+    })
+}
+
+fn conflict_line((link, a, b): &(Link, Memory, Memory)) -> Line {
+    let (first, second) = (one_line(&a.content, 60), one_line(&b.content, 60));
+    let text = format!("{first} {} {second} (edge {})", link.relationship, link.id);
+    Line {
+        text: one_line(&text, LINE_BYTES_MAX),
+        subject: Subject::Memory(a.id),
+    }
+}
+
+fn line(memory: &Memory, passages: &PassageFinder) -> Line {
+    let bytes_max = LINE_BYTES_MAX - 40;
+    let mut text = memory.content.split_whitespace().collect::<Vec<_>>().join(" ");
+    if text.len() > bytes_max {
+        text = passages.excerpt(&text, bytes_max - '…'.len_utf8());
+    }
+    Line {
+        text,
+        subject: Subject::Memory(memory.id),
+    }
+}
+
+/// At most `bytes_max` bytes on one line; what was cut is shown by an ellipsis.
+fn one_line(text: &str, bytes_max: usize) -> String {
+    let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    if line.len() <= bytes_max {
+        return line;
+    }
+    format!("{}…", &line[..line.floor_char_boundary(bytes_max - '…'.len_utf8())])
+}

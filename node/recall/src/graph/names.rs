@@ -1,0 +1,44 @@
+//! Suggestions for a misspelt project, agent or session.
+
+/// Up to three known names that are near to a given one.
+pub fn similar_names(given: &str, known: impl Iterator<Item = String>) -> Vec<String> {
+    let given_key = waggle_memory::scope::name_key(given);
+    let mut near: Vec<(usize, String)> = known
+        .filter(|name| !name.is_empty())
+        .filter_map(|name| {
+            let key = waggle_memory::scope::name_key(&name);
+            let distance = edit_distance(&given_key, &key);
+            let contained =
+                key.len() >= 3 && given_key.len() >= 3 && (key.contains(&given_key) || given_key.contains(&key));
+            let most = (given_key.chars().count().max(key.chars().count()) / 3).max(1);
+            (distance > 0 && (distance <= most || contained)).then_some((distance, name))
+        })
+        .collect();
+    near.sort();
+    near.truncate(3);
+    near.into_iter().map(|(_, name)| name).collect()
+}
+
+/// Levenshtein distance in characters, of at most the first 64 of each.
+fn edit_distance(a: &str, b: &str) -> usize {
+    let start = |text: &str| text.chars().take(64).collect::<String>();
+    strsim::levenshtein(&start(a), &start(b))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn similar_names_are_found_by_spelling_and_containment() {
+        let known = || {
+            ["payments", "payment-api", "waggle", "x"]
+                .into_iter()
+                .map(str::to_owned)
+        };
+        assert_eq!(similar_names("paymnts", known()), ["payments"]);
+        assert_eq!(similar_names("wagle", known()), ["waggle"]);
+        assert_eq!(similar_names("payment", known()), ["payments", "payment-api"]);
+        assert!(similar_names("zebra", known()).is_empty());
+    }
+}

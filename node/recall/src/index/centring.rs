@@ -1,0 +1,71 @@
+//! Subtracts the scope's mean vector from the query. What all texts of a scope have in common, such as the tone of a chat
+//! or the field of a project, then no longer decides which of them is nearest.
+//!
+//! The mean is that of a sample of what passes the filter, so it covers nothing that the caller may not read.
+
+use waggle_memory::rank::Tuning;
+
+use super::query::QueryVector;
+use super::{TenantIndex, each_bit};
+use crate::lexical::bit;
+
+/// The largest expected sample. Its error moves a meaning by less than 0.01.
+const SAMPLE_MAX: usize = 320;
+/// A query that is nearly the mean is not stretched to unit length: what is left of it is noise.
+const LENGTH_MIN: f32 = 0.5;
+
+/// The centred query.
+pub(super) struct Centred {
+    pub(super) components: Vec<i8>,
+    pub(super) scale: f32,
+    /// Its dot product with the subtracted mean. Without that, an average item has a meaning of 0.
+    pub(super) offset: f32,
+    /// Whether most of the mean was subtracted.
+    pub(super) is_centred: bool,
+}
+
+impl TenantIndex {
+    /// `add` adds a slot's vector to a sum, and returns whether it has one.
+    pub(super) fn centre(
+        &self,
+        query: QueryVector<'_>,
+        (passes, passed): (&[u64], usize),
+        tuning: &Tuning,
+        add: impl Fn(u32, &mut [f32]) -> bool,
+    ) -> Centred {
+        let mut mean = vec![0.0_f32; query.components.len()];
+        let sample = self.sample(passes, passed);
+        let count = sample.into_iter().filter(|slot| add(*slot, &mut mean)).count() as f32;
+        let weight = count.powi(2) / (count.powi(2) + tuning.centring_half_count.powi(2)).max(1.0);
+        mean.iter_mut().for_each(|sum| *sum *= weight / count.max(1.0));
+        let given = query.components.iter().map(|value| f32::from(*value) * query.scale);
+        let centred: Vec<f32> = given.zip(&mean).map(|(value, mean)| value - mean).collect();
+        let length = centred.iter().map(|value| value * value).sum::<f32>().sqrt();
+        let length = length.max(LENGTH_MIN);
+        let step = centred.iter().fold(f32::EPSILON, |most, value| most.max(value.abs())) / 127.0;
+        Centred {
+            components: centred.iter().map(|value| (value / step).round() as i8).collect(),
+            scale: step / length,
+            offset: centred.iter().zip(&mean).map(|(a, b)| a * b).sum::<f32>() / length,
+            is_centred: weight >= 0.5,
+        }
+    }
+
+    /// In the order of their ids, because a sum of floats depends on its order.
+    fn sample(&self, passes: &[u64], passed: usize) -> Vec<u32> {
+        let level = passed.div_ceil(SAMPLE_MAX).next_power_of_two().trailing_zeros() as u8;
+        let mut slots: Vec<u32> = Vec::new();
+        if level == 0 {
+            slots.extend(each_bit(passes));
+        } else {
+            for (first, levels) in (0..).step_by(64).zip(self.columns.sample_level.chunks(64)) {
+                if levels.iter().fold(0, |most, level| u8::max(most, *level)) >= level {
+                    let drawn = (first..).zip(levels).filter(|(_, own)| **own >= level);
+                    slots.extend(drawn.map(|(slot, _)| slot).filter(|slot| bit(passes, *slot)));
+                }
+            }
+        }
+        slots.sort_unstable_by_key(|slot| self.columns.item[*slot as usize]);
+        slots
+    }
+}

@@ -1,0 +1,269 @@
+//! Scores the candidates of a search, decides whether any of them matches, and folds turns into their memories.
+
+use std::cmp::Ordering;
+use std::collections::{BTreeMap, HashMap};
+
+use waggle_memory::id::TurnId;
+use waggle_memory::kind::Confidence;
+use waggle_memory::rank::Parts;
+use waggle_memory::rank::score::{Signals, Similarity, score};
+use waggle_memory::tables::Item;
+
+use crate::text::QueryTerms;
+use crate::text::cues::asks_about_assistant;
+
+use super::TenantIndex;
+use super::columns::flag;
+use super::filter::Compiled;
+use super::meaning::Pool;
+use super::query::{Hit, IndexQuery};
+use super::search::Scratch;
+
+/// Terms of a document whose vector reflects each of them.
+const SHORT_TERMS_MAX: u16 = 24;
+/// Candidates that are returned when nothing matches.
+const CLOSEST_MAX: usize = 8;
+
+pub(super) struct Scorer<'a> {
+    pub(super) index: &'a TenantIndex,
+    pub(super) query: &'a IndexQuery<'a>,
+    pub(super) terms: &'a QueryTerms,
+    pub(super) filter: &'a Compiled,
+    pub(super) scratch: &'a Scratch,
+    pub(super) pool: &'a Pool,
+}
+
+#[derive(Clone, Copy)]
+struct Scored {
+    slot: u32,
+    cosine: Option<f32>,
+    score: f32,
+    superseded: bool,
+}
+
+impl Scorer<'_> {
+    /// A few plain words in common are no match where the vectors disagree: "which shampoo should I use" and "We use
+    /// PostgreSQL". They are where there is no vector to trust, and so is an identifier. `known` says which terms occur.
+    pub(super) fn anything_matches(&self, known: &[bool]) -> bool {
+        let (columns, tuning) = (&self.index.columns, self.query.tuning);
+        let occurring = || {
+            self.terms
+                .terms
+                .iter()
+                .zip(known)
+                .filter(|(_, known)| **known)
+                .map(|(term, _)| term)
+        };
+        let is_plain = |term: &str| {
+            term.trim_start_matches('=')
+                .bytes()
+                .all(|byte| byte.is_ascii_alphabetic())
+        };
+        occurring().any(|term| !is_plain(&term.text))
+            || 2 * occurring().filter(|term| term.form.is_word()).count() > self.terms.words
+            || self.candidates().any(|(slot, cosine)| {
+                let words = self.scratch.words[slot];
+                let is_short = columns.length[slot] <= SHORT_TERMS_MAX && columns.flags[slot] & flag::LONG == 0;
+                cosine.is_some_and(|cosine| cosine >= tuning.meaning_floor)
+                    || words >= tuning.words_floor
+                    || words > 0.0 && !(is_short && cosine.is_some())
+            })
+    }
+
+    /// Best first.
+    pub(super) fn hits(&self) -> Vec<Hit> {
+        let tuning = self.query.tuning;
+        let best = self
+            .pool
+            .nearest
+            .iter()
+            .fold(0.0, |best, (meaning, _)| f32::max(best, *meaning));
+        let floor = tuning.centred_floor.max(tuning.centred_share * best);
+        let scored = self.scored(|signals, cosine| {
+            let related = signals.own.meaning + tuning.question_weight * signals.question_words;
+            signals.own.words > 0.0
+                || cosine.is_some_and(|cosine| cosine >= tuning.meaning_floor)
+                || self.pool.is_centred && related >= floor
+        });
+        self.merge(scored, self.query.limit)
+    }
+
+    /// By similarity alone: the other terms of a score would outweigh it here.
+    pub(super) fn closest(&self) -> Vec<Hit> {
+        let mut scored = self.scored(|_, _| true);
+        for one in &mut scored {
+            one.score = self.similarity(one.slot as usize).combined(self.query.tuning);
+        }
+        scored.sort_unstable_by(|a, b| self.order(a, b));
+        self.merge(scored, CLOSEST_MAX)
+    }
+
+    fn candidates(&self) -> impl Iterator<Item = (usize, Option<f32>)> {
+        let slots = self.pool.slots.iter().map(|slot| *slot as usize);
+        slots.zip(self.pool.cosines.iter().copied())
+    }
+
+    fn meaning(&self, slot: usize) -> Option<f32> {
+        Some(self.scratch.meaning[slot]).filter(|meaning| !meaning.is_nan())
+    }
+
+    fn similarity(&self, slot: usize) -> Similarity {
+        Similarity::new(self.meaning(slot), self.scratch.words[slot], self.query.tuning)
+    }
+
+    fn is_stored(&self, slot: usize) -> bool {
+        let columns = &self.index.columns;
+        !columns.is_turn(slot) && columns.confidence[slot] == Confidence::Explicit
+    }
+
+    /// The project and session in which something was said.
+    fn conversation(&self, slot: usize) -> Option<(u32, u32)> {
+        let columns = &self.index.columns;
+        (columns.session[slot] != 0 && !self.is_stored(slot)).then(|| (columns.project[slot], columns.session[slot]))
+    }
+
+    /// The candidates that `is_hit` accepts, best first.
+    fn scored(&self, is_hit: impl Fn(&Signals, Option<f32>) -> bool) -> Vec<Scored> {
+        let (index, columns, query) = (self.index, &self.index.columns, self.query);
+        let mut best: BTreeMap<(u32, u32), Similarity> = BTreeMap::new();
+        for (slot, _) in self.candidates() {
+            if let Some(conversation) = self.conversation(slot) {
+                let own = self.similarity(slot);
+                let best = best.entry(conversation).or_insert(own);
+                *best = best.max(own);
+            }
+        }
+        let best_of_all = best.values().copied().reduce(Similarity::max);
+        let words = self.terms.terms.iter().filter(|term| term.form.is_word());
+        let named = index.speakers.named(words.map(|term| term.text.as_str()));
+        let session = index.names.sessions.find(query.prefer.session).filter(|n| *n != 0);
+        let agent = index.names.agents.find(query.prefer.agent_key).filter(|n| *n != 0);
+        let analysis = &self.terms.analysis;
+        let asks =
+            (flag::SAYS_WHEN * u8::from(analysis.asks_when)) | (flag::SAYS_NUMBER * u8::from(analysis.asks_number));
+        let prefers_user = !asks_about_assistant(query.text);
+
+        let mut scored = Vec::with_capacity(self.pool.slots.len());
+        for (slot, cosine) in self.candidates() {
+            let (own, flags) = (self.similarity(slot), columns.flags[slot]);
+            let around = index.around(slot, &self.scratch.passes);
+            // A reply shares its hit with the question anyway, and the words of a long turn need not be those of its question.
+            let asks_briefly = |before: &u32| {
+                columns.flags[*before as usize] & (flag::ENDS_WITH_QUESTION | flag::LONG) == flag::ENDS_WITH_QUESTION
+            };
+            let question = around[1].filter(asks_briefly).filter(|_| flags & flag::SECONDARY == 0);
+            let conversation = match self.conversation(slot) {
+                Some(conversation) => best[&conversation],
+                None => best_of_all.map_or(own, |best| best.max(own)),
+            };
+            let peers = around.into_iter().flatten().map(|near| near as usize);
+            let peers = peers.filter(|near| (columns.flags[*near] ^ flags) & flag::SECONDARY == 0);
+            let neighbour = peers
+                .map(|near| self.similarity(near).combined(query.tuning))
+                .reduce(f32::max);
+            let signals = Signals {
+                own,
+                conversation,
+                question_words: question.map_or(0.0, |before| self.scratch.words[before as usize]),
+                neighbour: neighbour.unwrap_or(own.combined(query.tuning)),
+                named: named.is_some_and(|speaker| self.is_by(slot, speaker)),
+                answers: asks & flags != 0,
+                same_polarity: analysis.negated && flags & flag::NEGATED != 0,
+                same_session: session == Some(columns.session[slot]),
+                same_agent: agent == Some(columns.agent[slot]),
+                stored: self.is_stored(slot),
+                secondary: prefers_user && flags & flag::SECONDARY != 0,
+                confidence: columns.confidence[slot],
+                at: columns.valid_from(slot),
+            };
+            if is_hit(&signals, cosine) {
+                scored.push(Scored {
+                    slot: slot as u32,
+                    cosine,
+                    score: score(&signals, query.now, query.tuning),
+                    superseded: self.is_superseded(slot),
+                });
+            }
+        }
+        scored.sort_unstable_by(|a, b| self.order(a, b));
+        scored
+    }
+
+    /// What still holds before what is superseded, then by score, then the newer one, then by id.
+    fn order(&self, a: &Scored, b: &Scored) -> Ordering {
+        let by_score = a.superseded.cmp(&b.superseded).then(b.score.total_cmp(&a.score));
+        by_score.then_with(|| self.index.columns.tie(a.slot, b.slot))
+    }
+
+    /// Whether a speaker said it: a turn of theirs, or a memory that came from one.
+    fn is_by(&self, slot: usize, speaker: u32) -> bool {
+        let columns = &self.index.columns;
+        let turns = columns.from_turns[slot].iter();
+        let mut turns = turns.filter_map(|turn| self.index.slots.get(&Item::Turn(*turn)));
+        columns.speaker[slot] == speaker || turns.any(|turn| columns.speaker[*turn as usize] == speaker)
+    }
+
+    /// Whether a turn's memories were ended, and none of them holds.
+    fn is_superseded(&self, slot: usize) -> bool {
+        let columns = &self.index.columns;
+        let memories = match columns.item[slot] {
+            Item::Turn(turn) if self.index.ended > 0 => self.index.memories_of.get(&turn),
+            _ => None,
+        };
+        let memories = memories.into_iter().flatten().map(|memory| *memory as usize);
+        let mut readable = memories
+            .filter(|memory| self.filter.readable(columns, *memory))
+            .peekable();
+        readable.peek().is_some() && readable.all(|memory| columns.valid_to[memory] <= self.filter.moment())
+    }
+
+    /// One hit for a memory and the turns it came from: the memory, with the better score of the two. A turn with several
+    /// memories lends its score to the best of them only; else one utterance would fill the answer.
+    fn merge(&self, scored: Vec<Scored>, limit: usize) -> Vec<Hit> {
+        let columns = &self.index.columns;
+        let turn_at = |place: usize| match columns.item[scored[place].slot as usize] {
+            Item::Turn(turn) => Some(turn),
+            Item::Memory(_) => None,
+        };
+        let places = (0..scored.len()).filter_map(|place| Some((turn_at(place)?, place)));
+        let places: HashMap<TurnId, usize> = places.collect();
+        let mut is_taken = vec![false; scored.len()];
+        let mut merged: Vec<(Scored, Vec<TurnId>)> = Vec::with_capacity(scored.len());
+        for one in &scored {
+            let sources = columns.from_turns[one.slot as usize].iter();
+            let mut sources: Vec<usize> = sources.filter_map(|turn| places.get(turn).copied()).collect();
+            sources.sort_unstable();
+            sources.dedup();
+            let unclaimed = sources
+                .iter()
+                .filter(|at| !std::mem::replace(&mut is_taken[**at], true));
+            let score = unclaimed.map(|at| scored[*at].score).fold(one.score, f32::max);
+            merged.push((
+                Scored { score, ..*one },
+                sources.into_iter().filter_map(turn_at).collect(),
+            ));
+        }
+        let mut is_taken = is_taken.into_iter();
+        merged.retain(|_| is_taken.next() != Some(true));
+        merged.sort_by(|(a, _), (b, _)| self.order(a, b));
+        merged.truncate(limit);
+        merged.into_iter().map(|(one, turns)| self.hit(one, turns)).collect()
+    }
+
+    fn hit(&self, one: Scored, turns: Vec<TurnId>) -> Hit {
+        let slot = one.slot as usize;
+        Hit {
+            turns,
+            superseded: one.superseded,
+            bm25: self.scratch.words[slot],
+            cosine: one.cosine,
+            parts: Parts {
+                lexical: self.scratch.words[slot],
+                dense: self.meaning(slot),
+                boost: 1.0,
+                ..Parts::default()
+            },
+            ..Hit::implied(self.index.columns.item[slot], one.score)
+        }
+    }
+}

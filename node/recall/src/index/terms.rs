@@ -1,0 +1,139 @@
+//! Puts a document's terms into the lexicon: a short text as a whole, a long one passage by passage.
+
+use crate::lexical::Lexicon;
+use crate::text::calendar::Day;
+use crate::text::{self, Context, Form, Limits};
+
+use super::columns::flag;
+use super::{Document, TenantIndex};
+
+/// A passage ends with the first sentence that makes it this long.
+const PASSAGE_BYTES_MIN: usize = 160;
+/// A passage without the end of a sentence ends at the next space, and a text up to this long is not divided.
+const PASSAGE_BYTES_MAX: usize = 400;
+
+/// Reads the texts of one document, up to [`Limits::DOCUMENT`] terms for each.
+struct Reader<'a> {
+    lexicon: &'a mut Lexicon,
+    context: Context,
+    flags: u8,
+}
+
+impl Reader<'_> {
+    /// Notes at most `terms_left` terms, and returns the text's length.
+    fn read(&mut self, text: &str, terms_left: &mut usize) -> u32 {
+        let limits = Limits {
+            terms: *terms_left,
+            ..Limits::DOCUMENT
+        };
+        let seen = text::analyze(text, &self.context, &limits, &mut |term, _| {
+            *terms_left -= 1;
+            self.lexicon.count(term);
+        });
+        for (holds, bit) in [
+            (seen.negated, flag::NEGATED),
+            (seen.says_when, flag::SAYS_WHEN),
+            (seen.says_number, flag::SAYS_NUMBER),
+        ] {
+            self.flags |= if holds { bit } else { 0 };
+        }
+        seen.length
+    }
+
+    fn read_whole(&mut self, text: &str) -> u32 {
+        self.read(text, &mut { Limits::DOCUMENT.terms })
+    }
+
+    /// Returns the length of the average passage.
+    fn read_passages(&mut self, slot: u32, text: &str) -> u32 {
+        let (mut rest, mut terms_left) = (text, Limits::DOCUMENT.terms);
+        let (mut count, mut total) = (0, 0);
+        while !rest.is_empty() && terms_left > 0 {
+            let (passage, later) = rest.split_at(passage_end(rest));
+            let length = self.read(passage, &mut terms_left);
+            self.lexicon.commit_passage(slot, saturated(length));
+            (rest, count, total) = (later, count + 1, total + length);
+        }
+        total / u32::max(count, 1)
+    }
+}
+
+impl TenantIndex {
+    /// Returns the document's length and flags.
+    pub(super) fn index_words(&mut self, slot: u32, document: &Document, when: i64) -> (u16, u8) {
+        let day = Day::of_millis(when);
+        let mut reader = Reader {
+            lexicon: &mut self.lexicon,
+            context: Context::said_on(Some(day)),
+            flags: 0,
+        };
+        let is_long = document.text.len() > PASSAGE_BYTES_MAX;
+        let mut length = if is_long {
+            reader.read_passages(slot, &document.text)
+        } else {
+            reader.read_whole(&document.text)
+        };
+        // What follows adds to the best passage, so a label that repeats the first one would count twice.
+        if !(is_long && document.text.starts_with(document.label.trim_end_matches(['…', '.']))) {
+            length += reader.read_whole(&document.label);
+        }
+        let others = document.aliases.iter().chain(document.memory_tags());
+        for other in others.chain([&document.speaker]) {
+            length = length.saturating_add(reader.read_whole(other));
+        }
+        let mut flags = reader.flags;
+        for (holds, bit) in [
+            (document.tags.iter().any(|tag| tag == "negated"), flag::NEGATED),
+            (document.is_secondary(), flag::SECONDARY),
+            (ends_with_question(&document.text), flag::ENDS_WITH_QUESTION),
+            (is_long, flag::LONG),
+        ] {
+            flags |= if holds { bit } else { 0 };
+        }
+        // The date is the same for all of a session: it is no part of the length.
+        if self.day_terms.0 != Some(day) {
+            let mut terms = Vec::new();
+            text::date_terms(day, &mut |term, form| {
+                if form != Form::Written {
+                    terms.push(term.to_owned());
+                }
+            });
+            self.day_terms = (Some(day), terms);
+        }
+        self.day_terms.1.iter().for_each(|term| self.lexicon.count(term));
+        self.lexicon.commit(slot);
+        (saturated(length), flags)
+    }
+}
+
+fn saturated(length: u32) -> u16 {
+    u16::try_from(length).unwrap_or(u16::MAX)
+}
+
+/// A trailing note in brackets, such as an attachment's caption, is not the end of the message.
+fn ends_with_question(text: &str) -> bool {
+    let text = text.trim_end();
+    let before_note = text.strip_suffix(']').and_then(|text| text.rsplit_once('['));
+    let text = before_note.map_or(text, |(before, _)| before.trim_end());
+    text.ends_with(['?', '？', '؟'])
+}
+
+/// Where the first passage of `text` ends; never inside a word, and never shortly before the end.
+fn passage_end(text: &str) -> usize {
+    let mut previous = ' ';
+    let start = text.ceil_char_boundary(PASSAGE_BYTES_MIN);
+    for (at, c) in text[start..].char_indices() {
+        let at = start + at;
+        let ends_sentence = c == '\n' || matches!(previous, '。' | '！' | '？');
+        let is_break = c.is_whitespace() && (matches!(previous, '.' | '!' | '?') || at >= PASSAGE_BYTES_MAX);
+        if ends_sentence || is_break {
+            return if text.len() - at < PASSAGE_BYTES_MIN / 2 {
+                text.len()
+            } else {
+                at
+            };
+        }
+        previous = c;
+    }
+    text.len()
+}

@@ -1,0 +1,117 @@
+//! Searches the index, which finds and scores the candidates, and decides what a period in the query means.
+
+use waggle_memory::rank::Tuning;
+
+use super::request::Context;
+use crate::index::{External, Filter, Hit, IndexAnswer, IndexQuery, Preferences, QueryVector};
+use crate::text::cues::{names_subject, subject_terms};
+
+/// Hits that are looked at for one page. Memories and turns share a ranking, so it is a good deal more than is shown.
+const HITS_MAX: usize = 800;
+
+pub(super) struct Found<'a> {
+    pub(super) answer: IndexAnswer,
+    /// What was searched for; blank for a listing.
+    pub(super) query: &'a str,
+    pub(super) period_empty: bool,
+    pub(super) period_only: bool,
+}
+
+pub(super) fn search<'a>(cx: &Context<'a>) -> Found<'a> {
+    let request = cx.request;
+    let ask = |query: &'a str, filter: &Filter| Found {
+        answer: ask_index(cx, query, filter, (HITS_MAX, cx.tuning)),
+        query,
+        period_empty: false,
+        period_only: false,
+    };
+    if cx.filter.period.is_none() {
+        return ask(&request.query, &cx.filter);
+    }
+    let rest = without_time_words(cx);
+    let subject = subject_terms(&rest);
+    let within = ask(if subject.is_empty() { "" } else { &request.query }, &cx.filter);
+    if !within.answer.hits.is_empty() {
+        return within;
+    }
+    let mut outside = ask(&request.query, &any_time(cx));
+    outside.period_empty = !outside.answer.hits.is_empty();
+    // One unmarked word that matches nothing at any time is more likely a way of asking than a subject.
+    let counts = outside.answer.counts;
+    let is_filtered = counts.removed_closed + counts.removed_scheduled + counts.removed_by_type_or_tag > 0;
+    let may_list = request.may_list_period && subject.len() == 1 && !names_subject(&rest);
+    if may_list && outside.answer.no_match && !is_filtered {
+        let mut listed = ask("", &cx.filter);
+        listed.period_only = !listed.answer.hits.is_empty();
+        if listed.period_only {
+            return listed;
+        }
+    }
+    outside
+}
+
+/// The query without the words that name its period.
+fn without_time_words(cx: &Context<'_>) -> String {
+    let time_words = cx.request.intent.words.iter().flat_map(|words| words.split(' '));
+    let time_words: Vec<String> = time_words.map(bare).collect();
+    let words = cx.request.query.split_whitespace();
+    let rest: Vec<&str> = words.filter(|word| !time_words.contains(&bare(word))).collect();
+    rest.join(" ")
+}
+
+/// In lower case, without punctuation around it or a possessive ending.
+fn bare(word: &str) -> String {
+    let word = word.trim_matches(|c: char| !c.is_alphanumeric()).to_lowercase();
+    word.trim_end_matches("'s").trim_end_matches("’s").to_owned()
+}
+
+pub(super) fn list(cx: &Context<'_>, limit: usize) -> IndexAnswer {
+    ask_index(cx, "", &cx.filter, (limit, cx.tuning))
+}
+
+/// The best few of a search that matched nothing. A small scope is searched again with a centred query.
+pub(super) fn closest(cx: &Context<'_>, answer: &mut IndexAnswer) -> Vec<Hit> {
+    if answer.closest.is_empty() || answer.counts.passed as f32 > 4.0 * cx.tuning.centring_half_count {
+        return std::mem::take(&mut answer.closest);
+    }
+    let tuning = Tuning {
+        centring_half_count: cx.tuning.closest_centring_half_count,
+        ..cx.tuning.clone()
+    };
+    ask_index(cx, &cx.request.query, &any_time(cx), (0, &tuning)).closest
+}
+
+fn any_time(cx: &Context<'_>) -> Filter {
+    Filter {
+        period: None,
+        ..cx.filter.clone()
+    }
+}
+
+fn ask_index(cx: &Context<'_>, text: &str, filter: &Filter, (limit, tuning): (usize, &Tuning)) -> IndexAnswer {
+    let request = cx.request;
+    let vector = request.vector.as_ref().filter(|_| !text.is_empty());
+    let agent_key = request.scope.agent_key();
+    let query = IndexQuery {
+        text,
+        vector: vector.map(|vector| QueryVector {
+            components: &vector.components,
+            scale: f32::from_bits(vector.scale_bits),
+        }),
+        filter,
+        prefer: Preferences {
+            session: &request.scope.session_id,
+            agent_key: &agent_key,
+        },
+        now: request.now,
+        limit,
+        explain: request.explain,
+        tuning,
+    };
+    let external = External {
+        vector_of: &|item| cx.rows.vector(item),
+        candidates: cx.source.candidates,
+    };
+    let index = cx.source.index.read();
+    index.search_external(&query, cx.rows.permissions(), external)
+}

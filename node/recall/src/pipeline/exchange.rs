@@ -1,0 +1,127 @@
+//! A turn in its exchange: its other side, and whether it says more than the memories extracted from it.
+
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+
+use waggle_memory::extract::mask_own_output;
+use waggle_memory::id::TurnId;
+use waggle_memory::kind::Role;
+use waggle_memory::memory::{Memory, State};
+use waggle_memory::transcript::Turn;
+
+use super::request::Context;
+use super::result::TurnHit;
+use crate::text::cues::informative_terms;
+use crate::text::{speaker_of, word_terms};
+
+/// Memories of one turn, and evidence records of one memory, that are examined.
+const PARTS_MAX: usize = 32;
+/// A longer turn is taken to say something without analysing it.
+const ANALYSED_BYTES_MAX: usize = 600;
+
+/// A turn, unless it was said after the time that is asked about. The index lets those pass for `known_at`.
+pub(super) fn read(cx: &Context<'_>, id: TurnId) -> Option<Turn> {
+    let turn = cx.rows.turn(id)?;
+    (cx.request.known_at.is_none() || turn.observed_at <= cx.request.at()).then_some(turn)
+}
+
+/// The reply to a user's message, or the message that a reply answers.
+pub(super) fn other_side(cx: &Context<'_>, turn: &Turn) -> Option<TurnId> {
+    let (index, role) = match turn.role {
+        Role::User => (turn.turn_index.checked_add(1)?, Role::Assistant),
+        Role::Assistant => (turn.turn_index.checked_sub(1)?, Role::User),
+        Role::System | Role::Tool => return None,
+    };
+    let id = cx
+        .rows
+        .turn_at(&turn.scope.project_key(), &turn.scope.session_id, index)?;
+    let (other, _) = cx.rows.turn_without_body(id)?;
+    // Without a session, the neighbour may be from any conversation.
+    let is_together = other.pair == turn.pair || !turn.scope.session_id.is_empty();
+    let is_known = cx.filter.known_at.is_none_or(|by| other.recorded_at <= by)
+        && cx.request.as_of.is_none_or(|at| other.observed_at <= at)
+        && cx
+            .filter
+            .agent_key
+            .as_ref()
+            .is_none_or(|key| *key == other.scope.agent_key());
+    (other.role == role && is_together && is_known).then_some(id)
+}
+
+/// Whether a turn is a bare acknowledgement.
+pub(super) fn is_filler(turn: &Turn) -> bool {
+    turn.text.len() <= ANALYSED_BYTES_MAX && informative_terms(&turn.text).is_empty()
+}
+
+/// Whether a turn contains our own output and matches the query nowhere outside it.
+pub(super) fn is_echo(cx: &Context<'_>, turn: &Turn) -> bool {
+    match mask_own_output(&turn.text) {
+        Cow::Borrowed(_) => false,
+        Cow::Owned(rest) => word_terms(&rest).is_disjoint(&cx.terms),
+    }
+}
+
+/// Whether a turn has a term outside its memories that are hits or have ended. The rest need not share a word with the
+/// query: it often refers to the memory by a pronoun ("Send them to #launchpad").
+pub(super) fn says_more(cx: &Context<'_>, turn: &Turn, is_hit: impl Fn(&Memory) -> bool) -> bool {
+    let mut memories = memories(cx, turn);
+    memories.retain(|memory| is_hit(memory) || memory.state_at(cx.request.at()) != State::Current);
+    let text = mask_own_output(&turn.text);
+    let extracted: usize = memories.iter().map(|memory| memory.content.len()).sum();
+    if matches!(text, Cow::Borrowed(_)) && text.len() > ANALYSED_BYTES_MAX.max(2 * extracted) {
+        return true;
+    }
+    let mut covered = word_terms(speaker_of(&turn.text).unwrap_or_default());
+    for memory in &memories {
+        covered.extend(word_terms(&memory.content));
+        // The wording in the turn differs from the content after a merge or an update.
+        covered.extend(source_terms(cx, turn, memory));
+    }
+    !informative_terms(&text).is_subset(&covered)
+}
+
+/// A turn as a result shows it.
+pub(super) fn hit(cx: &Context<'_>, turn: Turn, superseded: bool) -> TurnHit {
+    let memories = turn.memories.iter().filter_map(|id| cx.rows.memory(*id));
+    let memories: Vec<Memory> = memories.collect();
+    let named = memories.iter().filter(|memory| cx.may_name(memory));
+    TurnHit {
+        superseded: superseded || matching_part_ended(cx, &turn, &memories[..memories.len().min(PARTS_MAX)]),
+        memories: named.map(|memory| memory.id).collect(),
+        truncated: false,
+        turn,
+    }
+}
+
+/// The other side of a hit. It need not match the query, so it is superseded if all its memories have ended.
+pub(super) fn context(cx: &Context<'_>, turn: Turn) -> TurnHit {
+    let memories = memories(cx, &turn);
+    let has_ended = |memory: &Memory| memory.state_at(cx.request.at()) == State::Closed;
+    hit(cx, turn, !memories.is_empty() && memories.iter().all(has_ended))
+}
+
+/// Whether the parts of a turn with the most query words were all extracted into memories that have ended.
+fn matching_part_ended(cx: &Context<'_>, turn: &Turn, memories: &[Memory]) -> bool {
+    let has_ended = |memory: &Memory| memory.state_at(cx.request.at()) == State::Closed;
+    if !memories.iter().any(has_ended) {
+        return false;
+    }
+    let words = |memory: &Memory| source_terms(cx, turn, memory).intersection(&cx.terms).count();
+    let best = memories.iter().map(|memory| (words(memory), !has_ended(memory))).max();
+    best.is_some_and(|(words, holds)| words > 0 && !holds)
+}
+
+fn memories(cx: &Context<'_>, turn: &Turn) -> Vec<Memory> {
+    let ids = turn.memories.iter().take(PARTS_MAX);
+    ids.filter_map(|id| cx.rows.memory(*id)).collect()
+}
+
+/// The terms of the part of a turn that a memory was extracted from.
+fn source_terms(cx: &Context<'_>, turn: &Turn, memory: &Memory) -> BTreeSet<String> {
+    let evidence = cx.rows.evidence_of(memory, PARTS_MAX);
+    let spans = evidence.iter().filter_map(|(_, evidence)| evidence.turn.as_ref());
+    let parts = spans
+        .filter(|span| span.turn == turn.id)
+        .filter_map(|span| turn.text.get(span.start as usize..span.end as usize));
+    parts.flat_map(word_terms).collect()
+}

@@ -1,0 +1,94 @@
+//! Recall, from a question to what is shown. Pure: it reads the rows and the index that it is given, and no clock.
+//!
+//! Every weight and threshold is in [`Tuning`].
+
+mod candidates;
+mod empty;
+mod excerpt;
+mod exchange;
+mod follow_up;
+mod order;
+mod request;
+mod rerank;
+mod result;
+mod select;
+mod updates;
+
+use parking_lot::RwLock;
+use waggle_memory::rank::Tuning;
+use waggle_memory::tables::Item;
+use waggle_memory::tables::typed::TenantRows;
+
+use crate::index::{Candidates, TenantIndex};
+
+pub use empty::Empty;
+pub use request::Request;
+pub use result::{Body, Entry, MemoryHit, Recall, TurnHit};
+pub use updates::is_statement;
+
+use request::Context;
+
+/// Scores a text for a query, as a logit.
+pub type Reranker<'a> = &'a dyn Fn(&str, &str) -> f32;
+
+/// What recall reads.
+#[derive(Clone, Copy)]
+pub struct Source<'a> {
+    /// The tenant's rows, as far as the caller may read them.
+    pub rows: TenantRows<'a>,
+    /// The tenant's index. It is locked only while it is searched.
+    pub index: &'a RwLock<TenantIndex>,
+    /// Whether the index is still loading.
+    pub is_partial: bool,
+    /// What Qdrant proposed, for an index without vectors.
+    pub candidates: Option<&'a Candidates>,
+    /// The cross-encoder, if one is to be used.
+    pub reranker: Option<Reranker<'a>>,
+    /// The constants.
+    pub tuning: &'a Tuning,
+}
+
+/// What passes a request's filters, newest first and up to its limit.
+pub(crate) fn newest(source: Source<'_>, request: &Request) -> Vec<Item> {
+    let hits = candidates::list(&Context::new(source, request), request.limit).hits;
+    hits.into_iter().map(|hit| hit.item).collect()
+}
+
+/// Answers a question.
+pub fn recall(source: Source<'_>, request: &Request) -> Recall {
+    let cx = Context::new(source, request);
+
+    // Candidates and their scores.
+    let mut found = candidates::search(&cx);
+    let mut hits = std::mem::take(&mut found.answer.hits);
+    rerank::apply(&cx, found.query, &mut hits);
+
+    // Order in time.
+    let outdated = order::in_time(&cx, &mut hits);
+
+    // Select.
+    let had_hits = !hits.is_empty();
+    let (mut entries, more) = select::page(&cx, hits, &outdated);
+    let (mut empty, mut closest) = (None, Vec::new());
+    if entries.is_empty() && request.shown.is_empty() {
+        // What the index let pass had ended by what was known then.
+        found.answer.counts.removed_closed += usize::from(had_hits);
+        empty = Some(empty::explain(&cx, &found.answer));
+        closest = select::closest(&cx, candidates::closest(&cx, &mut found.answer));
+    }
+
+    // Excerpt.
+    excerpt::cut(&cx, &mut entries);
+    excerpt::cut(&cx, &mut closest);
+
+    Recall {
+        entries,
+        closest,
+        more,
+        empty,
+        period_empty: found.period_empty,
+        period_only: found.period_only,
+        total_in_scope: cx.total_in_scope(),
+        search: found.answer,
+    }
+}

@@ -1,0 +1,156 @@
+//! Order in time. Nothing stored changes: hits move, and those that a better hit implies are added.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use waggle_memory::id::MemoryId;
+use waggle_memory::memory::{Memory, State};
+use waggle_memory::rank::durability::cosine;
+use waggle_memory::rank::score::Similarity;
+use waggle_memory::tables::Item;
+use waggle_memory::time::Millis;
+use waggle_memory::time_words::TimeOrder;
+
+use super::request::Context;
+use super::{follow_up, updates};
+use crate::index::{Hit, Items};
+
+/// Hits that words about time may reorder.
+const TOPIC_MAX: usize = 50;
+/// Best hits whose successors are looked up.
+const SUCCESSORS_OF: usize = 20;
+/// Longest chain of replacements that is followed.
+const CHAIN_MAX: usize = 32;
+
+/// Returns the hits that a later one has probably replaced.
+pub(super) fn in_time(cx: &Context<'_>, hits: &mut Vec<Hit>) -> Vec<Item> {
+    let request = cx.request;
+    as_asked(cx, hits);
+    if request.recorded_by().is_some() || request.intent.period.is_some() {
+        return Vec::new();
+    }
+    let mut outdated = Vec::new();
+    if !request.looks_back() {
+        outdated = updates::put_first(cx, hits);
+        outdated.extend(follow_up::add(cx, hits));
+    }
+    if request.items != Items::Turns {
+        add_successors(cx, hits);
+    }
+    outdated
+}
+
+/// Puts the hits in a new order. Ranks keep their scores, so that the list stays sorted by score.
+pub(super) fn rearrange(hits: &mut [Hit], positions: impl IntoIterator<Item = usize>) {
+    let moved: Vec<Hit> = positions.into_iter().map(|at| hits[at].clone()).collect();
+    for (place, hit) in hits.iter_mut().zip(moved) {
+        *place = Hit {
+            score: place.score,
+            ..hit
+        };
+    }
+}
+
+/// "Latest", "originally", "previously" and "recently" order the hits that are about the same thing as the best one.
+fn as_asked(cx: &Context<'_>, hits: &mut [Hit]) {
+    let (intent, now) = (&cx.request.intent, cx.request.now);
+    if intent.order == TimeOrder::None && !intent.prefer_recent || hits.is_empty() {
+        return;
+    }
+    let dated = same_topic(cx, hits)
+        .into_iter()
+        .filter_map(|at| Some((at, start_of(cx, &hits[at])?)));
+    let mut dated: Vec<(usize, (Millis, bool))> = dated.collect();
+    let recent = now.plus(-(cx.tuning.recent_days as i64) * Millis::DAY);
+    match intent.order {
+        TimeOrder::Latest => dated.sort_by_key(|(_, (start, _))| Reverse(*start)),
+        TimeOrder::Oldest => dated.sort_by_key(|(_, (start, _))| *start),
+        TimeOrder::Former => dated.sort_by_key(|(_, (start, closed))| Reverse(closed.then_some(*start))),
+        TimeOrder::None => dated.sort_by_key(|(_, (start, _))| *start < recent),
+    }
+    let first: Vec<usize> = dated.into_iter().map(|(at, _)| at).collect();
+    let others: Vec<usize> = (0..hits.len()).filter(|at| !first.contains(at)).collect();
+    rearrange(hits, first.into_iter().chain(others));
+}
+
+/// Positions of the hits that match about as well as the best. A query that looks back also takes the best one's earlier
+/// states, which may be worded less like it and rank last as superseded.
+fn same_topic(cx: &Context<'_>, hits: &[Hit]) -> Vec<usize> {
+    let tuning = cx.tuning;
+    let similarity = |hit: &Hit| Similarity::new(hit.parts.dense, hit.parts.lexical, tuning).combined(tuning);
+    let best = &hits[0];
+    let share = |of_best: f32| of_best - of_best.abs() * (1.0 - tuning.topic_score_share);
+    let is_close = |hit: &Hit| similarity(hit) >= share(similarity(best)) && hit.score >= share(best.score);
+    if !cx.request.looks_back() {
+        return (0..hits.len().min(TOPIC_MAX))
+            .take_while(|at| is_close(&hits[*at]))
+            .collect();
+    }
+    let vector = cx.rows.vector(best.item);
+    let is_state = |hit: &Hit| {
+        let is_replaced =
+            matches!((hit.item, best.item), (Item::Memory(id), Item::Memory(by)) if replaced_by(cx, id, by));
+        let near = || Some(cosine(vector.as_ref()?, &cx.rows.vector(hit.item)?));
+        let has_the_words = hit.parts.lexical >= share(share(best.parts.lexical));
+        is_replaced || has_the_words && near().is_some_and(|near| near >= tuning.earlier_state_cosine)
+    };
+    let looked_at = (0..hits.len()).filter(|at| *at < TOPIC_MAX || hits[*at].superseded);
+    let looked_at = looked_at.take(2 * TOPIC_MAX);
+    looked_at
+        .filter(|at| is_close(&hits[*at]) || is_state(&hits[*at]))
+        .collect()
+}
+
+/// When a hit begins, and whether it is closed.
+fn start_of(cx: &Context<'_>, hit: &Hit) -> Option<(Millis, bool)> {
+    match hit.item {
+        Item::Memory(id) => {
+            let memory = cx.rows.memory(id)?;
+            Some((memory.valid_from, memory.state_at(cx.request.now) == State::Closed))
+        }
+        Item::Turn(id) => Some((cx.rows.turn_without_body(id)?.0.observed_at, hit.superseded)),
+    }
+}
+
+/// Adds, after each superseded hit, the current memory that replaced it, unless that is a hit already.
+fn add_successors(cx: &Context<'_>, hits: &mut Vec<Hit>) {
+    let is_current = |memory: &Memory| memory.state_at(cx.request.now) == State::Current;
+    let mut added = BTreeSet::new();
+    let mut at = 0;
+    while at < hits.len().min(SUCCESSORS_OF + added.len()) {
+        let replaced = match hits[at].item {
+            Item::Memory(id) => vec![id],
+            Item::Turn(id) => cx
+                .rows
+                .turn_without_body(id)
+                .map(|(turn, _)| turn.memories)
+                .unwrap_or_default(),
+        };
+        for memory in replaced
+            .into_iter()
+            .filter_map(|id| successors(cx, id).find(is_current))
+        {
+            let item = Item::Memory(memory.id);
+            let is_new = hits.iter().all(|hit| hit.item != item);
+            if is_new && cx.is_in_scope(&memory) && cx.has_type(&memory) && added.insert(item) {
+                hits.insert(at + 1, Hit::implied(item, hits[at].score));
+                at += 1;
+            }
+        }
+        at += 1;
+    }
+}
+
+fn replaced_by(cx: &Context<'_>, id: MemoryId, later: MemoryId) -> bool {
+    successors(cx, id).any(|memory| memory.id == later)
+}
+
+/// What replaced a closed memory, what replaced that, and so on.
+fn successors(cx: &Context<'_>, id: MemoryId) -> impl Iterator<Item = Memory> {
+    let closed = cx
+        .rows
+        .memory(id)
+        .filter(|memory| memory.state_at(cx.request.now) == State::Closed);
+    let chain = std::iter::successors(closed, |memory| cx.rows.resolved(memory.superseded_by?));
+    chain.skip(1).take(CHAIN_MAX)
+}

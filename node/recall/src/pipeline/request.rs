@@ -1,0 +1,255 @@
+//! A question, and what follows from it for every stage: the filter, the scope and the moment.
+
+use std::collections::BTreeSet;
+
+use waggle_memory::kind::Kind;
+use waggle_memory::memory::{Memory, State, Vector};
+use waggle_memory::passage::PassageFinder;
+use waggle_memory::rank::Tuning;
+use waggle_memory::scope::Scope;
+use waggle_memory::tables::Item;
+use waggle_memory::tables::typed::TenantRows;
+use waggle_memory::time::Millis;
+use waggle_memory::time_words::{TimeIntent, TimeOrder, interpret};
+use waggle_memory::transcript::Counters;
+
+use super::Source;
+use crate::graph::{Projects, Wanted};
+use crate::index::{Filter, Items, StateFilter};
+use crate::text::query_terms;
+
+/// Projects that are looked through for a session that is given without one.
+const PROJECTS_MAX: usize = 10_000;
+
+/// A question. Build it with [`Request::new`] and change single fields.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Request {
+    /// The words; blank lists what passes the filters, newest first.
+    pub query: String,
+    /// The query's embedding.
+    pub vector: Option<Vector>,
+    /// What the query says about time.
+    pub intent: TimeIntent,
+    /// The caller's present.
+    pub now: Millis,
+    /// The project is a wall; session and agent are preferences.
+    pub scope: Scope,
+    /// Session and agent are filters too.
+    pub strict_scope: bool,
+    /// Memories, turns or both.
+    pub items: Items,
+    /// Any of these kinds; empty for all.
+    pub kinds: Vec<Kind>,
+    /// All of these tags.
+    pub tags: Vec<String>,
+    /// Closed and scheduled memories too.
+    pub include_invalidated: bool,
+    /// The world as it was then.
+    pub as_of: Option<Millis>,
+    /// Only what was recorded by then, ignoring later changes.
+    pub known_at: Option<Millis>,
+    /// Most memories, and most turns.
+    pub limit: usize,
+    /// Links that are followed to fill the limit.
+    pub depth: u32,
+    /// Adds this many times the limit in supporting memories.
+    pub expand_depth: u32,
+    /// Bytes that a long turn is cut to; None keeps it whole.
+    pub excerpt_bytes: Option<usize>,
+    /// Fills in matched words, ranks and counts.
+    pub explain: bool,
+    /// Whether a period may be listed in place of no hits. The caller must then pass on the warning.
+    pub may_list_period: bool,
+    /// When the first page was read; what was recorded later is left out.
+    pub recorded_until: Option<Millis>,
+    /// The items of earlier pages, as `shown_key` names them.
+    pub shown: BTreeSet<u32>,
+    /// Names an item in a cursor.
+    pub shown_key: fn(Item) -> u32,
+}
+
+impl Request {
+    /// A first page of up to 20 memories and turns from the whole tenant, by keywords alone.
+    pub fn new(query: &str, now: Millis) -> Self {
+        let intent = interpret(query, now);
+        Self {
+            query: query.to_owned(),
+            vector: None,
+            as_of: intent.as_of,
+            intent,
+            now,
+            scope: Scope::default(),
+            strict_scope: false,
+            items: Items::Both,
+            kinds: Vec::new(),
+            tags: Vec::new(),
+            include_invalidated: false,
+            known_at: None,
+            limit: 20,
+            depth: 0,
+            expand_depth: 0,
+            excerpt_bytes: None,
+            explain: false,
+            may_list_period: false,
+            recorded_until: None,
+            shown: BTreeSet::new(),
+            shown_key: |_| 0,
+        }
+    }
+
+    /// The moment for which states are shown.
+    pub fn at(&self) -> Millis {
+        self.as_of.unwrap_or(self.now)
+    }
+
+    pub(super) fn closed_too(&self) -> bool {
+        self.include_invalidated || self.intent.include_closed
+    }
+
+    pub(super) fn scheduled_too(&self) -> bool {
+        self.as_of.is_none() && (self.include_invalidated || self.intent.include_scheduled)
+    }
+
+    /// The moment whose wording is shown.
+    pub(super) fn recorded_by(&self) -> Option<Millis> {
+        self.as_of.into_iter().chain(self.known_at).min()
+    }
+
+    pub(super) fn looks_back(&self) -> bool {
+        matches!(self.intent.order, TimeOrder::Oldest | TimeOrder::Former)
+    }
+
+    pub(super) fn was_shown(&self, item: Item) -> bool {
+        !self.shown.is_empty() && self.shown.contains(&(self.shown_key)(item))
+    }
+
+    fn filter(&self, projects: Option<Vec<String>>) -> Filter {
+        // The index knows only today's ends. Whether something had ended by what was known then, its versions say.
+        let by_versions = self.known_at.is_some();
+        let state = match self.as_of {
+            Some(at) if !by_versions => StateFilter::AsOf(at),
+            _ => StateFilter::At {
+                at: self.at(),
+                closed: by_versions || self.closed_too(),
+                scheduled: by_versions || self.scheduled_too(),
+            },
+        };
+        let strict = |value: &str| (self.strict_scope && !value.is_empty()).then(|| value.to_owned());
+        Filter {
+            items: self.items,
+            namespaces: None,
+            // What a session or an agent said without a project is theirs all the same.
+            tenant_wide: !self.strict_scope || self.scope.project_key().is_empty(),
+            projects,
+            session: strict(&self.scope.session_id),
+            agent_key: strict(&self.scope.agent_key()),
+            kinds: self.kinds.clone(),
+            tags: self.tags.clone(),
+            state,
+            known_at: self.known_at.into_iter().chain(self.recorded_until).min(),
+            period: self.intent.period,
+        }
+    }
+}
+
+/// What every stage reads.
+pub(super) struct Context<'a> {
+    pub(super) source: Source<'a>,
+    pub(super) rows: TenantRows<'a>,
+    pub(super) tuning: &'a Tuning,
+    pub(super) request: &'a Request,
+    pub(super) filter: Filter,
+    pub(super) projects: Projects,
+    /// The query's words, as terms.
+    pub(super) terms: BTreeSet<String>,
+    pub(super) passages: PassageFinder,
+    strict: Wanted,
+}
+
+impl<'a> Context<'a> {
+    pub(super) fn new(source: Source<'a>, request: &'a Request) -> Self {
+        let (scope, nowhere) = (&request.scope, Scope::default());
+        let keys = match (scope.project_key(), scope.session_id.as_str()) {
+            (project, _) if !project.is_empty() => Some(vec![project]),
+            (_, "") => None,
+            // A session that nobody knows touched nothing: tenant-wide memory only, never everything.
+            (_, session) => Some(touched_by(source.rows, session)),
+        };
+        let filter = request.filter(keys.clone());
+        let terms = query_terms(&request.query).terms.into_iter();
+        Self {
+            source,
+            rows: source.rows,
+            tuning: source.tuning,
+            request,
+            projects: Projects {
+                keys,
+                tenant_wide: filter.tenant_wide,
+            },
+            filter,
+            terms: terms.filter(|term| term.form.is_word()).map(|term| term.text).collect(),
+            passages: PassageFinder::new(&request.query),
+            strict: Wanted::new(if request.strict_scope { scope } else { &nowhere }),
+        }
+    }
+
+    /// The index filters by the same; this is for what comes along links and conflicts.
+    pub(super) fn is_in_scope(&self, memory: &Memory) -> bool {
+        self.projects.have(&memory.scope.project_key()) && self.strict.has_memory(self.rows, memory)
+    }
+
+    pub(super) fn has_type(&self, memory: &Memory) -> bool {
+        let Request { kinds, tags, .. } = self.request;
+        let has_tag = |tag: &String| memory.tags.iter().any(|own| own.to_lowercase() == tag.to_lowercase());
+        (kinds.is_empty() || kinds.contains(&memory.kind)) && tags.iter().all(has_tag)
+    }
+
+    /// Whether its state and the time of its recording let a memory into the result.
+    pub(super) fn holds(&self, memory: &Memory) -> bool {
+        let holds = match memory.state_at(self.request.at()) {
+            State::Current => true,
+            State::Closed => self.request.closed_too(),
+            State::Scheduled => self.request.scheduled_too(),
+        };
+        holds && self.request.known_at.is_none_or(|by| memory.recorded_at <= by)
+    }
+
+    /// The same for one that another hit names: what was learned later about a former time is not named.
+    pub(super) fn may_name(&self, memory: &Memory) -> bool {
+        self.holds(memory) && self.request.recorded_by().is_none_or(|by| memory.recorded_at <= by)
+    }
+
+    /// A memory with the validity that it had as far as was known.
+    pub(super) fn as_known(&self, mut memory: Memory) -> Memory {
+        if let Some(by) = self.request.known_at.filter(|by| memory.updated_at > *by) {
+            let versions = self.rows.versions(memory.id, Memory::VERSIONS_KEPT_MAX as usize);
+            if let Some(known) = versions.into_iter().find(|version| version.recorded_at <= by) {
+                (memory.valid_from, memory.valid_to) = (known.valid_from, known.valid_to);
+                memory.superseded_by = known.superseded_by;
+            }
+        }
+        memory
+    }
+
+    /// From counters.
+    pub(super) fn total_in_scope(&self) -> u64 {
+        let open = |counters: &Counters| counters.memories().saturating_sub(counters.memories_closed);
+        let of = |key: &str| self.rows.project(key).map_or(0, |project| open(&project.counters));
+        let Some(projects) = &self.projects.keys else {
+            return open(&self.rows.state().counters);
+        };
+        let own: u64 = projects.iter().filter(|key| !key.is_empty()).map(|key| of(key)).sum();
+        if self.request.strict_scope { own } else { own + of("") }
+    }
+}
+
+/// Keys of the projects that a session touched, the empty one for none.
+pub(super) fn touched_by(rows: TenantRows<'_>, session: &str) -> Vec<String> {
+    let mut keys = rows.project_keys("", PROJECTS_MAX);
+    if !keys.iter().any(String::is_empty) {
+        keys.push(String::new());
+    }
+    keys.retain(|key| rows.session(key, session).is_some());
+    keys
+}

@@ -1,0 +1,90 @@
+//! What recall returns.
+
+use waggle_memory::id::{LinkId, MemoryId};
+use waggle_memory::link::Link;
+use waggle_memory::memory::Memory;
+use waggle_memory::transcript::Turn;
+
+use super::Empty;
+use crate::index::{Hit, IndexAnswer};
+
+/// One page of results.
+#[derive(Debug)]
+pub struct Recall {
+    /// Best first.
+    pub entries: Vec<Entry>,
+    /// The best few items when nothing matches.
+    pub closest: Vec<Entry>,
+    /// Whether further hits exist.
+    pub more: bool,
+    /// Why a first page has no entries.
+    pub empty: Option<Empty>,
+    /// Nothing matches in the query's period, so the entries are from outside it.
+    pub period_empty: bool,
+    /// The query's one other word matches nothing, so the entries are everything from its period.
+    pub period_only: bool,
+    /// Memories in scope that were not closed.
+    pub total_in_scope: u64,
+    /// The counts of the search, without its hits.
+    pub search: IndexAnswer,
+}
+
+/// A memory or an exchange.
+#[derive(Debug)]
+pub struct Entry {
+    /// Its score is positive, and not above that of the entry before.
+    pub hit: Hit,
+    /// What is shown.
+    pub body: Body,
+    /// A later hit concerns the same subject.
+    pub possibly_outdated: bool,
+}
+
+/// What an entry shows.
+#[derive(Debug)]
+pub enum Body {
+    /// A memory.
+    Memory(Box<MemoryHit>),
+    /// The turn that matches, and the other side of its exchange.
+    Turn(Box<TurnHit>, Option<Box<TurnHit>>),
+}
+
+/// A memory in a result.
+#[derive(Debug)]
+pub struct MemoryHit {
+    /// With the wording and validity of the time that was asked about.
+    pub memory: Memory,
+    /// Its conflicts that were open then.
+    pub conflicts: Vec<Link>,
+    /// It was recorded after that time, and has its first wording.
+    pub learned_later: bool,
+    /// False for the other side of a conflict and for a supporting memory.
+    pub matches: bool,
+    /// For a supporting memory, the links that lead to it from a hit.
+    pub path: Option<Vec<LinkId>>,
+    /// Where the passage begins that matches by meaning, in a long memory that shares few words with the query.
+    pub passage_start: Option<usize>,
+}
+
+/// A turn in a result.
+#[derive(Debug)]
+pub struct TurnHit {
+    /// Its text may be an excerpt.
+    pub turn: Turn,
+    /// Whether it is.
+    pub truncated: bool,
+    /// What matches in it was extracted into a memory that has ended.
+    pub superseded: bool,
+    /// Its memories that the result may name.
+    pub memories: Vec<MemoryId>,
+}
+
+impl Entry {
+    pub(super) fn new(hit: Hit, body: Body) -> Self {
+        Self {
+            hit,
+            body,
+            possibly_outdated: false,
+        }
+    }
+}

@@ -1,0 +1,342 @@
+//! Selects one page: one hit for each exchange, the sides of a conflict together, then what links lead to.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use waggle_memory::id::{MemoryId, TurnId};
+use waggle_memory::kind::Relationship;
+use waggle_memory::link::Link;
+use waggle_memory::memory::Memory;
+use waggle_memory::tables::Item;
+use waggle_memory::transcript::Turn;
+
+use super::exchange;
+use super::request::Context;
+use super::result::{Body, Entry, MemoryHit};
+use crate::graph::{Walk, conflicts_at, conflicts_known_by};
+use crate::index::{Hit, Items};
+
+/// Best hits from which links are followed.
+const SEEDS_MAX: usize = 10;
+/// Source turns examined for each memory, best first.
+const SOURCES_MAX: usize = 16;
+/// Source turns ranked beside their memory. Further ones are deferred, so that one memory cannot fill a result.
+const ADJACENT_MAX: usize = 2;
+/// Bytes of text after which the rest comes with the next page. A message between node and gateway holds 32 MiB.
+const TEXT_BYTES_MAX: usize = 8 * 1024 * 1024;
+/// Items of an empty result's `closest`.
+const CLOSEST_MAX: usize = 3;
+/// The lowest score that a result shows.
+const SCORE_MIN: f32 = 0.001;
+
+/// Returns the entries, and whether there are more.
+pub(super) fn page(cx: &Context<'_>, hits: Vec<Hit>, outdated: &[Item]) -> (Vec<Entry>, bool) {
+    let mut page = Page::new(cx, &hits);
+    for hit in hits {
+        page.take_deferred(if hit.superseded { f32::MIN } else { hit.score });
+        page.take(hit);
+    }
+    page.take_deferred(f32::MIN);
+    for entry in std::mem::take(&mut page.demoted) {
+        page.push(entry);
+    }
+    page.follow_links();
+    let mut ceiling = f32::MAX;
+    for entry in &mut page.entries {
+        ceiling = ceiling.min(entry.hit.score.max(SCORE_MIN));
+        entry.hit.score = ceiling;
+        entry.possibly_outdated = outdated.contains(&entry.hit.item)
+            || matches!(&entry.body, Body::Turn(_, Some(other)) if outdated.contains(&Item::Turn(other.turn.id)));
+    }
+    (page.entries, page.more)
+}
+
+/// The weak hits of a query that matches nothing.
+pub(super) fn closest(cx: &Context<'_>, hits: Vec<Hit>) -> Vec<Entry> {
+    let entry = |mut hit: Hit| {
+        let body = match hit.item {
+            Item::Memory(id) => {
+                let memory = cx.as_known(cx.rows.memory(id)?);
+                cx.holds(&memory).then(|| Body::Memory(memory_hit(cx, memory, true)))?
+            }
+            Item::Turn(id) => {
+                let turn = exchange::read(cx, id)?;
+                let is_useful = !hit.superseded && !exchange::is_filler(&turn) && !exchange::is_echo(cx, &turn);
+                is_useful.then(|| Body::Turn(Box::new(exchange::hit(cx, turn, false)), None))?
+            }
+        };
+        hit.score = hit.score.max(SCORE_MIN);
+        Some(Entry::new(hit, body))
+    };
+    hits.into_iter().filter_map(entry).take(CLOSEST_MAX).collect()
+}
+
+/// Earlier pages are selected again without being kept, so that every page groups the hits alike.
+struct Page<'a> {
+    cx: &'a Context<'a>,
+    entries: Vec<Entry>,
+    more: bool,
+    /// Room that is left.
+    memories_left: usize,
+    turns_left: usize,
+    text_bytes: usize,
+    /// The memories among the hits.
+    found: BTreeSet<MemoryId>,
+    /// Memories and turns that are shown, on this page or an earlier one.
+    placed: BTreeSet<Item>,
+    /// Turns that are not shown, but whose memory or other side is.
+    represented: BTreeSet<TurnId>,
+    /// Memories and exchanges so far, without repeats.
+    rank: usize,
+    /// What repeats a better hit, best first.
+    deferred: VecDeque<Hit>,
+    /// Superseded turns and echoes of our own output, which rank last.
+    demoted: Vec<Entry>,
+    seeds: Vec<MemoryId>,
+}
+
+impl<'a> Page<'a> {
+    fn new(cx: &'a Context<'a>, hits: &[Hit]) -> Self {
+        let (items, limit) = (cx.request.items, cx.request.limit);
+        let memories = hits.iter().filter_map(|hit| match hit.item {
+            Item::Memory(id) => Some(id),
+            Item::Turn(_) => None,
+        });
+        Self {
+            cx,
+            entries: Vec::new(),
+            more: false,
+            memories_left: if items == Items::Turns { 0 } else { limit },
+            turns_left: if items == Items::Memories { 0 } else { limit },
+            text_bytes: 0,
+            seeds: memories.clone().take(SEEDS_MAX).collect(),
+            found: memories.take(limit).collect(),
+            placed: BTreeSet::new(),
+            represented: BTreeSet::new(),
+            rank: 0,
+            deferred: VecDeque::new(),
+            demoted: Vec::new(),
+        }
+    }
+
+    fn take(&mut self, hit: Hit) {
+        match hit.item {
+            _ if self.placed.contains(&hit.item) => {}
+            Item::Turn(id) if self.represented.contains(&id) => self.defer(hit),
+            Item::Turn(_) => self.place(hit),
+            Item::Memory(_) if hit.turns.iter().any(|turn| self.placed.contains(&Item::Turn(*turn))) => self.defer(hit),
+            Item::Memory(id) => self.take_memory(id, hit),
+        }
+    }
+
+    /// The index folds a turn into its memories. This restores the turns that say more. Below the best hits such a turn
+    /// stands for its memory, unless the memory was edited or is in a conflict.
+    fn take_memory(&mut self, id: MemoryId, hit: Hit) {
+        let mut sources: Vec<Hit> = Vec::new();
+        for turn in hit.turns.iter().take(SOURCES_MAX) {
+            let item = Item::Turn(*turn);
+            if self.has_room_for(item) && self.represented.insert(*turn) && self.says_more(*turn) {
+                sources.push(Hit {
+                    item,
+                    turns: Vec::new(),
+                    ..hit.clone()
+                });
+            }
+        }
+        let is_plain = |memory: Memory| memory.text_version == 1 && memory.open_conflict_count == 0;
+        let is_detailed = self.rank < self.cx.tuning.memory_hits;
+        let rank = self.rank;
+        if sources.is_empty() || is_detailed || !self.cx.rows.memory(id).is_some_and(is_plain) {
+            self.place(hit);
+        } else {
+            self.defer(hit);
+        }
+        for (number, source) in sources.into_iter().enumerate() {
+            if number < ADJACENT_MAX {
+                self.rank = rank + number;
+                self.place(source);
+            } else {
+                self.defer(source);
+            }
+        }
+    }
+
+    fn says_more(&self, id: TurnId) -> bool {
+        let is_hit = |memory: &Memory| self.found.contains(&memory.id);
+        exchange::read(self.cx, id).is_some_and(|turn| exchange::says_more(self.cx, &turn, is_hit))
+    }
+
+    fn defer(&mut self, mut hit: Hit) {
+        hit.score -= self.cx.tuning.repeat_penalty;
+        self.deferred.push_back(hit);
+    }
+
+    fn take_deferred(&mut self, above: f32) {
+        let rank = self.rank;
+        while let Some(hit) = self.deferred.pop_front_if(|hit| hit.score > above) {
+            self.place(hit);
+        }
+        self.rank = rank;
+    }
+
+    fn has_room_for(&self, item: Item) -> bool {
+        let left = match item {
+            Item::Memory(_) => self.memories_left,
+            Item::Turn(_) => self.turns_left,
+        };
+        left > 0 && self.text_bytes < TEXT_BYTES_MAX || self.cx.request.was_shown(item)
+    }
+
+    fn place(&mut self, hit: Hit) {
+        if self.placed.contains(&hit.item) {
+            return;
+        }
+        if !self.has_room_for(hit.item) {
+            self.more = true;
+            return;
+        }
+        match hit.item {
+            Item::Memory(id) => self.place_memory(id, hit),
+            Item::Turn(id) => self.place_turn(id, hit),
+        }
+        self.rank += 1;
+    }
+
+    /// Beside a memory go the other sides of its open conflicts: a newer state before it, the rest behind.
+    fn place_memory(&mut self, id: MemoryId, hit: Hit) {
+        let cx = self.cx;
+        let memory = cx.rows.memory(id).map(|memory| cx.as_known(memory));
+        let Some(memory) = memory.filter(|memory| cx.holds(memory)) else {
+            return;
+        };
+        self.placed.insert(hit.item);
+        let own = memory_hit(cx, memory, true);
+        let (mut newer, mut others) = (Vec::new(), Vec::new());
+        for link in &own.conflicts {
+            let other = cx.rows.memory(link.other_end(id)).map(|other| cx.as_known(other));
+            let Some(other) = other.filter(|other| cx.is_in_scope(other) && cx.may_name(other)) else {
+                continue;
+            };
+            let item = Item::Memory(other.id);
+            if newer.len() + others.len() + 1 < self.memories_left && self.placed.insert(item) {
+                let is_newer = link.relationship == Relationship::Updates && link.target == id;
+                let body = Body::Memory(memory_hit(cx, other, false));
+                let side = if is_newer { &mut newer } else { &mut others };
+                side.push(Entry::new(Hit::implied(item, hit.score), body));
+            }
+        }
+        let own = Entry::new(hit, Body::Memory(own));
+        for entry in newer.into_iter().chain([own]).chain(others) {
+            self.push(entry);
+        }
+    }
+
+    fn place_turn(&mut self, id: TurnId, hit: Hit) {
+        let cx = self.cx;
+        let Some(turn) = exchange::read(cx, id) else { return };
+        self.placed.insert(hit.item);
+        let other = exchange::other_side(cx, &turn).and_then(|other| self.other_side(other));
+        let other = other.map(|other| Box::new(exchange::context(cx, other)));
+        let is_echo = exchange::is_echo(cx, &turn);
+        let turn = exchange::hit(cx, turn, hit.superseded);
+        let is_demoted = is_echo || turn.superseded && !cx.request.looks_back();
+        let entry = Entry::new(hit, Body::Turn(Box::new(turn), other));
+        if !is_demoted {
+            self.push(entry);
+        } else if self.demoted.len() <= cx.request.limit {
+            self.demoted.push(entry);
+        }
+    }
+
+    /// The other side of a placed turn, if it is shown with it.
+    fn other_side(&mut self, id: TurnId) -> Option<Turn> {
+        // A gateway that asks for no excerpts predates other sides, and would show them as unranked hits.
+        self.cx.request.excerpt_bytes?;
+        let item = Item::Turn(id);
+        let is_free = !self.placed.contains(&item) && self.represented.insert(id);
+        if !is_free || self.rank >= self.cx.tuning.two_sided_hits.min(self.cx.request.limit / 2) {
+            return None;
+        }
+        let turn = exchange::read(self.cx, id)?;
+        let is_useful = !exchange::is_filler(&turn) && !exchange::is_echo(self.cx, &turn);
+        (is_useful && self.placed.insert(item)).then_some(turn)
+    }
+
+    fn push(&mut self, mut entry: Entry) {
+        if self.cx.request.was_shown(entry.hit.item) {
+            return;
+        }
+        match &mut entry.body {
+            Body::Memory(hit) => {
+                self.memories_left = self.memories_left.saturating_sub(1);
+                self.text_bytes += hit.memory.content.len();
+            }
+            Body::Turn(..) if self.turns_left == 0 => return self.more = true,
+            Body::Turn(hit, other) => {
+                other.take_if(|_| self.turns_left < 2);
+                self.turns_left -= 1 + usize::from(other.is_some());
+                self.text_bytes += hit.turn.text.len() + other.as_ref().map_or(0, |other| other.turn.text.len());
+            }
+        }
+        self.entries.push(entry);
+    }
+
+    /// What matched neither word nor meaning never ranks above what did.
+    fn follow_links(&mut self) {
+        let (cx, request) = (self.cx, self.cx.request);
+        let depth_max = request.depth.max(request.expand_depth);
+        let mut room = self.memories_left + request.expand_depth as usize * request.limit;
+        if depth_max == 0 || room == 0 {
+            return;
+        }
+        let walk = Walk {
+            depth_max,
+            closed_too: request.closed_too() || request.known_at.is_some(),
+            scheduled_too: request.scheduled_too() || request.known_at.is_some(),
+            now: request.at(),
+            projects: cx.projects.clone(),
+            may_cross: false,
+        };
+        let best = self.entries.first().map_or(0.0, |entry| entry.hit.score);
+        for reached in walk.from(cx.rows, &self.seeds) {
+            let item = Item::Memory(reached.memory.id);
+            let memory = cx.as_known(reached.memory);
+            let is_wanted = cx.holds(&memory) && cx.has_type(&memory) && cx.is_in_scope(&memory);
+            if !is_wanted || request.was_shown(item) || !self.placed.insert(item) {
+                continue;
+            }
+            let mut supporting = memory_hit(cx, memory, false);
+            supporting.path = Some(reached.path);
+            let hit = Hit::implied(item, best * reached.strength_millionths as f32 / 1e6);
+            self.entries.push(Entry::new(hit, Body::Memory(supporting)));
+            room -= 1;
+            if room == 0 {
+                break;
+            }
+        }
+    }
+}
+
+fn memory_hit(cx: &Context<'_>, mut memory: Memory, matches: bool) -> Box<MemoryHit> {
+    let conflicts: Vec<Link> = match cx.request.known_at {
+        Some(by) => conflicts_known_by(cx.rows, &memory, by),
+        None => conflicts_at(cx.rows, &memory, false),
+    };
+    let recorded_by = cx.request.recorded_by().filter(|by| memory.updated_at > *by);
+    if let Some(by) = recorded_by {
+        let mut versions = cx.rows.versions(memory.id, Memory::VERSIONS_KEPT_MAX as usize);
+        let known = versions.iter().position(|version| version.recorded_at <= by);
+        versions.truncate(known.map_or(usize::MAX, |at| at + 1));
+        if let Some(version) = versions.pop() {
+            (memory.label, memory.content, memory.tags) = (version.label, version.content, version.tags);
+            (memory.kind, memory.version) = (version.kind, version.version);
+        }
+    }
+    Box::new(MemoryHit {
+        learned_later: recorded_by.is_some_and(|by| memory.recorded_at > by),
+        memory,
+        conflicts,
+        matches,
+        path: None,
+        passage_start: None,
+    })
+}

@@ -1,0 +1,228 @@
+//! A tenant in memory, with the real extraction, apply, encoder and index, and no process.
+
+use std::sync::LazyLock;
+
+use parking_lot::RwLock;
+use waggle_memory::apply::apply;
+use waggle_memory::command::{Command, Entry, NewEvidence, NewMemory, NewSpan, NewTurn, Remember};
+use waggle_memory::extract::{ExtractInput, RULES_VERSION, Speaker, extract};
+use waggle_memory::format::FormatRange;
+use waggle_memory::id::{EvidenceId, MemoryId, PairId, Principal, TenantId, TurnId};
+use waggle_memory::kind::{Confidence, Kind, Origin, Role};
+use waggle_memory::memory::{Vector, VectorDraft};
+use waggle_memory::outcome::Outcome;
+use waggle_memory::rank::Tuning;
+use waggle_memory::read::{StatementInput, read_statement};
+use waggle_memory::scope::Scope;
+use waggle_memory::tables::Item;
+use waggle_memory::tables::model::Model;
+use waggle_memory::tables::typed::TenantRows;
+use waggle_memory::time::{Millis, Stamp};
+use waggle_recall::encoder::Encoder;
+use waggle_recall::index::{Document, TenantIndex};
+use waggle_recall::pipeline::{Body, Recall, Request, Source, recall};
+
+pub(crate) const NOW: Millis = Millis(1_800_000_000_000);
+
+static ENCODER: LazyLock<Encoder> = LazyLock::new(|| Encoder::embedded().expect("the built-in model"));
+
+fn embed(text: &str) -> Vector {
+    let vector = ENCODER.embed(text).vector.expect("English text");
+    Vector {
+        model: ENCODER.model_id().to_owned(),
+        scale_bits: vector.scale.to_bits(),
+        components: vector.components.into_vec(),
+    }
+}
+
+pub(crate) fn days_ago(days: i64) -> Millis {
+    NOW.plus(-days * Millis::DAY)
+}
+
+pub(crate) fn request(query: &str) -> Request {
+    let mut request = Request::new(query, NOW);
+    (request.vector, request.may_list_period) = (Some(embed(query)), true);
+    request
+}
+
+/// The text of each entry; of an exchange, the side that matches.
+pub(crate) fn texts(entries: &[waggle_recall::pipeline::Entry]) -> Vec<&str> {
+    let texts = entries.iter().map(|entry| match &entry.body {
+        Body::Memory(hit) => hit.memory.content.as_str(),
+        Body::Turn(hit, _) => hit.turn.text.as_str(),
+    });
+    texts.collect()
+}
+
+pub(crate) struct Tenant {
+    tables: Model,
+    id: TenantId,
+    ids_used: u128,
+    /// Where the next write goes.
+    pub(crate) project: &'static str,
+}
+
+impl Tenant {
+    pub(crate) fn new() -> Self {
+        let mut tenant = Self {
+            tables: Model::default(),
+            id: "acme".parse().expect("a tenant id"),
+            ids_used: 0,
+            project: "",
+        };
+        tenant.run(Command::ActivateFormat(FormatRange::SUPPORTED.highest));
+        tenant
+    }
+
+    fn next_id(&mut self) -> [u8; 16] {
+        self.ids_used += 1;
+        self.ids_used.to_be_bytes()
+    }
+
+    fn run(&mut self, command: Command) {
+        let entry = Entry {
+            stamp: Stamp { wall: NOW, logical: 0 },
+            principal: Principal("key:a".to_owned()),
+            request: None,
+            command,
+        };
+        let outcome = apply(&mut self.tables, &entry).outcome;
+        assert!(!matches!(outcome, Outcome::Rejected(_)), "{outcome:?}");
+    }
+
+    fn memory(&mut self, content: &str) -> NewMemory {
+        let input = StatementInput {
+            label: "",
+            content,
+            kind: Kind::Fact,
+            author: "key:a",
+            observed_at: NOW,
+        };
+        NewMemory {
+            id: MemoryId::from_bytes(self.next_id()),
+            label: String::new(),
+            content: content.to_owned(),
+            kind: Kind::Fact,
+            tags: Vec::new(),
+            source_prompt: String::new(),
+            metadata: String::new(),
+            confidence: Confidence::Explicit,
+            valid_from: None,
+            default_valid_from: None,
+            valid_to: None,
+            due: None,
+            statement: read_statement(&input),
+            rules_version: RULES_VERSION,
+            evidence: NewEvidence {
+                id: EvidenceId::from_bytes(self.next_id()),
+                span: None,
+                text: content.to_owned(),
+                observed_at: None,
+            },
+            vector: VectorDraft::Ready(embed(content)),
+            similar: None,
+        }
+    }
+
+    fn remember(&mut self, session_id: String, turns: Vec<NewTurn>, memories: Vec<NewMemory>) {
+        let command = Remember {
+            tenant: self.id.clone(),
+            scope: Scope {
+                project: self.project.to_owned(),
+                session_id,
+                ..Scope::default()
+            },
+            namespace: waggle_memory::scope::namespace_of(self.project),
+            origin: Origin::Observe,
+            pair: PairId::from_bytes(self.next_id()),
+            turns,
+            memories,
+            links: Vec::new(),
+        };
+        self.run(Command::Remember(Box::new(command)));
+    }
+
+    pub(crate) fn store(&mut self, content: &str) {
+        self.store_valid(content, None, None);
+    }
+
+    pub(crate) fn store_valid(&mut self, content: &str, from: Option<i64>, to: Option<i64>) {
+        let mut memory = self.memory(content);
+        (memory.valid_from, memory.valid_to) = (from.map(days_ago), to.map(days_ago));
+        self.remember(String::new(), Vec::new(), vec![memory]);
+    }
+
+    /// One exchange, in the session of its day.
+    pub(crate) fn say(&mut self, days: i64, user: &str, assistant: &str) {
+        let observed_at = days_ago(days);
+        let sides = [(Role::User, user), (Role::Assistant, assistant)];
+        let turns = sides
+            .into_iter()
+            .filter(|(_, text)| !text.is_empty())
+            .map(|(role, text)| NewTurn {
+                id: TurnId::from_bytes(self.next_id()),
+                role,
+                text: text.to_owned(),
+                observed_at,
+                vector: VectorDraft::Ready(embed(text)),
+            });
+        let turns = turns.collect();
+        let input = ExtractInput {
+            user_message: user,
+            assistant_response: assistant,
+            author: "key:a",
+            observed_at,
+        };
+        let memories = extract(&input).drafts.into_iter().map(|draft| {
+            let mut memory = self.memory(&draft.content);
+            (memory.kind, memory.tags, memory.confidence) = (draft.kind, draft.tags, draft.confidence);
+            (memory.statement, memory.default_valid_from) = (draft.statement, Some(observed_at));
+            memory.evidence.observed_at = Some(observed_at);
+            memory.evidence.span = Some(NewSpan {
+                turn: u32::from(draft.speaker == Speaker::Assistant),
+                start: draft.span.0 as u32,
+                end: draft.span.1 as u32,
+            });
+            memory
+        });
+        let memories = memories.collect();
+        self.remember(format!("day {days}"), turns, memories);
+    }
+
+    pub(crate) fn ask(&self, query: &str) -> Recall {
+        self.recall(&request(query), None)
+    }
+
+    pub(crate) fn recall(
+        &self,
+        request: &Request,
+        permissions: Option<&waggle_memory::permissions::Permissions>,
+    ) -> Recall {
+        let rows = TenantRows::new(&self.tables, &self.id);
+        let mut index = TenantIndex::new(ENCODER.model_id(), Vector::DIMENSIONS);
+        for memory in rows.memories_after(None, usize::MAX) {
+            let evidence = rows.evidence_of(&memory, 8);
+            let turns = evidence
+                .iter()
+                .filter_map(|(_, evidence)| Some(evidence.turn.as_ref()?.turn));
+            let document = Document::of_memory(&memory, turns.collect(), memory.valid_from);
+            index.upsert(&document.with_vector(rows.vector(Item::Memory(memory.id)), false));
+        }
+        for turn in rows.turns_after(None, usize::MAX) {
+            let document = Document::of_turn(&turn, &waggle_memory::scope::namespace_of(&turn.scope.project));
+            index.upsert(&document.with_vector(rows.vector(Item::Turn(turn.id)), false));
+        }
+        let (index, tuning) = (RwLock::new(index), Tuning::default());
+        rows.permitted(permissions, |rows| {
+            let source = Source {
+                rows,
+                index: &index,
+                is_partial: false,
+                candidates: None,
+                reranker: None,
+                tuning: &tuning,
+            };
+            recall(source, request)
+        })
+    }
+}
