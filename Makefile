@@ -35,7 +35,7 @@ test-qdrant: ## the Qdrant contract tests, against QDRANT_URL or a local stand-i
 test-s3: ## back up to and restore from a local SeaweedFS; needs weed or micromamba
 	@bash scripts/test-s3.sh
 
-fuzz: ## fuzz the decompressor and the batch decoder; FUZZ_SECONDS chooses
+fuzz: ## fuzz text analysers, file readers and decoders; FUZZ_SECONDS, FUZZ_TARGETS choose
 	@bash scripts/fuzz.sh
 
 check: ## its quick part: format, clippy, tidy rules
@@ -74,7 +74,7 @@ bench-transcripts: ## sweep cost, decode memory, hook latency; ARGS names text f
 bench-backup: ## memory of backup and restore, and restore time against an import; BENCH_SIZES and WAGGLE_BIN choose
 	@bin=$${WAGGLE_BIN:-$$(bash scripts/dist.sh)/waggle} && python3 scripts/bench-backup.py --binary "$$bin" --sizes "$(or $(BENCH_SIZES),10000,100000)" $(ARGS)
 
-eval: ## recall quality; DATA=locomo10.json, ARGS="--conversations 1 --rerank"
+eval: ## recall quality; DATA names a folder of conversation sets, or locomo10.json
 	@DATA="$(DATA)" bash scripts/eval.sh $(ARGS)
 
 kills: ## kill -9 under load, 200 times; WAGGLE_KILLS=n for another number, WAGGLE_SEED=n to repeat a run
