@@ -19,7 +19,7 @@ use waggle_gateway::ToolSet;
 
 use crate::context::{self, Context};
 use crate::failure::{self, Failure};
-use pages::percent;
+pub(crate) use pages::percent;
 use refusal::refused;
 
 /// A little more than the longest call of a gateway.

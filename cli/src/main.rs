@@ -5,7 +5,10 @@ mod client;
 mod commands;
 mod connect;
 mod context;
+#[cfg(test)]
+mod documented;
 mod failure;
+mod help;
 mod output;
 #[cfg(test)]
 mod reference_page;
@@ -13,7 +16,7 @@ mod roles;
 
 use std::process::ExitCode;
 
-use clap::{CommandFactory as _, Parser, Subcommand};
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use commands::retention::run_as_json;
 
 // A server's resident bytes are what its users see: freed pages go back to the system within a second, by a thread of
@@ -70,7 +73,7 @@ enum Command {
     /// Create, list, rotate and revoke API keys.
     #[command(subcommand)]
     Key(commands::key::Verb),
-    /// Add, search and show memories.
+    /// Add, search, list, edit and delete memories.
     #[command(subcommand)]
     Memory(commands::memory::Verb),
     /// Erase a memory, session, author or pattern from every node's files.
@@ -114,13 +117,13 @@ enum Command {
     Setup(commands::connect::setup::Setup),
     /// Like `setup`, but ask which clients to connect.
     Init(commands::connect::setup::Setup),
-    /// Remove Waggle from the configuration of MCP clients.
+    /// Remove Waggle Cluster from the configuration of MCP clients.
     Disconnect(commands::connect::Disconnect),
     /// Handle one lifecycle event of a client; `waggle connect --hooks` installs it.
     AgentHook(commands::agent_hook::Args),
     /// Run the stdio bridge between an MCP client and a gateway.
     Mcp(commands::mcp::Args),
-    /// Waggle's name for `waggle mcp`.
+    /// The original Waggle's name for `waggle mcp`.
     Serve(commands::serve::Serve),
     /// Diagnose the connection to the gateway. Exits with 9 if a check fails.
     Doctor(commands::doctor::Args),
@@ -182,7 +185,8 @@ enum Command {
 fn main() -> ExitCode {
     // First of all: TLS without a provider would panic later.
     waggle_config::certificates::install_provider();
-    let cli = match Cli::try_parse_from(commands::serve::arguments()) {
+    let matches = help::grouped(Cli::command()).try_get_matches_from(commands::serve::arguments());
+    let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => cli,
         Err(error) => return commands::handoff::wrong_arguments(&error),
     };

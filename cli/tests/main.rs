@@ -11,6 +11,7 @@ mod dev;
 mod handoff;
 mod import;
 mod manual;
+mod memory;
 mod migrate;
 mod models;
 mod older;

@@ -210,7 +210,7 @@ pub const ALL: &[Key] = &[
     key("tls.certificate_file", BOTH, Kind::Path, Default::Required,
         "This process's certificate; its role must be the process's."),
     key("tls.key_file", BOTH, Kind::Path, Default::Required,
-        "Its private key; the file must be readable only by its owner."),
+        "Its private key; only the file's owner and group may be able to read it."),
 
     key("https.certificate_file", GATEWAY, Kind::Path, Default::Nothing,
         "PEM certificate chain that clients see, leaf first. Enables HTTPS; reloaded when it changes."),
@@ -251,9 +251,9 @@ pub const ALL: &[Key] = &[
     key("limits.concurrent_calls_max", GATEWAY, Kind::Count { min: 1, max: 10_000 },
         Default::Number(limits::CONCURRENT_CALLS_MAX as u64), "Maximum concurrent calls per key."),
     key("limits.call_time_default", GATEWAY, Kind::Time { min: ms(100), max: ms(300_000) },
-        Default::Time(limits::CALL_TIME_DEFAULT), "Default call timeout."),
+        Default::Time(limits::CALL_TIME_DEFAULT), "Timeout of a call. Keep it below the 60 s after which clients give up."),
     key("limits.call_time_max", GATEWAY, Kind::Time { min: ms(100), max: ms(300_000) },
-        Default::Time(limits::CALL_TIME_MAX), "Maximum call timeout. Clients time out at 60 s."),
+        Default::Time(limits::CALL_TIME_MAX), "The highest `limits.call_time_default` that is accepted. It limits no call itself."),
 
     key("metrics.listen", BOTH, Kind::Listen, Default::Nothing,
         "A listener for `/metrics` and health probes only, on any address. Plain HTTP."),

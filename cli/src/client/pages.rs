@@ -28,7 +28,7 @@ impl Client {
 }
 
 /// A value inside a query.
-pub(super) fn percent(value: &str) -> String {
+pub(crate) fn percent(value: &str) -> String {
     let mut text = String::new();
     for byte in value.bytes() {
         if byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.' | b'~') {

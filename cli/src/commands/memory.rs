@@ -1,6 +1,10 @@
 //! `waggle memory`: a small client of the same tools that agents use.
 
+mod change;
+mod list;
 mod recheck;
+
+use std::io::IsTerminal as _;
 
 use anyhow::Result;
 use serde_json::{Map, Value, json};
@@ -12,6 +16,15 @@ use crate::output::{Format, OutputArgs, cell, print, table};
 const LABEL_CHARS_MAX: usize = 80;
 /// Of a memory's text in a list; `waggle memory show` has all of it.
 const CELL_CHARS_MAX: usize = 100;
+const KINDS: [&str; 7] = [
+    "fact",
+    "entity",
+    "concept",
+    "preference",
+    "decision",
+    "question",
+    "note",
+];
 
 #[derive(clap::Subcommand)]
 pub(crate) enum Verb {
@@ -19,8 +32,14 @@ pub(crate) enum Verb {
     Add(Add),
     /// Search memories, best match first.
     Search(Search),
+    /// List memories, oldest first.
+    List(list::Args),
     /// Show one memory.
     Show(Show),
+    /// Change a memory or retire it. Earlier versions are kept.
+    Edit(change::Edit),
+    /// Delete a memory with its history. Its source turns stay; see `waggle erase`.
+    Delete(change::Delete),
     /// List stored merges and closures that the current rules would reject, and optionally undo them.
     Recheck(recheck::Args),
 }
@@ -32,7 +51,7 @@ pub(crate) struct Add {
     /// A short title. Default: the beginning of the content.
     #[arg(long)]
     label: Option<String>,
-    #[arg(long, default_value = "fact", value_parser = ["fact", "entity", "concept", "preference", "decision", "question", "note"])]
+    #[arg(long, default_value = "fact", value_parser = KINDS)]
     kind: String,
     /// A tag. May be repeated.
     #[arg(long = "tag")]
@@ -100,6 +119,9 @@ impl Scope {
 pub(crate) fn run(verb: Verb) -> Result<()> {
     match verb {
         Verb::Recheck(args) => recheck::run(&args),
+        Verb::List(args) => list::run(&args),
+        Verb::Edit(args) => change::edit(&args),
+        Verb::Delete(args) => change::delete(&args),
         Verb::Add(args) => {
             let mut arguments = Map::new();
             let label = args.label.clone().unwrap_or_else(|| label_of(&args.content));
@@ -110,7 +132,16 @@ pub(crate) fn run(verb: Verb) -> Result<()> {
                 arguments.insert("tags".into(), json!(args.tags));
             }
             args.scope.put_into(&mut arguments);
-            call(&args.client, args.output, "store_node", arguments)
+            let (data, text) = args.client.public()?.tool("store_node", &Value::Object(arguments))?;
+            // Scripts read the tool's text from a pipe.
+            let is_terminal = std::io::stdout().is_terminal();
+            args.output.show(&data, || {
+                if is_terminal {
+                    stored(&data)
+                } else {
+                    format!("{}\n", text.trim_end())
+                }
+            })
         }
         Verb::Search(args) => {
             let mut arguments = Map::new();
@@ -139,6 +170,21 @@ fn call(client: &ClientArgs, output: OutputArgs, tool: &str, arguments: Map<Stri
     }
 }
 
+/// One line for a stored memory.
+fn stored(memory: &Value) -> String {
+    let verb = if memory["created"] == true {
+        "stored"
+    } else {
+        "already stored as"
+    };
+    let conflicts = memory["conflicts"].as_array().into_iter().flatten();
+    let open = conflicts.filter(|conflict| conflict["state"] == "open");
+    let notes: String = open
+        .map(|conflict| format!("; conflicts with {}", cell(&conflict["with"])))
+        .collect();
+    format!("{verb} {}{notes}\n", cell(&memory["id"]))
+}
+
 /// What was recalled as a table, best first, then what the reader must know about it.
 fn found(answer: &Value) -> String {
     let list = |of: &Value, name: &str| of.get(name).and_then(Value::as_array).cloned().unwrap_or_default();
@@ -146,29 +192,40 @@ fn found(answer: &Value) -> String {
     let mut nodes = list(answer, "nodes");
     // The best hit may be a turn from which no memory was extracted.
     let turns = list(answer, "replay_hits");
+    let mut other_sides = 0;
     for (rank, hit) in list(answer, "fusion_hits").iter().enumerate() {
-        if let Some(turn) = turns.iter().find(|turn| turn["turn_id"] == hit["id"]) {
-            let mut row = json!({"id": hit["id"], "node_type": "turn", "content": turn["text"], "updated_at": turn["observed_at"]});
+        let mut exchanges = turns.chunk_by(|_, next| next["context"] == true);
+        let sides = exchanges
+            .find(|sides| sides[0]["turn_id"] == hit["id"])
+            .unwrap_or_default();
+        for (side, turn) in sides.iter().enumerate() {
+            let mut row = json!({"id": turn["turn_id"], "node_type": "turn", "content": turn["text"], "updated_at": turn["observed_at"]});
             if let Some(site) = turn.get("origin_site") {
                 row["origin_site"] = site.clone();
             }
-            nodes.insert(rank.min(nodes.len()), row);
+            other_sides += side;
+            nodes.insert((rank + other_sides).min(nodes.len()), row);
         }
     }
     if nodes.is_empty() {
         let hint = text(answer, "hint");
-        return format!("nothing found{}{hint}\n", if hint.is_empty() { "" } else { ": " });
+        let closest = list(answer, "closest").into_iter();
+        let closest: String = closest
+            .map(|weak| format!("closest: {}\n", one_line(&text(&weak, "content"))))
+            .collect();
+        return format!(
+            "nothing found{}{hint}\n{closest}",
+            if hint.is_empty() { "" } else { ": " }
+        );
     }
     let rows: Vec<Vec<String>> = nodes
         .iter()
         .map(|node| {
-            let words = text(node, "content");
-            let words: Vec<&str> = words.split_whitespace().collect();
             let day = text(node, "updated_at").chars().take(10).collect();
             vec![
                 cell(node.get("node_type").unwrap_or(&Value::Null)),
                 day,
-                beginning(&words.join(" "), CELL_CHARS_MAX),
+                one_line(&text(node, "content")),
                 text(node, "id"),
                 text(node, "origin_site"),
             ]
@@ -196,6 +253,13 @@ fn found(answer: &Value) -> String {
         shown.push_str(&format!("warning: {}\n", cell(&warning)));
     }
     shown
+}
+
+fn one_line(content: &str) -> String {
+    beginning(
+        &content.split_whitespace().collect::<Vec<_>>().join(" "),
+        CELL_CHARS_MAX,
+    )
 }
 
 fn label_of(content: &str) -> String {
@@ -246,6 +310,16 @@ open conflict between a and b
         );
         let nothing = json!({"nodes": [], "empty_reason": "no_match", "hint": "other words"});
         assert_eq!(found(&nothing), "nothing found: other words\n");
+    }
+
+    #[test]
+    fn a_stored_memory_is_one_line() {
+        let conflicts = json!([{"with": "b", "state": "open"}, {"with": "c", "state": "resolved"}]);
+        assert_eq!(
+            stored(&json!({"id": "a", "created": true, "conflicts": conflicts})),
+            "stored a; conflicts with b\n"
+        );
+        assert_eq!(stored(&json!({"id": "a", "created": false})), "already stored as a\n");
     }
 
     #[test]

@@ -79,12 +79,12 @@ impl How {
 
 #[derive(clap::Args)]
 pub(crate) struct Import {
-    /// A file that `waggle export` or Waggle wrote; a Markdown note or vault (folder or ZIP); an export of mem0, ai-memory or
+    /// A file that `waggle export` or the original Waggle wrote; a Markdown note or vault (folder or ZIP); an export of mem0, ai-memory or
     /// the MCP memory server; or a conversation of Claude Code, Codex, ChatGPT or a chat API. The format is detected.
     file: PathBuf,
     #[command(flatten)]
     how: How,
-    /// Source tenant, required if Waggle's SQLite database has several. Data is always imported into the API key's
+    /// Source tenant, required if the original Waggle's database has several. Data is always imported into the API key's
     /// tenant.
     #[arg(long, value_name = "ID")]
     tenant_id: Option<String>,

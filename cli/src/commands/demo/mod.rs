@@ -116,7 +116,7 @@ impl Demo {
         }
         Ok(json!({
             "title": "A conversation is stored",
-            "text": format!("{} turns gave {extracted} new memories, {reused} were known already", TURNS.len()),
+            "text": format!("{} turns gave {extracted} new memories, {reused} were already stored", TURNS.len()),
         }))
     }
 
@@ -161,8 +161,8 @@ impl Demo {
             }
         };
         let shown = json!({
-            "title": "Two decisions that cannot both hold",
-            "text": format!("{FIRST_CHOICE}\n{SECOND_CHOICE}\nconflict {edge}: both stay in answers until somebody decides"),
+            "title": "Two decisions contradict each other",
+            "text": format!("{FIRST_CHOICE}\n{SECOND_CHOICE}\nconflict {edge}: both are recalled until it is resolved"),
         });
         let settle = json!({"edge_id": edge, "winner": new, "resolution_note": "decided in the demo"});
         let (settled, _) = self.client.tool("resolve_conflict", &settle)?;
@@ -175,9 +175,9 @@ impl Demo {
             .filter_map(|node| node["id"].as_str())
             .collect();
         let resolved = json!({
-            "title": "It is settled",
+            "title": "The conflict is resolved",
             "text": format!(
-                "resolved by {}; the loser {} in answers now",
+                "resolved by {}; the replaced decision {} recalled",
                 one_line(&settled["resolved_by"]),
                 if ids.contains(&old) { "is still" } else { "is no longer" },
             ),
@@ -187,9 +187,9 @@ impl Demo {
         let (history, _) = self.client.tool("get_related", &depth)?;
         let memory = &history["nodes"][0];
         let kept = json!({
-            "title": "Nothing is forgotten",
+            "title": "The replaced decision stays in the history",
             "text": format!(
-                "{}\nheld until {}, superseded by {}, by {}",
+                "{}\nvalid until {}, superseded by {}, by {}",
                 one_line(&memory["content"]),
                 one_line(&memory["valid_to"]),
                 one_line(&memory["superseded_by"]),

@@ -73,7 +73,7 @@ pub(crate) struct Pull {
     file: String,
     #[command(flatten)]
     how: How,
-    /// Waggle's name for --strategy.
+    /// The original Waggle's name for --strategy.
     #[arg(long, alias = "merge-strategy", hide = true, conflicts_with = "strategy",
           value_parser = ["skip-existing", "overwrite", "branch"])]
     import_strategy: Option<String>,
