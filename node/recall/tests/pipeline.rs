@@ -160,7 +160,7 @@ fn pages_show_each_exchange_once() {
         );
     }
     let mut question = request("ferry");
-    question.limit = 4;
+    (question.items, question.limit, question.excerpt_bytes) = (Items::Turns, 4, Some(600));
     question.shown_key = |item| match item {
         Item::Memory(id) => id.bytes()[15].into(),
         Item::Turn(id) => id.bytes()[15].into(),
@@ -177,7 +177,7 @@ fn pages_show_each_exchange_once() {
     let count = turns.len();
     turns.sort();
     turns.dedup();
-    assert_eq!((count, turns.len()), (18, 18));
+    assert_eq!((count, turns.len()), (18, 18), "{turns:?}");
 }
 
 #[test]
