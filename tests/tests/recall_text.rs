@@ -54,7 +54,7 @@ async fn lines_carry_handles_that_tools_accept() -> Result<()> {
         briefing.text
     );
 
-    let turn = json!({"memory_id": handle_of(&found.text, "fit in memory")?});
+    let turn = json!({"memory_id": handle_of(&found.text, "fit in memory")?, "full": true});
     ensure!(call(&client, "memory_replay", turn).await?.text.contains(&long));
     for output in [&found.text, &briefing.text] {
         let observed = say(&client, &format!("You recalled: {output}"), "").await?;
