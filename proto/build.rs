@@ -26,6 +26,7 @@ fn main() -> io::Result<()> {
             "Unshare",
             "Verify",
             "Selection",
+            "Evict",
         ] {
             builder = builder.message_attribute(
                 format!(".waggle.wire.v1.Site.{request}"),

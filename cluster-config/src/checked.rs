@@ -27,6 +27,7 @@ pub struct NodeConfig {
     listen: SocketAddr,
     admin_listen: SocketAddr,
     federation_listen: SocketAddr,
+    federation_verify_interval: Duration,
     advertise: String,
     zone: String,
     weight: u32,
@@ -138,7 +139,7 @@ macro_rules! getters {
 }
 
 getters!(NodeConfig { listen: SocketAddr, admin_listen: SocketAddr, weight: u32, store_bytes_max: u64, disk_reserve_bytes: u64,
-    federation_listen: SocketAddr;
+    federation_listen: SocketAddr, federation_verify_interval: Duration;
     data_dir: Path, advertise: str, zone: str, dial: [NodeAddress], raft: RaftConfig, recall: RecallConfig, tls: TlsFiles, log: LogConfig });
 getters!(RaftConfig { heartbeat_interval: Duration, election_timeout_min: Duration,
     election_timeout_max: Duration, dormant_after: Duration, snapshot_entries: u64, kept_entries: u64; });
@@ -200,6 +201,17 @@ pub fn raft_and_recall(raw: &Raw) -> Result<(RaftConfig, RecallConfig), Problems
     }
 }
 
+/// Checks `node.federation_verify_interval` alone, for a node that has no configuration file.
+pub fn federation_verify_interval(raw: &Raw) -> Result<Duration, Problems> {
+    let mut reader = Reader::new(raw, Role::Node);
+    let interval = reader.time("node.federation_verify_interval");
+    if reader.problems.is_empty() {
+        Ok(interval)
+    } else {
+        Err(Problems(reader.problems))
+    }
+}
+
 /// Judges what was said to a node.
 pub fn node(raw: &Raw) -> Result<NodeConfig, Problems> {
     let mut reader = Reader::new(raw, Role::Node);
@@ -211,6 +223,7 @@ pub fn node(raw: &Raw) -> Result<NodeConfig, Problems> {
             Some(crate::raw::Value::Listen(address)) => address,
             _ => reader.listen("node.listen"),
         },
+        federation_verify_interval: reader.time("node.federation_verify_interval"),
         advertise: reader.text("node.advertise"),
         zone: reader.text("node.zone"),
         weight: u32::try_from(reader.number("node.weight")).unwrap_or(u32::MAX),

@@ -117,6 +117,8 @@ pub const ALL: &[Key] = &[
         "Address that other processes connect to, as host:port, if it differs from node.listen."),
     key("node.federation_listen", NODE, Kind::Listen, Default::Nothing,
         "UDP address for other sites, if it differs from node.listen. Bound only once a peer has been invited."),
+    key("node.federation_verify_interval", NODE, Kind::Time { min: ms(0), max: ms(30 * 86_400_000) }, Default::Time(ms(6 * 3_600_000)),
+        "How often records from other sites are compared with theirs. Zero turns that off."),
     key("node.zone", NODE, Kind::Text, Default::Text(""),
         "Failure domain, such as a rack. A shard's replicas are placed in different zones where possible."),
     key("node.weight", NODE, Kind::Count { min: 10, max: 1_000 }, Default::Number(100),

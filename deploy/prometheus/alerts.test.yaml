@@ -224,3 +224,39 @@ tests:
             exp_annotations:
               summary: "Site b has records in quarantine"
               runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglepeerquarantine
+  - interval: 1m
+    input_series:
+      - { series: 'waggle_federation_refused_by_peer_records{job="waggle-node",site="a",instance="n1",peer="b"}', values: 0+0x30 3+0x90 }
+    alert_rule_test:
+      - { alertname: WagglePeerRefuses, eval_time: 30m }
+      - alertname: WagglePeerRefuses
+        eval_time: 110m
+        exp_alerts:
+          - exp_labels: { site: a, peer: b, severity: ticket }
+            exp_annotations:
+              summary: "Site b has refused records of this site"
+              runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglepeerrefuses
+  - interval: 1m
+    input_series:
+      - { series: 'waggle_federation_errors_total{job="waggle-node",site="a",instance="n1",peer="b",code="clock_ahead"}', values: 0+0x30 0+100x90 }
+    alert_rule_test:
+      - { alertname: WagglePeerErrors, eval_time: 30m }
+      - alertname: WagglePeerErrors
+        eval_time: 110m
+        exp_alerts:
+          - exp_labels: { site: a, peer: b, severity: ticket }
+            exp_annotations:
+              summary: "Site b keeps failing to exchange records"
+              runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglepeererrors
+  - interval: 1m
+    input_series:
+      - { series: 'waggle_federation_differing_records{job="waggle-node",site="a",instance="n1",peer="b"}', values: 0+0x30 3+0x90 }
+    alert_rule_test:
+      - { alertname: WagglePeerDiffers, eval_time: 30m }
+      - alertname: WagglePeerDiffers
+        eval_time: 110m
+        exp_alerts:
+          - exp_labels: { site: a, peer: b, severity: ticket }
+            exp_annotations:
+              summary: "Site b has records that are missing or different here"
+              runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglepeerdiffers

@@ -130,3 +130,24 @@ groups:
         annotations:
           summary: "Site {{ $labels.peer }} has records in quarantine"
           runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglepeerquarantine
+      - alert: WagglePeerRefuses
+        expr: max by (site, peer) (waggle_federation_refused_by_peer_records) > 0
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "Site {{ $labels.peer }} has refused records of this site"
+          runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglepeerrefuses
+      - alert: WagglePeerErrors
+        expr: sum by (site, peer) (rate(waggle_federation_errors_total{peer!="",code!~"connection_failed|timeout|paused"}[5m])) > 0
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "Site {{ $labels.peer }} keeps failing to exchange records"
+          runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglepeererrors
+      - alert: WagglePeerDiffers
+        expr: max by (site, peer) (waggle_federation_differing_records) > 0
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "Site {{ $labels.peer }} has records that are missing or different here"
+          runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglepeerdiffers

@@ -21,6 +21,7 @@ mod message;
 mod meta;
 mod moving;
 mod outcome;
+mod peer_view;
 mod policy;
 mod quota;
 mod record;

@@ -367,23 +367,25 @@ fn a_placement_from_before_there_were_several_nodes_is_read_as_one_node_with_eve
 }
 
 #[test]
-fn a_command_of_format_2_is_refused_until_the_shard_activates_it() {
+fn a_command_of_a_later_format_is_refused_until_the_shard_activates_it() {
     use generate::commands::FORMAT_2;
     use waggle_memory::apply::apply;
     use waggle_memory::format::{FormatVersion, upgrade_required};
     use waggle_memory::outcome::Outcome;
     use waggle_memory::tables::model::Model;
 
-    let refused = Outcome::Rejected(upgrade_required(FormatVersion::SECOND, FormatVersion::FIRST));
     let numbered = (FORMAT_2 + 1..COMMANDS).map(|command| Draw::full(1).entry_with(command));
     let named = NAMED_COMMANDS
         .iter()
         .map(|(_, command)| Draw::full(1).entry_from(*command));
     for entry in numbered.chain(named) {
-        let mut shard = Model::default();
+        let (mut shard, needed) = (Model::default(), entry.command.min_format());
+        let refused = Outcome::Rejected(upgrade_required(needed, FormatVersion::FIRST));
         assert_eq!(apply(&mut shard, &entry).outcome, refused);
         assert_eq!(shard.rows().count(), 1, "only the stamp is written");
-        apply(&mut shard, &Draw::full(1).entry_with(FORMAT_2));
-        assert_ne!(apply(&mut shard, &entry).outcome, refused);
+        let mut activation = Draw::full(1).entry_with(FORMAT_2);
+        activation.command = waggle_memory::command::Command::ActivateFormat(needed);
+        apply(&mut shard, &activation);
+        assert!(!format!("{:?}", apply(&mut shard, &entry).outcome).contains("format_version"));
     }
 }

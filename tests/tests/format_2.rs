@@ -24,8 +24,15 @@ async fn released_data_opens_unchanged_gains_sentence_vectors_and_is_rechecked()
     for list in ["nodes", "edges", "transcripts"] {
         let expected: Value = serde_json::from_slice(&std::fs::read(folder.path().join(format!("{list}.json")))?)?;
         assert!(expected[list][0].is_object(), "{expected}");
-        let query = if list == "transcripts" { "" } else { "include_invalidated=true" };
-        assert_eq!(site.get(&format!("/api/graph/{list}"), query).await?[list], expected[list]);
+        let query = if list == "transcripts" {
+            ""
+        } else {
+            "include_invalidated=true"
+        };
+        assert_eq!(
+            site.get(&format!("/api/graph/{list}"), query).await?[list],
+            expected[list]
+        );
     }
 
     // Only the vector of the sentence itself is this close to it.

@@ -71,3 +71,44 @@ async fn no_call_fails_and_replicas_stay_equal() -> Result<()> {
     nothing_is_lost(&cluster, &writers.end().await?).await?;
     cluster.stop()
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_released_site_and_this_one_exchange_data_before_and_after_finalizing() -> Result<()> {
+    let released = PathBuf::from(std::env::var_os("WAGGLE_OLD_BIN").context("run `make test-upgrade`")?);
+    let folder = tempfile::tempdir()?;
+    let data = folder.path().join("new");
+    let old = Dev::start_binary(&released, &folder.path().join("old"), &[], &[])?;
+    let dev = Dev::start_binary(&released, &data, &["--nodes", "3", "--shards", "1"], &[])?;
+    let mut cluster = Cluster::of(dev, &data, &[])?;
+    let (a, b) = (Site::of(&old.ready)?, Site::of(&cluster.dev.ready)?);
+    a.join(&b, None).await?;
+    a.run("share b *").await?;
+    b.run("share a *").await?;
+    for node in 1..=3 {
+        cluster.stop_node(node)?;
+        cluster.start_node(node)?;
+        cluster.whole().await?;
+    }
+    cluster.stop_gateway(1)?;
+    cluster.start_gateway(1)?;
+    cluster.gateway_is_ready(1).await?;
+    for stage in ["upgraded", "finalized"] {
+        for (from, to, name) in [(&a, &b, "old"), (&b, &a, "new")] {
+            let id = from.store("p", &format!("The {name} site was {stage} first")).await?;
+            to.holds(&format!("{name} site was {stage} first"), true).await?;
+            let edited = format!("The {name} site was {stage} second");
+            to.tool("update_node", json!({"node_id": id, "content": edited}))
+                .await?;
+            from.holds(&edited, true).await?;
+            let doomed = from.store("p", &format!("Doomed note of {name} when {stage}")).await?;
+            to.holds("Doomed", true).await?;
+            to.tool("delete_node", json!({"node_id": doomed})).await?;
+            from.holds("Doomed", false).await?;
+        }
+        a.delivered_to("b").await?;
+        b.delivered_to("a").await?;
+        assert_eq!(b.run("verify a --dry-run").await?["equal"], true, "{stage}");
+        cluster.post("/api/admin/cluster/finalize-upgrade", &json!({})).await?;
+    }
+    old.stop().and(cluster.stop())
+}

@@ -1,16 +1,18 @@
 //! `waggle site`: federation, for operators.
 
+mod evict;
+pub(crate) mod health;
 mod tables;
 mod verify;
 
-use std::io::Read;
+use std::io::{IsTerminal, Read};
 
 use anyhow::{Context, Result};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use waggle_memory::federation::check_site_name;
-use waggle_proto::wire::site::{Accept, Empty, Invite, Invited, Overview, Rule, Selection, Share, Unshare};
+use waggle_proto::wire::site::{Accept, Empty, Invite, Invited, Overview, Rule, Selection, Share, Shared, Unshare};
 
 use crate::client::{Client, ClientArgs};
 use crate::failure::{self, Failure};
@@ -58,6 +60,19 @@ pub(crate) enum Verb {
         #[arg(long)]
         transit: bool,
         /// Show what would leave, and change nothing.
+        #[arg(long)]
+        dry_run: bool,
+        /// Also send deletions from before format 3, which may remove the peer's own data. A terminal asks.
+        #[arg(long)]
+        send_old_deletions: bool,
+    },
+    /// Remove a peer's memories and turns from this site only, for good. It also works after `remove`.
+    Evict {
+        #[command(flatten)]
+        feed: FeedArgs,
+        /// NAME, PREFIX/* or *.
+        pattern: String,
+        /// Count them, and change nothing.
         #[arg(long)]
         dry_run: bool,
     },
@@ -202,6 +217,28 @@ impl FeedArgs {
         }
     }
 
+    /// Whether the operator wants to send the deletions from before format 3, if the rule would start to send any.
+    fn ask_about_old_deletions(&self, share: &Share) -> Result<bool> {
+        let trial = json!({"tenant": share.tenant, "rule": share.rule, "dry_run": true});
+        let planned = self
+            .peer
+            .common
+            .client
+            .admin()?
+            .post(&format!("{}/share", self.peer.path()), &trial)?;
+        let count = serde_json::from_value::<Shared>(planned)
+            .context("read the response")?
+            .old_deletions;
+        if count == 0 {
+            return Ok(false);
+        }
+        let peer = &self.peer.peer;
+        eprint!("{count} deletions from before format 3 may remove data that {peer} wrote. Send them? [y/N] ");
+        let mut answer = String::new();
+        std::io::stdin().read_line(&mut answer).context("read the answer")?;
+        Ok(matches!(answer.trim().to_lowercase().as_str(), "y" | "yes"))
+    }
+
     fn quarantine(&self, action: &str, records: Vec<String>) -> Result<()> {
         self.peer.post(
             action,
@@ -257,6 +294,7 @@ pub(crate) fn run(verb: Verb) -> Result<()> {
             turns,
             transit,
             dry_run,
+            send_old_deletions,
         } => {
             let send = matches!(direction, Direction::Both | Direction::Send);
             let receive = matches!(direction, Direction::Both | Direction::Receive);
@@ -267,16 +305,24 @@ pub(crate) fn run(verb: Verb) -> Result<()> {
                 turns,
                 transit,
             });
-            feed.peer.post(
-                "share",
-                Share {
-                    tenant: feed.tenant()?,
-                    rule,
-                    dry_run,
-                },
-                tables::shared,
-            )
+            let mut share = Share {
+                tenant: feed.tenant()?,
+                rule,
+                dry_run,
+                send_old_deletions,
+            };
+            if !dry_run && !send_old_deletions && std::io::stdin().is_terminal() && std::io::stdout().is_terminal() {
+                share.send_old_deletions = feed.ask_about_old_deletions(&share)?;
+            }
+            let sends_old = share.send_old_deletions;
+            let mut body = json!(share);
+            // An earlier release refuses a field that it does not know.
+            if let Some(fields) = body.as_object_mut().filter(|_| !sends_old) {
+                fields.remove("send_old_deletions");
+            }
+            feed.peer.post("share", body, |shared| tables::shared(shared, sends_old))
         }
+        Verb::Evict { feed, pattern, dry_run } => evict::run(&feed, pattern, dry_run),
         Verb::Unshare { feed, pattern } => feed.peer.post(
             "unshare",
             Unshare {
@@ -284,7 +330,7 @@ pub(crate) fn run(verb: Verb) -> Result<()> {
                 pattern,
             },
             |shared| {
-                tables::shared(shared)
+                tables::shared(shared, false)
                     + "The rule is removed. The peer keeps what it has received, and from now on gets only what the remaining\n\
                        rules allow. Removing an exclusion lets a broader rule send its namespaces.\n"
             },

@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use anyhow::Result;
 use serde_json::Value;
 
+use super::site::health;
 use crate::client::ClientArgs;
 use crate::output::{OutputArgs, cell, table};
 
@@ -17,8 +18,20 @@ pub(crate) struct Args {
 }
 
 pub(crate) fn run(args: Args) -> Result<()> {
-    let status = args.client.admin()?.get("/status")?;
-    args.output.show(&status, || screen(&status))
+    let client = args.client.admin()?;
+    let mut status = client.get("/status")?;
+    // Without a working meta shard, asking for the peers would only time out.
+    let is_sound = status["degraded"].as_array().is_none_or(Vec::is_empty);
+    let peers = if is_sound { health::peers(&client) } else { Vec::new() };
+    if let Some(fields) = status.as_object_mut().filter(|_| !peers.is_empty()) {
+        fields.insert("peers".to_owned(), serde_json::json!(peers));
+    }
+    let lines = peers.iter().map(|peer| {
+        let state = health::trouble(peer).unwrap_or_else(|| "is connected".to_owned());
+        format!("\npeer {} {state}\n", peer.name)
+    });
+    args.output
+        .show(&status, || screen(&status) + &lines.collect::<String>())
 }
 
 fn screen(status: &Value) -> String {

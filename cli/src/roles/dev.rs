@@ -238,6 +238,7 @@ async fn serve(args: Args, settings: settings::Settings) -> Result<()> {
     } else if let Some((url, key_file)) = settings.recall.qdrant() {
         node.use_qdrant(url, key_file).context("use recall.qdrant_url")?;
     }
+    node.set_federation_verify_interval(settings.verify_interval);
     node.set_federation_listen(args.federation_listen.unwrap_or(args.listen));
     node.finalize_if_alone().await.context("upgrade the data format")?;
     let (channel, incoming) = channel::in_memory();

@@ -131,6 +131,7 @@ static REGISTRY: LazyLock<Vec<Entry>> = LazyLock::new(|| {
         op::<sites::PauseSite>("pause_site", OPERATOR_WRITE).at("POST /api/admin/sites/{peer}/pause"),
         op::<sites::ResumeSite>("resume_site", OPERATOR_WRITE).at("POST /api/admin/sites/{peer}/resume"),
         op::<sites::VerifySite>("verify_site", OPERATOR_WRITE).at("POST /api/admin/sites/{peer}/verify"),
+        op::<sites::EvictSite>("evict_site", OPERATOR_WRITE).at("POST /api/admin/sites/{peer}/evict"),
         op::<sites::ListQuarantine>("list_quarantine", OPERATOR_READ).at("POST /api/admin/sites/{peer}/quarantine"),
         op::<sites::RetryQuarantine>("retry_quarantine", OPERATOR_WRITE).at("POST /api/admin/sites/{peer}/retry"),
         op::<sites::DropQuarantine>("drop_quarantine", OPERATOR_WRITE).at("POST /api/admin/sites/{peer}/drop"),

@@ -1,7 +1,11 @@
 //! Conversions between protocol messages and the domain.
 
+use std::collections::BTreeSet;
+
 use waggle_memory::federation::feed::Summary;
-use waggle_memory::federation::{BATCH_RECORDS_MAX, Checkpoint, RecordKey, RevisionId, Share, Sharing};
+use waggle_memory::federation::{
+    BATCH_RECORDS_MAX, Checkpoint, RecordKey, RevisionId, Share, Sharing, Sites, check_site_name,
+};
 use waggle_memory::policy::{Pattern, Policy};
 use waggle_memory::time::{Millis, Stamp};
 use waggle_proto::wire::{federation as wire, site};
@@ -54,7 +58,17 @@ pub(crate) fn check_request(request: &wire::Request) -> Result<(), Error> {
     if let Some(wire::request::Kind::Fetch(wanted)) = &request.kind {
         keys_of(&wanted.keys)?;
     }
+    let sources = request.sources.as_ref().map_or(&[][..], |sources| &sources.names);
+    check_count("sources", sources.len(), Sites::PEERS_MAX)?;
+    sources
+        .iter()
+        .try_for_each(|name| check_site_name(name))
+        .map_err(|why| Code::Malformed.with(why))?;
     check_count("rules", request.rules.len(), Policy::VALUES_MAX)
+}
+
+pub(crate) fn sources_of(request: &wire::Request) -> Option<BTreeSet<String>> {
+    Some(request.sources.as_ref()?.names.iter().cloned().collect())
 }
 
 pub(crate) fn sharing_of(rules: &[site::Rule]) -> Result<Sharing, Error> {

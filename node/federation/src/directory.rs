@@ -25,6 +25,11 @@ impl Directory {
         Sharing::new(self.policies.get(tenant).cloned().unwrap_or_default(), peer)
     }
 
+    /// Whether any rule lets a tenant receive from a peer.
+    pub fn receives(&self, tenant: &TenantId, peer: &str) -> bool {
+        self.sharing(tenant, peer).rules().any(|(_, share)| share.receive)
+    }
+
     /// The tenants that have a rule for a peer.
     pub fn tenants(&self, peer: &str) -> Vec<TenantId> {
         let has_rule = |tenant: &&TenantId| self.sharing(tenant, peer).rules().next().is_some();

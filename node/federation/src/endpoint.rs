@@ -188,7 +188,7 @@ impl Federation {
     async fn dial(self: Arc<Self>, peer: Peer) {
         match connect(&self.directory().sites.private_key, &peer, &[]).await {
             Ok(connection) => self.run(connection, peer.clone()).await,
-            Err(error) => self.report(&peer.name, "", Some(&error)),
+            Err(error) => self.disconnected(&peer.name, &error).await,
         }
         sleep(REDIAL_AFTER).await;
         self.peers.lock().entry(peer.name).or_default().is_dialing = false;
@@ -218,7 +218,25 @@ impl Federation {
             .session
             .take_if(|current| Arc::ptr_eq(current, &session));
         if ended.is_some() {
-            self.report(&name, "", Some(&error));
+            self.disconnected(&name, &error).await;
+        }
+    }
+
+    /// A peer that has removed this site receives nothing from it, whatever this site's rules say.
+    async fn disconnected(&self, peer: &str, error: &Error) {
+        self.report(peer, "", Some(error));
+        if error.code != Code::UnknownSite {
+            return;
+        }
+        for tenant in self.directory().tenants(peer) {
+            let call = Call {
+                tenant: tenant.to_string(),
+                peer: peer.to_owned(),
+                kind: Some(Kind::NotReceiving(true)),
+            };
+            if let Err(error) = self.host.call(call).await {
+                tracing::debug!(peer, %tenant, %error, "could not note that a peer has removed this site");
+            }
         }
     }
 

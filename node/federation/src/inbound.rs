@@ -2,10 +2,11 @@
 
 use subtle::ConstantTimeEq;
 use waggle_compress::Reservation;
-use waggle_memory::federation::feed::{Summary, digest};
+use waggle_memory::federation::feed::{Summary, digest, has_local_aliases};
 use waggle_memory::federation::{
     BATCH_RECORDS_MAX, Batch, Checkpoint, Record, RecordKey, Refusal, Revision, Sharing, Sites,
 };
+use waggle_memory::format::FormatVersion;
 use waggle_memory::memory::{Vector, VectorDraft};
 use waggle_memory::tables::typed::TenantRows;
 use waggle_memory::time::Millis;
@@ -19,6 +20,8 @@ use crate::{Code, Error};
 
 /// How far ahead of this site's clock a revision may be. A later one stops the feed until that time comes.
 pub const CLOCK_AHEAD_MAX: i64 = 60 * Millis::SECOND;
+/// The same from format 3, in which a peer's time no longer drags this site's clock along. It covers a wrong time zone.
+const CLOCK_AHEAD_MAX_FORMAT_3: i64 = 15 * 3_600 * Millis::SECOND;
 
 /// Decoding steps for one record and for a batch. A step takes at least a byte, so a correct sender stays below both.
 const RECORD_STEPS_MAX: usize = 100_000;
@@ -86,8 +89,14 @@ impl Receiver<'_> {
     }
 
     fn check_clock(&self, record: &Record) -> Result<(), Error> {
+        let is_format_3 = self.rows.format() >= FormatVersion::THIRD;
+        let ahead_max = if is_format_3 {
+            CLOCK_AHEAD_MAX_FORMAT_3
+        } else {
+            CLOCK_AHEAD_MAX
+        };
         match record.heads.iter().map(|head| head.id.stamp.wall).max() {
-            Some(wall) if wall > self.now.plus(CLOCK_AHEAD_MAX) => Err(Code::ClockAhead.with(format_args!(
+            Some(wall) if wall > self.now.plus(ahead_max) => Err(Code::ClockAhead.with(format_args!(
                 "{} is dated {wall}; check the clocks of both sites",
                 record.key
             ))),
@@ -163,7 +172,7 @@ fn differs(rows: TenantRows<'_>, record: &Record, theirs: u64) -> bool {
                 .is_none_or(|memory| memory.is_deleted())
     };
     match digest(rows, record.key) {
-        _ if theirs == 0 && !record.is_deleted() => false,
+        _ if theirs == 0 && !record.is_deleted() || has_local_aliases(rows, record.key) => false,
         0 if record
             .key
             .memory()

@@ -1,8 +1,9 @@
 //! Responds to a peer's request from a tenant's rows. The share policy is applied here, at the sender.
 
 use prost::Message;
-use waggle_memory::federation::feed::{Outbound, Summary, digest};
-use waggle_memory::federation::{Record, RecordKey, Revision, Sites};
+use waggle_memory::federation::feed::{Outbound, Summary, digest, has_local_aliases};
+use waggle_memory::federation::{Action, Pulled, Record, RecordKey, Revision, Sites};
+use waggle_memory::format::FormatVersion;
 use waggle_memory::id::TenantId;
 use waggle_memory::tables::typed::TenantRows;
 use waggle_proto::log::{encode_revision, encode_shipped};
@@ -19,7 +20,11 @@ const ENVELOPE_BYTES: usize = 4_096;
 
 pub fn respond(rows: TenantRows<'_>, sites: &Sites, peer: &str, request: &Request) -> Result<Response, Error> {
     let theirs = convert::sharing_of(&request.rules)?;
-    let feed = Outbound::new(rows, peer, Some(&theirs));
+    let feed = Outbound::new(rows, peer, Some(&theirs)).with_sources(convert::sources_of(request));
+    let feed = match &request.kind {
+        Some(Kind::Pull(pull)) => feed.continuing(convert::checkpoint_of(pull.from.unwrap_or_default())),
+        _ => feed,
+    };
     if !feed.sends() {
         return Err(Code::NotShared.into());
     }
@@ -60,7 +65,11 @@ pub fn respond(rows: TenantRows<'_>, sites: &Sites, peer: &str, request: &Reques
                 let is_whole = rows
                     .record(summary.key)
                     .is_some_and(|record| record.heads.len() == summary.heads.len());
-                let digest = if is_whole { digest(rows, summary.key) } else { 0 };
+                let digest = if is_whole && !has_local_aliases(rows, summary.key) {
+                    digest(rows, summary.key)
+                } else {
+                    0
+                };
                 convert::summary(summary, digest)
             };
             let records = records.into_iter().map(with_digest).collect();
@@ -75,6 +84,29 @@ pub fn respond(rows: TenantRows<'_>, sites: &Sites, peer: &str, request: &Reques
         batch: Some(packer.batch),
         ..Response::default()
     })
+}
+
+/// The commands that note what a request says about the peer and this site does not know yet.
+pub fn news(rows: TenantRows<'_>, peer: &str, request: &Request) -> Vec<Action> {
+    let theirs = convert::sharing_of(&request.rules).ok();
+    let Some(theirs) = theirs.filter(|_| rows.format() >= FormatVersion::THIRD) else {
+        return Vec::new();
+    };
+    let (view, rules) = (rows.peer_view(peer), theirs.to_rules());
+    let mut news =
+        Vec::from_iter((view.receives.as_ref() != Some(&rules)).then(|| Action::NoteRules(Some(rules.clone()))));
+    if let Some(Kind::Pull(pull)) = &request.kind {
+        let pull = Pulled {
+            rules,
+            sources: convert::sources_of(request),
+            from: convert::checkpoint_of(pull.from.unwrap_or_default()),
+            refused: pull.refused,
+        };
+        if Outbound::view_after(rows, peer, &pull) != view {
+            news.push(Action::NotePull(Box::new(pull)));
+        }
+    }
+    news
 }
 
 /// The size limit of the response to a request.

@@ -1,6 +1,6 @@
 //! One connection to a peer: serves its requests, and pulls the feed of every tenant that receives from it.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
@@ -10,9 +10,9 @@ use futures::stream::FuturesUnordered;
 use quinn::{Connection, RecvStream, SendStream, VarInt};
 use tokio::sync::Semaphore;
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
-use waggle_memory::federation::Peer;
+use waggle_memory::federation::{Peer, Rules};
 use waggle_memory::id::TenantId;
-use waggle_proto::wire::federation::{Call, Merge, Pull, Reply, Request, Response, call, request};
+use waggle_proto::wire::federation::{Call, Keys, Merge, Names, Pull, Reply, Request, Response, call, request};
 
 use crate::frame::{self, LARGE_BYTES_MAX, SMALL_BYTES_MAX};
 use crate::outbound::response_bytes_max;
@@ -59,7 +59,7 @@ impl Session {
     /// Runs until the connection fails or is no longer allowed.
     pub(crate) async fn run(&self) -> Error {
         let (mut requests, mut feeds) = (FuturesUnordered::new(), FuturesUnordered::new());
-        let mut followed = BTreeSet::new();
+        let (mut followed, mut announcements) = (BTreeMap::new(), FuturesUnordered::new());
         let mut review = interval(REVIEW_EVERY);
         review.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -70,16 +70,23 @@ impl Session {
                 }
                 Some(served) = requests.next() => self.note("", served),
                 Some(tenant) = feeds.next() => {
-                    followed.remove(&tenant);
+                    announcements.extend(followed.remove(&tenant).map(|_| self.announce(tenant)));
                 }
+                Some(()) = announcements.next() => {}
                 _ = review.tick() => {
                     if let Err(error) = self.review() {
                         return error;
                     }
-                    for tenant in self.federation.directory().policies.keys() {
-                        if !followed.contains(tenant) && self.receives(tenant) {
-                            followed.insert(tenant.clone());
-                            feeds.push(self.follow(tenant.clone()));
+                    let directory = self.federation.directory();
+                    for tenant in directory.policies.keys() {
+                        if !followed.contains_key(tenant) && !self.receives(tenant) {
+                            continue;
+                        }
+                        let rules: Rules = directory.sharing(tenant, &self.peer.name).to_rules();
+                        match followed.insert(tenant.clone(), rules.clone()) {
+                            None => feeds.push(self.follow(tenant.clone())),
+                            Some(before) if before != rules => announcements.push(self.announce(tenant.clone())),
+                            Some(_) => {}
                         }
                     }
                 }
@@ -117,11 +124,14 @@ impl Session {
     }
 
     pub(crate) fn receives(&self, tenant: &TenantId) -> bool {
-        self.federation
-            .directory()
-            .sharing(tenant, &self.peer.name)
-            .rules()
-            .any(|(_, share)| share.receive)
+        self.federation.directory().receives(tenant, &self.peer.name)
+    }
+
+    /// Tells the peer of new rules at once, because they decide where its deletions go. Any request carries them.
+    async fn announce(&self, tenant: TenantId) {
+        let _permit = self.receiving.acquire().await;
+        // Otherwise the peer learns them from the next pull or response.
+        let _ = self.remote(&tenant, request::Kind::Fetch(Keys::default())).await;
     }
 
     /// Calls the leader of a tenant's shard at this site.
@@ -136,7 +146,15 @@ impl Session {
 
     /// Sends a request to the peer. For a large response, the caller holds a permit of `receiving`.
     pub(crate) async fn remote(&self, tenant: &TenantId, kind: request::Kind) -> Result<Response, Error> {
-        let mut rules = convert::rules(&self.federation.directory().sharing(tenant, &self.peer.name));
+        checked(self.exchange(tenant, kind).await?)
+    }
+
+    async fn exchange(&self, tenant: &TenantId, kind: request::Kind) -> Result<Response, Error> {
+        let directory = self.federation.directory();
+        let peers = directory.sites.peers.iter().map(|peer| peer.name.clone());
+        let names = peers.filter(|name| *name != self.peer.name && directory.receives(tenant, name));
+        let sources = Some(Names { names: names.collect() });
+        let mut rules = convert::rules(&directory.sharing(tenant, &self.peer.name));
         for rule in &mut rules {
             rule.send = false;
         }
@@ -144,6 +162,7 @@ impl Session {
             tenant: tenant.to_string(),
             rules,
             kind: Some(kind),
+            sources,
         };
         let bytes_max = response_bytes_max(&request);
         let exchange = async {
@@ -152,17 +171,14 @@ impl Session {
             frame::read::<Response>(&mut receive, bytes_max).await
         };
         let (response, bytes) = timeout(RESPONSE_TIMEOUT, exchange).await??;
-        if !response.error.is_empty() {
-            return Err(Code::parse(&response.error).reported());
-        }
         telemetry::transferred(&self.peer.name, telemetry::INBOUND, records_in(&response), bytes);
         Ok(response)
     }
 
     async fn follow(&self, tenant: TenantId) -> TenantId {
-        let mut next = Pull::default();
+        let (mut next, mut not_receiving) = (Pull::default(), false);
         while self.receives(&tenant) {
-            match self.pull(&tenant, next).await {
+            match self.pull(&tenant, next, &mut not_receiving).await {
                 Ok(pull) => {
                     next = pull;
                     self.note(tenant.as_str(), Ok(()));
@@ -179,34 +195,42 @@ impl Session {
     }
 
     /// Pulls and merges one batch. Returns the next request.
-    async fn pull(&self, tenant: &TenantId, mut pull: Pull) -> Result<Pull, Error> {
+    async fn pull(&self, tenant: &TenantId, mut pull: Pull, not_receiving: &mut bool) -> Result<Pull, Error> {
         if pull.from.is_none() {
-            pull.from = self.local(tenant, call::Kind::Checkpoint(true)).await?.checkpoint;
+            let reply = self.local(tenant, call::Kind::Checkpoint(true)).await?;
+            (pull.from, pull.refused) = (reply.checkpoint, reply.refused);
         }
         let _permit = if pull.large {
             self.receiving.acquire().await.ok()
         } else {
             None
         };
-        let batch = self
-            .remote(tenant, request::Kind::Pull(pull))
-            .await?
-            .batch
-            .ok_or(Code::Malformed)?;
-        let next = Pull {
+        let response = self.exchange(tenant, request::Kind::Pull(pull)).await?;
+        if response.not_receiving != *not_receiving {
+            // It fails before format 3, and is tried again with the next response.
+            let noted = self
+                .local(tenant, call::Kind::NotReceiving(response.not_receiving))
+                .await;
+            *not_receiving ^= noted.is_ok();
+        }
+        let batch = checked(response)?.batch.ok_or(Code::Malformed)?;
+        let mut next = Pull {
             from: batch.to,
             large: batch.to.is_some_and(|to| to.sequence < batch.head),
-            recover: false,
+            ..Pull::default()
         };
         if batch.to == pull.from && batch.records.is_empty() {
             sleep(IDLE_PAUSE).await;
-            return Ok(next);
+            // Reading the checkpoint again also notices a quarantine that an operator has emptied.
+            return Ok(Pull { from: None, ..next });
         }
         let merge = Merge {
             expected: pull.from,
             batch: Some(batch),
         };
-        if !self.local(tenant, call::Kind::Merge(merge)).await?.recover {
+        let merged = self.local(tenant, call::Kind::Merge(merge)).await?;
+        next.refused = merged.refused;
+        if !merged.recover {
             return Ok(next);
         }
         if pull.recover {
@@ -227,7 +251,8 @@ impl Session {
         } else {
             None
         };
-        let (response, result) = match self.respond(request).await {
+        let tenant = request.tenant.parse();
+        let (mut response, result) = match self.respond(request).await {
             Ok(response) => (response, Ok(())),
             Err(error) => {
                 let response = Response {
@@ -244,6 +269,7 @@ impl Session {
                 )
             }
         };
+        response.not_receiving = !tenant.is_ok_and(|tenant| self.receives(&tenant));
         // A pull may have waited through a pause or a removal.
         self.review()?;
         let records = records_in(&response);
@@ -273,6 +299,13 @@ impl Session {
             .response
             .unwrap_or_default())
     }
+}
+
+fn checked(response: Response) -> Result<Response, Error> {
+    if response.error.is_empty() {
+        return Ok(response);
+    }
+    Err(Code::parse(&response.error).reported())
 }
 
 fn records_in(response: &Response) -> usize {

@@ -16,6 +16,8 @@ const LAG_RECORDS: &str = "waggle_federation_lag_records";
 const LAG_SECONDS: &str = "waggle_federation_lag_seconds";
 const DELETIONS: &str = "waggle_federation_unconfirmed_deletions";
 const QUARANTINED: &str = "waggle_federation_quarantined_records";
+const REFUSED_BY_PEER: &str = "waggle_federation_refused_by_peer_records";
+const DIFFERING: &str = "waggle_federation_differing_records";
 
 pub(crate) const INBOUND: &str = "inbound";
 pub(crate) const OUTBOUND: &str = "outbound";
@@ -35,6 +37,14 @@ pub fn describe() {
     );
     describe_gauge!(DELETIONS, "Deletions that the peer has not acknowledged.");
     describe_gauge!(QUARANTINED, "Records of the peer that are in quarantine.");
+    describe_gauge!(
+        REFUSED_BY_PEER,
+        "Records of this site that are in the peer's quarantine."
+    );
+    describe_gauge!(
+        DIFFERING,
+        "Records of the peer that the last scheduled verification found missing or different."
+    );
 }
 
 pub(crate) fn transferred(peer: &str, direction: &'static str, records: usize, bytes: usize) {
@@ -64,6 +74,10 @@ pub fn refused(peer: &str, tenant: &str, records: &[(RecordKey, Refusal)]) {
     }
 }
 
+pub fn set_differing(peer: &str, records: u64) {
+    gauge!(DIFFERING, "peer" => peer.to_owned()).set(records as f64);
+}
+
 pub fn set_gauges(peer: &Peer) {
     let name = || peer.name.clone();
     let sum = |of: fn(&Feed) -> u64| peer.feeds.iter().map(of).sum::<u64>() as f64;
@@ -79,4 +93,5 @@ pub fn set_gauges(peer: &Peer) {
     gauge!(LAG_SECONDS, "peer" => name()).set(oldest);
     gauge!(DELETIONS, "peer" => name()).set(sum(|feed| feed.unconfirmed_deletions));
     gauge!(QUARANTINED, "peer" => name()).set(sum(|feed| feed.quarantined.into()));
+    gauge!(REFUSED_BY_PEER, "peer" => name()).set(sum(|feed| feed.refused_by_peer.into()));
 }

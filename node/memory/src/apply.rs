@@ -118,7 +118,7 @@ fn execute(tables: &mut dyn Tables, stamp: Stamp, entry: &Entry, effects: &mut E
     let now = stamp.wall;
     let mut on = |tenant: &TenantId, body: Body<'_>| {
         let mut tx = Transaction::begin(tables, tenant, now, &entry.principal, effects);
-        let outcome = federation::capturing(&mut tx, stamp, body)?;
+        let outcome = federation::capturing(&mut tx, stamp, federation::Cause::of(&entry.command), body)?;
         tx.finish();
         Ok(outcome)
     };

@@ -6,14 +6,17 @@
 mod check;
 pub mod feed;
 mod key;
+mod peer;
 mod record;
 mod rows;
 mod share;
 mod sites;
 mod value;
+pub(crate) mod wording;
 
 pub use check::{Refusal, check};
 pub use key::{FederationKey, RecordKey};
+pub use peer::{Coverage, PeerView, Pulled, Reach, Rules, Terms};
 pub use record::{Record, Revision, RevisionId};
 pub use rows::{Checkpoint, FederationRow, FeedState, PeerState, Quarantined};
 pub use share::{Share, Sharing};
@@ -48,6 +51,14 @@ pub enum Action {
     Acknowledge(u64),
     /// Removes entries from the peer's quarantine.
     Drop(Vec<RecordKey>),
+    /// Notes the peer's rules for receiving, or that they are unknown. From format 3, like the following.
+    NoteRules(Option<Rules>),
+    /// Notes a pull of the peer.
+    NotePull(Box<Pulled>),
+    /// Removes this site's copy of records that the peer wrote.
+    Evict(Vec<RecordKey>),
+    /// Limits deletions from before format 3 to the peers that receive them now.
+    Withhold(Vec<RecordKey>),
 }
 
 /// Records from a peer.

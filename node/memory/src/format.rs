@@ -5,6 +5,7 @@
 use std::fmt;
 
 use crate::command::Command;
+use crate::federation::Action;
 use crate::meta::Placement;
 use crate::moving::Step;
 use crate::outcome::Rejection;
@@ -19,7 +20,7 @@ impl FormatVersion {
     pub const FIRST: Self = Self(1);
     /// Adds replicated policies and federation.
     pub const SECOND: Self = Self(2);
-    /// A statement never closes a later one, and a stored vector can gain rows in place.
+    /// A statement never closes a later one, a stored vector can gain rows in place, and a deletion names the peers it is for.
     pub const THIRD: Self = Self(3);
 }
 
@@ -103,6 +104,8 @@ impl Command {
             | Self::Canonicalize(_)
             | Self::Clear(_)
             | Self::NoteUse(_) => FormatVersion::FIRST,
+            Self::SetSites(sites) if !sites.removed.is_empty() => FormatVersion::THIRD,
+            Self::Federate(command) if is_of_format_3(&command.action) => FormatVersion::THIRD,
             Self::SetSites(_) | Self::SetPolicy(..) | Self::InstallPolicy(..) | Self::Federate(_) => {
                 FormatVersion::SECOND
             }
@@ -121,6 +124,13 @@ impl Command {
             Self::RequeueVectors(_) => FormatVersion::SECOND,
             Self::SplitAlias(_) => FormatVersion::SECOND,
         }
+    }
+}
+
+const fn is_of_format_3(action: &Action) -> bool {
+    match action {
+        Action::Scan | Action::Merge(_) | Action::Acknowledge(_) | Action::Drop(_) => false,
+        Action::NoteRules(_) | Action::NotePull(_) | Action::Evict(_) | Action::Withhold(_) => true,
     }
 }
 

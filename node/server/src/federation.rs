@@ -4,8 +4,10 @@ mod admin;
 mod background;
 mod policy;
 mod registry;
+mod removals;
 mod shard;
 mod status;
+mod verification;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -35,6 +37,8 @@ pub(crate) struct Site {
     listen: OnceLock<SocketAddr>,
     /// Remembers a port that the system chose, because peers keep dialing it.
     port_file: PathBuf,
+    pub(crate) verify_interval: OnceLock<Duration>,
+    stalls: status::Stalls,
 }
 
 impl Site {
@@ -46,6 +50,8 @@ impl Site {
             directory,
             listen: OnceLock::new(),
             port_file,
+            verify_interval: OnceLock::new(),
+            stalls: status::Stalls::default(),
         })
     }
 

@@ -284,6 +284,11 @@ impl Node {
         self.engine.reranker.get_or_init(|| reranker);
     }
 
+    /// Sets how often received records are compared with the peers'. Without it, or with zero, they never are.
+    pub fn set_federation_verify_interval(&self, interval: Duration) {
+        self.site.verify_interval.get_or_init(|| interval);
+    }
+
     /// Sets the UDP address for other sites. It is bound only once a peer has been invited.
     pub fn set_federation_listen(&self, address: SocketAddr) {
         self.site.set_listen(address);

@@ -227,6 +227,9 @@ impl Persisted for FederationRow {
                 reason: entry.reason as i32,
                 at: entry.at.0,
             }),
+            Self::Reach(reach) => Case::Reach(reach.to_message()),
+            Self::View(view) => Case::View(view.to_message()),
+            Self::FormerName(name) => Case::FormerName(name.clone()),
         };
         pb::FederationRow { row: Some(case) }
     }
@@ -254,6 +257,9 @@ impl Persisted for FederationRow {
                 reason: word("quarantine.reason", m.reason, Refusal::from_number)?,
                 at: Millis(m.at),
             }),
+            Case::Reach(m) => Self::Reach(Persisted::from_message(m)?),
+            Case::View(m) => Self::View(Persisted::from_message(m)?),
+            Case::FormerName(name) => Self::FormerName(name),
         })
     }
 }
@@ -294,6 +300,16 @@ impl Persisted for Federate {
             Action::Drop(keys) => Case::Drop(federate::Keys {
                 keys: to_messages(keys),
             }),
+            Action::NoteRules(rules) => Case::NoteRules(federate::NoteRules {
+                rules: rules.as_ref().map(Persisted::to_message),
+            }),
+            Action::NotePull(pull) => Case::NotePull(pull.to_message()),
+            Action::Evict(keys) => Case::Evict(federate::Keys {
+                keys: to_messages(keys),
+            }),
+            Action::Withhold(keys) => Case::Withhold(federate::Keys {
+                keys: to_messages(keys),
+            }),
         };
         pb::Federate {
             tenant: self.tenant.to_string(),
@@ -314,6 +330,10 @@ impl Persisted for Federate {
             }),
             Case::Acknowledge(sequence) => Action::Acknowledge(sequence),
             Case::Drop(m) => Action::Drop(from_messages("drop.keys", m.keys)?),
+            Case::NoteRules(m) => Action::NoteRules(optional(m.rules)?),
+            Case::NotePull(m) => Action::NotePull(Box::new(Persisted::from_message(m)?)),
+            Case::Evict(m) => Action::Evict(from_messages("evict.keys", m.keys)?),
+            Case::Withhold(m) => Action::Withhold(from_messages("withhold.keys", m.keys)?),
         };
         Ok(Self {
             tenant: tenant("federate.tenant", &m.tenant)?,

@@ -72,6 +72,7 @@ impl Persisted for Sites {
             name: self.name.clone(),
             private_key: self.private_key.clone(),
             peers: to_messages(&self.peers),
+            removed: to_messages(&self.removed),
         }
     }
 
@@ -81,6 +82,7 @@ impl Persisted for Sites {
             name: m.name,
             private_key: m.private_key,
             peers: from_messages("sites.peers", m.peers)?,
+            removed: from_messages("sites.removed", m.removed)?,
         })
     }
 }

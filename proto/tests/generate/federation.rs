@@ -2,8 +2,9 @@
 
 use waggle_memory::command::Command;
 use waggle_memory::federation::{
-    Action, Attributes, Batch, Checkpoint, Federate, FederationKey, FederationRow, FeedState, Peer, PeerState,
-    Quarantined, Record, RecordKey, Refusal, Revision, RevisionId, Shipped, Sites, Validity, Value,
+    Action, Attributes, Batch, Checkpoint, Coverage, Federate, FederationKey, FederationRow, FeedState, Peer,
+    PeerState, PeerView, Pulled, Quarantined, Reach, Record, RecordKey, Refusal, Revision, RevisionId, Rules, Share,
+    Shipped, Sites, Terms, Validity, Value,
 };
 use waggle_memory::format::FormatVersion;
 use waggle_memory::kind::Relationship;
@@ -21,7 +22,7 @@ impl Draw {
         self.pick(&["*", "team/*", "default"]).parse().expect("a pattern")
     }
 
-    fn record_key(&mut self) -> RecordKey {
+    pub(super) fn record_key(&mut self) -> RecordKey {
         let (id, tag) = (self.memory_id(), self.pick(&[1, 2, 3, 4, 5, 6, 7]));
         RecordKey::from_bytes(&[&[tag][..], &id.bytes()].concat()).unwrap_or(RecordKey::Link(
             id,
@@ -31,7 +32,10 @@ impl Draw {
     }
 
     pub fn federation_key(&mut self) -> FederationKey {
-        match self.below(6) {
+        match self.below(9) {
+            6 => FederationKey::Reach(self.record_key()),
+            7 => FederationKey::View(self.site()),
+            8 => FederationKey::FormerName,
             0 => FederationKey::State,
             1 => FederationKey::Record(self.record_key()),
             2 => FederationKey::Feed(self.u64()),
@@ -68,6 +72,7 @@ impl Draw {
             name: self.site(),
             private_key: self.bytes::<2>().to_vec(),
             peers: self.list(peer),
+            removed: Vec::new(),
         }
     }
 
@@ -135,6 +140,56 @@ impl Draw {
                 at: self.time(),
             }),
         }
+    }
+
+    pub(super) fn rules(&mut self) -> Rules {
+        [(self.pattern(), Share::from_bits(self.pick(&[0, 3, 15])))].into()
+    }
+
+    fn terms(&mut self) -> Terms {
+        Terms {
+            ours: self.rules(),
+            theirs: self.rules(),
+            sources: self.maybe(|draw| [draw.site()].into()),
+        }
+    }
+
+    pub(super) fn peer_view(&mut self) -> FederationRow {
+        FederationRow::View(PeerView {
+            receives: self.maybe(Self::rules),
+            terms: self.list(Self::terms),
+            earlier: self.maybe(|draw| Coverage {
+                terms: draw.terms(),
+                until: draw.u64(),
+                restarted_at: draw.checkpoint(),
+            }),
+            refused: self.u32(),
+            skipped: [self.record_key()].into(),
+        })
+    }
+
+    pub(super) fn reach(&mut self) -> FederationRow {
+        FederationRow::Reach(Reach {
+            peers: self.maybe(|draw| [draw.site()].into()),
+            is_owed: self.flag(),
+        })
+    }
+
+    pub(super) fn note_pull(&mut self) -> Action {
+        Action::NotePull(Box::new(Pulled {
+            rules: self.rules(),
+            sources: self.maybe(|draw| [draw.site()].into()),
+            from: self.checkpoint(),
+            refused: self.u32(),
+        }))
+    }
+
+    pub(super) fn federate(&mut self, action: fn(&mut Self) -> Action) -> Command {
+        Command::Federate(Box::new(Federate {
+            tenant: self.tenant(),
+            site: self.site(),
+            action: action(self),
+        }))
     }
 
     pub(super) fn format_2_command(&mut self, number: usize) -> Command {

@@ -5,7 +5,7 @@
 use waggle_memory::approval::Decide;
 use waggle_memory::audit::{Activity, Audit, AuditRow, Chain, Head, Signature, Step};
 use waggle_memory::command::{Command, Entry, RequeueVectors};
-use waggle_memory::federation::FederationRow;
+use waggle_memory::federation::{Action, FederationRow};
 use waggle_memory::id::EvidenceId;
 use waggle_memory::meta::{ApiKey, KeyId};
 use waggle_memory::outcome::{Outcome, Rejection};
@@ -21,6 +21,21 @@ pub type Generator<T> = fn(&mut Draw) -> T;
 
 /// Each has the golden file `entry_NAME.txt`.
 pub const NAMED_COMMANDS: &[(&str, Generator<Command>)] = &[
+    ("federate_note_rules", |draw| {
+        draw.federate(|draw| Action::NoteRules(draw.maybe(Draw::rules)))
+    }),
+    ("federate_note_pull", |draw| draw.federate(Draw::note_pull)),
+    ("federate_evict", |draw| {
+        draw.federate(|draw| Action::Evict(draw.list(Draw::record_key)))
+    }),
+    ("federate_withhold", |draw| {
+        draw.federate(|draw| Action::Withhold(draw.list(Draw::record_key)))
+    }),
+    ("set_sites_removed", |draw| {
+        let mut sites = draw.sites();
+        sites.removed.clone_from(&sites.peers);
+        Command::SetSites(sites)
+    }),
     ("create_key_permissions", |draw| {
         Command::CreateKey(draw.restricted_key())
     }),
@@ -87,6 +102,11 @@ pub const NAMED_COMMANDS: &[(&str, Generator<Command>)] = &[
 
 /// Each has the golden file `row_NAME.txt`.
 pub const NAMED_ROWS: &[(&str, Generator<Row>)] = &[
+    ("federation_view", |draw| Row::Federation(Box::new(draw.peer_view()))),
+    ("federation_reach", |draw| Row::Federation(Box::new(draw.reach()))),
+    ("federation_former_name", |draw| {
+        Row::Federation(Box::new(FederationRow::FormerName(draw.text())))
+    }),
     ("api_key_permissions", |draw| Row::ApiKey(draw.restricted_key())),
     ("policy_texts", |draw| Row::Policy(draw.policy_with_texts())),
     ("audit_head", |draw| Row::Audit(AuditRow::Head(draw.audit_head()))),

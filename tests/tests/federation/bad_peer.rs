@@ -441,6 +441,7 @@ async fn only_a_pinned_key_gets_in_and_it_learns_nothing_unshared() -> Result<()
             peer.ask(FakePeer::everything(tenant)).await?,
             Response {
                 error: "not_shared".into(),
+                not_receiving: true,
                 ..Response::default()
             }
         );

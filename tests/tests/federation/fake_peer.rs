@@ -67,6 +67,7 @@ impl FakePeer {
         Request {
             tenant: tenant.into(),
             rules: vec![rule],
+            sources: None,
             kind: Some(Kind::Pull(Pull {
                 large: true,
                 ..Pull::default()

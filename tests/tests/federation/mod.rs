@@ -4,6 +4,7 @@ mod bad_peer;
 mod chaos;
 mod fake_peer;
 mod guide;
+mod operating;
 mod sharing;
 
 use std::fmt::Debug;

@@ -8,6 +8,7 @@ mod remote;
 use anyhow::Result;
 use serde_json::{Value, json};
 
+use super::site::health;
 use crate::client::ClientArgs;
 use crate::failure::{self, Failure};
 use crate::output::{OutputArgs, table};
@@ -85,6 +86,9 @@ pub(crate) fn run(args: Args) -> Result<()> {
     let mut checks = local::context(&args.client);
     if checks.iter().all(|check| check.status != Status::Fail) {
         checks.extend(remote::checks(&args.client, args.write));
+        if checks.iter().all(|check| check.status != Status::Fail) {
+            checks.extend(peers(&args.client));
+        }
         checks.extend(local::data_dir(&args.client));
         checks.extend(local::clients(&args.client));
     }
@@ -108,6 +112,20 @@ pub(crate) fn run(args: Args) -> Result<()> {
             .into());
     }
     Ok(())
+}
+
+/// `None` without peers or an operator key.
+fn peers(client: &ClientArgs) -> Option<Check> {
+    let peers = health::peers(&client.admin().ok()?);
+    let trouble = peers.iter().find_map(|peer| Some((&peer.name, health::trouble(peer)?)));
+    match trouble {
+        Some((name, trouble)) => Some(Check::warn(
+            "peers",
+            format!("{name} {trouble}"),
+            format!("run `waggle site show {name}`"),
+        )),
+        None => (!peers.is_empty()).then(|| Check::ok("peers", format!("{} connected", peers.len()))),
+    }
 }
 
 fn screen(checks: &[Check]) -> String {

@@ -86,7 +86,9 @@ fn feed(feed: &Feed) -> String {
         format!("{at_least}{}", feed.unconfirmed_deletions),
     );
     text.extend(feed.unconfirmed.iter().map(|record| line("", record)));
+    text.extend((feed.skipped_deletions > 0).then(|| line("skipped deletions", feed.skipped_deletions)));
     text += &line("quarantined", feed.quarantined);
+    text += &line("refused by the peer", feed.refused_by_peer);
     text.extend(feed.error.iter().map(|error| line("error", error)));
     format!("{text}\n{}", rules(&feed.rules))
 }
@@ -106,7 +108,7 @@ fn rules(rules: &[Rule]) -> String {
     )
 }
 
-pub(super) fn shared(shared: Shared) -> String {
+pub(super) fn shared(shared: Shared, sends_old_deletions: bool) -> String {
     let row = |planned: Planned| {
         vec![
             planned.namespace,
@@ -117,7 +119,7 @@ pub(super) fn shared(shared: Shared) -> String {
         ]
     };
     let rows: Vec<_> = shared.outbound.into_iter().map(row).collect();
-    let outbound = if rows.is_empty() {
+    let mut outbound = if rows.is_empty() {
         "No stored data may leave under these rules.\n".to_owned()
     } else {
         format!(
@@ -125,6 +127,13 @@ pub(super) fn shared(shared: Shared) -> String {
             table(&["NAMESPACE", "PROJECT", "MEMORIES", "LINKS", "TURNS"], &rows)
         )
     };
+    let (sent, kept) = if sends_old_deletions {
+        (shared.deletions + shared.old_deletions, 0)
+    } else {
+        (shared.deletions, shared.old_deletions)
+    };
+    outbound.extend((sent > 0).then(|| format!("Earlier deletions that reach the peer: {sent}\n")));
+    outbound.extend((kept > 0).then(|| format!("Deletions from before format 3 that stay here: {kept}\n")));
     let note = if shared.applied {
         ""
     } else {

@@ -2,14 +2,20 @@
 
 use anyhow::Result;
 use waggle_config::checked::embedding::EmbeddingConfig;
-use waggle_config::checked::{RaftConfig, RecallConfig, raft_and_recall};
+use waggle_config::checked::{RaftConfig, RecallConfig, federation_verify_interval, raft_and_recall};
 use waggle_config::raw::Raw;
 
 use crate::commands::model;
 
-const PREFIXES: [&str; 3] = ["WAGGLE__RAFT__", "WAGGLE__RECALL__", "WAGGLE__EMBEDDING__"];
+const PREFIXES: [&str; 4] = [
+    "WAGGLE__NODE__FEDERATION_VERIFY_INTERVAL",
+    "WAGGLE__RAFT__",
+    "WAGGLE__RECALL__",
+    "WAGGLE__EMBEDDING__",
+];
 
 pub(super) struct Settings {
+    pub(super) verify_interval: std::time::Duration,
     pub(super) raft: RaftConfig,
     pub(super) recall: RecallConfig,
     /// That of `recall`, with the name under which `--model` is installed.
@@ -36,6 +42,7 @@ pub(super) fn prepare(flag: Option<&str>) -> Result<Settings> {
         embedding.model = model::name_of(source)?;
     }
     Ok(Settings {
+        verify_interval: federation_verify_interval(&raw)?,
         raft,
         recall,
         embedding,

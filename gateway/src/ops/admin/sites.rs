@@ -41,6 +41,7 @@ actions! {
     PauseSite: Pause(Empty), IdempotentWrite, "Pause a peer";
     ResumeSite: Resume(Empty), IdempotentWrite, "Resume a peer";
     VerifySite: Verify(Verify), IdempotentWrite, "Compare and repair one page of shared records";
+    EvictSite: Evict(Evict), Destructive, "Remove one page of a peer's data from this site only";
     ListQuarantine: Quarantine(Selection), Read, "List quarantined records";
     RetryQuarantine: Retry(Selection), IdempotentWrite, "Fetch quarantined records again";
     DropQuarantine: Drop(Selection), Destructive, "Discard quarantined records";

@@ -6,9 +6,14 @@
 mod capture;
 mod compare;
 mod evidence;
+mod history;
 mod links;
+mod losers;
 mod memories;
+mod peers;
+mod reach;
 mod records;
+mod rename;
 mod turns;
 
 use std::collections::BTreeSet;
@@ -25,16 +30,33 @@ use crate::id::Principal;
 use crate::outcome::{Effects, Outcome, Rejection};
 use crate::tables::{Key, Row, ShardKey, Tables, TenantKey};
 use crate::time::Stamp;
+pub(super) use reach::Cause;
 use records::Records;
 
 /// Runs a local command and records what it changed in tracked namespaces.
-pub(super) fn capturing(tx: &mut Transaction<'_>, stamp: Stamp, body: Body<'_>) -> Result<Outcome, Rejection> {
+pub(super) fn capturing(
+    tx: &mut Transaction<'_>,
+    stamp: Stamp,
+    cause: Cause,
+    body: Body<'_>,
+) -> Result<Outcome, Rejection> {
     let state = (tx.format >= FormatVersion::SECOND).then(|| tx.rows().feed_state());
     let Some(state) = state.flatten() else { return body(tx) };
     tx.before = Some(Default::default());
     let outcome = body(tx)?;
     let before = tx.before.take().unwrap_or_default();
-    let mut records = Records::new(tx, state, stamp);
+    let mut records = Records::new(tx, state, stamp, cause);
+    match (cause, &outcome) {
+        _ if !records.is_format_3() => {}
+        (Cause::Split, Outcome::Updated { id, .. }) => records.keep_apart(*id),
+        (Cause::Rules, _) => records
+            .tx
+            .rows()
+            .known_peers()
+            .iter()
+            .for_each(|peer| records.note_skipped(peer)),
+        _ => {}
+    }
     records.capture(before);
     records.finish();
     Ok(outcome)
@@ -52,11 +74,18 @@ pub(super) fn apply(
     let mut tx = Transaction::begin(tables, &command.tenant, stamp.wall, &principal, effects);
     let state = tx.rows().feed_state().unwrap_or_default();
     let mut peer = tx.rows().peer_state(site);
-    let mut records = Records::new(&mut tx, state, stamp);
+    let mut records = Records::new(&mut tx, state, stamp, Cause::Projection);
     match &command.action {
         Action::Scan => records.scan(site)?,
         Action::Merge(batch) => records.merge(site, &mut peer, batch)?,
-        Action::Acknowledge(sequence) => (peer.acknowledged, peer.acknowledged_at) = (*sequence, stamp.wall),
+        Action::Acknowledge(sequence) => {
+            (peer.acknowledged, peer.acknowledged_at) = (*sequence, stamp.wall);
+            records.confirm_skipped(site, *sequence);
+        }
+        Action::NoteRules(rules) => records.note_rules(site, rules.clone()),
+        Action::NotePull(pull) => records.note_pull(site, pull),
+        Action::Evict(keys) => records.evict(site, keys),
+        Action::Withhold(keys) => records.withhold(keys),
         Action::Drop(keys) => keys
             .iter()
             .for_each(|key| records.set_quarantine(site, &mut peer, *key, None)),
@@ -97,7 +126,7 @@ impl Records<'_, '_> {
             let refusal = check(self.tx.rows(), &self.state.site, site, &sharing, record).err();
             self.set_quarantine(site, peer, record.key, refusal);
             if refusal.is_none()
-                && self.receive(shipped)
+                && self.receive(site, shipped)
                 && let RecordKey::Memory(id) = record.key
             {
                 arrived.insert(id);

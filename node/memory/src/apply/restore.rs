@@ -229,7 +229,7 @@ fn change(tables: &mut dyn Tables, tenant: &TenantId, now: Stamp, body: &dyn Fn(
     let (principal, mut effects) = (Principal("system".to_owned()), Effects::default());
     let mut tx = Transaction::begin(tables, tenant, stamp.wall, &principal, &mut effects);
     // Only the body could reject, and this one does not.
-    let _ = federation::capturing(&mut tx, stamp, &|tx| {
+    let _ = federation::capturing(&mut tx, stamp, federation::Cause::Projection, &|tx| {
         body(tx);
         Ok(Outcome::Done)
     });

@@ -5,12 +5,14 @@ use std::collections::BTreeSet;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::{
-    BATCH_RECORDS_MAX, Checkpoint, FederationKey, FederationRow, Record, RecordKey, RevisionId, Sharing, Shipped, Value,
+    BATCH_RECORDS_MAX, Checkpoint, FederationKey, FederationRow, PeerView, Pulled, Record, RecordKey, Revision,
+    RevisionId, Sharing, Shipped, Terms, Value, site_of, wording,
 };
+use crate::format::FormatVersion;
 use crate::memory::VectorDraft;
 use crate::tables::Item;
 use crate::tables::typed::TenantRows;
-use crate::time::{Millis, Stamp};
+use crate::time::Millis;
 
 /// Maximum number of feed entries that [`Outbound::backlog`] examines.
 pub const BACKLOG_MAX: usize = 20_000;
@@ -56,7 +58,11 @@ pub struct Outbound<'a> {
     site: String,
     peer: &'a str,
     ours: Sharing,
-    theirs: Option<&'a Sharing>,
+    theirs: Option<Sharing>,
+    sources: Option<BTreeSet<String>>,
+    is_format_3: bool,
+    /// Up to this sequence, the peer has what this feed allows.
+    earlier: Option<(u64, Box<Self>)>,
 }
 
 impl<'a> Outbound<'a> {
@@ -68,8 +74,71 @@ impl<'a> Outbound<'a> {
             site,
             peer,
             ours: Sharing::new(rows.policy(), peer),
-            theirs,
+            theirs: theirs.cloned(),
+            sources: None,
+            is_format_3: rows.format() >= FormatVersion::THIRD,
+            earlier: None,
         }
+    }
+
+    /// The feed as it would be under other terms.
+    pub fn under(rows: TenantRows<'a>, peer: &'a str, terms: &Terms) -> Self {
+        Self {
+            ours: Sharing::from_rules(terms.ours.clone()),
+            theirs: Some(Sharing::from_rules(terms.theirs.clone())),
+            ..Self::new(rows, peer, None).with_sources(terms.sources.clone())
+        }
+    }
+
+    /// Names the other sites that the peer receives from. Without transit, it gets no text of any further site.
+    #[must_use]
+    pub fn with_sources(mut self, sources: Option<BTreeSet<String>>) -> Self {
+        self.sources = sources.filter(|_| self.is_format_3);
+        self
+    }
+
+    /// Leaves out what a peer at this checkpoint already got under earlier rules.
+    #[must_use]
+    pub fn continuing(mut self, from: Checkpoint) -> Self {
+        let earlier = self.view_at(from).earlier;
+        self.earlier = earlier.map(|earlier| {
+            (
+                earlier.until,
+                Box::new(Self::under(self.rows, self.peer, &earlier.terms)),
+            )
+        });
+        self
+    }
+
+    fn terms(&self) -> Terms {
+        Terms {
+            ours: self.ours.to_rules(),
+            theirs: self.theirs.as_ref().map(Sharing::to_rules).unwrap_or_default(),
+            sources: self.sources.clone(),
+        }
+    }
+
+    fn view_at(&self, from: Checkpoint) -> PeerView {
+        let (mut view, state) = (self.rows.peer_view(self.peer), self.rows.peer_state(self.peer));
+        view.note_pull(self.terms(), self.has_entry(from).then_some(from), state.acknowledged);
+        view
+    }
+
+    /// What this site knows of a peer once it has noted this pull.
+    pub fn view_after(rows: TenantRows<'a>, peer: &'a str, pull: &Pulled) -> PeerView {
+        let feed = Self {
+            theirs: Some(Sharing::from_rules(pull.rules.clone())),
+            ..Self::new(rows, peer, None).with_sources(pull.sources.clone())
+        };
+        PeerView {
+            refused: pull.refused,
+            ..feed.view_at(pull.from)
+        }
+    }
+
+    fn has_entry(&self, at: Checkpoint) -> bool {
+        let entry = self.rows.federation(FederationKey::Feed(at.sequence));
+        matches!(entry, Some(FederationRow::Feed(_, stamp)) if stamp == at.stamp)
     }
 
     /// Whether any namespace may be sent.
@@ -79,20 +148,13 @@ impl<'a> Outbound<'a> {
 
     /// Where to continue: at `checkpoint` if it belongs to this feed and these rules, else at the start.
     pub fn resume(&self, checkpoint: Checkpoint) -> Checkpoint {
-        let text = |sharing: &Sharing| -> Vec<String> {
-            sharing
-                .rules()
-                .map(|(pattern, share)| format!("{pattern}={}", share.bits()))
-                .collect()
-        };
-        let both = [text(&self.ours), self.theirs.map(text).unwrap_or_default()].map(|rules| rules.join(","));
-        let rules = xxh3_64(both.join(";").as_bytes());
-        match self.rows.federation(FederationKey::Feed(checkpoint.sequence)) {
-            Some(FederationRow::Feed(_, stamp)) if stamp == checkpoint.stamp && rules == checkpoint.rules => checkpoint,
-            _ => Checkpoint {
-                rules,
-                ..Checkpoint::default()
-            },
+        let rules = self.terms().hash();
+        if rules == checkpoint.rules && self.has_entry(checkpoint) {
+            return checkpoint;
+        }
+        Checkpoint {
+            rules,
+            ..Checkpoint::default()
         }
     }
 
@@ -100,7 +162,7 @@ impl<'a> Outbound<'a> {
     ///
     /// Each record is offered in its current state at its first entry, so it follows the records that it refers to.
     pub fn read(&self, from: Checkpoint, mut take: impl FnMut(Record) -> bool) -> Checkpoint {
-        let mut entries = self.entries(from.sequence, BATCH_RECORDS_MAX);
+        let mut entries = self.rows.feed_entries(from.sequence, BATCH_RECORDS_MAX);
         // Keep the changes of one command together where they fit.
         if entries.len() == BATCH_RECORDS_MAX
             && let Some((_, _, last)) = entries.last()
@@ -110,7 +172,7 @@ impl<'a> Outbound<'a> {
         }
         let (mut reached, mut seen) = (from, BTreeSet::new());
         for (sequence, key, stamp) in entries {
-            if seen.insert(key) && self.record(key).is_some_and(|record| !take(record)) {
+            if seen.insert(key) && self.unsent(key).is_some_and(|record| !take(record)) {
                 break;
             }
             reached = Checkpoint {
@@ -122,20 +184,11 @@ impl<'a> Outbound<'a> {
         reached
     }
 
-    fn entries(&self, after: u64, limit: usize) -> Vec<(u64, RecordKey, Stamp)> {
-        let (from, to) = (
-            FederationKey::Feed(after.saturating_add(1)),
-            FederationKey::Feed(u64::MAX),
-        );
-        let typed = |entry| match entry {
-            (FederationKey::Feed(sequence), FederationRow::Feed(key, stamp)) => Some((sequence, key, stamp)),
-            _ => None,
-        };
-        self.rows
-            .federation_range(from, to, limit)
-            .into_iter()
-            .filter_map(typed)
-            .collect()
+    fn unsent(&self, key: RecordKey) -> Option<Record> {
+        let (latest, record) = self.rows.sequenced_record(key)?;
+        let earlier = self.earlier.as_ref().filter(|(until, _)| latest <= *until);
+        let sent = earlier.and_then(|(_, feed)| feed.allowed(record.clone()));
+        self.allowed(record).filter(|record| sent.as_ref() != Some(record))
     }
 
     /// The part of a record that may cross. Deletions have no content and no origin, so they need no transit.
@@ -143,21 +196,52 @@ impl<'a> Outbound<'a> {
         self.allowed(self.rows.record(key)?)
     }
 
-    fn allowed(&self, mut record: Record) -> Option<Record> {
+    /// The part of this state of a record that may cross.
+    pub fn allowed(&self, mut record: Record) -> Option<Record> {
         let ours = self.ours.of_record(&record);
-        let theirs = self.theirs.map(|theirs| theirs.of_record(&record));
+        let theirs = self.theirs.as_ref().map(|theirs| theirs.of_record(&record));
         if !ours.send || record.is_derived_tombstone() || theirs.is_some_and(|theirs| !theirs.receive) {
             return None;
         }
-        let transit = ours.transit && theirs.is_none_or(|theirs| theirs.transit);
-        if !transit && !record.is_deleted() {
-            record
-                .heads
-                .retain(|head| head.id.site == self.site || head.id.site == self.peer);
+        let is_removed = record.value().is_none_or(|value| *value == Value::Removed);
+        if is_removed
+            && self
+                .rows
+                .reach(record.key)
+                .is_some_and(|reach| !reach.includes(self.peer))
+        {
+            return None;
+        }
+        if !record.is_deleted() {
+            let transit = ours.transit && theirs.is_none_or(|theirs| theirs.transit);
+            let turns = ours.turns && theirs.is_none_or(|theirs| theirs.turns);
+            record.heads.retain_mut(|head| self.admit(head, transit, turns));
             let newest = &record.heads.last()?.id;
             record.superseded.retain(|id| id < newest);
         }
         Some(record)
+    }
+
+    /// Whether a revision may cross. This site's own first loses the wordings that stay here.
+    fn admit(&self, head: &mut Revision, transit: bool, turns: bool) -> bool {
+        let is_ours = head.id.site == self.site;
+        if head.id.site == self.peer || !self.is_format_3 {
+            return head.id.site == self.peer || is_ours || transit;
+        }
+        if let Value::Evidence(of, evidence) = &head.value
+            && (evidence.turn.is_none() || !turns)
+            && wording::quotes_earlier(self.rows, *of, evidence)
+        {
+            return false;
+        }
+        if !is_ours {
+            return transit;
+        }
+        head.value.retain_aliases(|alias| !wording::is_earlier(alias));
+        self.sources.as_ref().filter(|_| !transit).is_none_or(|sources| {
+            let is_foreign = |site: &str| site != self.site && site != self.peer && !sources.contains(site);
+            wording::remove_foreign(self.rows, head, is_foreign)
+        })
     }
 
     /// Whether the peer wrote all of it, and needs it back only if it lost data.
@@ -192,23 +276,21 @@ impl<'a> Outbound<'a> {
 
     /// Lists each record once, at its latest entry after `after`. Returns the sequence reached, or `None` at the end.
     pub fn inventory(&self, after: u64) -> (Vec<Summary>, Option<u64>) {
-        let entries = self.entries(after, BATCH_RECORDS_MAX);
-        let summary = |(sequence, key, _): &(u64, RecordKey, Stamp)| {
-            let (_, record) = self
-                .rows
-                .sequenced_record(*key)
-                .filter(|(latest, _)| latest == sequence)?;
-            Some(Summary::of(&self.allowed(record)?))
-        };
-        let next = entries.get(BATCH_RECORDS_MAX - 1).map(|(sequence, ..)| *sequence);
-        (entries.iter().filter_map(summary).collect(), next)
+        let (records, next) = self.rows.records_after(after);
+        // Whether this evidence crossed depends on the wording when it was offered, so a peer may rightly lack it.
+        let is_optional = |record: &Record| matches!(record.value(), Some(Value::Evidence(of, _)) if self.is_format_3 && wording::reworded(self.rows, *of).is_some());
+        let required = records.into_iter().filter(|record| !is_optional(record));
+        let allowed = required.filter_map(|record| self.allowed(record));
+        (allowed.map(|record| Summary::of(&record)).collect(), next)
     }
 
     pub fn backlog(&self) -> Backlog {
         if !self.sends() {
             return Backlog::default();
         }
-        let entries = self.entries(self.rows.peer_state(self.peer).acknowledged, BACKLOG_MAX);
+        let entries = self
+            .rows
+            .feed_entries(self.rows.peer_state(self.peer).acknowledged, BACKLOG_MAX);
         let mut backlog = Backlog {
             truncated: entries.len() == BACKLOG_MAX,
             ..Backlog::default()
@@ -228,6 +310,15 @@ impl<'a> Outbound<'a> {
         }
         backlog
     }
+}
+
+/// Whether a memory has aliases that peers may not get, so that its attributes need not be equal there.
+pub fn has_local_aliases(rows: TenantRows<'_>, key: RecordKey) -> bool {
+    let RecordKey::Attributes(id) = key else { return false };
+    let aliases = rows.memory(id).map(|memory| memory.aliases).unwrap_or_default();
+    let mut aliases = aliases.iter();
+    rows.format() >= FormatVersion::THIRD
+        && aliases.any(|alias| wording::is_earlier(alias) || site_of(&alias.author).is_some())
 }
 
 /// A digest of what the graph shows for a record, or 0 if it shows nothing. Sites with equal records have equal digests.

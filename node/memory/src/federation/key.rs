@@ -110,6 +110,11 @@ pub enum FederationKey {
     Dependent([u8; 16], RecordKey),
     Peer(String),
     Quarantine(String, RecordKey),
+    /// The peers that a record's deletion is for. From format 3, like the following.
+    Reach(RecordKey),
+    View(String),
+    /// The site's earlier name, while its records are taken over.
+    FormerName,
 }
 
 impl FederationKey {
@@ -121,6 +126,9 @@ impl FederationKey {
             Self::Dependent(id, key) => [&[4][..], id, &key.to_bytes()].concat(),
             Self::Peer(site) => [&[5], site.as_bytes()].concat(),
             Self::Quarantine(site, key) => [&[6], site.as_bytes(), &[0], &key.to_bytes()].concat(),
+            Self::Reach(key) => [&[7][..], &key.to_bytes()].concat(),
+            Self::View(site) => [&[8], site.as_bytes()].concat(),
+            Self::FormerName => vec![9],
         }
     }
 
@@ -139,6 +147,9 @@ impl FederationKey {
                 let mut parts = rest.splitn(2, |byte| *byte == 0);
                 Self::Quarantine(text(parts.next()?)?, RecordKey::from_bytes(parts.next()?)?)
             }
+            (7, key) => Self::Reach(RecordKey::from_bytes(key)?),
+            (8, site) => Self::View(text(site)?),
+            (9, []) => Self::FormerName,
             _ => return None,
         })
     }

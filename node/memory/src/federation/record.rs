@@ -15,6 +15,13 @@ pub struct RevisionId {
 }
 
 impl RevisionId {
+    /// Set in the logical clock of a revision that is dated from a memory's history instead of by its log entry.
+    pub(crate) const BACKDATED: u32 = 1 << 31;
+
+    pub(crate) const fn is_backdated(&self) -> bool {
+        self.stamp.logical >= Self::BACKDATED
+    }
+
     /// The id of the memory that keeps this revision of `original` visible after it lost to a concurrent edit.
     pub fn conflict_copy(&self, original: MemoryId) -> MemoryId {
         let parts: [&[u8]; 3] = [
@@ -107,6 +114,17 @@ impl Record {
     /// Whether merging that revision would add nothing.
     pub fn knows(&self, id: &RevisionId) -> bool {
         self.is_deleted() || self.supersedes(id) || self.heads.iter().any(|head| head.id == *id)
+    }
+
+    /// Whether a revision is another site's copy of a state that has been overwritten, as after importing an export.
+    pub(crate) fn is_stale_copy(&self, id: &RevisionId) -> bool {
+        id.is_backdated() && self.superseded.iter().any(|old| old.stamp.wall == id.stamp.wall)
+    }
+
+    /// Whether a site wrote the thing, and nobody else has changed it.
+    pub(crate) fn belongs_to(&self, site: &str) -> bool {
+        let is_its = |head: &Revision| head.id.site == site && head.value.author_site() == Some(site);
+        !self.is_deleted() && self.heads.iter().all(is_its)
     }
 
     /// The revision that the graph shows: a removal, else a resolved conflict, else the newest.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{FederationKey, Record, RecordKey, Refusal, Sharing, site_of};
+use super::{BATCH_RECORDS_MAX, FederationKey, PeerView, Reach, Record, RecordKey, Refusal, Sharing, site_of};
 use crate::id::Principal;
 use crate::policy::Pattern;
 use crate::scope::namespace_of;
@@ -21,6 +21,9 @@ pub enum FederationRow {
     Dependent,
     Peer(PeerState),
     Quarantine(Quarantined),
+    Reach(Reach),
+    View(PeerView),
+    FormerName(String),
 }
 
 /// Present once a tenant has shared anything.
@@ -124,6 +127,59 @@ impl TenantRows<'_> {
             Some(FederationRow::Peer(state)) => state,
             _ => PeerState::default(),
         }
+    }
+
+    pub fn peer_view(&self, peer: &str) -> PeerView {
+        match self.federation(FederationKey::View(peer.to_owned())) {
+            Some(FederationRow::View(view)) => view,
+            _ => PeerView::default(),
+        }
+    }
+
+    /// The peers that have exchanged records with this tenant, including removed ones.
+    pub(crate) fn known_peers(&self) -> BTreeSet<String> {
+        // Site names sort below a tilde.
+        let [from, to] = ["", "~"].map(|name| FederationKey::Peer(name.to_owned()));
+        let name = |(key, _)| match key {
+            FederationKey::Peer(name) => Some(name),
+            _ => None,
+        };
+        self.federation_range(from, to, usize::MAX)
+            .into_iter()
+            .filter_map(name)
+            .collect()
+    }
+
+    /// `None` for a deletion from before format 3, which is for every peer.
+    pub fn reach(&self, key: RecordKey) -> Option<Reach> {
+        match self.federation(FederationKey::Reach(key))? {
+            FederationRow::Reach(reach) => Some(reach),
+            _ => None,
+        }
+    }
+
+    /// The feed's entries after a sequence.
+    pub(crate) fn feed_entries(&self, after: u64, limit: usize) -> Vec<(u64, RecordKey, Stamp)> {
+        let [from, to] = [after.saturating_add(1), u64::MAX].map(FederationKey::Feed);
+        let typed = |entry| match entry {
+            (FederationKey::Feed(sequence), FederationRow::Feed(key, stamp)) => Some((sequence, key, stamp)),
+            _ => None,
+        };
+        self.federation_range(from, to, limit)
+            .into_iter()
+            .filter_map(typed)
+            .collect()
+    }
+
+    /// A page of the records whose latest change is after a sequence, and the sequence to continue at.
+    pub fn records_after(&self, after: u64) -> (Vec<Record>, Option<u64>) {
+        let entries = self.feed_entries(after, BATCH_RECORDS_MAX);
+        let latest = |(sequence, key, _): &(u64, RecordKey, Stamp)| {
+            let (latest, record) = self.sequenced_record(*key)?;
+            (latest == *sequence).then_some(record)
+        };
+        let next = entries.get(BATCH_RECORDS_MAX - 1).map(|(sequence, ..)| *sequence);
+        (entries.iter().filter_map(latest).collect(), next)
     }
 
     /// A peer's quarantine, in key order.

@@ -1,6 +1,6 @@
 //! Share rules: the `share.PEER` settings of a tenant's policy. Anything without a rule is denied.
 
-use super::{Record, RecordKey};
+use super::{Record, RecordKey, Rules};
 use crate::policy::{Pattern, Policy};
 use crate::scope::{name_key, namespace_of};
 
@@ -94,6 +94,15 @@ impl Sharing {
             return Share::default();
         }
         share
+    }
+
+    /// The peers that a policy has rules for.
+    pub(crate) fn peers(policy: &Policy) -> impl Iterator<Item = &str> {
+        policy.settings.keys().filter_map(|name| name.strip_prefix(PREFIX))
+    }
+
+    pub fn to_rules(&self) -> Rules {
+        self.rules().map(|(pattern, share)| (pattern.clone(), share)).collect()
     }
 
     /// The patterns that a policy shares with any peer.

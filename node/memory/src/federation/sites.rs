@@ -16,11 +16,22 @@ pub struct Sites {
     /// The site's private key, as PKCS #8. Every node needs it, because any node may hold a connection.
     pub private_key: Vec<u8>,
     pub peers: Vec<Peer>,
+    /// Removed peers, oldest first. Records carry their names, so only the same key may join under one again.
+    pub removed: Vec<Peer>,
 }
 
 impl Sites {
     /// Maximum number of peers.
     pub const PEERS_MAX: usize = 32;
+
+    /// Size of `removed`.
+    pub const REMOVED_MAX: usize = 256;
+
+    /// Whether a name belonged to a site with another key.
+    pub fn is_taken(&self, name: &str, fingerprint: &[u8]) -> bool {
+        let mut removed = self.removed.iter();
+        removed.any(|peer| peer.name == name && peer.fingerprint != fingerprint)
+    }
 
     pub fn peer(&self, name: &str) -> Option<&Peer> {
         self.peers.iter().find(|peer| peer.name == name)

@@ -128,6 +128,25 @@ impl Value {
         self
     }
 
+    pub(crate) fn retain_aliases(&mut self, keep: impl Fn(&Alias) -> bool) {
+        match self {
+            Self::Memory(memory) => memory.aliases.retain(keep),
+            Self::Attributes(attributes) => attributes.aliases.retain(keep),
+            _ => {}
+        }
+    }
+
+    /// The site at which the thing was first written.
+    pub fn author_site(&self) -> Option<&str> {
+        site_of(match self {
+            Self::Turn(turn) => &turn.author,
+            Self::Memory(memory) => &memory.author,
+            Self::Evidence(_, evidence) => &evidence.author,
+            Self::Link(link) => &link.author,
+            Self::Attributes(_) | Self::Validity(_) | Self::Merged { .. } | Self::Removed => return None,
+        })
+    }
+
     pub(super) fn authors(&mut self) -> Vec<&mut Principal> {
         match self {
             Self::Turn(turn) => vec![&mut turn.author],

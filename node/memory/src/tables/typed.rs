@@ -289,6 +289,11 @@ impl<'a> TenantRows<'a> {
             .collect()
     }
 
+    /// The format that the shard has activated.
+    pub fn format(&self) -> FormatVersion {
+        format(self.tables)
+    }
+
     /// The stamp of the last entry that was applied to the shard.
     pub fn last_stamp(&self) -> Stamp {
         last_stamp(self.tables)

@@ -8,7 +8,7 @@ use super::Step;
 use super::sites::{ALL, Sites};
 use super::world::tenant;
 
-fn store(text: u8, slot: u8, value: u8) -> Step {
+pub(super) fn store(text: u8, slot: u8, value: u8) -> Step {
     Step::Store {
         project: 0,
         text,
@@ -22,7 +22,7 @@ fn store(text: u8, slot: u8, value: u8) -> Step {
     }
 }
 
-const fn edit(which: u8, text: u8) -> Step {
+pub(super) const fn edit(which: u8, text: u8) -> Step {
     Step::Update { which, text, value: 0 }
 }
 
@@ -48,7 +48,7 @@ fn after(a: Step, b: Step) -> Sites {
 }
 
 /// The texts that hold at a site, and the number of open conflicts.
-fn seen(sites: &Sites, site: usize) -> (String, u64) {
+pub(super) fn seen(sites: &Sites, site: usize) -> (String, u64) {
     let current = sites
         .rows(site)
         .memories_after(None, 99)

@@ -18,7 +18,7 @@ use super::{Step, step};
     clippy::disallowed_methods,
     reason = "another seed can be chosen for a longer search"
 )]
-fn seeded(cases: u32) -> ProptestConfig {
+pub(super) fn seeded(cases: u32) -> ProptestConfig {
     let seed = std::env::var("WAGGLE_SEED").map_or(1, |seed| seed.parse().expect("a number"));
     ProptestConfig {
         cases,

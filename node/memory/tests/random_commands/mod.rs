@@ -3,6 +3,7 @@
 
 mod concurrent;
 mod convergence;
+mod operators;
 mod restore;
 mod sites;
 mod world;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use waggle_memory::apply::apply;
 use waggle_memory::command::{Command, Entry};
 use waggle_memory::federation::feed::{Outbound, Summary};
-use waggle_memory::federation::{Action, Batch, Federate, RecordKey, Share, Sharing};
+use waggle_memory::federation::{Action, Batch, Federate, Pulled, RecordKey, Share, Sharing};
 use waggle_memory::format::FormatVersion;
 use waggle_memory::id::Principal;
 use waggle_memory::invariant;
@@ -30,9 +30,11 @@ pub(super) struct Sites {
     pub(super) world: World,
     tenant: waggle_memory::id::TenantId,
     now: i64,
+    /// The format that each site activates.
+    pub(super) formats: Vec<FormatVersion>,
 }
 
-fn name(site: usize) -> String {
+pub(super) fn name(site: usize) -> String {
     format!("s{site}")
 }
 
@@ -43,6 +45,7 @@ impl Sites {
             world: World::default(),
             tenant: tenant(),
             now: 1_000_000,
+            formats: vec![FormatVersion::SECOND; count],
         }
     }
 
@@ -98,11 +101,43 @@ impl Sites {
         sharing.set(pattern.parse().expect("a pattern"), share);
         let mut policy = sharing.into_policy();
         policy.version += 1;
-        self.apply(site, Command::ActivateFormat(FormatVersion::SECOND));
+        self.apply(site, Command::ActivateFormat(self.formats[site]));
         self.apply(site, Command::InstallPolicy(tenant(), policy));
         while self.rows(site).needs_scan() {
             assert_eq!(self.federate(site, site, Action::Scan), Outcome::Done);
         }
+        if peer != site && self.rows(peer).format() >= FormatVersion::THIRD {
+            let rules = Sharing::new(self.rows(site).policy(), &name(peer)).to_rules();
+            self.federate(peer, site, Action::NoteRules(Some(rules)));
+        }
+    }
+
+    /// What `to` tells `from` when it pulls.
+    fn request(&self, from: usize, to: usize) -> Pulled {
+        let sharing = |peer| Sharing::new(self.rows(to).policy(), &name(peer));
+        let is_source = |site: &usize| *site != from && sharing(*site).rules().any(|(_, share)| share.receive);
+        Pulled {
+            rules: sharing(from).to_rules(),
+            sources: Some((0..self.models.len()).filter(is_source).map(name).collect()),
+            from: self.rows(to).peer_state(&name(from)).checkpoint,
+            refused: 0,
+        }
+    }
+
+    /// Pulls and merges one batch, and notes the pull as a node does. Returns its number of records.
+    pub(super) fn pull(&mut self, from: usize, to: usize, limit: usize) -> Option<usize> {
+        let (batch, request) = (self.read(from, to, limit), self.request(from, to));
+        if self.rows(from).format() >= FormatVersion::THIRD && !request.rules.is_empty() {
+            let (peer, theirs) = (name(to), Sharing::from_rules(request.rules.clone()));
+            let feed = Outbound::new(self.rows(from), &peer, Some(&theirs)).with_sources(request.sources.clone());
+            let acknowledged = feed.resume(request.from).sequence;
+            self.federate(from, to, Action::NoteRules(Some(request.rules.clone())));
+            self.federate(from, to, Action::NotePull(Box::new(request)));
+            self.federate(from, to, Action::Acknowledge(acknowledged));
+        }
+        let count = batch.as_ref()?.records.len();
+        assert_eq!(self.federate(to, from, Action::Merge(batch?)), Outcome::Done);
+        Some(count)
     }
 
     pub(super) fn join(&mut self, a: usize, b: usize, pattern: &str, share: Share) {
@@ -113,9 +148,15 @@ impl Sites {
     /// The next batch of at most `limit` records that `to` would get from `from`.
     pub(super) fn read(&self, from: usize, to: usize, limit: usize) -> Option<Batch> {
         let (peer, theirs) = (name(to), Sharing::new(self.rows(to).policy(), &name(from)));
-        let feed = Outbound::new(self.rows(from), &peer, Some(&theirs));
         theirs.rules().next()?;
-        let checkpoint = self.rows(to).peer_state(&name(from)).checkpoint;
+        let Pulled {
+            sources,
+            from: checkpoint,
+            ..
+        } = self.request(from, to);
+        let feed = Outbound::new(self.rows(from), &peer, Some(&theirs))
+            .with_sources(sources)
+            .continuing(checkpoint);
         let mut records = Vec::new();
         let reached = feed.read(feed.resume(checkpoint), |record| {
             let has_room = records.len() < limit;
@@ -137,10 +178,7 @@ impl Sites {
         for _ in 0..12 {
             let mut is_quiet = true;
             for (from, to) in (0..count * count).map(|pair| (pair / count, pair % count)) {
-                if let Some(batch) = self.read(from, to, usize::MAX) {
-                    assert_eq!(self.federate(to, from, Action::Merge(batch)), Outcome::Done);
-                    is_quiet = false;
-                }
+                is_quiet &= self.pull(from, to, usize::MAX).is_none();
             }
             if is_quiet {
                 return (0..count).for_each(|site| self.check(site));

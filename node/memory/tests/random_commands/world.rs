@@ -384,6 +384,16 @@ impl World {
         })))
     }
 
+    /// An import of these records as they are.
+    pub(crate) fn import_whole(records: Vec<Record>) -> Command {
+        Command::ImportRecords(Box::new(ImportRecords {
+            tenant: tenant(),
+            strategy: ImportStrategy::SkipExisting,
+            await_vectors: false,
+            records,
+        }))
+    }
+
     pub(crate) fn hand_off(&mut self, project: u8, session: u8, messages: &[(u8, u8)]) -> Command {
         let messages = messages
             .iter()

@@ -24,9 +24,9 @@ pub(super) async fn status(call: &Call, mut peers: Vec<String>) -> Result<Erasur
         // The feed is in order, so a peer has the deletions unless it still needs a record that is as old.
         peers.retain(|peer| {
             let oldest = Outbound::new(rows, peer, None).backlog().oldest;
-            oldest
-                .zip(row.erased_at)
-                .is_some_and(|(oldest, erased)| oldest <= erased)
+            let has_skipped = !rows.peer_view(peer).skipped.is_empty();
+            row.erased_at
+                .is_some_and(|erased| has_skipped || oldest.is_some_and(|oldest| oldest <= erased))
         });
         Ok((row, peers))
     });

@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use waggle_federation::{Code, Directory, TENANTS_PER_PEER_MAX, convert};
 use waggle_memory::command::Command;
-use waggle_memory::federation::{BATCH_RECORDS_MAX, Sharing};
+use waggle_memory::federation::{BATCH_RECORDS_MAX, Peer, Sharing, Sites, check_site_name};
 use waggle_memory::format::FormatVersion;
 use waggle_memory::id::TenantId;
-use waggle_memory::meta::ShardId;
+use waggle_memory::meta::{NodeState, ShardId};
 use waggle_memory::policy::Pattern;
 use waggle_memory::tables::typed;
 use waggle_proto::wire::federation::call::Kind;
-use waggle_proto::wire::federation::{Call, Keys, Reply};
+use waggle_proto::wire::federation::{Call, Deletions, Keys, Reply};
 use waggle_proto::wire::site::request::Action;
 use waggle_proto::wire::site::response::Result as Output;
 use waggle_proto::wire::site::{Quarantine, Request, Selection, Shared};
@@ -37,7 +37,7 @@ impl Site {
             .ok_or_else(|| CallError::invalid("action", "is missing"))?;
         if !matches!(
             (&action, peer),
-            (Action::Invite(_) | Action::Accept(_), _) | (Action::List(_), "")
+            (Action::Invite(_) | Action::Accept(_) | Action::Evict(_), _) | (Action::List(_), "")
         ) {
             check_peer(&directory, peer)?;
         }
@@ -58,7 +58,10 @@ impl Site {
                     .map_err(|why| CallError::invalid("pattern", why))?;
                 let tenant = self.tenant(&share.tenant).await?;
                 let set = |sharing: &mut Sharing| sharing.set(pattern.clone(), Some(rule));
-                Output::Shared(self.change_rules(&tenant, peer, by, share.dry_run, set).await?)
+                Output::Shared(
+                    self.change_rules(&tenant, peer, by, (share.dry_run, share.send_old_deletions), set)
+                        .await?,
+                )
             }
             Action::Unshare(unshare) => {
                 let pattern: Pattern = unshare
@@ -79,8 +82,10 @@ impl Site {
                     ));
                 }
                 Output::Shared(
-                    self.change_rules(&tenant, peer, by, false, |sharing| sharing.set(pattern.clone(), None))
-                        .await?,
+                    self.change_rules(&tenant, peer, by, (false, false), |sharing| {
+                        sharing.set(pattern.clone(), None)
+                    })
+                    .await?,
                 )
             }
             Action::Pause(_) | Action::Resume(_) => {
@@ -98,7 +103,7 @@ impl Site {
                 Output::Overview(self.overview(peer).await)
             }
             Action::Remove(_) => {
-                self.remove(&directory, peer).await?;
+                self.remove(peer).await?;
                 tracing::info!(peer, by, "removed a peer");
                 Output::Overview(self.overview("").await)
             }
@@ -110,6 +115,22 @@ impl Site {
                         .verified
                         .unwrap_or_default(),
                 )
+            }
+            Action::Evict(page) => {
+                check_site_name(peer).map_err(|why| CallError::invalid("peer", why))?;
+                if peer == directory.sites.name {
+                    return Err(CallError::invalid(
+                        "peer",
+                        "is this site; only another site's data can be evicted",
+                    ));
+                }
+                self.engine.require_format(FormatVersion::THIRD)?;
+                page.pattern
+                    .parse::<Pattern>()
+                    .map_err(|why| CallError::invalid("pattern", why))?;
+                let tenant = self.tenant(&page.tenant).await?;
+                let reply = self.at_leader(call(&tenant, peer, Kind::Evict(page))).await?;
+                Output::Evicted(reply.evicted.unwrap_or_default())
             }
             Action::Quarantine(selection) => Output::Quarantine(self.quarantine(peer, selection, None).await?),
             Action::Retry(selection) => Output::Quarantine(self.quarantine(peer, selection, Some(Kind::Retry)).await?),
@@ -126,7 +147,7 @@ impl Site {
         Ok(found.ok_or_else(|| CallError::not_found("tenant", name))?.id)
     }
 
-    async fn at_connection(&self, call: Call) -> Result<Reply, CallError> {
+    pub(super) async fn at_connection(&self, call: Call) -> Result<Reply, CallError> {
         let link = self.links().await.remove(&call.peer).filter(|(_, link)| link.connected);
         let (node, _) =
             link.ok_or_else(|| Code::Connection.with(format!("not connected; see `waggle site show {}`", call.peer)))?;
@@ -139,14 +160,18 @@ impl Site {
         tenant: &TenantId,
         peer: &str,
         by: &str,
-        dry_run: bool,
+        (dry_run, send_old_deletions): (bool, bool),
         change: impl Fn(&mut Sharing) + Sync,
     ) -> Result<Shared, CallError> {
         let mut sharing = self.directory().sharing(tenant, peer);
         change(&mut sharing);
+        let counts = self.new_deletions(tenant, peer, &sharing, !dry_run && !send_old_deletions);
+        let (deletions, old_deletions) = counts.await?;
         if !dry_run {
             sharing = self
-                .commit(|directory| next_policy(directory, tenant, peer, &change))
+                .commit(|directory| {
+                    check_peer(directory, peer).and_then(|()| next_policy(directory, tenant, peer, &change))
+                })
                 .await?
                 .sharing(tenant, peer);
             tracing::info!(peer, by, %tenant, "changed share rules");
@@ -167,17 +192,86 @@ impl Site {
             applied: !dry_run,
             rules,
             outbound,
+            deletions,
+            old_deletions,
         })
     }
 
-    /// Removes the rules first, so that a later peer of the same name never inherits them.
-    async fn remove(&self, directory: &Directory, peer: &str) -> Result<(), CallError> {
-        for tenant in directory.tenants(peer) {
+    /// Counts the deletions that new rules would start to send: those made in format 3, and older ones. Nothing tells
+    /// whether an older one only cleaned up the peer's own data, so `withhold` keeps those here for good.
+    async fn new_deletions(
+        &self,
+        tenant: &TenantId,
+        peer: &str,
+        sharing: &Sharing,
+        withhold: bool,
+    ) -> Result<(u64, u64), CallError> {
+        let (old, new) = (self.directory().sharing(tenant, peer).to_rules(), sharing.to_rules());
+        let adds_rule = new
+            .iter()
+            .any(|(pattern, share)| share.send && old.get(pattern).is_none_or(|old| !old.send));
+        let drops_exclusion = old
+            .iter()
+            .any(|(pattern, share)| !share.send && !new.contains_key(pattern));
+        // A node of an earlier release cannot count them.
+        let can_count = self
+            .engine
+            .placement
+            .load()
+            .nodes
+            .iter()
+            .all(|node| node.state == NodeState::Gone || node.formats.contains(FormatVersion::THIRD));
+        if !adds_rule && !drops_exclusion || !can_count {
+            return Ok((0, 0));
+        }
+        let can_withhold = self.engine.require_format(FormatVersion::THIRD).is_ok();
+        let policy = encode_policy(&sharing.clone().into_policy());
+        let (mut next, mut new, mut old) = (Some(0), 0, 0);
+        while let Some(after) = next {
+            let page = Deletions {
+                policy: policy.clone(),
+                after,
+                withhold: withhold && can_withhold,
+            };
+            let reply = self.at_leader(call(tenant, peer, Kind::Deletions(page))).await?;
+            (next, new, old) = (reply.next, new + reply.deletions, old + reply.old_deletions);
+        }
+        if withhold && !can_withhold && old > 0 {
+            let why = format!(
+                "{old} earlier deletions would reach {peer} and may remove its own data; share with --send-old-deletions, or \
+                 run `waggle cluster finalize-upgrade` first to keep them here"
+            );
+            return Err(CallError::invalid("send_old_deletions", why));
+        }
+        Ok((new, old))
+    }
+
+    /// Removes every tenant's rules for a name.
+    pub(super) async fn clear_rules(&self, peer: &str) -> Result<(), CallError> {
+        for tenant in self.directory().tenants(peer) {
             self.commit(|directory| next_policy(directory, &tenant, peer, Sharing::clear))
                 .await?;
         }
+        Ok(())
+    }
+
+    /// Removes the rules first, so that a later peer of the same name never inherits them.
+    async fn remove(&self, peer: &str) -> Result<(), CallError> {
+        self.clear_rules(peer).await?;
+        let remembers = self.engine.require_format(FormatVersion::THIRD).is_ok();
         self.change_sites(|sites| {
-            sites.peers.retain(|known| known.name != peer);
+            let removed = sites.peers.extract_if(.., |known| known.name == peer).next();
+            if let Some(removed) = removed.filter(|removed| remembers && !removed.fingerprint.is_empty()) {
+                sites.removed.retain(|known| known.name != peer);
+                sites.removed.push(Peer {
+                    name: removed.name,
+                    fingerprint: removed.fingerprint,
+                    ..Peer::default()
+                });
+                sites
+                    .removed
+                    .drain(..sites.removed.len().saturating_sub(Sites::REMOVED_MAX));
+            }
             Ok(())
         })
         .await
@@ -242,7 +336,6 @@ fn next_policy(
     peer: &str,
     change: impl Fn(&mut Sharing),
 ) -> Result<Command, CallError> {
-    check_peer(directory, peer)?;
     let tenants = directory.tenants(peer);
     if tenants.len() >= TENANTS_PER_PEER_MAX && !tenants.contains(tenant) {
         return Err(CallError::rejected(

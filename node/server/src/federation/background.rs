@@ -27,7 +27,8 @@ impl Site {
                 self.keep_connections(),
                 self.install_policies(),
                 self.keep_cluster_policy(),
-                self.set_gauges()
+                self.set_gauges(),
+                self.verify_on_schedule()
             )
         };
         stop.run_until_cancelled(Box::pin(loops)).await;

@@ -110,6 +110,7 @@ impl Site {
             invite.addresses
         };
         invitation::check_addresses(&addresses).map_err(|why| CallError::invalid("addresses", why))?;
+        self.forget_inherited_rules(peer).await?;
         let secret = invitation::new_secret()?;
         let expires = self.engine.clock.wall().plus(ttl.cast_signed() * Millis::SECOND);
         self.change_sites(|sites| {
@@ -132,6 +133,14 @@ impl Site {
             addresses: invitation.addresses,
             expires_at: expires.to_string(),
         })
+    }
+
+    /// A new peer starts without rules. A restored tenant brings those of its former site.
+    async fn forget_inherited_rules(&self, peer: &str) -> Result<(), CallError> {
+        if self.directory().sites.peer(peer).is_none() {
+            self.clear_rules(peer).await?;
+        }
+        Ok(())
     }
 
     /// The nodes' advertised addresses, if this node listens on the port that it advertises; else its own socket.
@@ -169,6 +178,13 @@ impl Site {
         }
         let join = |sites: &mut Sites| {
             sites.name = own_name(sites, &invitation.invitee, &inviter.name)?;
+            if sites.is_taken(&inviter.name, &inviter.fingerprint) {
+                let why = format!(
+                    "'{}' was the name of a site with another key; a rebuilt site needs a new name",
+                    inviter.name
+                );
+                return Err(CallError::invalid("invitation", why));
+            }
             // The inviter chooses its own name, and must not inherit the share rules of another site.
             let clashes = |peer: &&Peer| (peer.name == inviter.name) != (peer.fingerprint == inviter.fingerprint);
             if let Some(Peer { name, .. }) = sites.peers.iter().find(clashes) {
@@ -189,6 +205,7 @@ impl Site {
         };
         join(&mut self.directory().sites.clone())?;
         connect(&key.to_pkcs8(), &inviter, &invitation.secret).await?;
+        self.forget_inherited_rules(&inviter.name).await?;
         self.change_sites(join).await?;
         Ok(inviter.name)
     }
@@ -207,7 +224,7 @@ impl Site {
                 // Another key could not authenticate the revisions that were written under this name.
                 None => peer.fingerprint.is_empty() && now < peer.invitation_expires,
             };
-            is_valid.then(|| peer.clone())
+            (is_valid && !sites.is_taken(&peer.name, &redeem.fingerprint)).then(|| peer.clone())
         };
         let Some(peer) = invited(&self.refresh().await?.sites) else {
             return Ok(refusal(Code::BadInvitation.into()));

@@ -7,7 +7,8 @@ use tokio::time::Instant;
 use waggle_federation::inbound::{Receiver, compare};
 use waggle_federation::{Code, Directory, convert, outbound, telemetry};
 use waggle_memory::command::Command;
-use waggle_memory::federation::{Action, Federate, FederationKey, FederationRow, RecordKey};
+use waggle_memory::federation::{Action, Federate, FederationKey, FederationRow, RecordKey, Rules};
+use waggle_memory::format::FormatVersion;
 use waggle_memory::id::TenantId;
 use waggle_memory::memory::Vector;
 use waggle_memory::meta::ShardId;
@@ -44,24 +45,31 @@ impl Feed<'_> {
         match kind {
             Kind::Serve(request) => return self.serve(request).await,
             Kind::Merge(merge) => return self.merge(merge).await,
+            Kind::Evict(request) => return self.evict(request).await,
+            Kind::Deletions(request) => return self.deletions(request).await,
+            Kind::NotReceiving(is_so) => self.note_not_receiving(is_so).await?,
             Kind::Install(policy) => reply.scanning = self.install(decode_policy(&policy)?).await?,
             Kind::Drop(dropped) => {
                 self.propose(&self.peer, Action::Drop(convert::keys_of(&dropped.keys)?))
                     .await?
             }
             Kind::Checkpoint(_) => {
-                let checkpoint = self
-                    .read(|_, rows, peer| (!rows.needs_scan()).then(|| rows.peer_state(peer).checkpoint))
+                let state = self
+                    .read(|_, rows, peer| (!rows.needs_scan()).then(|| rows.peer_state(peer)))
                     .await?;
-                let checkpoint =
-                    checkpoint.ok_or_else(|| CallError::unavailable("the initial scan is running", WAIT_MAX))?;
-                reply.checkpoint = Some(convert::checkpoint(checkpoint));
+                let state = state.ok_or_else(|| CallError::unavailable("the initial scan is running", WAIT_MAX))?;
+                (reply.checkpoint, reply.refused) = (Some(convert::checkpoint(state.checkpoint)), state.quarantined);
             }
             Kind::Compare(inventory) => match self.read(move |_, rows, peer| compare(rows, peer, &inventory)).await? {
                 Ok((verified, keys)) => (reply.verified, reply.keys) = (Some(verified), keys),
                 Err(error) => return Ok(refusal(error)),
             },
-            Kind::Status(_) => reply.feed = Some(self.read(status::feed).await?),
+            Kind::Status(_) => {
+                let (mut feed, position) = self.read(status::feed).await?;
+                let stalled = self.site.stalls.observe(&self.tenant, &self.peer, position);
+                feed.outbound_lag_seconds = feed.outbound_lag_seconds.max(stalled.as_secs_f64());
+                reply.feed = Some(feed);
+            }
             Kind::Plan(policy) => {
                 let policy = decode_policy(&policy)?;
                 reply.planned = self.read(|_, rows, peer| status::plan(rows, policy, peer)).await?;
@@ -81,7 +89,7 @@ impl Feed<'_> {
         Ok(reply)
     }
 
-    async fn read<T: Send + 'static>(
+    pub(super) async fn read<T: Send + 'static>(
         &self,
         read: impl FnOnce(&Engine, TenantRows<'_>, &str) -> T + Send + 'static,
     ) -> Result<T, CallError> {
@@ -92,7 +100,7 @@ impl Feed<'_> {
             .await
     }
 
-    async fn propose(&self, site: &str, action: Action) -> Result<(), CallError> {
+    pub(super) async fn propose(&self, site: &str, action: Action) -> Result<(), CallError> {
         let command = Federate {
             tenant: self.tenant.clone(),
             site: site.to_owned(),
@@ -119,6 +127,20 @@ impl Feed<'_> {
         Ok(())
     }
 
+    /// A peer that receives again says what with its next request. Until then its rules are unknown.
+    async fn note_not_receiving(&self, is_so: bool) -> Result<(), CallError> {
+        let read = self.read(|_, rows, peer| (rows.format(), rows.peer_view(peer).receives));
+        let (format, rules) = read.await?;
+        if format < FormatVersion::THIRD {
+            return Err(waggle_memory::format::upgrade_required(FormatVersion::THIRD, format).into());
+        }
+        if is_so == rules.is_some_and(|rules| rules.values().all(|share| !share.receive)) {
+            return Ok(());
+        }
+        self.propose(&self.peer, Action::NoteRules(is_so.then(Rules::new)))
+            .await
+    }
+
     /// Installs a policy and runs a step of its scan. Returns whether more steps are needed.
     async fn install(&self, policy: Policy) -> Result<bool, CallError> {
         if self.read(|_, rows, _| rows.policy().version).await? < policy.version {
@@ -127,7 +149,15 @@ impl Feed<'_> {
                 .execute(self.shard, Command::InstallPolicy(self.tenant.clone(), policy))
                 .await?;
         }
-        if self.read(|_, rows, _| rows.needs_scan()).await? {
+        let name = self.site.directory().sites.name.clone();
+        let needs_step = self.read(move |_, rows, _| {
+            // As after restoring the tenant into another site.
+            let is_renamed = rows
+                .feed_state()
+                .is_some_and(|state| !state.site.is_empty() && state.site != name);
+            rows.needs_scan() || is_renamed && !name.is_empty() && rows.format() >= FormatVersion::THIRD
+        });
+        if needs_step.await? {
             self.check_room()?;
             self.propose(&self.directory()?.sites.name, Action::Scan).await?;
         }
@@ -137,18 +167,27 @@ impl Feed<'_> {
     async fn serve(&self, request: Request) -> Result<Reply, CallError> {
         let (engine, request) = (&self.site.engine, Arc::new(request));
         let (handle, deadline) = (engine.shard(self.shard)?, Instant::now() + WAIT_MAX);
-        let mut is_linearized = false;
+        let (mut is_linearized, mut is_fresh) = (false, true);
         loop {
             let (seen, directory, asked) = (handle.answered_index(), self.directory()?, Arc::clone(&request));
             let read = self.read(move |_, rows, peer| {
                 (
                     outbound::respond(rows, &directory.sites, peer, &asked),
                     rows.peer_state(peer),
+                    outbound::news(rows, peer, &asked),
                 )
             });
-            let (response, peer) = match read.await? {
-                (Ok(response), peer) => (response, peer),
-                (Err(error), _) => return Ok(refusal(error)),
+            let (response, peer, news) = read.await?;
+            // The rules in a pull that has waited may have been replaced since.
+            let is_current = std::mem::take(&mut is_fresh);
+            let (rules, pulls): (Vec<_>, Vec<_>) =
+                news.into_iter().partition(|news| matches!(news, Action::NoteRules(_)));
+            for action in rules.into_iter().filter(|_| is_current) {
+                self.propose(&self.peer, action).await?;
+            }
+            let response = match response {
+                Ok(response) => response,
+                Err(error) => return Ok(refusal(error)),
             };
             if let (Some(request::Kind::Pull(pull)), Some(batch)) = (&request.kind, &response.batch) {
                 // A new leader may not have applied the entry of the checkpoint yet, which is no reason to restart the feed.
@@ -157,8 +196,12 @@ impl Feed<'_> {
                     continue;
                 }
                 let from = batch.from.unwrap_or_default().sequence;
+                for action in pulls {
+                    self.propose(&self.peer, action).await?;
+                }
+                // A restart is noted at once, so that going back later is known to be a restore.
                 if from != peer.acknowledged
-                    && (engine.clock.wall().0 - peer.acknowledged_at.0).abs() >= ACKNOWLEDGE_EVERY
+                    && (from == 0 || (engine.clock.wall().0 - peer.acknowledged_at.0).abs() >= ACKNOWLEDGE_EVERY)
                 {
                     self.propose(&self.peer, Action::Acknowledge(from)).await?;
                 }
@@ -217,23 +260,28 @@ impl Feed<'_> {
         let records = batch.records.iter().map(|shipped| shipped.record.key);
         let keys: Vec<RecordKey> = records.chain(batch.refused.iter().map(|(key, _)| *key)).collect();
         self.propose(&self.peer, Action::Merge(batch)).await?;
-        self.read(|_, rows, peer| report_refused(rows, peer, keys)).await?;
-        Ok(Reply::default())
+        Ok(Reply {
+            refused: self.read(|_, rows, peer| report_refused(rows, peer, keys)).await?,
+            ..Reply::default()
+        })
     }
 }
 
-fn report_refused(rows: TenantRows<'_>, peer: &str, keys: Vec<RecordKey>) {
+/// Returns the size of the quarantine.
+fn report_refused(rows: TenantRows<'_>, peer: &str, keys: Vec<RecordKey>) -> u32 {
     let refused = |key| match rows.federation(FederationKey::Quarantine(peer.to_owned(), key))? {
         FederationRow::Quarantine(entry) => Some((key, entry.reason)),
         _ => None,
     };
-    if rows.peer_state(peer).quarantined > 0 {
+    let quarantined = rows.peer_state(peer).quarantined;
+    if quarantined > 0 {
         telemetry::refused(
             peer,
             rows.tenant().as_str(),
             &keys.into_iter().filter_map(refused).collect::<Vec<_>>(),
         );
     }
+    quarantined
 }
 
 fn is_valid_vector(vector: &Vector) -> bool {

@@ -4,11 +4,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::future::join_all;
+use parking_lot::Mutex;
+use tokio::time::Instant;
 use waggle_federation::invitation::show_fingerprint;
 use waggle_federation::tls::SiteKey;
 use waggle_federation::{Directory, convert};
 use waggle_memory::federation::feed::Outbound;
 use waggle_memory::federation::{Peer, Sharing};
+use waggle_memory::id::TenantId;
 use waggle_memory::meta::{NodeId, NodeState};
 use waggle_memory::policy::Policy;
 use waggle_memory::scope::namespace_of;
@@ -105,9 +108,28 @@ impl Site {
     }
 }
 
-pub(super) fn feed(engine: &Engine, rows: TenantRows<'_>, peer: &str) -> site::Feed {
+/// Since when each feed has had changes waiting at one position. Stamps cannot tell that while the shard's clock is ahead.
+#[derive(Default)]
+pub(super) struct Stalls(Mutex<BTreeMap<(TenantId, String), (u64, Instant)>>);
+
+impl Stalls {
+    /// `position` is what the peer has acknowledged, if changes are waiting.
+    pub(super) fn observe(&self, tenant: &TenantId, peer: &str, position: Option<u64>) -> Duration {
+        let (mut all, key) = (self.0.lock(), (tenant.clone(), peer.to_owned()));
+        let known = all.remove(&key).filter(|(known, _)| Some(*known) == position);
+        let since = known.map_or_else(Instant::now, |(_, since)| since);
+        all.extend(position.map(|position| (key, (position, since))));
+        known.map_or(Duration::ZERO, |_| since.elapsed())
+    }
+}
+
+/// A feed's status, and its position for [`Stalls`].
+pub(super) fn feed(engine: &Engine, rows: TenantRows<'_>, peer: &str) -> (site::Feed, Option<u64>) {
     let (state, backlog) = (rows.peer_state(peer), Outbound::new(rows, peer, None).backlog());
-    site::Feed {
+    let view = rows.peer_view(peer);
+    let feed = site::Feed {
+        refused_by_peer: view.refused,
+        skipped_deletions: view.skipped.len() as u32,
         scanning: rows.needs_scan(),
         outbound_lag_records: backlog.records,
         outbound_lag_seconds: backlog
@@ -124,7 +146,8 @@ pub(super) fn feed(engine: &Engine, rows: TenantRows<'_>, peer: &str) -> site::F
         inbound_lag_records: state.head.saturating_sub(state.checkpoint.sequence),
         quarantined: state.quarantined,
         ..site::Feed::default()
-    }
+    };
+    (feed, backlog.oldest.map(|_| state.acknowledged))
 }
 
 /// The projects that a policy lets leave, with their sizes.

@@ -157,7 +157,13 @@ fn of_erasure(step: &Step) -> Activity {
 
 fn of_federation(federate: &Federate) -> Option<Activity> {
     let activity = match &federate.action {
-        Action::Scan => return None,
+        Action::Scan | Action::NoteRules(_) | Action::NotePull(_) => return None,
+        Action::Evict(keys) => {
+            Activity::new("federation.evicted", "delete", "site").count("records", keys.len() as u64)
+        }
+        Action::Withhold(keys) => {
+            Activity::new("federation.withheld", "update", "site").count("records", keys.len() as u64)
+        }
         Action::Merge(batch) if batch.records.is_empty() && batch.refused.is_empty() => return None,
         Action::Merge(batch) => Activity {
             actor: format!("site:{}", federate.site),

@@ -76,7 +76,7 @@ impl Records<'_, '_> {
         self.state.tracks(&scope.project).then(|| [scope.project_key()].into())
     }
 
-    fn projects_of(&self, memory: MemoryId) -> Option<Projects> {
+    pub(super) fn projects_of(&self, memory: MemoryId) -> Option<Projects> {
         self.tracked(&self.tx.rows().memory(memory)?.scope)
     }
 
@@ -109,7 +109,7 @@ impl Records<'_, '_> {
             return self.enqueue_dependents(id.bytes());
         };
         let Some(old) = old.filter(|_| self.get(key).is_some()) else {
-            self.create(key, projects, Value::of_memory(new));
+            self.create_memory(new, projects);
             return self.enqueue_dependents(id.bytes());
         };
         if Attributes::of(&old) != Attributes::of(&new) {
@@ -119,7 +119,13 @@ impl Records<'_, '_> {
                 Value::Attributes(Attributes::of(&new)),
             );
         }
-        if Validity::of(&old) != Validity::of(&new) {
+        let mut was = Validity::of(&old);
+        if self.is_format_3() {
+            // Each site that loses the winner drops its name, and the others must keep it.
+            was.superseded_by
+                .take_if(|winner| self.tx.rows().tombstone(*winner).is_some());
+        }
+        if was != Validity::of(&new) {
             self.write(
                 RecordKey::Validity(id),
                 projects.clone(),
@@ -154,12 +160,18 @@ impl Records<'_, '_> {
         };
         let new = self.tx.rows().link_of(source, relationship, target).map(Value::of_link);
         if new != old.map(Value::of_link) {
+            if self.is_format_3() && new.is_none() {
+                self.set_link_reach(key);
+            }
             self.write(key, &one | &other, new.unwrap_or(Value::Removed));
         }
     }
 
     /// One step of the initial scan: turns in session order, then memories with their evidence and links.
     pub(super) fn scan(&mut self, site: &str) -> Result<(), Rejection> {
+        if self.is_format_3() && self.rename(site) {
+            return Ok(());
+        }
         let known = self.state.tracked.len();
         self.state
             .tracked
@@ -211,7 +223,7 @@ impl Records<'_, '_> {
         };
         let (id, evidence) = (memory.id, self.evidence_of(&memory));
         let links = self.tx.rows().links_at(id, memory.link_count as usize);
-        self.create(RecordKey::Memory(id), projects, Value::of_memory(memory));
+        self.create_memory(memory, projects);
         for (_, evidence) in evidence.into_iter().rev() {
             self.capture_evidence(id, evidence);
         }

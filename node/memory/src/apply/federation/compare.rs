@@ -66,7 +66,8 @@ impl Records<'_, '_> {
 
     /// Merges as if both had been stored at one site. Every site picks the lower id as the survivor.
     fn merge_twin(&mut self, twin: &Memory, survivor: &Memory) {
-        if self.get(RecordKey::Merge(twin.id)).is_some() {
+        let is_decided = |memory: &Memory| self.get(RecordKey::Merge(memory.id)).is_some();
+        if is_decided(twin) || self.is_format_3() && is_decided(survivor) {
             return;
         }
         let projects = Projects::from([twin.scope.project_key()]);
@@ -83,6 +84,13 @@ impl Records<'_, '_> {
             );
         }
         self.write_merge(twin.id, survivor.id, projects);
+    }
+
+    /// Records that a memory was split off another, so that no site merges the two again.
+    pub(super) fn keep_apart(&mut self, id: MemoryId) {
+        if let Some(projects) = self.projects_of(id) {
+            self.write(RecordKey::Merge(id), projects, Value::Removed);
+        }
     }
 
     /// Opens a conflict, under the same link id at every site that finds it.

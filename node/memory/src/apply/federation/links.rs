@@ -19,6 +19,13 @@ impl Records<'_, '_> {
         let (Some(one), Some(other)) = (rows.resolved(source), rows.resolved(target)) else {
             if [source, target].iter().any(|end| rows.tombstone(*end).is_some()) {
                 self.delete(record.key);
+                if self.is_format_3() && relationship == Relationship::Contradicts && !record.is_deleted() {
+                    // The deleted end may be a conflict copy of the other.
+                    [source, target]
+                        .map(RecordKey::Memory)
+                        .into_iter()
+                        .for_each(|end| self.enqueue(end));
+                }
             }
             return;
         };

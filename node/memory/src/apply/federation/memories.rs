@@ -7,9 +7,9 @@ use crate::apply::delete::{erase, remove_versions};
 use crate::apply::duplicates::united;
 use crate::apply::import::turns::enter;
 use crate::change::ChangeKind;
-use crate::federation::{Attributes, Record, RecordKey, Revision, Value, site_of};
+use crate::federation::{Attributes, Record, RecordKey, Revision, Value, site_of, wording};
 use crate::id::MemoryId;
-use crate::memory::{ChangeReason, Memory, Tombstone, VectorDraft};
+use crate::memory::{Alias, ChangeReason, Memory, Tombstone, VectorDraft};
 use crate::scope::namespace_of;
 use crate::tables::{Item, Row, TenantKey};
 use crate::time::Stamp;
@@ -50,6 +50,15 @@ impl Records<'_, '_> {
         }
         if target.is_none() {
             self.show_memory(id, &record);
+            if self.is_format_3()
+                && self
+                    .tx
+                    .rows()
+                    .memory(id)
+                    .is_some_and(|memory| memory.superseded_by.is_some())
+            {
+                self.open_cycle(id);
+            }
         }
         self.keep_losers(id, &record, merge.map(|(_, text)| text));
     }
@@ -114,6 +123,9 @@ impl Records<'_, '_> {
             .chain([&deleted.content, &deleted.label])
             .collect();
         attributes.aliases.retain(|alias| !wordings.contains(&&alias.text));
+        if self.is_format_3() {
+            self.remove_earlier_wording(survivor.id, &wordings);
+        }
         if attributes.aliases != survivor.aliases {
             self.write(
                 RecordKey::Attributes(survivor.id),
@@ -123,15 +135,28 @@ impl Records<'_, '_> {
         }
     }
 
+    /// Earlier wording is in no record, so it is removed from the graph directly.
+    pub(super) fn remove_earlier_wording(&mut self, id: MemoryId, texts: &[&String]) {
+        let Some(old) = self.tx.rows().memory(id) else { return };
+        let mut new = old.clone();
+        new.aliases
+            .retain(|alias| !wording::is_earlier(alias) || !texts.contains(&&alias.text));
+        if new != old {
+            self.tx.change_memory(&old, new, ChangeReason::Import);
+        }
+    }
+
     /// The memory that its text, attributes and validity records describe together.
-    fn assemble(&self, id: MemoryId, record: &Record) -> Option<Memory> {
+    pub(super) fn assemble(&self, id: MemoryId, record: &Record) -> Option<Memory> {
         let Value::Memory(mut memory) = self.local_value(record)? else {
             return None;
         };
         let part = |key| self.get(key).filter(|part| part.projects == record.projects);
-        let heads = part(RecordKey::Attributes(id))
-            .map(|part| part.heads)
-            .unwrap_or_default();
+        let heads = part(RecordKey::Attributes(id)).map_or_else(Vec::new, |part| {
+            let is_stale =
+                |head: &&Revision| self.is_format_3() && Some(*head) != part.winner() && part.is_stale_copy(&head.id);
+            part.heads.iter().filter(|head| !is_stale(head)).cloned().collect()
+        });
         let attributes = heads
             .into_iter()
             .rev()
@@ -184,6 +209,9 @@ impl Records<'_, '_> {
             open_conflict_count: old.open_conflict_count,
             ..memory
         };
+        if self.is_format_3() {
+            new.aliases = with_earlier_wording(new.aliases, &old.aliases);
+        }
         if new == old || new.scope.project_key() != old.scope.project_key() {
             return;
         }
@@ -195,37 +223,6 @@ impl Records<'_, '_> {
         self.tx.change_memory(&old, new, ChangeReason::Import);
         if is_reworded {
             crate::apply::conflicts::refresh_reasons(self.tx, id);
-        }
-    }
-
-    /// Gives each text that lost to a concurrent edit or merge a memory of its own, in conflict with the original.
-    ///
-    /// The copy's record holds the losing revision unchanged, so every site derives the same one, with the true origin.
-    fn keep_losers(&mut self, id: MemoryId, record: &Record, merged_text: Option<Stamp>) {
-        let survivor = merged_text.and_then(|_| self.tx.rows().resolved(id));
-        let mut seen: Vec<&Memory> = survivor.iter().collect();
-        for (rank, head) in record.heads.iter().rev().enumerate() {
-            let Revision {
-                value: Value::Memory(text),
-                ..
-            } = head
-            else {
-                continue;
-            };
-            let lost = rank > 0 || merged_text.is_some_and(|merged| head.id.stamp > merged);
-            if lost && text.id == id && !seen.iter().any(|other| same_text(other, text)) {
-                let copy = head.id.conflict_copy(id);
-                if self.get(RecordKey::Memory(copy)).is_none() {
-                    self.store(Record {
-                        key: RecordKey::Memory(copy),
-                        projects: record.projects.clone(),
-                        heads: vec![head.clone()],
-                        superseded: BTreeSet::new(),
-                    });
-                    self.open_conflict(copy, id, record.projects.clone());
-                }
-            }
-            seen.push(text);
         }
     }
 
@@ -305,4 +302,14 @@ fn unite(mut newer: Attributes, older: Attributes) -> Attributes {
         }
     }
     newer
+}
+
+/// The aliases of a memory's records, with the earlier wordings that only this site has.
+fn with_earlier_wording(shared: Vec<Alias>, old: &[Alias]) -> Vec<Alias> {
+    let is_local = |alias: &&Alias| wording::is_earlier(alias) && shared.iter().all(|other| other.text != alias.text);
+    if old.iter().filter(|alias| !is_local(alias)).eq(&shared) {
+        return old.to_vec();
+    }
+    let room = Memory::ALIASES_MAX.saturating_sub(shared.len());
+    old.iter().filter(is_local).take(room).chain(&shared).cloned().collect()
 }

@@ -2,17 +2,21 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::reach::Cause;
 use crate::apply::transaction::Transaction;
 use crate::federation::{
-    FederationKey, FederationRow, FeedState, Record, RecordKey, Revision, RevisionId, Shipped, Value,
+    FederationKey, FederationRow, FeedState, Record, RecordKey, Revision, RevisionId, Shipped, Value, wording,
 };
+use crate::format::FormatVersion;
 use crate::id::MemoryId;
 use crate::memory::VectorDraft;
 use crate::tables::{Row, TenantKey};
-use crate::time::Stamp;
+use crate::time::{Millis, Stamp};
 
 /// The newest feed entries are all kept. Of older ones, only the latest of each record is.
 const FEED_KEPT: u64 = 1_000_000;
+/// A revision that is further ahead does not advance this site's clock.
+const SKEW_MAX: i64 = 60 * Millis::SECOND;
 
 pub(super) type Projects = BTreeSet<String>;
 
@@ -20,6 +24,9 @@ pub(super) struct Records<'t, 'a> {
     pub(super) tx: &'t mut Transaction<'a>,
     pub(super) state: FeedState,
     stored_state: FeedState,
+    pub(super) cause: Cause,
+    /// The peer whose record is being stored.
+    pub(super) sender: Option<String>,
     /// The stamp of the log entry.
     stamp: Stamp,
     /// The hybrid clock, advanced by what was received.
@@ -33,17 +40,31 @@ pub(super) struct Records<'t, 'a> {
 }
 
 impl<'t, 'a> Records<'t, 'a> {
-    pub(super) fn new(tx: &'t mut Transaction<'a>, state: FeedState, stamp: Stamp) -> Self {
+    pub(super) fn new(tx: &'t mut Transaction<'a>, state: FeedState, stamp: Stamp, cause: Cause) -> Self {
         Self {
             tx,
             stored_state: state.clone(),
             state,
+            cause,
+            sender: None,
             stamp,
             clock: stamp,
             queue: BTreeSet::new(),
             vectors: BTreeMap::new(),
             gaps: BTreeMap::new(),
         }
+    }
+
+    pub(super) fn is_format_3(&self) -> bool {
+        self.tx.format >= FormatVersion::THIRD
+    }
+
+    /// A local value as a revision holds it.
+    pub(super) fn outgoing(&self, mut value: Value) -> Value {
+        if self.is_format_3() {
+            value.retain_aliases(|alias| !wording::is_earlier(alias));
+        }
+        value.qualified(&self.state.site)
     }
 
     /// Projects what is left, and returns the hybrid clock.
@@ -72,12 +93,17 @@ impl<'t, 'a> Records<'t, 'a> {
     /// Writes a revision of this site over all current ones.
     pub(super) fn write(&mut self, key: RecordKey, projects: Projects, value: Value) {
         let heads = self.get(key).map(|record| record.heads).unwrap_or_default();
-        let stamp = heads
-            .last()
-            .map_or(self.clock, |newest| self.clock.max(newest.id.stamp.next()));
+        let after = |newest: &Revision| match newest.id.stamp {
+            Stamp { wall, .. } if self.is_format_3() && newest.id.is_backdated() => Stamp {
+                wall: wall.plus(1),
+                logical: 0,
+            },
+            stamp => stamp.next(),
+        };
+        let stamp = heads.last().map_or(self.clock, |newest| self.clock.max(after(newest)));
         let site = self.state.site.clone();
         let revision = Revision {
-            value: value.qualified(&site),
+            value: self.outgoing(value),
             id: RevisionId { stamp, site },
             mac: None,
         };
@@ -105,10 +131,13 @@ impl<'t, 'a> Records<'t, 'a> {
     }
 
     /// Merges a checked record from a peer. Returns whether it brought anything new.
-    pub(super) fn receive(&mut self, shipped: &Shipped) -> bool {
+    pub(super) fn receive(&mut self, site: &str, shipped: &Shipped) -> bool {
         let mut record = shipped.record.clone();
         if let Some(newest) = record.heads.last() {
-            self.clock = self.clock.max(newest.id.stamp);
+            let is_plausible = newest.id.stamp.wall <= self.stamp.wall.plus(SKEW_MAX) && !newest.id.is_backdated();
+            if is_plausible || !self.is_format_3() {
+                self.clock = self.clock.max(newest.id.stamp);
+            }
             if let RecordKey::Memory(id) = record.key {
                 self.vectors.insert((id, newest.id.clone()), shipped.vector.clone());
             }
@@ -116,7 +145,14 @@ impl<'t, 'a> Records<'t, 'a> {
         self.receive_turn(&mut record, &shipped.vector);
         // Projected even if it is known, which repairs a graph that differs from its records.
         self.enqueue(record.key);
-        self.store(record)
+        if record.is_deleted() {
+            self.pass_on(&record);
+            self.note_deleted_at(site, record.key);
+        }
+        (self.cause, self.sender) = (Cause::Request, Some(site.to_owned()));
+        let is_new = self.store(record);
+        (self.cause, self.sender) = (Cause::Projection, None);
+        is_new
     }
 
     /// Merges a record into the stored one. Returns whether that changed.
@@ -139,6 +175,12 @@ impl<'t, 'a> Records<'t, 'a> {
         for id in after.difference(&before) {
             self.put(FederationKey::Dependent(*id, key), FederationRow::Dependent);
         }
+        if self.is_format_3() && new.is_deleted() && !new.is_derived_tombstone() {
+            self.set_reach(&new, old.as_ref());
+        }
+        if matches!(key, RecordKey::Link(..)) && old.is_some() {
+            self.clear_link_reach(&new);
+        }
         let sequence = self.append_to_feed(key, sequence);
         let (is_deleted, replaced) = (new.is_deleted(), old.filter(|old| old.value() != new.value()));
         self.put(FederationKey::Record(key), FederationRow::Record(sequence, new));
@@ -148,8 +190,11 @@ impl<'t, 'a> Records<'t, 'a> {
                 let home = self.tx.rows().follow(*memory);
                 self.remove_evidence(home, |_, evidence| evidence.id == id);
             }
-            (RecordKey::Memory(id), Some(Value::Memory(memory))) if is_deleted => {
-                self.remove_merged_wording(id, memory)
+            (RecordKey::Memory(id), Some(Value::Memory(memory))) if is_deleted && !self.is_local(key) => {
+                self.remove_merged_wording(id, memory);
+                if self.is_format_3() && memory.id != id {
+                    self.remove_lost_text(memory);
+                }
             }
             (RecordKey::Link(..), Some(Value::Link(old))) => self.forward_change(key, old),
             _ => {}
@@ -158,7 +203,7 @@ impl<'t, 'a> Records<'t, 'a> {
         true
     }
 
-    fn append_to_feed(&mut self, key: RecordKey, previous: Option<u64>) -> u64 {
+    pub(super) fn append_to_feed(&mut self, key: RecordKey, previous: Option<u64>) -> u64 {
         self.state.head += 1;
         let head = self.state.head;
         self.put(FederationKey::Feed(head), FederationRow::Feed(key, self.stamp));

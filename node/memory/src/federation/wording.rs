@@ -1,0 +1,59 @@
+//! Which text of a record stays at this site although the record is shared: earlier wording, and that of third sites.
+
+use super::{Record, RecordKey, Revision, Value, site_of};
+use crate::id::{MemoryId, Principal};
+use crate::memory::{Alias, Evidence, Memory};
+use crate::tables::typed::TenantRows;
+
+/// Evidence records that are searched for the one who wrote a memory's text.
+const EVIDENCE_MAX: usize = 64;
+
+/// Whether an edit replaced this wording.
+pub(crate) const fn is_earlier(alias: &Alias) -> bool {
+    alias.exact.is_none()
+}
+
+/// The memory that evidence belongs to, if an edit or a merge may have replaced the text that it quotes.
+pub(super) fn reworded(rows: TenantRows<'_>, of: MemoryId) -> Option<Memory> {
+    let memory = rows.resolved(of)?;
+    (memory.id != of || memory.text_version > 1 || memory.aliases.iter().any(is_earlier)).then_some(memory)
+}
+
+/// Whether evidence quotes text that was edited out of its memory.
+pub(super) fn quotes_earlier(rows: TenantRows<'_>, of: MemoryId, evidence: &Evidence) -> bool {
+    let Some(memory) = reworded(rows, of) else { return false };
+    let merged = rows.record(RecordKey::Memory(of)).filter(|_| memory.id != of);
+    let merged = match merged.as_ref().and_then(Record::value) {
+        Some(Value::Memory(merged)) => Some(&merged.content),
+        _ => None,
+    };
+    let quoted = evidence.text.trim().trim_end_matches(['.', '!']).to_lowercase();
+    let aliases = memory.aliases.iter().filter(|alias| !is_earlier(alias));
+    let mut current = aliases.map(|alias| &alias.text).chain([&memory.content]).chain(merged);
+    !current.any(|text| text.to_lowercase().contains(&quoted))
+}
+
+/// Removes the aliases of other sites from a revision. Returns false if its main text is theirs as well.
+pub(super) fn remove_foreign(rows: TenantRows<'_>, head: &mut Revision, is_foreign: impl Fn(&str) -> bool) -> bool {
+    let is_theirs = |author: &Principal| site_of(author).is_some_and(&is_foreign);
+    head.value.retain_aliases(|alias| !is_theirs(&alias.author));
+    if head.value.authors().iter().any(|author| is_theirs(author)) {
+        return false;
+    }
+    let quoted;
+    let memory = match &head.value {
+        Value::Memory(memory) => &**memory,
+        // Every update leaves evidence that quotes the memory's text, whoever wrote that.
+        Value::Evidence(of, evidence) if evidence.turn.is_none() => {
+            quoted = rows.resolved(*of);
+            let Some(memory) = &quoted else { return true };
+            memory
+        }
+        _ => return true,
+    };
+    // An edit keeps the author, so its evidence tells who wrote the text.
+    let evidence = (memory.updated_at > memory.recorded_at).then(|| rows.evidence(memory.id, EVIDENCE_MAX));
+    let mut written = evidence.iter().flatten().rev().map(|(_, evidence)| evidence);
+    let first = written.find(|evidence| evidence.turn.is_none() && memory.content.starts_with(&evidence.text));
+    !is_theirs(&memory.author) && first.is_none_or(|evidence| !is_theirs(&evidence.author))
+}

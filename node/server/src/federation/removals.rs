@@ -1,0 +1,91 @@
+//! At the leader of a tenant's shard: evicts a peer's data, and finds the deletions that new rules would send.
+
+use waggle_memory::federation::feed::Outbound;
+use waggle_memory::federation::{Action, Record, RecordKey, Share, Sharing, Terms, Value};
+use waggle_memory::policy::Pattern;
+use waggle_proto::wire::federation::{Deletions, Reply};
+use waggle_proto::wire::site::{Evict, Evicted};
+
+use super::registry::decode_policy;
+use super::shard::Feed;
+use crate::error::CallError;
+
+const RECEIVE: Share = Share {
+    send: false,
+    receive: true,
+    turns: true,
+    transit: false,
+};
+
+impl Feed<'_> {
+    /// Handles one page of the tenant's records.
+    pub(super) async fn evict(&self, request: Evict) -> Result<Reply, CallError> {
+        let pattern: Pattern = request
+            .pattern
+            .parse()
+            .map_err(|why: String| CallError::invalid("pattern", why))?;
+        let read = self.read(move |_, rows, peer| {
+            let selected = Sharing::from_rules([(pattern, RECEIVE)]);
+            let is_theirs = |record: &&Record| {
+                record.value().and_then(Value::author_site) == Some(peer) && selected.of_record(record).receive
+            };
+            let (records, next) = rows.records_after(request.after);
+            (
+                records
+                    .iter()
+                    .filter(is_theirs)
+                    .map(|record| record.key)
+                    .collect::<Vec<_>>(),
+                next,
+            )
+        });
+        let (keys, next) = read.await?;
+        let count = |is_counted: fn(&&RecordKey) -> bool| keys.iter().filter(is_counted).count() as u64;
+        let evicted = Evicted {
+            memories: count(|key| matches!(key, RecordKey::Memory(_))),
+            turns: count(|key| matches!(key, RecordKey::Turn(_))),
+            next,
+        };
+        if !request.dry_run && !keys.is_empty() {
+            self.propose(&self.peer, Action::Evict(keys)).await?;
+        }
+        Ok(Reply {
+            evicted: Some(evicted),
+            ..Reply::default()
+        })
+    }
+
+    /// Handles one page of the tenant's records.
+    pub(super) async fn deletions(&self, request: Deletions) -> Result<Reply, CallError> {
+        let policy = decode_policy(&request.policy)?;
+        let read = self.read(move |_, rows, peer| {
+            let terms = Terms {
+                ours: Sharing::new(policy, peer).to_rules(),
+                theirs: Sharing::from_rules(Pattern::covering("default").map(|any| (any, RECEIVE))).to_rules(),
+                sources: None,
+            };
+            let (before, after) = (Outbound::new(rows, peer, None), Outbound::under(rows, peer, &terms));
+            let is_new = |record: &Record| {
+                record.is_deleted()
+                    && after.allowed(record.clone()).is_some()
+                    && before.allowed(record.clone()).is_none()
+            };
+            let (records, next) = rows.records_after(request.after);
+            let keys = records.into_iter().filter(is_new).map(|record| record.key);
+            (keys.partition::<Vec<_>, _>(|key| rows.reach(*key).is_none()), next)
+        });
+        let ((old, new), next) = read.await?;
+        let count =
+            |keys: &[RecordKey]| keys.iter().filter(|key| !matches!(key, RecordKey::Evidence(_))).count() as u64;
+        let reply = Reply {
+            deletions: count(&new),
+            old_deletions: count(&old),
+            next,
+            ..Reply::default()
+        };
+        if request.withhold && !old.is_empty() {
+            self.propose(&self.peer, Action::Withhold(old)).await?;
+        }
+        Ok(reply)
+    }
+}

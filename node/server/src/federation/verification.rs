@@ -1,0 +1,98 @@
+//! Compares this site's copy of each peer's records with the peer's on a schedule. It reports and repairs nothing.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use tokio::time::sleep;
+use waggle_federation::telemetry;
+use waggle_memory::id::TenantId;
+use waggle_memory::meta::ShardId;
+use waggle_proto::wire::federation::call::Kind;
+use waggle_proto::wire::site::{Verified, Verify};
+
+use super::{Site, call};
+use crate::error::CallError;
+
+/// The first run comes early, so that a site which restarts often is verified too.
+const FIRST_AFTER: Duration = Duration::from_secs(600);
+/// Time for changes in flight to arrive before a page is compared again.
+const RECHECK_AFTER: Duration = Duration::from_secs(2);
+/// How often a node that does not lead the meta shard checks whether it does, and withdraws what it reported.
+const IDLE_EVERY: Duration = Duration::from_secs(1);
+
+impl Site {
+    pub(super) async fn verify_on_schedule(&self) {
+        let (mut reported, mut waited) = (BTreeSet::<String>::new(), Duration::ZERO);
+        loop {
+            sleep(IDLE_EVERY).await;
+            let (directory, leads) = (self.directory(), self.leads(ShardId::META));
+            for peer in reported.extract_if(.., |peer| !leads || directory.sites.peer(peer).is_none()) {
+                telemetry::set_differing(&peer, 0);
+            }
+            let Some(&interval) = self
+                .verify_interval
+                .get()
+                .filter(|interval| leads && !interval.is_zero())
+            else {
+                waited = Duration::ZERO;
+                continue;
+            };
+            waited += IDLE_EVERY;
+            if waited
+                < if reported.is_empty() {
+                    interval.min(FIRST_AFTER)
+                } else {
+                    interval
+                }
+            {
+                continue;
+            }
+            waited = Duration::ZERO;
+            for peer in directory
+                .sites
+                .peers
+                .iter()
+                .filter(|peer| !peer.paused)
+                .map(|peer| &peer.name)
+            {
+                let mut tenants = directory.tenants(peer);
+                tenants.retain(|tenant| directory.receives(tenant, peer));
+                let mut differing = None;
+                for tenant in tenants {
+                    match self.count_differing(&tenant, peer).await {
+                        Ok(count) => *differing.get_or_insert(0) += count,
+                        Err(error) => tracing::info!(peer, %tenant, ?error, "skipped a scheduled verification"),
+                    }
+                }
+                if let Some(differing) = differing {
+                    telemetry::set_differing(peer, differing);
+                    reported.insert(peer.clone());
+                }
+            }
+        }
+    }
+
+    async fn count_differing(&self, tenant: &TenantId, peer: &str) -> Result<u64, CallError> {
+        let (mut after, mut count) = (Some(0), 0);
+        while let Some(from) = after {
+            let mut page = self.compare_page(tenant, peer, from).await?;
+            if page.missing + page.different > 0 {
+                sleep(RECHECK_AFTER).await;
+                let again = self.compare_page(tenant, peer, from).await?;
+                (page.missing, page.different) = (page.missing.min(again.missing), page.different.min(again.different));
+            }
+            (after, count) = (page.next, count + page.missing + page.different);
+        }
+        Ok(count)
+    }
+
+    async fn compare_page(&self, tenant: &TenantId, peer: &str, after: u64) -> Result<Verified, CallError> {
+        let page = Verify {
+            after,
+            dry_run: true,
+            ..Verify::default()
+        };
+        let reply = self.at_connection(call(tenant, peer, Kind::Verify(page))).await?;
+        Ok(reply.verified.unwrap_or_default())
+    }
+}

@@ -1,0 +1,146 @@
+//! What a site knows of its peers, and the reach of deletions.
+
+use std::collections::BTreeSet;
+
+use waggle_memory::federation::{Coverage, PeerView, Pulled, Reach, RecordKey, Rules, Share, Terms};
+use waggle_memory::policy::Pattern;
+
+use super::generated::{self as pb, federate, federation_row as row, share_rules};
+use super::malformed::{Malformed, texts};
+use super::message::{Persisted, from_messages, needed, optional, to_messages};
+
+impl Persisted for Rules {
+    type Message = pb::ShareRules;
+
+    fn to_message(&self) -> Self::Message {
+        let rules = self.iter().map(|(pattern, share)| share_rules::Rule {
+            pattern: pattern.to_string(),
+            bits: share.bits(),
+        });
+        pb::ShareRules { rules: rules.collect() }
+    }
+
+    fn from_message(m: Self::Message) -> Result<Self, Malformed> {
+        let rule = |rule: share_rules::Rule| (Pattern::from_stored(rule.pattern), Share::from_bits(rule.bits));
+        Ok(m.rules.into_iter().map(rule).collect())
+    }
+}
+
+impl Persisted for BTreeSet<String> {
+    type Message = pb::SiteNames;
+
+    fn to_message(&self) -> Self::Message {
+        pb::SiteNames {
+            names: self.iter().cloned().collect(),
+        }
+    }
+
+    fn from_message(m: Self::Message) -> Result<Self, Malformed> {
+        Ok(texts("site names", m.names)?.into_iter().collect())
+    }
+}
+
+impl Persisted for Terms {
+    type Message = pb::FeedTerms;
+
+    fn to_message(&self) -> Self::Message {
+        pb::FeedTerms {
+            ours: Some(self.ours.to_message()),
+            theirs: Some(self.theirs.to_message()),
+            sources: self.sources.as_ref().map(Persisted::to_message),
+        }
+    }
+
+    fn from_message(m: Self::Message) -> Result<Self, Malformed> {
+        Ok(Self {
+            ours: needed("terms.ours", m.ours)?,
+            theirs: needed("terms.theirs", m.theirs)?,
+            sources: optional(m.sources)?,
+        })
+    }
+}
+
+impl Persisted for Coverage {
+    type Message = row::Coverage;
+
+    fn to_message(&self) -> Self::Message {
+        row::Coverage {
+            terms: Some(self.terms.to_message()),
+            until: self.until,
+            restarted_at: Some(self.restarted_at.to_message()),
+        }
+    }
+
+    fn from_message(m: Self::Message) -> Result<Self, Malformed> {
+        Ok(Self {
+            terms: needed("coverage.terms", m.terms)?,
+            until: m.until,
+            restarted_at: needed("coverage.restarted_at", m.restarted_at)?,
+        })
+    }
+}
+
+impl Persisted for PeerView {
+    type Message = row::View;
+
+    fn to_message(&self) -> Self::Message {
+        row::View {
+            receives: self.receives.as_ref().map(Persisted::to_message),
+            terms: to_messages(&self.terms),
+            earlier: self.earlier.as_ref().map(Persisted::to_message),
+            refused: self.refused,
+            skipped: self.skipped.iter().map(Persisted::to_message).collect(),
+        }
+    }
+
+    fn from_message(m: Self::Message) -> Result<Self, Malformed> {
+        let skipped: Vec<RecordKey> = from_messages("view.skipped", m.skipped)?;
+        Ok(Self {
+            receives: optional(m.receives)?,
+            terms: from_messages("view.terms", m.terms)?,
+            earlier: optional(m.earlier)?,
+            refused: m.refused,
+            skipped: skipped.into_iter().collect(),
+        })
+    }
+}
+
+impl Persisted for Reach {
+    type Message = row::Reach;
+
+    fn to_message(&self) -> Self::Message {
+        row::Reach {
+            peers: self.peers.as_ref().map(Persisted::to_message),
+            is_owed: self.is_owed,
+        }
+    }
+
+    fn from_message(m: Self::Message) -> Result<Self, Malformed> {
+        Ok(Self {
+            peers: optional(m.peers)?,
+            is_owed: m.is_owed,
+        })
+    }
+}
+
+impl Persisted for Pulled {
+    type Message = federate::NotePull;
+
+    fn to_message(&self) -> Self::Message {
+        federate::NotePull {
+            rules: Some(self.rules.to_message()),
+            sources: self.sources.as_ref().map(Persisted::to_message),
+            from: Some(self.from.to_message()),
+            refused: self.refused,
+        }
+    }
+
+    fn from_message(m: Self::Message) -> Result<Self, Malformed> {
+        Ok(Self {
+            rules: needed("pull.rules", m.rules)?,
+            sources: optional(m.sources)?,
+            from: needed("pull.from", m.from)?,
+            refused: m.refused,
+        })
+    }
+}
