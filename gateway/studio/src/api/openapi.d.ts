@@ -16,12 +16,12 @@
 // 2ae611e5ae9fdb84 list_context_scopes
 // 63ee47cc73f608e8 list_graph
 // 2fe519fc838a5c60 list_keys
-// ce5e4ad1fb8df31f list_sites
+// 5106b5ce1dbcc857 list_sites
 // d3a89892610b75e4 list_tenants
 // 38221998be3cac3b list_turns
 // 91fb3be8e14f78b2 memory_capabilities
 // e7a65cb1ab0ef90b memory_replay
-// 228171529ad12433 query_graph
+// 70572a631d4b3de7 query_graph
 // cbf27528e262029a read_audit_chain
 // 1eaabf46f3183dcc resolve_conflict
 // b802c632faecc61f store_edge
@@ -684,6 +684,11 @@ export interface components {
             retry_after_s?: number;
             status_code: number;
         };
+        Evicted: {
+            memories: number;
+            next: number | null;
+            turns: number;
+        };
         Evidence: {
             agent_id?: string;
             author?: string;
@@ -704,8 +709,10 @@ export interface components {
             outbound_lag_records: number;
             outbound_lag_seconds: number;
             quarantined: number;
+            refused_by_peer: number;
             rules: components["schemas"]["Rule"][];
             scanning: boolean;
+            skipped_deletions: number;
             tenant: string;
             truncated: boolean;
             unconfirmed: string[];
@@ -1007,6 +1014,7 @@ export interface components {
             score: number;
         };
         Recall: {
+            closest?: components["schemas"]["WeakHit"][];
             conflicts?: components["schemas"]["Conflict"][];
             edges: components["schemas"]["BriefEdge"][];
             empty_reason?: string;
@@ -1019,6 +1027,7 @@ export interface components {
             read_at?: string;
             replay_hits: components["schemas"]["TurnHit"][];
             retrieval_mode: string;
+            text?: string;
             total_nodes_in_graph: number;
             warnings?: string[];
         };
@@ -1105,7 +1114,7 @@ export interface components {
             target_node?: components["schemas"]["BriefNode"] | null;
             winner?: string;
         };
-        Result: components["schemas"]["Overview"] | components["schemas"]["Invited"] | components["schemas"]["Shared"] | components["schemas"]["Verified"] | components["schemas"]["Quarantine"];
+        Result: components["schemas"]["Overview"] | components["schemas"]["Invited"] | components["schemas"]["Shared"] | components["schemas"]["Verified"] | components["schemas"]["Quarantine"] | components["schemas"]["Evicted"];
         Rule: {
             pattern: string;
             receive: boolean;
@@ -1149,6 +1158,8 @@ export interface components {
         };
         Shared: {
             applied: boolean;
+            deletions: number;
+            old_deletions: number;
             outbound: components["schemas"]["Planned"][];
             rules: components["schemas"]["Rule"][];
         };
@@ -1297,6 +1308,7 @@ export interface components {
         TurnHit: {
             author?: string;
             content_truncated?: boolean;
+            context?: boolean;
             explain?: components["schemas"]["HitExplanation"] | null;
             node_ids?: string[];
             observed_at: string;
@@ -1328,6 +1340,20 @@ export interface components {
             missing: number;
             next: number | null;
             repaired: number;
+        };
+        WeakHit: {
+            at: string;
+            author?: string;
+            content: string;
+            content_truncated?: boolean;
+            id: string;
+            kind: string;
+            origin_site?: string;
+            project?: string;
+            role?: string | null;
+            score: number;
+            state?: string | null;
+            weak: boolean;
         };
     };
     responses: never;
@@ -2127,6 +2153,7 @@ export interface operations {
                     cursor?: string | null;
                     expand_depth?: number;
                     explain?: boolean;
+                    format?: "json" | "text";
                     include_invalidated?: boolean;
                     known_at?: string | null;
                     max_depth?: number;
