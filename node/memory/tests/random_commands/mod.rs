@@ -3,6 +3,7 @@
 
 mod concurrent;
 mod convergence;
+mod operator_histories;
 mod operators;
 mod restore;
 mod sites;
