@@ -16,7 +16,7 @@ use crate::output::{Format, OutputArgs, cell, print, table};
 const LABEL_CHARS_MAX: usize = 80;
 /// Of a memory's text in a list; `waggle memory show` has all of it.
 const CELL_CHARS_MAX: usize = 100;
-const KINDS: [&str; 7] = [
+pub(super) const KINDS: [&str; 7] = [
     "fact",
     "entity",
     "concept",

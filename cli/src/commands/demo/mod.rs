@@ -7,6 +7,7 @@ use std::fmt::Write as _;
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
 
+use super::memory::KINDS;
 use crate::client::{Client, ClientArgs};
 use crate::failure::{self, Failure};
 use crate::output::OutputArgs;
@@ -18,15 +19,6 @@ const SESSION: &str = "demo-1";
 const TAG: &str = "waggle-demo";
 /// More than the demo ever stores.
 const CLEAR_MAX: usize = 200;
-const KINDS: [&str; 7] = [
-    "fact",
-    "entity",
-    "concept",
-    "preference",
-    "decision",
-    "question",
-    "note",
-];
 
 #[derive(clap::Args)]
 pub(crate) struct Args {
