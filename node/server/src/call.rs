@@ -14,8 +14,8 @@ use waggle_proto::wire::CallContext;
 use waggle_shard::{Proposal, Unavailable};
 
 use crate::engine::Engine;
+use crate::engine::fitness;
 use crate::error::CallError;
-use crate::fitness;
 
 /// Longest wait of a bounded read for a replica that lags.
 const BOUNDED_WAIT_MAX: Duration = Duration::from_millis(250);
@@ -233,7 +233,7 @@ impl Call {
                 "the disks of this shard have reached their reserve: only reads and deletions are possible; free space or add disks",
             ));
         }
-        crate::transcripts::check_cap(self, &command).await?;
+        crate::guards::cap::check_cap(self, &command).await?;
         self.propose_always(command).await
     }
 
@@ -247,7 +247,7 @@ impl Call {
             ));
         }
         if let Some(permissions) = &self.permissions
-            && let Some(outcome) = Box::pin(crate::permissions::authorize(self, permissions, &command)).await?
+            && let Some(outcome) = Box::pin(crate::guards::permissions::authorize(self, permissions, &command)).await?
         {
             return Ok(Written { outcome });
         }
@@ -259,7 +259,7 @@ impl Call {
         let proposed = self.engine.propose(self.shard, proposal, self.time_max()).await?;
         match proposed.outcome {
             Outcome::Rejected(rejection) if self.permissions.is_some() => {
-                Err(crate::permissions::without_usage(rejection).into())
+                Err(crate::guards::permissions::without_usage(rejection).into())
             }
             Outcome::Rejected(rejection) => Err(rejection.into()),
             outcome => Ok(Written { outcome }),

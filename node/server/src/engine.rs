@@ -1,7 +1,18 @@
 //! What every call uses: the replicas, the database, the placement, the indexes, the encoder, the clock.
 
+mod corrupt;
+pub(crate) mod disks;
+pub(crate) mod embed;
+pub(crate) mod fitness;
 mod indexes;
+pub(crate) mod indexing;
+pub(crate) mod kept_files;
+pub(crate) mod known;
+pub(crate) mod move_board;
+pub(crate) mod peers;
 mod propose;
+pub(crate) mod qdrant;
+pub(crate) mod reranker;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,24 +29,25 @@ use waggle_config::limits::TENANTS_MAX;
 use waggle_config::runtime::clock::Clock;
 use waggle_config::runtime::places::Places;
 use waggle_memory::format::{FormatRange, FormatVersion};
-use waggle_memory::id::{RequestId, TenantId};
+use waggle_memory::id::TenantId;
 use waggle_memory::meta::{NodeId, Placement, ShardId, Slot};
 use waggle_memory::moving::{Access, MoveId, Unit};
 use waggle_memory::outcome::Rejection;
 use waggle_memory::placement::moves::MoveState;
 use waggle_memory::rank::Tuning;
+use waggle_memory::tables::ReadTables;
 use waggle_memory::tables::typed::{self, TenantRows};
-use waggle_memory::tables::{Key, ReadTables, ShardKey};
 use waggle_memory::time::Millis;
-use waggle_memory::transcript::TenantState;
 use waggle_recall::cache::IndexCache;
 use waggle_shard::{Position, ShardHandle, Shards};
 use waggle_store::{Database, RaftStore};
 
-use crate::cluster::{Disks, Known, MoveBoard, Peers};
-use crate::embed::Embedder;
 use crate::error::CallError;
-use crate::rpc::{TenantCount, TopicCache};
+use disks::Disks;
+use embed::Embedder;
+use known::Known;
+use move_board::MoveBoard;
+use peers::Peers;
 
 /// Above this a text takes more than some ten milliseconds of a processor.
 const LONG_TEXT_BYTES: usize = 16 * 1024;
@@ -88,16 +100,15 @@ pub(crate) struct Engine {
     pub(crate) peers: Arc<Peers>,
     /// What the moves are doing that this node drives.
     pub(crate) moves: MoveBoard,
-    pub(crate) erasure: crate::erasure::Work,
-    pub(crate) rates: crate::quotas::SharedRates,
-    pub(crate) qdrant: Arc<crate::qdrant::Qdrant>,
+    /// Shared from reading turns until their frames are in the log; exclusive for a removal. Otherwise the frame of an erased
+    /// turn could enter the log after the index that a scrub purges.
+    pub(crate) compressing: tokio::sync::RwLock<()>,
+    pub(crate) qdrant: Arc<qdrant::Qdrant>,
     pub(crate) indexes: Arc<IndexCache>,
     pub(crate) embedder: Embedder,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) tuning: Tuning,
     pub(crate) reranker: std::sync::OnceLock<crate::Reranker>,
-    pub(crate) topics: TopicCache,
-    pub(crate) tenants: TenantCount,
     pub(crate) options: EngineOptions,
     pub(crate) reads: Arc<Semaphore>,
     /// Long texts that are taken apart at the same time, one for each processor: more would only keep short calls waiting.
@@ -301,17 +312,13 @@ fn access(tables: &dyn ReadTables, tenant: &TenantId, arrived: MoveId) -> Access
     gate.access(tenant)
 }
 
-/// Tenants of a shard with items that wait for a vector. Blocks.
-pub(crate) fn awaiting_vectors(engine: &Engine, shard: ShardId) -> Result<Vec<TenantId>, waggle_store::Fault> {
-    tenants_with(engine, shard, |state| state.awaiting_vectors > 0)
-}
-
-/// Tenants of a shard whose counters pass a filter. Blocks.
+/// Tenants of a shard whose rows pass a filter. Blocks.
 pub(crate) fn tenants_with(
     engine: &Engine,
     shard: ShardId,
-    wanted: fn(&TenantState) -> bool,
-) -> Result<Vec<TenantId>, waggle_store::Fault> {
+    wanted: &dyn Fn(TenantRows<'_>) -> bool,
+) -> Result<Vec<TenantId>, CallError> {
+    let failed = |fault: waggle_store::Fault| CallError::unreadable("list the tenants of a shard", &fault);
     let placement = engine.placement.load();
     let slots = (0..)
         .map(Slot)
@@ -324,24 +331,13 @@ pub(crate) fn tenants_with(
     let view = engine.database.view(shard);
     let mut waiting = Vec::new();
     for unit in units {
-        let tenants = view.tenants_of(&unit)?;
+        let tenants = view.tenants_of(&unit).map_err(failed)?;
         waiting.extend(
             tenants
                 .into_iter()
-                .filter(|tenant| wanted(&TenantRows::new(&view, tenant).state())),
+                .filter(|tenant| wanted(TenantRows::new(&view, tenant))),
         );
     }
-    view.check()?;
+    view.check().map_err(failed)?;
     Ok(waiting)
-}
-
-/// Whether a shard has request ids from before a moment.
-pub(crate) fn requests_due(engine: &Engine, shard: ShardId, before: Millis) -> bool {
-    let oldest = engine.database.read(shard, |tables| {
-        let first: TenantId = "0".parse().ok()?;
-        let at = |millis, tenant| Key::Shard(ShardKey::RequestAge(millis, tenant, RequestId(String::new())));
-        let rows = tables.scan(&at(Millis(i64::MIN), first.clone()), &at(before, first), 1);
-        Some(!rows.is_empty())
-    });
-    matches!(oldest, Ok(Some(true)))
 }

@@ -77,6 +77,15 @@ impl CallError {
         matches!(self.detail.code.as_str(), "shard_moving" | "not_leader")
     }
 
+    /// Whether it ends by itself or is reported elsewhere: an election, a move, a lost quorum or a full disk.
+    pub(crate) fn is_transient(&self) -> bool {
+        matches!(self.detail.family(), Family::NotExecuted | Family::Unknown)
+    }
+
+    pub(crate) fn message(&self) -> &str {
+        &self.detail.message
+    }
+
     /// Whether the tenant has moved away.
     pub(crate) fn is_wrong_shard(&self) -> bool {
         self.detail.code == "wrong_shard"

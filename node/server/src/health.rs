@@ -150,6 +150,7 @@ async fn status(State(health): State<Health>) -> Response {
         "index_tenants": status.index_tenants,
         "encoder": {"queue": status.encoder_queue, "kernel": status.encoder_kernel, "model": status.encoder_model},
         "shards": shards,
+        "jobs": status.jobs,
     });
     answer(true, body)
 }

@@ -2,48 +2,38 @@
 //! (extraction, embedding, similarity) before they are proposed and answers reads from applied state and its derived
 //! indexes. It never parses MCP, never checks API keys, and never trusts a tenant that did not come with the call
 //! context of an authenticated gateway.
+//!
+//! `rpc` serves calls, `guards` admit writes, and `jobs` run in the background. All three use `engine`, which uses none of them.
 
 mod admission;
-mod approvals;
-mod audit;
-mod background;
 mod backup;
 mod call;
 mod cluster;
-mod embed;
 mod engine;
-mod erasure;
 mod error;
 mod federation;
-mod fitness;
+mod guards;
 mod health;
-mod indexing;
+mod jobs;
 mod node;
-mod permissions;
 mod plan;
-mod qdrant;
-mod quotas;
-mod redaction;
-mod reembed;
 mod relay;
-mod reranker;
 mod rpc;
 mod serving;
 mod start;
 mod status;
-mod steady_time;
 mod telemetry;
 mod tls_dial;
-mod transcripts;
 mod wiring;
 
 pub use backup::{Rebuild, RebuildError, Rebuilt, Shape, ShardSalvage, Survivors};
 pub use cluster::{Dial, DialError, JoinError, JoinRequest, NoPeers, join};
 pub use engine::EngineOptions;
+pub use engine::reranker::{Reranker, RerankerError};
 pub use health::Health;
+pub use jobs::JobStatus;
 pub use node::{Admit, ClusterOrigin, Node, NodeOptions, StartError};
 pub use relay::{Relay, RelayLayer};
-pub use reranker::{Reranker, RerankerError};
 pub use serving::{RunningNode, StopError};
 pub use status::{Check, NodeStatus, ShardSummary};
 pub use tls_dial::TlsDial;

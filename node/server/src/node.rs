@@ -7,9 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use tokio::sync::mpsc;
-use tokio::task::JoinHandle;
-use tokio_util::sync::CancellationToken;
+use tokio::sync::Notify;
 use tonic::service::Routes;
 use tonic::service::interceptor::InterceptedService;
 use tonic::{Request, Status};
@@ -35,16 +33,20 @@ use waggle_proto::wire::transfer_service_server::TransferServiceServer;
 use waggle_shard::Settings;
 use waggle_store::{Identity, OpenError, StoreOptions};
 
-use crate::audit::AuditCalls;
-use crate::background;
 use crate::cluster::{self, Dial, Incoming, PEER_BYTES_MAX};
+use crate::engine::kept_files::KeptFiles;
 use crate::engine::{Engine, EngineOptions};
-use crate::erasure::{self, ErasureCalls};
 use crate::federation::Site;
+use crate::guards::quotas::SharedRates;
+use crate::jobs::reembed::{self, Reembed};
+use crate::jobs::retention::RetentionRuns;
+use crate::jobs::scrub::{Scrubber, Scrubs};
+use crate::jobs::sweep::Sweeps;
+use crate::jobs::{self, Jobs};
 use crate::relay::RelayLayer;
 use crate::rpc::{
-    BackupCalls, ClusterCalls, HistoryCalls, InsightCalls, KeptFiles, MemoryCalls, MetaCalls, TranscriptCalls,
-    TransferCalls,
+    ApprovalCalls, AuditCalls, BackupCalls, ClusterCalls, ErasureCalls, HistoryCalls, InsightCalls, MemoryCalls,
+    MetaCalls, QuotaCalls, TenantCount, TopicCache, TranscriptCalls, TransferCalls,
 };
 use crate::start::{self, Started};
 use crate::status::{self, NodeStatus};
@@ -55,8 +57,6 @@ const MESSAGE_BYTES_MAX: usize = waggle_config::limits::RPC_BYTES_MAX;
 const LET_GO_POLL: Duration = Duration::from_millis(10);
 /// How long a node that ends waits for the outcome of proposals whose shard has another leader now.
 const IN_DOUBT_MAX: Duration = Duration::from_millis(500);
-/// Tenants announced to the task of late vectors and not yet looked at.
-const ANNOUNCED_MAX: usize = 1_024;
 
 /// What a node is started with.
 #[derive(Clone)]
@@ -179,8 +179,12 @@ pub struct Node {
     engine: Arc<Engine>,
     incoming: Arc<Incoming>,
     files: Arc<KeptFiles>,
-    stop: CancellationToken,
-    tasks: Vec<JoinHandle<()>>,
+    jobs: Jobs,
+    scrubs: Arc<Scrubs>,
+    wake_retention: Arc<Notify>,
+    rates: Arc<SharedRates>,
+    topics: Arc<TopicCache>,
+    tenants: Arc<TenantCount>,
     /// Streams to other nodes.
     streams: Tasks,
 }
@@ -208,7 +212,7 @@ impl Node {
 
     /// Uses Qdrant for the tenants whose policy enables it. Call it before serving. Fails only on invalid settings.
     pub fn use_qdrant(&self, url: &str, api_key_file: Option<&std::path::Path>) -> std::io::Result<()> {
-        crate::qdrant::connect(&self.engine, url, api_key_file).map_err(std::io::Error::other)
+        crate::engine::qdrant::connect(&self.engine, url, api_key_file).map_err(std::io::Error::other)
     }
 
     async fn open(options: NodeOptions, clock: Arc<dyn Clock>) -> Result<Self, StartError> {
@@ -222,55 +226,46 @@ impl Node {
             keeper,
             streams,
         } = start::start(options, clock).await?;
-        let stop = CancellationToken::new();
-        let (announce, announced) = mpsc::channel(ANNOUNCED_MAX);
-        observer.announce_late_vectors(announce);
-        for handle in engine.shards.handles() {
-            observer.look_through(handle.shard());
-        }
-        let incoming = Arc::clone(&keeper.incoming);
-        let site = Site::new(Arc::clone(&engine), streams.clone(), port_file);
-        let reembed = crate::reembed::is_needed(&engine.options.embedding, &cluster_dir);
-        let tasks = vec![
-            owned(crate::reembed::run(Arc::clone(&engine), reembed, stop.clone())),
-            owned(crate::embed::sentences::backfill(Arc::clone(&engine), stop.clone())),
-            owned(Arc::clone(&site).run(stop.clone())),
-            owned(crate::transcripts::sweep_periodically(
-                Arc::clone(&engine),
-                stop.clone(),
-            )),
-            owned(background::late_vectors(
-                Arc::clone(&engine),
-                announced,
-                observer,
-                stop.clone(),
-            )),
-            owned(background::expire(
-                Arc::clone(&engine),
-                Arc::clone(&incoming),
-                Arc::clone(&files),
-                stop.clone(),
-            )),
-            owned(background::gauges(Arc::clone(&engine), stop.clone())),
-            owned(crate::qdrant::run(Arc::clone(&engine), stop.clone())),
-            owned(erasure::lead(Arc::clone(&engine), stop.clone())),
-            owned(erasure::scrub_files(
-                Arc::clone(&engine),
-                Arc::clone(&incoming),
-                stop.clone(),
-            )),
-            owned(cluster::keep(Arc::new(keeper), stop.clone())),
-            owned(cluster::drive_moves(Arc::clone(&engine), stop.clone())),
-        ];
-        Ok(Self {
-            site,
+        let node = Self {
+            site: Site::new(Arc::clone(&engine), streams.clone(), port_file),
+            jobs: Jobs::new(Arc::clone(&engine)),
+            incoming: Arc::clone(&keeper.incoming),
             engine,
-            incoming,
             files,
-            stop,
-            tasks,
             streams,
-        })
+            scrubs: Arc::default(),
+            wake_retention: Arc::default(),
+            rates: Arc::default(),
+            topics: Arc::new(TopicCache::new()),
+            tenants: Arc::default(),
+        };
+        let (jobs, engine) = (&node.jobs, || Arc::clone(&node.engine));
+        let (incoming, scrubs) = (|| Arc::clone(&node.incoming), || Arc::clone(&node.scrubs));
+        keeper.start_jobs(jobs);
+        node.site.start_jobs(jobs);
+        jobs.start(cluster::NodeProbes(engine()));
+        jobs.start(cluster::Moves::new(engine()));
+        jobs.start(jobs::LateVectors::new(engine(), observer));
+        jobs.start(jobs::Sentences(engine()));
+        jobs.start(jobs::QdrantSync(engine()));
+        jobs.start(jobs::RequestIds(engine()));
+        jobs.start(jobs::Gauges(engine()));
+        jobs.start(Sweeps::new(engine()));
+        jobs.start(Scrubber::new(engine(), incoming(), scrubs(), jobs.stopping()));
+        jobs.start(RetentionRuns {
+            engine: engine(),
+            scrubs: scrubs(),
+            wake: Arc::clone(&node.wake_retention),
+        });
+        jobs.start(jobs::Files {
+            engine: engine(),
+            incoming: incoming(),
+            uploads: Arc::clone(&node.files),
+        });
+        if reembed::is_needed(&node.engine.options.embedding, &cluster_dir) && node.engine.embedder.is_available() {
+            jobs.start(Reembed::new(engine()));
+        }
+        Ok(node)
     }
 
     /// Hands every shard that this node leads to another node, as far as there is one, and waits for the outcome of what it
@@ -327,17 +322,27 @@ impl Node {
         let memory = MemoryCalls { engine: engine() };
         let backup = BackupCalls { engine: engine() };
         let audit = AuditCalls { engine: engine() };
-        let insight = InsightCalls { engine: engine() };
+        let insight = InsightCalls {
+            engine: engine(),
+            topics: Arc::clone(&self.topics),
+        };
         let history = HistoryCalls { engine: engine() };
         let hooks = MemoryCalls { engine: engine() };
         let handles = MemoryCalls { engine: engine() };
-        let quotas = crate::quotas::QuotaCalls { engine: engine() };
-        let approvals = crate::approvals::ApprovalCalls { engine: engine() };
+        let quotas = QuotaCalls {
+            engine: engine(),
+            rates: Arc::clone(&self.rates),
+        };
+        let approvals = ApprovalCalls { engine: engine() };
         let meta = MetaCalls {
+            tenants: Arc::clone(&self.tenants),
+            jobs: Arc::clone(&self.jobs.board),
             engine: engine(),
             site: Arc::clone(&self.site),
         };
         let erasure = ErasureCalls {
+            scrubs: Arc::clone(&self.scrubs),
+            wake: Arc::clone(&self.wake_retention),
             engine: engine(),
             site: Arc::clone(&self.site),
         };
@@ -364,6 +369,7 @@ impl Node {
     /// The same, and beside them the service for other nodes.
     pub fn services_with_cluster(&self, admit: Admit) -> Routes {
         let cluster = ClusterCalls {
+            scrubs: Arc::clone(&self.scrubs),
             site: Arc::clone(&self.site),
             engine: Arc::clone(&self.engine),
             incoming: Arc::clone(&self.incoming),
@@ -375,11 +381,8 @@ impl Node {
 
     /// How it stands.
     pub async fn status(&self) -> NodeStatus {
-        let engine = Arc::clone(&self.engine);
-        match tokio::task::spawn_blocking(move || status::of(&engine)).await {
-            Ok(status) => status,
-            Err(_) => status::of(&self.engine),
-        }
+        let probed = tokio::task::spawn_blocking(self.status_probe()).await;
+        probed.unwrap_or_else(|_| self.status_probe()())
     }
 
     /// The placement that it serves.
@@ -416,8 +419,8 @@ impl Node {
 
     /// A way to ask for the status without holding the node.
     pub fn status_probe(&self) -> impl Fn() -> NodeStatus + Clone + Send + Sync + 'static + use<> {
-        let engine = Arc::clone(&self.engine);
-        move || status::of(&engine)
+        let (engine, jobs) = (Arc::clone(&self.engine), Arc::clone(&self.jobs.board));
+        move || status::of(&engine, jobs.all())
     }
 
     /// Stops background work, then consensus; logs are flushed by then. All gRPC servers must have ended before: whoever
@@ -427,12 +430,10 @@ impl Node {
     }
 
     async fn close(self, time_max: Duration) -> Result<(), String> {
-        self.stop.cancel();
-        for task in self.tasks {
-            if tokio::time::timeout(time_max, task).await.is_err() {
-                return Err("a background task did not stop".to_owned());
-            }
+        if !self.jobs.stop(time_max).await {
+            return Err("a background task did not stop".to_owned());
         }
+        self.site.close();
         drop(self.site);
         self.engine.embedder.shutdown();
         self.streams.stop_because(Reason::Asked);
@@ -461,13 +462,4 @@ impl Node {
             }
         }
     }
-}
-
-/// Starts a task that [`Node`] owns: it is stopped and waited for in [`Node::shutdown`].
-#[expect(
-    clippy::disallowed_methods,
-    reason = "the node keeps the handle, and ends the task before itself (I-41)"
-)]
-fn owned(task: impl Future<Output = ()> + Send + 'static) -> JoinHandle<()> {
-    tokio::spawn(task)
 }

@@ -16,6 +16,7 @@ use waggle_recall::index::Filter;
 
 use crate::call::Call;
 use crate::engine::Engine;
+pub(crate) use crate::engine::embed::passages::meaning_of;
 use crate::error::CallError;
 
 /// Below it two memories are not even possible duplicates.
@@ -129,17 +130,6 @@ pub(crate) fn drafted(
         rules_version: RULES_VERSION,
         vector,
         similar: None,
-    }
-}
-
-/// The text that stands for a memory's meaning.
-pub(crate) fn meaning_of(label: &str, content: &str) -> String {
-    // A label that only repeats the beginning of the content adds tokens and no meaning.
-    let begins_alike = content.to_lowercase().starts_with(&label.to_lowercase());
-    if label.is_empty() || begins_alike {
-        content.to_owned()
-    } else {
-        format!("{label}: {content}")
     }
 }
 

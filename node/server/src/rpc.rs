@@ -1,5 +1,7 @@
 //! The gRPC services: one file a call. They read the message, do the work, write the answer.
 
+mod approvals;
+mod audit;
 mod backup;
 mod canonicalize;
 mod clear;
@@ -9,6 +11,7 @@ mod decompose;
 mod delete;
 mod diff;
 mod duplicates;
+mod erasure;
 mod feed;
 mod handles;
 mod handoff;
@@ -23,6 +26,7 @@ mod placement;
 mod prepare_write;
 mod prime;
 mod query;
+mod quotas;
 mod related;
 mod replay;
 mod resolve;
@@ -64,13 +68,16 @@ use waggle_proto::wire::{
 };
 
 use crate::engine::Engine;
+pub(crate) use approvals::ApprovalCalls;
+pub(crate) use audit::AuditCalls;
 pub(crate) use backup::BackupCalls;
 pub(crate) use cluster::ClusterCalls;
+pub(crate) use erasure::ErasureCalls;
 pub(crate) use meta::MetaCalls;
+pub(crate) use quotas::QuotaCalls;
 pub(crate) use tenant_count::TenantCount;
 pub(crate) use topics::TopicCache;
 pub(crate) use transfer::TransferCalls;
-pub(crate) use transfer::files::KeptFiles;
 
 /// MemoryService.
 #[derive(Clone)]
@@ -87,24 +94,25 @@ pub(crate) struct HistoryCalls {
 /// InsightService.
 #[derive(Clone)]
 pub(crate) struct InsightCalls {
+    pub(crate) topics: Arc<TopicCache>,
     pub(crate) engine: Arc<Engine>,
 }
 
 macro_rules! calls {
-    ($service:ident for $calls:ident: $($name:ident($request:ty) -> $reply:ty = $module:ident;)*) => {
+    ($service:ident for $calls:ident: $($name:ident($request:ty) -> $reply:ty = $module:ident $(with $state:ident)?;)*) => {
         #[tonic::async_trait]
         impl $service for $calls {
             $(
                 async fn $name(&self, request: Request<$request>) -> Result<Response<$reply>, Status> {
                     let started = self.engine.clock.monotonic();
                     let shard = request.get_ref().context.as_ref().map(|context| ShardId(context.shard));
-                    let (request, masked) = crate::redaction::apply(&self.engine, request.into_inner()).await?;
-                    let result = crate::error::caught(stringify!($name), $module::handle(&self.engine, request)).await;
+                    let (request, masked) = crate::guards::redaction::apply(&self.engine, request.into_inner()).await?;
+                    let result = crate::error::caught(stringify!($name), $module::handle(&self.engine, $(&self.$state,)? request)).await;
                     let spent = self.engine.clock.monotonic().saturating_sub(started);
                     metrics::histogram!("waggle_node_call_duration_seconds", "call" => stringify!($name))
                         .record(spent.as_secs_f64());
                     let mut response = Response::new(result?);
-                    crate::redaction::report(response.get_mut(), masked);
+                    crate::guards::redaction::report(response.get_mut(), masked);
                     if let Some(handle) = shard.and_then(|shard| self.engine.shards.get(shard)) {
                         rests_on::put(response.metadata_mut(), handle.answered_index());
                     }
@@ -135,7 +143,7 @@ calls! {
 calls! {
     InsightService for InsightCalls:
     decompose(DecomposeRequest) -> DecomposeReply = decompose;
-    topics(TopicsRequest) -> TopicsReply = topics;
+    topics(TopicsRequest) -> TopicsReply = topics with topics;
     duplicates(DuplicatesRequest) -> DuplicatesReply = duplicates;
     replay(ReplayRequest) -> ReplayReply = replay;
 }

@@ -24,12 +24,12 @@ use waggle_recall::encoder::DIMENSIONS;
 use waggle_shard::{Config, Member, Origin, Ports, Proposal, ReplicaConfig, ShardHandle, Shards};
 use waggle_store::{Database, RaftStore};
 
-use crate::cluster::{GrpcWire, Hosted, HostedReplica, Incoming, Keeper, Known, MoveBoard, Peers, origin_if_empty};
-use crate::embed::Embedder;
+use crate::cluster::{GrpcWire, Hosted, HostedReplica, Incoming, Keeper, Known, Peers, origin_if_empty};
+use crate::engine::embed::Embedder;
+use crate::engine::indexing::IndexObserver;
+use crate::engine::move_board::MoveBoard;
 use crate::engine::{Engine, EngineOptions};
-use crate::indexing::IndexObserver;
 use crate::node::{ClusterOrigin, NodeOptions, StartError};
-use crate::rpc::{TenantCount, TopicCache};
 
 /// Exports at once.
 const EXPORTS_MAX: usize = waggle_config::limits::TRANSFERS_MAX;
@@ -74,11 +74,11 @@ pub(crate) async fn start(options: NodeOptions, clock: Arc<dyn Clock>) -> Result
     let streams = Tasks::new();
 
     let storage = RaftStore::start(Arc::clone(&database), Box::new(end_process))?;
-    let qdrant = Arc::new(crate::qdrant::Qdrant::default());
+    let qdrant = Arc::new(crate::engine::qdrant::Qdrant::default());
     let ports = Ports {
         storage: Arc::clone(&storage),
         wire: Arc::new(GrpcWire::new(Arc::clone(&peers), streams.clone())) as _,
-        observer: Arc::new(crate::qdrant::Observer {
+        observer: Arc::new(crate::engine::qdrant::Observer {
             qdrant: Arc::clone(&qdrant),
             next: Arc::clone(&observer) as _,
         }) as _,
@@ -119,8 +119,6 @@ pub(crate) async fn start(options: NodeOptions, clock: Arc<dyn Clock>) -> Result
         clock,
         tuning: tuning(&engine_options),
         reranker: Default::default(),
-        topics: TopicCache::new(),
-        tenants: TenantCount::default(),
         options: engine_options,
         reads,
         long_texts: Semaphore::new(processors),
@@ -135,8 +133,7 @@ pub(crate) async fn start(options: NodeOptions, clock: Arc<dyn Clock>) -> Result
         formats: options.formats,
         activated: Mutex::default(),
         caught_up_terms: Mutex::default(),
-        erasure: Default::default(),
-        rates: Default::default(),
+        compressing: Default::default(),
         outgrown: CancellationToken::new(),
     });
     let keeper = Keeper {

@@ -10,7 +10,8 @@ use waggle_proto::wire;
 use waggle_shard::{Follower, Role, ShardHandle};
 
 use crate::engine::Engine;
-use crate::fitness::LOG_WRITE_MAX;
+use crate::engine::fitness::LOG_WRITE_MAX;
+use crate::jobs::JobStatus;
 
 /// A member that acknowledged nothing for so long is missing.
 const SILENT_MAX: Duration = Duration::from_secs(5);
@@ -164,6 +165,8 @@ pub struct NodeStatus {
     pub formats: FormatRange,
     /// The cluster has taken it away for good.
     pub is_gone: bool,
+    /// Its background jobs.
+    pub jobs: Vec<JobStatus>,
 }
 
 impl NodeStatus {
@@ -185,6 +188,13 @@ impl NodeStatus {
                 return Some(format!("{} is catching up here", shard.shard));
             }
             (!missing.is_empty()).then(|| format!("{} lacks {}", shard.shard, shard.nodes(&missing).join(", ")))
+        });
+        let failing = self.jobs.iter().filter(|job| job.is_failing()).map(|job| {
+            let cause = job.last_error.as_deref().unwrap_or_default();
+            format!(
+                "{} has failed {} times in a row: {cause}",
+                job.name, job.consecutive_failures
+            )
         });
         vec![
             Check {
@@ -237,6 +247,7 @@ impl NodeStatus {
                     )
                 },
             },
+            listed("jobs", "no background job is failing", failing),
         ]
     }
 
@@ -299,7 +310,7 @@ fn listed(name: &'static str, all_well: &str, wrong: impl Iterator<Item = String
 }
 
 /// Looks at everything once. Blocks on a system call for the disk.
-pub(crate) fn of(engine: &Engine) -> NodeStatus {
+pub(crate) fn of(engine: &Engine, jobs: Vec<JobStatus>) -> NodeStatus {
     let shards = engine
         .shards
         .handles()
@@ -349,6 +360,7 @@ pub(crate) fn of(engine: &Engine) -> NodeStatus {
         format: engine.placement.load().format,
         formats: engine.formats,
         is_gone: is_gone(engine),
+        jobs,
     }
 }
 
@@ -373,7 +385,7 @@ fn is_gone(engine: &Engine) -> bool {
 
 pub(crate) fn set_gauges(engine: &Engine) {
     let gauge = |value: u64| value as f64;
-    let status = of(engine);
+    let status = of(engine, Vec::new());
     metrics::gauge!("waggle_storage_available_bytes").set(gauge(status.disk_free_bytes));
     metrics::gauge!("waggle_storage_capacity_bytes").set(gauge(status.disk_total_bytes));
     metrics::gauge!("waggle_storage_read_only").set(f64::from(u8::from(status.read_only)));

@@ -10,6 +10,10 @@ const COUNTERS: &[(&str, &str)] = &[
         "Texts that the encoder failed to embed, by reason.",
     ),
     (
+        "waggle_job_failures_total",
+        "Failed rounds of a background job, by name.",
+    ),
+    (
         "waggle_qdrant_fallbacks_total",
         "Recalls that could not use Qdrant although the tenant enables it.",
     ),
@@ -42,6 +46,14 @@ const GAUGES: &[(&str, &str)] = &[
     ("waggle_embedding_awaited", "Stored texts that have no embedding yet."),
     ("waggle_embedding_queue_length", "Texts queued for the encoder."),
     ("waggle_index_tenants", "Tenants with a loaded recall index."),
+    (
+        "waggle_job_consecutive_failures",
+        "Failed rounds of a background job since its last success.",
+    ),
+    (
+        "waggle_job_last_success_timestamp_seconds",
+        "When a background job last did all that was due.",
+    ),
     ("waggle_raft_applied_index", "Last log index applied by this replica."),
     (
         "waggle_raft_commit_index",

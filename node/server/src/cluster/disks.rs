@@ -1,67 +1,34 @@
 //! How the other nodes are: whether they answer, have room on their disks, and agree about the time. A leader that looks at its own
 //! disk only would fill those of its followers, and then not even a deletion could be committed.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::time::Instant;
-use tokio_util::sync::CancellationToken;
-use waggle_memory::meta::{NodeId, NodeState, Replica, ReplicaState};
-use waggle_memory::placement::Health;
+use waggle_memory::meta::NodeState;
 use waggle_proto::wire;
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
 
 use crate::engine::Engine;
+use crate::engine::disks::Disks;
+use crate::jobs::{Job, Round};
 
 /// How often other nodes are asked whether their disks have room.
 const DISKS_EVERY: Duration = Duration::from_secs(2);
 /// Clocks may differ by this much: an answer takes a moment, and no service for the time is that bad.
 const CLOCK_OFF_MS: i64 = 60_000;
-/// After this nobody copies a shard to a node that does not answer. A restart is shorter.
-const LOST_AFTER: Duration = Duration::from_secs(120);
-
-/// Other nodes that cannot take much more.
-#[derive(Default)]
-pub(crate) struct Disks {
-    /// Their disks have reached the reserve.
-    pub(crate) full: BTreeSet<NodeId>,
-    /// They have room for entries, and had none for a whole shard.
-    pub(crate) small: BTreeSet<NodeId>,
-    /// They do not answer, and since when. Alone that says nothing of room, but whoever is full is needed then.
-    pub(crate) silent: BTreeMap<NodeId, Instant>,
-}
-
-impl Disks {
-    /// Whether a shard can take more: enough of its voters answer and have room. `own` is this node, if its disk has reached its
-    /// reserve, too.
-    pub(crate) fn have_room_for(&self, replicas: &[Replica], own: Option<NodeId>) -> bool {
-        if self.full.is_empty() && own.is_none() {
-            return true;
-        }
-        let without = self.full.iter().chain(self.silent.keys()).copied().chain(own).collect();
-        !lacks_majority(replicas, &without)
-    }
-
-    /// Whether another node could take a replica.
-    pub(crate) fn health(&self, node: NodeId) -> Health {
-        match self.silent.get(&node) {
-            Some(since) if since.elapsed() > LOST_AFTER => Health::Lost,
-            Some(_) => Health::Silent,
-            None if self.small.contains(&node) => Health::Small,
-            None if self.full.contains(&node) => Health::Full,
-            None => Health::Able,
-        }
-    }
-}
 
 /// Hears how the disks of the other nodes are.
-pub(super) async fn watch(engine: &Engine, stop: &CancellationToken) {
-    loop {
-        tokio::select! {
-            () = stop.cancelled() => return,
-            () = tokio::time::sleep(DISKS_EVERY) => {}
-        }
+pub(crate) struct NodeProbes(pub(crate) Arc<Engine>);
+
+impl Job for NodeProbes {
+    const NAME: &str = "node_probes";
+    const INTERVAL: Duration = DISKS_EVERY;
+    const WAITS_AT_START: bool = true;
+
+    async fn run(&mut self, _: &mut Round) {
+        let engine = &*self.0;
         let placement = engine.placement.load().clone();
         let others = placement
             .nodes
@@ -76,10 +43,7 @@ pub(super) async fn watch(engine: &Engine, stop: &CancellationToken) {
             };
             (node.id, status.await)
         });
-        let heard = tokio::select! {
-            () = stop.cancelled() => return,
-            heard = futures::future::join_all(asked) => heard,
-        };
+        let heard = futures::future::join_all(asked).await;
         let those = |is_one: fn(&wire::NodeStatusReply) -> bool| {
             let told = heard.iter().filter(|(_, status)| status.as_ref().is_some_and(is_one));
             told.map(|(node, _)| *node).collect()
@@ -124,17 +88,12 @@ fn clock_ahead(mut ahead_of: Vec<i64>) -> i64 {
     }
 }
 
-/// Whether the voters without these nodes are no majority.
-fn lacks_majority(replicas: &[Replica], without: &BTreeSet<NodeId>) -> bool {
-    let voters = replicas.iter().filter(|replica| replica.state == ReplicaState::Voting);
-    let (all, left) = voters.fold((0, 0), |(all, left), voter| {
-        (all + 1, left + usize::from(!without.contains(&voter.node)))
-    });
-    all > 0 && 2 * left <= all
-}
-
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
+    use waggle_memory::meta::{NodeId, Replica, ReplicaState};
+
     use super::*;
 
     #[test]

@@ -11,7 +11,7 @@ use waggle_proto::introduction::Introduction;
 use waggle_proto::wire;
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
 
-use super::peers::{Dial, Peers, cluster_client, elsewhere};
+use crate::engine::peers::{Dial, Peers, cluster_client, elsewhere};
 
 /// Longest wait for one answer.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(5);

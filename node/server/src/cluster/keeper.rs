@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::sync::watch::Receiver;
 use tokio::time::Instant;
 use tokio_stream::StreamExt as _;
-use tokio_util::sync::CancellationToken;
 use tonic::Status;
 use waggle_memory::meta::{NodeId, NodeState, Placement, ShardId};
 use waggle_memory::placement::{self, growth};
@@ -20,10 +20,11 @@ use waggle_shard::{Member, Origin, Ports, Position, ReplicaConfig};
 use waggle_store::RaftStore;
 
 use super::change::change_placement;
-use super::{Hosted, Incoming, disks, leading};
+use super::{Hosted, Incoming, leading};
 use crate::engine::Engine;
+use crate::engine::fitness;
 use crate::error::CallError;
-use crate::fitness;
+use crate::jobs::{Job, Jobs, Round};
 
 /// Longest pause between two rounds; a new placement begins one at once.
 const ROUND_EVERY: Duration = Duration::from_millis(200);
@@ -69,99 +70,117 @@ pub(crate) fn origin_if_empty(placement: &Placement, shard: ShardId, replica: u6
     }
 }
 
-/// Runs until `stop`.
-pub(crate) async fn keep(keeper: Arc<Keeper>, stop: CancellationToken) {
-    let learning = learn(Arc::clone(&keeper), stop.clone());
-    let following = follow(Arc::clone(&keeper), stop.clone());
-    let hosting = rounds(&keeper, &stop, Keeper::host);
-    let leading = rounds(&keeper, &stop, Keeper::lead);
-    let disks = disks::watch(&keeper.engine, &stop);
-    tokio::join!(learning, following, hosting, leading, disks);
+impl Keeper {
+    pub(crate) fn start_jobs(self, jobs: &Jobs) {
+        let keeper = Arc::new(self);
+        let changed = || keeper.engine.placement.watch();
+        jobs.start(LocalPlacement {
+            keeper: Arc::clone(&keeper),
+            applied: None,
+        });
+        jobs.start(RemotePlacement {
+            keeper: Arc::clone(&keeper),
+            turn: 0,
+        });
+        jobs.start(Replicas(Arc::clone(&keeper), changed()));
+        jobs.start(Leadership(Arc::clone(&keeper), changed()));
+    }
 }
 
-async fn rounds<'a, F>(keeper: &'a Arc<Keeper>, stop: &CancellationToken, round: impl Fn(&'a Arc<Keeper>) -> F)
-where
-    F: Future<Output = ()> + 'a,
-{
-    let mut changed = keeper.engine.placement.watch();
-    loop {
-        tokio::select! {
-            () = stop.cancelled() => return,
-            () = round(keeper) => {}
-        }
-        tokio::select! {
-            () = stop.cancelled() => return,
-            _ = changed.changed() => {}
-            () = tokio::time::sleep(ROUND_EVERY) => {}
-        }
+/// Starts and removes this node's replicas.
+struct Replicas(Arc<Keeper>, Receiver<u64>);
+
+impl Job for Replicas {
+    const NAME: &str = "replicas";
+    const INTERVAL: Duration = ROUND_EVERY;
+
+    async fn run(&mut self, _: &mut Round) {
+        self.0.host().await;
+    }
+
+    async fn woken(&mut self) {
+        let _ = self.1.changed().await;
+    }
+}
+
+/// Does the work of a leader.
+struct Leadership(Arc<Keeper>, Receiver<u64>);
+
+impl Job for Leadership {
+    const NAME: &str = "leadership";
+    const INTERVAL: Duration = ROUND_EVERY;
+
+    async fn run(&mut self, _: &mut Round) {
+        self.0.lead().await;
+    }
+
+    async fn woken(&mut self) {
+        let _ = self.1.changed().await;
     }
 }
 
 /// Takes placements from our own replica of the meta shard.
-async fn learn(keeper: Arc<Keeper>, stop: CancellationToken) {
-    let mut applied = None;
-    loop {
-        tokio::select! {
-            () = stop.cancelled() => return,
-            () = tokio::time::sleep(LOOK_EVERY) => {}
-        }
-        let Some(meta) = keeper.engine.shards.get(ShardId::META) else {
-            continue;
+struct LocalPlacement {
+    keeper: Arc<Keeper>,
+    applied: Option<u64>,
+}
+
+impl Job for LocalPlacement {
+    const NAME: &str = "local_placement";
+    const INTERVAL: Duration = LOOK_EVERY;
+
+    async fn run(&mut self, round: &mut Round) {
+        let engine = &self.keeper.engine;
+        let Some(meta) = engine.shards.get(ShardId::META) else {
+            return;
         };
         let now = meta.status().applied_index;
-        if now == applied {
-            continue;
+        if now == self.applied {
+            return;
         }
-        applied = now;
-        let learned = keeper
-            .engine
-            .blocking(|engine| {
-                let stored = engine.database.read(ShardId::META, typed::placement);
-                if let Ok(Some(placement)) = stored {
-                    engine.learn(&placement);
-                }
-                Ok(())
-            })
-            .await;
-        if learned.is_err() {
-            applied = None;
-        }
+        let learned = engine.blocking(|engine| {
+            if let Ok(Some(placement)) = engine.database.read(ShardId::META, typed::placement) {
+                engine.learn(&placement);
+            }
+            Ok(())
+        });
+        self.applied = round.check(learned.await).and(now);
     }
 }
 
 /// Takes placements from other nodes, from each in turn. A node with a replica of the meta shard does it too: one that was
 /// removed from that shard may never hear so from the shard, and would trust its old rows for ever.
-async fn follow(keeper: Arc<Keeper>, stop: CancellationToken) {
-    let mut turn = 0_usize;
-    loop {
-        tokio::select! {
-            () = stop.cancelled() => return,
-            () = tokio::time::sleep(ROUND_EVERY) => {}
-        }
-        let placement = keeper.engine.placement.load().clone();
+struct RemotePlacement {
+    keeper: Arc<Keeper>,
+    turn: usize,
+}
+
+impl Job for RemotePlacement {
+    const NAME: &str = "remote_placement";
+    const INTERVAL: Duration = ROUND_EVERY;
+    const WAITS_AT_START: bool = true;
+
+    async fn run(&mut self, _: &mut Round) {
+        let engine = &self.keeper.engine;
+        let placement = engine.placement.load().clone();
         let mut others: Vec<NodeId> = placement
             .nodes
             .iter()
-            .filter(|node| node.id != keeper.engine.node && node.state != NodeState::Gone)
+            .filter(|node| node.id != engine.node && node.state != NodeState::Gone)
             .map(|node| node.id)
             .collect();
-        let silent = keeper.engine.silent_nodes();
+        let silent = engine.silent_nodes();
         if others.iter().any(|node| !silent.contains(node)) {
             others.retain(|node| !silent.contains(node));
         }
-        let Some(node) = others.get(turn.checked_rem(others.len()).unwrap_or(0)).copied() else {
-            continue;
+        let Some(node) = others.get(self.turn.checked_rem(others.len()).unwrap_or(0)).copied() else {
+            return;
         };
-        turn = turn.wrapping_add(1);
+        self.turn = self.turn.wrapping_add(1);
         let fallback = placement.node(node).map_or("", |info| info.address.as_str());
-        let Ok(channel) = keeper.engine.peers.channel(node, fallback) else {
-            continue;
-        };
-        tokio::select! {
-            () = stop.cancelled() => return,
-            ended = watch(&keeper, channel, placement.version) => {
-                tracing::debug!(%node, %ended, "lost the placement stream from this node");
-            }
+        if let Ok(channel) = engine.peers.channel(node, fallback) {
+            let ended = watch(&self.keeper, channel, placement.version).await;
+            tracing::debug!(%node, %ended, "lost the placement stream from this node");
         }
     }
 }

@@ -16,7 +16,7 @@ use waggle_shard::{Follower, Member, Role, ShardHandle, Status};
 
 use super::heir::{READY_TIME_MAX, hand_over};
 use crate::engine::Engine;
-use crate::fitness;
+use crate::engine::fitness;
 
 /// Shards that are looked after at the same time.
 const AT_ONCE: usize = 16;

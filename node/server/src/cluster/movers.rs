@@ -4,7 +4,6 @@
 //! Copy; then, within [`FREEZE_MAX`]: freeze the source, take in the rest, prove that both have the same rows, seal the
 //! target, fence the source, change the owner. After that only forward; before it, whatever goes wrong ends in an abort.
 
-mod board;
 mod proof;
 
 use std::collections::BTreeSet;
@@ -14,8 +13,8 @@ use std::time::Duration;
 use futures::StreamExt as _;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
+use tokio::sync::watch::Receiver;
 use tokio::time::Instant;
-use tokio_util::sync::CancellationToken;
 use tonic::Status;
 use waggle_memory::meta::{Placement, ShardId};
 use waggle_memory::moving::{Gate, MoveId, Phase};
@@ -30,7 +29,7 @@ use super::change::change_placement_here;
 use super::moving::{at_leader, is_refusal, prove_here, pull_here, step_here};
 use crate::engine::Engine;
 use crate::error::CallError;
-pub(crate) use board::MoveBoard;
+use crate::jobs::{Job, Round, Scope};
 use proof::{check_stamps, evidence};
 
 /// Pause between two rounds.
@@ -54,32 +53,41 @@ const GRACE_MORE: Duration = Duration::from_secs(5);
 /// Tries when somebody else changes the placement at the same time.
 const TRIES_MAX: usize = 16;
 
-/// Runs until `stop`.
-pub(crate) async fn drive_moves(engine: Arc<Engine>, stop: CancellationToken) {
-    let mut changed = engine.placement.watch();
-    // Each move by itself: one that waits for a shard without a leader must not keep the writes of another one waiting.
-    let mut driven: FuturesUnordered<BoxFuture<'static, MoveId>> = FuturesUnordered::new();
-    let mut busy: BTreeSet<MoveId> = BTreeSet::new();
-    loop {
-        tokio::select! {
-            () = stop.cancelled() => return,
-            _ = changed.changed() => {}
-            () = tokio::time::sleep(ROUND_EVERY) => {}
-            Some(id) = driven.next(), if !driven.is_empty() => { busy.remove(&id); }
+pub(crate) struct Moves {
+    engine: Arc<Engine>,
+    changed: Receiver<u64>,
+    /// Each move by itself: one that waits for a shard without a leader must not keep the writes of another one waiting.
+    driven: FuturesUnordered<BoxFuture<'static, MoveId>>,
+    busy: BTreeSet<MoveId>,
+}
+
+impl Moves {
+    pub(crate) fn new(engine: Arc<Engine>) -> Self {
+        Self {
+            changed: engine.placement.watch(),
+            engine,
+            driven: FuturesUnordered::new(),
+            busy: BTreeSet::new(),
         }
-        let placement = engine.placement.load().clone();
-        if !engine.shards.get(ShardId::META).is_some_and(|meta| meta.leads()) {
-            driven.clear();
-            busy.clear();
-            engine.moves.clear();
-            continue;
+    }
+}
+
+impl Job for Moves {
+    const NAME: &str = "moves";
+    const SCOPE: Scope = Scope::MetaLeader;
+    const INTERVAL: Duration = ROUND_EVERY;
+
+    async fn run(&mut self, round: &mut Round) {
+        if round.shards.is_empty() {
+            return self.reset();
         }
-        engine.moves.keep(&placement.moves);
+        let placement = self.engine.placement.load().clone();
+        self.engine.moves.keep(&placement.moves);
         for known in placement.moves.iter().filter(|known| !known.state.is_over()) {
             // The placement allows only so many at a time.
-            if busy.insert(known.id) {
-                let (engine, known) = (Arc::clone(&engine), known.clone());
-                driven.push(Box::pin(async move {
+            if self.busy.insert(known.id) {
+                let (engine, known) = (Arc::clone(&self.engine), known.clone());
+                self.driven.push(Box::pin(async move {
                     drive(&engine, &known).await;
                     // While shards are added, hundreds of moves wait to drop their source's rows.
                     let only_waits = engine.moves.seen(known.id).activated;
@@ -88,6 +96,19 @@ pub(crate) async fn drive_moves(engine: Arc<Engine>, stop: CancellationToken) {
                 }));
             }
         }
+    }
+
+    async fn woken(&mut self) {
+        tokio::select! {
+            _ = self.changed.changed() => {}
+            Some(id) = self.driven.next() => { self.busy.remove(&id); }
+        }
+    }
+
+    fn reset(&mut self) {
+        self.driven.clear();
+        self.busy.clear();
+        self.engine.moves.clear();
     }
 }
 

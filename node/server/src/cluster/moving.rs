@@ -26,8 +26,8 @@ use waggle_proto::wire::{
 use waggle_shard::Proposal;
 use waggle_store::{Fault, ShardView};
 
-use super::peers::{ClusterClient, elsewhere};
 use crate::engine::Engine;
+use crate::engine::peers::{ClusterClient, elsewhere};
 use crate::error::CallError;
 
 /// Bytes of rows in one chunk: one entry of the log.

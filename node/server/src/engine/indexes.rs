@@ -11,8 +11,8 @@ use waggle_recall::cache::{Handle, Home};
 use waggle_recall::index::TenantIndex;
 
 use super::Engine;
+use crate::engine::indexing::RowSource;
 use crate::error::CallError;
-use crate::indexing::RowSource;
 
 /// How often it is looked whether an index that somebody loads is there.
 const WARM_POLL: Duration = Duration::from_millis(10);
@@ -108,7 +108,8 @@ impl Engine {
             tenant: tenant.clone(),
         };
         let loaded = if self.qdrant.is_configured() {
-            self.indexes.load_as(&home, &source, crate::qdrant::adopt(self, &home)?)
+            self.indexes
+                .load_as(&home, &source, crate::engine::qdrant::adopt(self, &home)?)
         } else {
             self.indexes.load(&home, &source)
         };

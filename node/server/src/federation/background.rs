@@ -1,117 +1,128 @@
-//! The loops that make a node do what the registry and the policies say.
+//! The jobs that make a node do what the registry and the policies say.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::sleep;
-use tokio_util::sync::CancellationToken;
 use waggle_federation::telemetry;
 use waggle_memory::format::FormatVersion;
+use waggle_memory::id::TenantId;
 use waggle_memory::meta::ShardId;
 use waggle_proto::wire::federation::call::Kind;
 use waggle_proto::wire::site::Peer;
 
+use super::policy::ClusterPolicy;
 use super::registry::encode_policy;
+use super::verification::Verification;
 use super::{Site, call};
+use crate::jobs::{Job, Jobs, Round};
 
 const ROUND_EVERY: Duration = Duration::from_millis(100);
 /// How often a node without a meta replica asks for the directory.
 const FETCH_EVERY: Duration = Duration::from_secs(1);
-const GAUGES_EVERY: Duration = Duration::from_secs(5);
 
 impl Site {
-    pub(crate) async fn run(self: Arc<Self>, stop: CancellationToken) {
-        let loops = async {
-            tokio::join!(
-                self.keep_connections(),
-                self.install_policies(),
-                self.keep_cluster_policy(),
-                self.set_gauges(),
-                self.verify_on_schedule()
-            )
-        };
-        stop.run_until_cancelled(Box::pin(loops)).await;
+    pub(crate) fn start_jobs(self: &Arc<Self>, jobs: &Jobs) {
+        let site = || Arc::clone(self);
+        jobs.start(Connections {
+            site: site(),
+            loaded_at: None,
+            cannot_listen: false,
+        });
+        jobs.start(TenantPolicies(site(), BTreeMap::new()));
+        jobs.start(ClusterPolicy(site(), BTreeMap::new()));
+        jobs.start(PeerGauges(site(), BTreeSet::new()));
+        jobs.start(Verification::new(site()));
+    }
+
+    pub(crate) fn close(&self) {
         self.network.close();
     }
+}
 
-    async fn keep_connections(&self) {
-        let (mut loaded_at, mut cannot_listen) = (None, false);
-        loop {
-            let applied = self
-                .engine
-                .shards
-                .get(ShardId::META)
-                .and_then(|meta| meta.status().applied_index);
-            let is_active = self.engine.placement.load().may_use(FormatVersion::SECOND);
-            if is_active && (applied.is_none() || applied != loaded_at) && self.refresh().await.is_ok() {
-                loaded_at = applied;
+struct Connections {
+    site: Arc<Site>,
+    /// The meta shard's applied index when the directory was last loaded.
+    loaded_at: Option<u64>,
+    cannot_listen: bool,
+}
+
+impl Job for Connections {
+    const NAME: &str = "peer_connections";
+    const INTERVAL: Duration = ROUND_EVERY;
+
+    async fn run(&mut self, round: &mut Round) {
+        let site = &self.site;
+        let meta = site.engine.shards.get(ShardId::META);
+        let applied = meta.and_then(|meta| meta.status().applied_index);
+        let is_active = site.engine.placement.load().may_use(FormatVersion::SECOND);
+        if is_active && (applied.is_none() || applied != self.loaded_at) && site.refresh().await.is_ok() {
+            self.loaded_at = applied;
+        }
+        // No port is opened before an operator invites a peer.
+        let directory = site.directory();
+        if site.listen.get().is_some()
+            && directory.sites.peers.iter().any(|peer| !peer.invitation.is_empty())
+            && let Err(error) = site.listen()
+            && !std::mem::replace(&mut self.cannot_listen, true)
+        {
+            tracing::error!(%error, "peers cannot reach this node; retrying");
+        }
+        site.network.dial_peers();
+        round.next_in = applied.is_none().then_some(FETCH_EVERY);
+    }
+}
+
+/// The meta leader installs each policy in its data shard and drives the scan that it needs. Holds the installed versions.
+struct TenantPolicies(Arc<Site>, BTreeMap<TenantId, u64>);
+
+impl Job for TenantPolicies {
+    const NAME: &str = "tenant_policies";
+    const INTERVAL: Duration = ROUND_EVERY;
+    /// The other tenants wait as long as the one that failed.
+    const BACKOFF_MAX: Duration = FETCH_EVERY;
+
+    async fn run(&mut self, round: &mut Round) {
+        let Self(site, installed) = self;
+        for (tenant, policy) in &site.directory().policies {
+            if installed.get(tenant) == Some(&policy.version) || !site.leads(ShardId::META) {
+                continue;
             }
-            // No port is opened before an operator invites a peer.
-            if self.listen.get().is_some()
-                && self
-                    .directory()
-                    .sites
-                    .peers
-                    .iter()
-                    .any(|peer| !peer.invitation.is_empty())
-                && let Err(error) = self.listen()
-                && !std::mem::replace(&mut cannot_listen, true)
+            match site
+                .at_leader(call(tenant, "", Kind::Install(encode_policy(policy))))
+                .await
             {
-                tracing::error!(%error, "peers cannot reach this node; retrying");
-            }
-            self.network.dial_peers();
-            sleep(if applied.is_some() { ROUND_EVERY } else { FETCH_EVERY }).await;
-        }
-    }
-
-    /// The meta leader installs each policy in its data shard and drives the scan that it needs.
-    async fn install_policies(&self) {
-        let mut installed = BTreeMap::new();
-        loop {
-            let mut is_scanning = false;
-            for (tenant, policy) in &self.directory().policies {
-                if installed.get(tenant) == Some(&policy.version) || !self.leads(ShardId::META) {
-                    continue;
-                }
-                match self
-                    .at_leader(call(tenant, "", Kind::Install(encode_policy(policy))))
-                    .await
-                {
-                    Ok(reply) if reply.scanning => is_scanning = true,
-                    Ok(_) => _ = installed.insert(tenant.clone(), policy.version),
-                    Err(error) => {
-                        tracing::warn!(%tenant, %error, "a policy is not installed yet; retrying");
-                        sleep(FETCH_EVERY).await;
-                    }
-                }
-            }
-            if !is_scanning {
-                sleep(ROUND_EVERY).await;
+                Ok(reply) if reply.scanning => round.next_in = Some(Duration::ZERO),
+                Ok(_) => _ = installed.insert(tenant.clone(), policy.version),
+                Err(error) => round.fail(&format!("the policy of {tenant} is not installed yet: {error}")),
             }
         }
     }
+}
 
-    /// The meta leader reports for the whole site. Any other node resets what it reported before.
-    async fn set_gauges(&self) {
-        let mut reported = BTreeSet::new();
-        loop {
-            sleep(GAUGES_EVERY).await;
-            let reports = !self.directory().sites.peers.is_empty() && self.leads(ShardId::META);
-            let peers = if reports {
-                self.overview("").await.peers
-            } else {
-                Vec::new()
-            };
-            peers.iter().for_each(telemetry::set_gauges);
-            let current: BTreeSet<String> = peers.into_iter().map(|peer| peer.name).collect();
-            for name in &reported - &current {
-                telemetry::set_gauges(&Peer {
-                    name,
-                    ..Peer::default()
-                });
-            }
-            reported = current;
+/// The meta leader reports for the whole site. Any other node resets what it reported before.
+struct PeerGauges(Arc<Site>, BTreeSet<String>);
+
+impl Job for PeerGauges {
+    const NAME: &str = "peer_gauges";
+    const INTERVAL: Duration = Duration::from_secs(5);
+
+    async fn run(&mut self, _: &mut Round) {
+        let Self(site, reported) = self;
+        let reports = !site.directory().sites.peers.is_empty() && site.leads(ShardId::META);
+        let peers = if reports {
+            site.overview("").await.peers
+        } else {
+            Vec::new()
+        };
+        peers.iter().for_each(telemetry::set_gauges);
+        let current: BTreeSet<String> = peers.into_iter().map(|peer| peer.name).collect();
+        for name in &*reported - &current {
+            telemetry::set_gauges(&Peer {
+                name,
+                ..Peer::default()
+            });
         }
+        *reported = current;
     }
 }

@@ -1,10 +1,11 @@
 //! `waggle policy`, at the leader of the meta shard, and the way of the cluster's policy to every data shard.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use waggle_config::policy_file::{self, Owner, PolicyFile};
 use waggle_memory::command::Command;
 use waggle_memory::format::FormatVersion;
@@ -22,7 +23,8 @@ use waggle_proto::wire::{PolicyReply, PolicyRequest, SweepReport};
 use super::registry::{decode_policy, encode_policy};
 use super::{Site, call, tenant_of};
 use crate::error::CallError;
-use crate::transcripts::{DUE_COUNT_MAX, count_due, tenants};
+use crate::jobs::sweep::{DUE_COUNT_MAX, count_due, tenants};
+use crate::jobs::{Job, Round};
 
 const LEADER_TIMEOUT: Duration = Duration::from_secs(2);
 /// A shard that is down must not keep an operator from changing a policy.
@@ -39,7 +41,7 @@ impl Site {
             name => Some(self.tenant(name).await?),
         };
         if let Some(tenant) = tenant.as_ref().filter(|_| !request.quotas.is_empty()) {
-            let changes = crate::quotas::Changes::parse(&request.quotas)?;
+            let changes = crate::guards::quotas::Changes::parse(&request.quotas)?;
             self.change_policy(tenant, |policy| changes.apply_to(policy)).await?;
             tracing::info!(by = request.principal.as_str(), %tenant, "changed a quota");
             return Ok(PolicyReply::default());
@@ -206,29 +208,6 @@ impl Site {
         join_all(asked).await
     }
 
-    /// The meta leader installs the cluster's policy in each shard that may lack it.
-    pub(super) async fn keep_cluster_policy(&self) {
-        let mut installed: BTreeMap<ShardId, u64> = BTreeMap::new();
-        loop {
-            sleep(ROUND_EVERY).await;
-            if !self.leads(ShardId::META) {
-                continue;
-            }
-            let Ok(policy) = self.cluster_policy().await else {
-                continue;
-            };
-            let mut behind = self.data_shards();
-            behind.retain(|shard| installed.get(shard).copied().unwrap_or(0) < policy.version);
-            for (shard, reply) in self.ask_shards(behind, "", &policy, false).await {
-                if reply.is_some() {
-                    installed.insert(shard, policy.version);
-                } else {
-                    tracing::warn!(%shard, "the cluster's policy is not installed yet; retrying");
-                }
-            }
-        }
-    }
-
     /// At the leader of a data shard: installs the cluster's policy, or counts what a policy would make due.
     pub(super) async fn shard_policy(&self, tenant: &str, request: ShardPolicy) -> Result<Reply, CallError> {
         let (shard, policy) = (ShardId(request.shard), decode_policy(&request.policy)?);
@@ -278,5 +257,33 @@ impl Site {
             due: Some(due.await?),
             ..Reply::default()
         })
+    }
+}
+
+/// The meta leader installs the cluster's policy in each shard that may lack it. Holds the installed versions.
+pub(super) struct ClusterPolicy(pub(super) Arc<Site>, pub(super) BTreeMap<ShardId, u64>);
+
+impl Job for ClusterPolicy {
+    const NAME: &str = "cluster_policy";
+    const INTERVAL: Duration = ROUND_EVERY;
+    const BACKOFF_MAX: Duration = ROUND_EVERY;
+
+    async fn run(&mut self, round: &mut Round) {
+        let Self(site, installed) = self;
+        if !site.leads(ShardId::META) {
+            return;
+        }
+        let Some(policy) = round.check(site.cluster_policy().await) else {
+            return;
+        };
+        let mut behind = site.data_shards();
+        behind.retain(|shard| installed.get(shard).copied().unwrap_or(0) < policy.version);
+        for (shard, reply) in site.ask_shards(behind, "", &policy, false).await {
+            if reply.is_some() {
+                installed.insert(shard, policy.version);
+            } else {
+                round.fail(&format!("the cluster's policy is not installed in {shard} yet"));
+            }
+        }
     }
 }

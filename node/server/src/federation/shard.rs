@@ -242,7 +242,7 @@ impl Feed<'_> {
                 is_valid_vector,
             }
             .prepare(merge)
-            .map(|batch| batch.map(|batch| crate::redaction::screen(engine, rows, batch)))
+            .map(|batch| batch.map(|batch| crate::guards::redaction::screen(engine, rows, batch)))
         });
         let batch = match prepared.await? {
             Ok(Some(batch)) => batch,

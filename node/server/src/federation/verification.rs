@@ -1,10 +1,12 @@
 //! Compares this site's copy of each peer's records with the peer's on a schedule. It reports and repairs nothing.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::sleep;
 use waggle_federation::telemetry;
+use waggle_memory::federation::Peer;
 use waggle_memory::id::TenantId;
 use waggle_memory::meta::ShardId;
 use waggle_proto::wire::federation::call::Kind;
@@ -12,6 +14,7 @@ use waggle_proto::wire::site::{Verified, Verify};
 
 use super::{Site, call};
 use crate::error::CallError;
+use crate::jobs::{Job, Round};
 
 /// The first run comes early, so that a site which restarts often is verified too.
 const FIRST_AFTER: Duration = Duration::from_secs(600);
@@ -20,58 +23,70 @@ const RECHECK_AFTER: Duration = Duration::from_secs(2);
 /// How often a node that does not lead the meta shard checks whether it does, and withdraws what it reported.
 const IDLE_EVERY: Duration = Duration::from_secs(1);
 
-impl Site {
-    pub(super) async fn verify_on_schedule(&self) {
-        let (mut reported, mut waited) = (BTreeSet::<String>::new(), Duration::ZERO);
-        loop {
-            sleep(IDLE_EVERY).await;
-            let (directory, leads) = (self.directory(), self.leads(ShardId::META));
-            for peer in reported.extract_if(.., |peer| !leads || directory.sites.peer(peer).is_none()) {
-                telemetry::set_differing(&peer, 0);
+pub(super) struct Verification {
+    site: Arc<Site>,
+    reported: BTreeSet<String>,
+    waited: Duration,
+}
+
+impl Verification {
+    pub(super) const fn new(site: Arc<Site>) -> Self {
+        Self {
+            site,
+            reported: BTreeSet::new(),
+            waited: Duration::ZERO,
+        }
+    }
+}
+
+impl Job for Verification {
+    const NAME: &str = "peer_verification";
+    const INTERVAL: Duration = IDLE_EVERY;
+    const WAITS_AT_START: bool = true;
+
+    async fn run(&mut self, _: &mut Round) {
+        let Self { site, reported, waited } = self;
+        let (directory, leads) = (site.directory(), site.leads(ShardId::META));
+        for peer in reported.extract_if(.., |peer| !leads || directory.sites.peer(peer).is_none()) {
+            telemetry::set_differing(&peer, 0);
+        }
+        let Some(&interval) = site
+            .verify_interval
+            .get()
+            .filter(|interval| leads && !interval.is_zero())
+        else {
+            *waited = Duration::ZERO;
+            return;
+        };
+        *waited += IDLE_EVERY;
+        let due_after = if reported.is_empty() {
+            interval.min(FIRST_AFTER)
+        } else {
+            interval
+        };
+        if *waited < due_after {
+            return;
+        }
+        *waited = Duration::ZERO;
+        for Peer { name: peer, .. } in directory.sites.peers.iter().filter(|peer| !peer.paused) {
+            let mut tenants = directory.tenants(peer);
+            tenants.retain(|tenant| directory.receives(tenant, peer));
+            let mut differing = None;
+            for tenant in tenants {
+                match site.count_differing(&tenant, peer).await {
+                    Ok(count) => *differing.get_or_insert(0) += count,
+                    Err(error) => tracing::info!(peer, %tenant, ?error, "skipped a scheduled verification"),
+                }
             }
-            let Some(&interval) = self
-                .verify_interval
-                .get()
-                .filter(|interval| leads && !interval.is_zero())
-            else {
-                waited = Duration::ZERO;
-                continue;
-            };
-            waited += IDLE_EVERY;
-            if waited
-                < if reported.is_empty() {
-                    interval.min(FIRST_AFTER)
-                } else {
-                    interval
-                }
-            {
-                continue;
-            }
-            waited = Duration::ZERO;
-            for peer in directory
-                .sites
-                .peers
-                .iter()
-                .filter(|peer| !peer.paused)
-                .map(|peer| &peer.name)
-            {
-                let mut tenants = directory.tenants(peer);
-                tenants.retain(|tenant| directory.receives(tenant, peer));
-                let mut differing = None;
-                for tenant in tenants {
-                    match self.count_differing(&tenant, peer).await {
-                        Ok(count) => *differing.get_or_insert(0) += count,
-                        Err(error) => tracing::info!(peer, %tenant, ?error, "skipped a scheduled verification"),
-                    }
-                }
-                if let Some(differing) = differing {
-                    telemetry::set_differing(peer, differing);
-                    reported.insert(peer.clone());
-                }
+            if let Some(differing) = differing {
+                telemetry::set_differing(peer, differing);
+                reported.insert(peer.clone());
             }
         }
     }
+}
 
+impl Site {
     async fn count_differing(&self, tenant: &TenantId, peer: &str) -> Result<u64, CallError> {
         let (mut after, mut count) = (Some(0), 0);
         while let Some(from) = after {

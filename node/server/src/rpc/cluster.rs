@@ -36,6 +36,7 @@ pub(crate) struct ClusterCalls {
     pub(crate) site: Arc<Site>,
     pub(crate) engine: Arc<Engine>,
     pub(crate) incoming: Arc<Incoming>,
+    pub(crate) scrubs: Arc<crate::jobs::scrub::Scrubs>,
 }
 
 impl ClusterCalls {
@@ -173,7 +174,7 @@ impl ClusterService for ClusterCalls {
     }
 
     async fn scrub(&self, request: Request<wire::ScrubRequest>) -> Result<Response<wire::ScrubReply>, Status> {
-        Ok(Response::new(self.engine.erasure.scrubs.request(request.into_inner())))
+        Ok(Response::new(self.scrubs.request(request.into_inner())))
     }
 
     type ReplicateStream = Pin<Box<dyn Stream<Item = Result<ReplicaAnswer, Status>> + Send>>;

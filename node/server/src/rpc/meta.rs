@@ -34,6 +34,8 @@ const KEYS_RETRY_AFTER: Duration = Duration::from_millis(500);
 pub(crate) struct MetaCalls {
     pub(crate) site: Arc<Site>,
     pub(crate) engine: Arc<Engine>,
+    pub(crate) tenants: Arc<tenant_count::TenantCount>,
+    pub(crate) jobs: Arc<crate::jobs::Board>,
 }
 
 impl MetaCalls {
@@ -83,14 +85,14 @@ impl MetaCalls {
 
     /// Creations at the same moment may go past the limit by their number.
     async fn check_room_for_a_tenant(&self, term: u64) -> Result<(), CallError> {
-        let count = match self.engine.tenants.in_term(term) {
+        let count = match self.tenants.in_term(term) {
             Some(count) => count,
             None => {
                 // Else a new leader might not see the last ones.
                 self.linearize().await?;
                 let first = smallest_tenant()?;
                 let count = self.read(move |tables| tenant_count::count(tables, first)).await?;
-                self.engine.tenants.counted(term, count);
+                self.tenants.counted(term, count);
                 count
             }
         };
@@ -129,7 +131,7 @@ fn smallest_tenant() -> Result<TenantId, CallError> {
 #[tonic::async_trait]
 impl MetaService for MetaCalls {
     async fn audit(&self, request: Request<wire::AuditRequest>) -> Result<Response<wire::AuditReply>, Status> {
-        let reply = crate::audit::control(&self.engine, request.into_inner()).await?;
+        let reply = super::audit::control(&self.engine, request.into_inner()).await?;
         Ok(Response::new(reply))
     }
 
@@ -269,7 +271,7 @@ impl MetaService for MetaCalls {
         }
         self.propose(request.principal, Command::CreateTenant(tenant)).await?;
         if !existed {
-            self.engine.tenants.add(term);
+            self.tenants.add(term);
         }
         let stored = self.read_few(move |tables| typed::tenant_info(tables, &id)).await?;
         let stored = stored.ok_or_else(|| CallError::halted("read a tenant", &"it is not there after its creation"))?;
@@ -382,8 +384,8 @@ impl MetaService for MetaCalls {
 
     async fn node_status(&self, _: Request<NodeStatusRequest>) -> Result<Response<NodeStatusReply>, Status> {
         // Not in line with reads: a busy node would look like a dead one.
-        let engine = Arc::clone(&self.engine);
-        let status = tokio::task::spawn_blocking(move || crate::status::of(&engine)).await;
+        let (engine, jobs) = (Arc::clone(&self.engine), self.jobs.all());
+        let status = tokio::task::spawn_blocking(move || crate::status::of(&engine, jobs)).await;
         let status = status.map_err(|failed| CallError::halted("look at the node", &failed))?;
         Ok(Response::new(NodeStatusReply {
             node_id: status.node.0,
@@ -398,9 +400,9 @@ impl MetaService for MetaCalls {
             encoder_model: status.encoder_model.clone(),
             index_bytes: u64::try_from(status.index_bytes).unwrap_or(u64::MAX),
             index_tenants: u64::try_from(status.index_tenants).unwrap_or(u64::MAX),
-            unfit_to_lead: crate::fitness::is_unfit_to_lead(&self.engine),
+            unfit_to_lead: crate::engine::fitness::is_unfit_to_lead(&self.engine),
             awaiting_vectors: status.awaiting_vectors,
-            too_small: crate::fitness::is_too_small(&self.engine),
+            too_small: crate::engine::fitness::is_too_small(&self.engine),
             wall_ms: self.engine.clock.wall().0,
         }))
     }

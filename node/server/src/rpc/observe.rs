@@ -14,8 +14,8 @@ use waggle_proto::wire::{self, ObserveReply, ObserveRequest};
 
 use super::views;
 use crate::call::Call;
-use crate::embed::passages;
 use crate::engine::Engine;
+use crate::engine::embed::passages;
 use crate::error::CallError;
 use crate::plan;
 

@@ -22,8 +22,8 @@ use waggle_shard::Proposal;
 
 use crate::cluster::{READY_TIME_MAX, best_of, hand_over};
 use crate::engine::Engine;
+use crate::engine::fitness;
 use crate::error::CallError;
-use crate::fitness;
 
 /// Tries when somebody else changes the placement at the same time.
 const TRIES_MAX: usize = 8;

@@ -7,7 +7,7 @@ use waggle_proto::wire::{PrepareWriteReply, PrepareWriteRequest};
 use crate::call::Call;
 use crate::engine::Engine;
 use crate::error::CallError;
-use crate::redaction::{self, Redactable as _};
+use crate::guards::redaction::{self, Redactable as _};
 
 pub(super) async fn handle(engine: &Arc<Engine>, request: PrepareWriteRequest) -> Result<PrepareWriteReply, CallError> {
     let call = Call::new(engine, request.context)?;

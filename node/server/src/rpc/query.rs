@@ -99,7 +99,7 @@ pub(super) async fn fetch(call: &Call, message: QueryRequest) -> Result<(Request
     };
     let (candidates, fallback) = match partial_index {
         Some(_) => (None, Some(INDEX_WARMING.to_owned())),
-        None => crate::qdrant::candidates(engine, shard, &call.tenant, request.vector.as_ref()).await?,
+        None => crate::engine::qdrant::candidates(engine, shard, &call.tenant, request.vector.as_ref()).await?,
     };
     let fetched = Fetched {
         shard,

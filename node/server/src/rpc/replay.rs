@@ -19,7 +19,7 @@ use waggle_store::Fault;
 use crate::call::Call;
 use crate::engine::Engine;
 use crate::error::CallError;
-use crate::transcripts::{self, CAP_EXCEEDED, DAMAGED};
+use crate::guards::cap::{self, CAP_EXCEEDED, DAMAGED};
 
 /// Memories of one walk.
 const MEMORIES_MAX: usize = 4_096;
@@ -286,7 +286,7 @@ impl Page {
                 return entry;
             }
             entry.error_code = CAP_EXCEEDED.to_owned();
-            entry.error = transcripts::report_bomb(rows.tenant(), &info.namespace, Some(id), cap, info.compressed_size);
+            entry.error = cap::report_bomb(rows.tenant(), &info.namespace, Some(id), cap, info.compressed_size);
             return entry;
         }
         if info.codec == Codec::Zstd {

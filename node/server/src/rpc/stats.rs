@@ -41,7 +41,7 @@ fn counted(engine: &Engine, shard: ShardId, rows: TenantRows<'_>, project: &str)
     let project_key = waggle_memory::scope::name_key(project);
     let in_project = |key: &str| all || key == project_key;
     if rows.permissions().is_some() {
-        state.most_connected = crate::permissions::count_links(rows, in_project, &mut counters);
+        state.most_connected = crate::guards::permissions::count_links(rows, in_project, &mut counters);
     }
     let recent = recently_changed(rows, now, in_project);
     let links_by_kind = Relationship::ALL.iter().flat_map(|relationship| {

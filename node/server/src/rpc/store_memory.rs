@@ -16,8 +16,8 @@ use waggle_proto::wire::{self, PossibleDuplicate, StoreMemoryReply, StoreMemoryR
 
 use super::views;
 use crate::call::Call;
-use crate::embed::passages;
 use crate::engine::Engine;
+use crate::engine::embed::passages;
 use crate::error::CallError;
 use crate::plan::{self, Near};
 

@@ -60,7 +60,11 @@ impl TopicCache {
     }
 }
 
-pub(super) async fn handle(engine: &Arc<Engine>, request: TopicsRequest) -> Result<TopicsReply, CallError> {
+pub(super) async fn handle(
+    engine: &Arc<Engine>,
+    cache: &Arc<TopicCache>,
+    request: TopicsRequest,
+) -> Result<TopicsReply, CallError> {
     let call = Call::new(engine, request.context)?;
     let scope = Scoped::of(&wire::scope_of(request.scope)?);
     let applied_index = call.linearize().await?;
@@ -84,7 +88,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: TopicsRequest) -> Resu
     }
     // The tenant is here and open; a kept answer does not look.
     call.read_few(|_, _| Ok(())).await?;
-    let (shard, tenant) = (call.shard, call.tenant.clone());
+    let (shard, tenant, cache) = (call.shard, call.tenant.clone(), Arc::clone(cache));
     let blocking = engine.blocking(move |engine| {
         // Equal questions wait for one answer instead of each making it. One that rests on rows that could not be read is not kept.
         let scope = asked.scope.clone();
@@ -93,7 +97,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: TopicsRequest) -> Resu
                 Ok(Arc::new(found(rows, &scope, engine.now(rows))))
             })
         };
-        let answer = engine.topics.answers.try_get_with(asked, make);
+        let answer = cache.answers.try_get_with(asked, make);
         let answer = answer.map_err(|error: Arc<CallError>| CallError::clone(&error))?;
         let mut reply = TopicsReply::clone(&answer);
         reply.topics.truncate(shown);

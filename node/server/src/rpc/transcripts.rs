@@ -24,8 +24,9 @@ use super::store_memory::check_text;
 use crate::call::Call;
 use crate::engine::Engine;
 use crate::error::CallError;
+use crate::guards::cap::decode_frame;
+use crate::jobs::sweep::{DUE_COUNT_MAX, command, count_due, sweep};
 use crate::plan;
-use crate::transcripts::{DUE_COUNT_MAX, command, count_due, decode_frame, sweep};
 
 const PUT_TURNS_MAX: usize = 1_000;
 const LIST_MAX: u32 = 1_000;

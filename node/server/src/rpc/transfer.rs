@@ -2,7 +2,6 @@
 
 mod delete_link;
 mod export;
-pub(crate) mod files;
 mod get;
 mod import;
 mod list;
@@ -20,7 +19,7 @@ use waggle_proto::wire::{
 };
 
 use crate::engine::Engine;
-use files::{FileStream, KeptFiles};
+use crate::engine::kept_files::{FileStream, KeptFiles};
 
 /// TransferService.
 #[derive(Clone)]

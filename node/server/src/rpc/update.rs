@@ -16,8 +16,8 @@ use super::store_memory::{
 };
 use super::views;
 use crate::call::Call;
-use crate::embed::passages;
 use crate::engine::Engine;
+use crate::engine::embed::passages;
 use crate::error::CallError;
 use crate::plan;
 

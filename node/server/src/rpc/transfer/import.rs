@@ -20,7 +20,7 @@ use waggle_proto::wire::{self, ImportCount, ImportHead, ImportPart, ImportReply,
 use crate::call::{Call, Written};
 use crate::engine::Engine;
 use crate::error::CallError;
-use crate::redaction;
+use crate::guards::redaction;
 use batch::Batch;
 use records::Reader;
 
@@ -95,7 +95,7 @@ impl Import {
             .ok_or_else(|| CallError::invalid("head", "is missing on the first part"))?;
         let call = Call::new(engine, head.context.clone())?;
         if call.permissions.is_some() {
-            return Err(crate::permissions::needs_unrestricted());
+            return Err(crate::guards::permissions::needs_unrestricted());
         }
         let reader = Reader::new(&head, &call.principal)?;
         Ok(Self {

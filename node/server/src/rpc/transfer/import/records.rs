@@ -24,7 +24,7 @@ use waggle_proto::wire::import_head::Strategy;
 use waggle_proto::wire::{ImportHead, RenamedMemory};
 
 use crate::error::CallError;
-use crate::redaction::project_of;
+use crate::guards::redaction::project_of;
 use crate::rpc::store_memory::namespace_of;
 
 /// Most bytes of one record in a command; a larger memory comes in several.

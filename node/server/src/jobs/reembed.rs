@@ -1,6 +1,6 @@
 //! After a change of the model, the leader of each shard queues every item that lacks a vector of the new one.
 //!
-//! The queue is replicated and `background::late_vectors` works it off. The scan keeps no state of its own: after a
+//! The queue is replicated and the job `late_vectors` works it off. The scan keeps no state of its own: after a
 //! restart or a failover it skips what is done or queued.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -8,7 +8,6 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio_util::sync::CancellationToken;
 use waggle_config::checked::embedding::EmbeddingConfig;
 use waggle_memory::command::{AttachVectors, Command, RequeueVectors};
 use waggle_memory::format::FormatVersion;
@@ -17,13 +16,10 @@ use waggle_memory::meta::ShardId;
 use waggle_memory::tables::Item;
 use waggle_memory::tables::typed::TenantRows;
 
-use crate::engine::{self, Engine};
+use super::{Job, Round, Scope};
+use crate::engine::{Engine, tenants_with};
 use crate::error::CallError;
 
-/// How often leadership and placement are checked.
-const POLL: Duration = Duration::from_secs(1);
-/// Pause after a failed scan.
-const RETRY: Duration = Duration::from_secs(10);
 /// Pause while the new model does not work or the disk is full.
 const BLOCKED_RETRY: Duration = Duration::from_secs(3);
 const PAGE: usize = AttachVectors::ITEMS_MAX;
@@ -51,72 +47,59 @@ struct Progress {
     tenants: BTreeSet<TenantId>,
 }
 
-pub(crate) async fn run(engine: Arc<Engine>, needed: bool, stop: CancellationToken) {
-    if !needed || !engine.embedder.is_available() {
-        return;
+pub(crate) struct Reembed {
+    engine: Arc<Engine>,
+    shards: BTreeMap<ShardId, Progress>,
+}
+
+impl Reembed {
+    pub(crate) const fn new(engine: Arc<Engine>) -> Self {
+        let shards = BTreeMap::new();
+        Self { engine, shards }
     }
-    let mut shards: BTreeMap<ShardId, Progress> = BTreeMap::new();
-    loop {
-        let mut pause = POLL;
-        for handle in engine.shards.handles() {
-            if !handle.leads() || handle.shard() == ShardId::META {
+}
+
+impl Job for Reembed {
+    const NAME: &str = "reembed";
+    const SCOPE: Scope = Scope::DataLeaders;
+    const INTERVAL: Duration = Duration::from_secs(1);
+
+    async fn run(&mut self, round: &mut Round) {
+        for shard in round.shards.clone() {
+            let Some(handle) = round.check(self.engine.shard(shard)) else {
                 continue;
-            }
-            let (shard, term) = (handle.shard(), handle.status().term);
-            let progress = shards.entry(shard).or_default();
+            };
+            let (term, progress) = (handle.status().term, self.shards.entry(shard).or_default());
             if progress.term != term {
                 *progress = Progress {
                     term,
                     ..Progress::default()
                 };
             }
-            match Box::pin(scan_shard(&engine, shard, progress, &stop)).await {
-                Ok(()) if progress.placement.is_none() => pause = pause.max(BLOCKED_RETRY),
-                Ok(()) => {}
-                Err(error) if error.is_passing() || error.is_wrong_shard() => {}
-                Err(error) => {
-                    tracing::warn!(?error, %shard, "re-embedding is delayed");
-                    pause = RETRY;
-                }
+            let scanned = round.check(Box::pin(scan_shard(&self.engine, shard, progress)).await);
+            if scanned.is_some() && progress.placement.is_none() {
+                round.next_in = Some(BLOCKED_RETRY);
             }
-        }
-        tokio::select! {
-            biased;
-            () = stop.cancelled() => return,
-            () = tokio::time::sleep(pause) => {}
         }
     }
 }
 
-async fn scan_shard(
-    engine: &Arc<Engine>,
-    shard: ShardId,
-    progress: &mut Progress,
-    stop: &CancellationToken,
-) -> Result<(), CallError> {
+async fn scan_shard(engine: &Arc<Engine>, shard: ShardId, progress: &mut Progress) -> Result<(), CallError> {
     let version = engine.placement.load().version;
-    if progress.placement == Some(version) || stop.is_cancelled() {
+    if progress.placement == Some(version) {
         return Ok(());
     }
     // A new leader may not have applied all of its predecessor's writes yet.
     let handle = engine.shard(shard)?;
-    let read_point = tokio::select! {
-        biased;
-        () = stop.cancelled() => return Ok(()),
-        read_point = handle.linearizable_read(engine.options.call_time_max) => read_point,
-    };
-    read_point?;
-    let listing = engine.blocking(move |engine| {
-        engine::tenants_with(engine, shard, |_| true)
-            .map_err(|fault| CallError::unreadable("list the tenants of a shard", &fault))
-    });
+    handle.linearizable_read(engine.options.call_time_max).await?;
+    let listing = engine.blocking(move |engine| tenants_with(engine, shard, &|_| true));
     // One tenant's failure does not hold up the others.
     let (mut outcome, mut complete) = (Ok(()), true);
     for tenant in listing.await? {
         if progress.tenants.contains(&tenant) {
             continue;
         }
-        match scan_tenant(engine, shard, &tenant, stop).await {
+        match scan_tenant(engine, shard, &tenant).await {
             Ok(true) => {
                 progress.tenants.insert(tenant);
             }
@@ -128,15 +111,10 @@ async fn scan_shard(
     outcome
 }
 
-/// False if the scan has to be repeated: the node stops, the disk is full, or the new model does not work.
-async fn scan_tenant(
-    engine: &Arc<Engine>,
-    shard: ShardId,
-    tenant: &TenantId,
-    stop: &CancellationToken,
-) -> Result<bool, CallError> {
+/// False if the scan has to be repeated: the disk is full, or the new model does not work.
+async fn scan_tenant(engine: &Arc<Engine>, shard: ShardId, tenant: &TenantId) -> Result<bool, CallError> {
     let (mut after, mut queued) = (None, 0_usize);
-    while !stop.is_cancelled() {
+    loop {
         let reading = tenant.clone();
         let read = engine.blocking(move |engine| {
             engine.with_rows(shard, &reading, |rows| {
@@ -164,23 +142,12 @@ async fn scan_tenant(
             tenant: tenant.clone(),
             items,
         });
-        let requeue = async {
-            // The old vectors stay until the new model has worked once, so a wrong setting costs nothing.
-            if engine.has_no_room(shard) || (is_first && !engine.embedder.works().await) {
-                return Ok(false);
-            }
-            engine.execute(shard, command).await.map(|()| true)
-        };
-        let done = tokio::select! {
-            biased;
-            () = stop.cancelled() => false,
-            done = Box::pin(requeue) => done?,
-        };
-        if !done {
-            break;
+        // The old vectors stay until the new model has worked once, so a wrong setting costs nothing.
+        if engine.has_no_room(shard) || (is_first && !engine.embedder.works().await) {
+            return Ok(false);
         }
+        engine.execute(shard, command).await?;
     }
-    Ok(false)
 }
 
 /// The items after `after`: memories, then turns.

@@ -16,7 +16,7 @@ use waggle_proto::wire::{ApprovalsReply, ApprovalsRequest, CallContext, DecideAp
 use crate::call::Call;
 use crate::engine::Engine;
 use crate::error::CallError;
-use crate::redaction::{self, Redactable, Target};
+use crate::guards::redaction::{self, Redactable, Target};
 
 /// Of one held write in a list.
 const PREVIEW_BYTES_MAX: usize = 4_096;

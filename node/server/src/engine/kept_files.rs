@@ -56,7 +56,7 @@ impl KeptFiles {
     }
 
     /// Takes a file in. What broke off is removed.
-    pub(super) async fn keep(&self, engine: &Engine, mut pieces: Streaming<FilePiece>) -> Result<(), Status> {
+    pub(crate) async fn keep(&self, engine: &Engine, mut pieces: Streaming<FilePiece>) -> Result<(), Status> {
         let busy = || CallError::unavailable("this node is busy receiving other files", Duration::from_secs(2));
         let place = tokio::time::timeout(TURN_TIME_MAX, self.coming.acquire()).await;
         let _place = place.map_err(|_| busy())?.map_err(|_| busy())?;
@@ -132,7 +132,7 @@ impl KeptFiles {
         .await;
     }
 
-    pub(super) async fn read(&self, request: &ReadFileRequest) -> Result<FileStream, Status> {
+    pub(crate) async fn read(&self, request: &ReadFileRequest) -> Result<FileStream, Status> {
         let path = self.path(&request.owner, &request.name)?;
         let opened = File::open(path).await;
         let file = opened.map_err(|_| CallError::not_found("upload", &request.name))?;

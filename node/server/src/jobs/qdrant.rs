@@ -6,7 +6,6 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 use waggle_memory::id::{MemoryId, TurnId};
 use waggle_memory::memory::Vector;
@@ -14,28 +13,29 @@ use waggle_memory::tables::Item;
 use waggle_memory::tables::typed::TenantRows;
 use waggle_recall::cache::Home;
 
-use super::client::{self, BATCH, Client};
-use super::mirror::Mirror;
-use super::{is_enabled, leads};
+use super::{Job, Round};
 use crate::engine::Engine;
+use crate::engine::qdrant::client::{self, BATCH, Client};
+use crate::engine::qdrant::mirror::Mirror;
+use crate::engine::qdrant::{is_enabled, leads};
 use crate::error::CallError;
 
-const ROUND_EVERY: Duration = Duration::from_secs(1);
 const PROGRESS_EVERY: Duration = Duration::from_secs(10);
 
-pub(crate) async fn run(engine: Arc<Engine>, stop: CancellationToken) {
-    loop {
-        tokio::select! {
-            () = stop.cancelled() => return,
-            () = tokio::time::sleep(ROUND_EVERY) => {}
-        }
-        let Some(client) = engine.qdrant.client.get() else {
-            continue;
-        };
-        match stop.run_until_cancelled(Box::pin(round(&engine, client))).await {
-            None => return,
-            Some(Err(error)) => engine.qdrant.report_down(&error),
-            Some(Ok(())) => {}
+pub(crate) struct QdrantSync(pub(crate) Arc<Engine>);
+
+impl Job for QdrantSync {
+    const NAME: &str = "qdrant";
+    const INTERVAL: Duration = Duration::from_secs(1);
+    /// Recall falls back until a round succeeds.
+    const BACKOFF_MAX: Duration = Duration::from_secs(2);
+
+    async fn run(&mut self, result: &mut Round) {
+        if let Some(client) = self.0.qdrant.client.get()
+            && let Err(error) = Box::pin(round(&self.0, client)).await
+        {
+            self.0.qdrant.report_down(&error);
+            result.fail(&error);
         }
     }
 }

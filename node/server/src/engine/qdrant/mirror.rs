@@ -17,7 +17,7 @@ enum State {
 }
 
 #[derive(Default)]
-pub(super) struct Mirror {
+pub(crate) struct Mirror {
     state: State,
     /// Unsent items, each with the sequence number of its last change.
     pending: BTreeMap<Item, u64>,
@@ -27,7 +27,7 @@ pub(super) struct Mirror {
 }
 
 impl Mirror {
-    pub(super) fn changed(&mut self, items: &[Item]) {
+    pub(crate) fn changed(&mut self, items: &[Item]) {
         self.sequence += 1;
         for item in items {
             self.pending.insert(*item, self.sequence);
@@ -39,27 +39,27 @@ impl Mirror {
     }
 
     /// The lowest marker that a complete copy has. `None` if the copy must be rebuilt.
-    pub(super) fn marker(&self) -> Option<i64> {
+    pub(crate) fn marker(&self) -> Option<i64> {
         match self.state {
             State::Complete(marker) => Some(marker),
             State::Unknown | State::Rebuilding => None,
         }
     }
 
-    pub(super) fn snapshot(&self) -> Option<(i64, Vec<Item>)> {
+    pub(crate) fn snapshot(&self) -> Option<(i64, Vec<Item>)> {
         Some((self.marker()?, self.pending.keys().copied().collect()))
     }
 
-    pub(super) fn sequence(&self) -> u64 {
+    pub(crate) fn sequence(&self) -> u64 {
         self.sequence
     }
 
-    pub(super) fn begin_rebuild(&mut self) {
+    pub(crate) fn begin_rebuild(&mut self) {
         self.state = State::Rebuilding;
     }
 
     /// Qdrant has every change up to `sequence`.
-    pub(super) fn sent(&mut self, sequence: u64, marker: i64) {
+    pub(crate) fn sent(&mut self, sequence: u64, marker: i64) {
         self.pending.retain(|_, changed| *changed > sequence);
         if self.state != State::Unknown {
             self.state = State::Complete(marker);
@@ -67,7 +67,7 @@ impl Mirror {
     }
 
     /// Later writes do not delay the result.
-    pub(super) fn has_sent_erasure(&mut self, erasures: u64) -> bool {
+    pub(crate) fn has_sent_erasure(&mut self, erasures: u64) -> bool {
         if self.erasure.0 < erasures {
             self.erasure = (erasures, self.sequence);
         }

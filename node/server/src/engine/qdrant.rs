@@ -1,9 +1,8 @@
 //! Qdrant as the vector index of chosen tenants. It holds a copy that each shard's leader maintains, and only proposes
 //! candidates. See docs/operate/qdrant.md.
 
-mod client;
-mod mirror;
-mod sync;
+pub(crate) mod client;
+pub(crate) mod mirror;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -24,7 +23,6 @@ use crate::engine::Engine;
 use crate::error::CallError;
 use client::Client;
 use mirror::Mirror;
-pub(crate) use sync::run;
 
 const UNAVAILABLE: &str = "qdrant_unavailable: Qdrant does not respond; this node compared the vectors itself";
 const NOT_READY: &str =
@@ -33,10 +31,10 @@ const NOT_READY: &str =
 /// A node's connection and the tenants that it mirrors. Inert until [`connect`].
 #[derive(Default)]
 pub(crate) struct Qdrant {
-    client: OnceLock<Client>,
-    mirrors: Mutex<BTreeMap<Home, Arc<Mutex<Mirror>>>>,
+    pub(crate) client: OnceLock<Client>,
+    pub(crate) mirrors: Mutex<BTreeMap<Home, Arc<Mutex<Mirror>>>>,
     /// Set by a failed request and cleared by the background task, so that recall does not wait for each timeout.
-    is_down: AtomicBool,
+    pub(crate) is_down: AtomicBool,
 }
 
 impl Qdrant {
@@ -44,15 +42,15 @@ impl Qdrant {
         self.client.get().is_some()
     }
 
-    fn mirror(&self, home: &Home) -> Option<Arc<Mutex<Mirror>>> {
+    pub(crate) fn mirror(&self, home: &Home) -> Option<Arc<Mutex<Mirror>>> {
         self.mirrors.lock().get(home).cloned()
     }
 
-    fn track(&self, home: &Home) {
+    pub(crate) fn track(&self, home: &Home) {
         self.mirrors.lock().entry(home.clone()).or_default();
     }
 
-    fn report_down(&self, error: &str) {
+    pub(crate) fn report_down(&self, error: &str) {
         if !self.is_down.swap(true, Ordering::Relaxed) {
             tracing::warn!(error, "Qdrant is unavailable; recall falls back to the stored vectors");
         }
@@ -68,11 +66,11 @@ pub(crate) fn connect(engine: &Engine, url: &str, api_key_file: Option<&Path>) -
     set.map_err(|_| "Qdrant is already configured".to_owned())
 }
 
-fn is_enabled(rows: TenantRows<'_>) -> bool {
+pub(crate) fn is_enabled(rows: TenantRows<'_>) -> bool {
     rows.policies().number("qdrant.enabled", "") == Some(1)
 }
 
-fn leads(engine: &Engine, shard: ShardId) -> bool {
+pub(crate) fn leads(engine: &Engine, shard: ShardId) -> bool {
     engine.shards.get(shard).is_some_and(|handle| handle.leads())
 }
 

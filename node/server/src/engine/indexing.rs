@@ -43,7 +43,7 @@ impl<'a> RowSource<'a> {
     }
 
     fn note_missing_sentences(&self, turn: &Turn, document: &Document) {
-        let lacks = |vector: &Vector| crate::embed::sentences::are_missing(turn, vector);
+        let lacks = |vector: &Vector| crate::engine::embed::passages::lacks_sentences(turn, vector);
         if !self.lacks_sentences.get() && document.vector.as_ref().is_some_and(lacks) {
             self.lacks_sentences.set(true);
         }
@@ -160,7 +160,7 @@ impl Source for RowSource<'_> {
 
     fn page(&self, tenant: &TenantId, after: Option<&Document>, limit: usize) -> Result<Vec<Document>, Fault> {
         let last = after.map(|document| document.item);
-        crate::transcripts::skip_corrupt_turns(self.database, self.shard, tenant, last, limit, |last, limit| {
+        super::corrupt::skip_corrupt_turns(self.database, self.shard, tenant, last, limit, |last, limit| {
             self.read_page(tenant, last, limit)
         })
     }

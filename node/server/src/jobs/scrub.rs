@@ -2,6 +2,8 @@
 //!
 //! The state is in memory only. The leader keeps asking until all nodes confirm, so a restarted node starts again.
 
+mod confirm;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -18,6 +20,7 @@ use waggle_memory::tables::{Key, ReadTables, TenantKey};
 use waggle_proto::wire::{ScrubReply, ScrubRequest};
 use waggle_store::Scrub;
 
+use super::Round;
 use crate::cluster::Incoming;
 use crate::engine::Engine;
 
@@ -75,32 +78,61 @@ impl Scrubs {
     }
 }
 
-/// Advances this node's jobs, one at a time, until the node stops.
-pub(crate) async fn scrub_files(engine: Arc<Engine>, incoming: Arc<Incoming>, stop: CancellationToken) {
-    let scrubs = &engine.erasure.scrubs;
-    let mut active: Vec<Progress> = Vec::new();
-    loop {
-        let pending = scrubs.pending();
-        active.retain(|progress| pending.contains(&progress.request));
+/// Advances this node's scrubs, one at a time.
+pub(crate) struct Scrubber {
+    engine: Arc<Engine>,
+    incoming: Arc<Incoming>,
+    scrubs: Arc<Scrubs>,
+    stop: CancellationToken,
+    active: Vec<Progress>,
+}
+
+impl Scrubber {
+    pub(crate) const fn new(
+        engine: Arc<Engine>,
+        incoming: Arc<Incoming>,
+        scrubs: Arc<Scrubs>,
+        stop: CancellationToken,
+    ) -> Self {
+        Self {
+            engine,
+            incoming,
+            scrubs,
+            stop,
+            active: Vec::new(),
+        }
+    }
+}
+
+impl super::Job for Scrubber {
+    const NAME: &str = "scrub";
+    const INTERVAL: Duration = Duration::from_secs(60);
+
+    async fn run(&mut self, round: &mut Round) {
+        let pending = self.scrubs.pending();
+        self.active.retain(|progress| pending.contains(&progress.request));
         for request in pending {
-            if !active.iter().any(|progress| progress.request == request) {
-                active.push(Progress {
+            if !self.active.iter().any(|progress| progress.request == request) {
+                self.active.push(Progress {
                     request,
                     shards: None,
                     files: None,
                 });
             }
         }
-        for progress in &mut active {
-            let result = progress.advance(&engine, &incoming, &stop).await;
-            scrubs.report(&progress.request, result.err());
+        for progress in &mut self.active {
+            let result = progress.advance(&self.engine, &self.incoming, &self.stop).await;
+            self.scrubs.report(&progress.request, result.err());
+            round.next_in = Some(POLL_EVERY);
         }
-        tokio::select! {
-            biased;
-            () = stop.cancelled() => return,
-            () = scrubs.wake.notified() => {}
-            () = tokio::time::sleep(POLL_EVERY), if !active.is_empty() => {}
-        }
+    }
+
+    async fn woken(&mut self) {
+        self.scrubs.wake.notified().await;
+    }
+
+    fn reset(&mut self) {
+        self.active.clear();
     }
 }
 
@@ -123,10 +155,11 @@ impl Progress {
             Some(files) => files,
             None => self.purge_logs(engine).await?,
         };
-        let (database, stop) = (Arc::clone(&engine.database), stop.clone());
+        // It holds the engine, so that a node which stops waits for it.
+        let (engine, stop) = (Arc::clone(engine), stop.clone());
         // Not through `Engine::blocking`: a compaction would hold a permit that reads need.
         let scrubbing = tokio::task::spawn_blocking(move || {
-            let waiting_for = database.scrub(&mut files, &|| stop.is_cancelled());
+            let waiting_for = engine.database.scrub(&mut files, &|| stop.is_cancelled());
             (files, waiting_for)
         });
         let (files, waiting_for) = scrubbing.await.map_err(text)?;

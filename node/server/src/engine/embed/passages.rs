@@ -4,17 +4,33 @@
 use waggle_memory::format::FormatVersion;
 use waggle_memory::kind::Role;
 use waggle_memory::memory::{Vector, VectorDraft};
+use waggle_memory::transcript::Turn;
 use waggle_recall::encoder::passages::{passages, sentences};
 
 use crate::engine::Engine;
-use crate::plan;
 
 /// A node of format 1 would not index a vector with several rows.
 const MIN_FORMAT: FormatVersion = FormatVersion::SECOND;
 
+/// The text that stands for a memory's meaning.
+pub(crate) fn meaning_of(label: &str, content: &str) -> String {
+    // A label that only repeats the beginning of the content adds tokens and no meaning.
+    let begins_alike = content.to_lowercase().starts_with(&label.to_lowercase());
+    if label.is_empty() || begins_alike {
+        content.to_owned()
+    } else {
+        format!("{label}: {content}")
+    }
+}
+
+/// Whether a turn was embedded without its sentences.
+pub(crate) fn lacks_sentences(turn: &Turn, vector: &Vector) -> bool {
+    turn.role == Role::User && vector.components.len() == Vector::DIMENSIONS && !sentences(&turn.text).is_empty()
+}
+
 /// The texts to embed, in the order of the rows.
 pub(crate) fn texts(engine: &Engine, label: &str, content: &str) -> Vec<String> {
-    let mut texts = vec![plan::meaning_of(label, content)];
+    let mut texts = vec![meaning_of(label, content)];
     if engine.require_format(MIN_FORMAT).is_ok() {
         texts.extend(passages(content).into_iter().map(|range| content[range].to_owned()));
     }

@@ -26,7 +26,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 /// Candidates of one search, before the filter.
 const CANDIDATES_MAX: usize = 2_000;
 /// Points in one request or one page.
-pub(super) const BATCH: usize = 512;
+pub(crate) const BATCH: usize = 512;
 
 /// Payload fields. A marker has `MARKER` in place of `TENANT`, so no search finds it.
 const TENANT: &str = "tenant";
@@ -35,7 +35,7 @@ const ITEM: &str = "item";
 /// A hash of the vector; in a marker, the applied log index at the last write.
 const VERSION: &str = "version";
 
-pub(super) struct Client {
+pub(crate) struct Client {
     qdrant: Qdrant,
     /// Shared by the collections of all models of this cluster.
     prefix: String,
@@ -45,14 +45,14 @@ pub(super) struct Client {
 }
 
 /// Says that a collection has points of a tenant: written before the first, deleted after the last.
-pub(super) struct Marker {
-    pub(super) collection: String,
-    pub(super) tenant: TenantId,
-    pub(super) version: i64,
+pub(crate) struct Marker {
+    pub(crate) collection: String,
+    pub(crate) tenant: TenantId,
+    pub(crate) version: i64,
 }
 
 impl Client {
-    pub(super) fn new(
+    pub(crate) fn new(
         url: &str,
         api_key_file: Option<&Path>,
         cluster: ClusterId,
@@ -85,15 +85,15 @@ impl Client {
         })
     }
 
-    pub(super) fn is_current(&self, marker: &Marker) -> bool {
+    pub(crate) fn is_current(&self, marker: &Marker) -> bool {
         marker.collection == self.collection
     }
 
-    pub(super) fn is_comparable(&self, vector: &Vector) -> bool {
+    pub(crate) fn is_comparable(&self, vector: &Vector) -> bool {
         vector.model == self.model && vector.has_rows_of(self.dimensions)
     }
 
-    pub(super) fn tenant<'a>(&'a self, tenant: &TenantId) -> TenantClient<'a> {
+    pub(crate) fn tenant<'a>(&'a self, tenant: &TenantId) -> TenantClient<'a> {
         TenantClient {
             client: self,
             collection: &self.collection,
@@ -102,7 +102,7 @@ impl Client {
     }
 
     /// Creates what is missing of the collection and its indexes.
-    pub(super) async fn prepare(&self) -> Result<(), String> {
+    pub(crate) async fn prepare(&self) -> Result<(), String> {
         let name = self.collection.as_str();
         let exists = Box::pin(self.qdrant.collection_exists(name)).await;
         if !exists.map_err(describe)? {
@@ -126,7 +126,7 @@ impl Client {
     }
 
     /// The markers in all collections of this cluster.
-    pub(super) async fn markers(&self) -> Result<Vec<Marker>, String> {
+    pub(crate) async fn markers(&self) -> Result<Vec<Marker>, String> {
         let listed = Box::pin(self.qdrant.list_collections()).await.map_err(describe)?;
         let filter = Filter::must_not([Condition::is_empty(MARKER)]);
         let mut markers = Vec::new();
@@ -149,7 +149,7 @@ impl Client {
     }
 
     /// Deletes a tenant's points from the marker's collection, and then the marker.
-    pub(super) async fn purge(&self, marker: &Marker) -> Result<(), String> {
+    pub(crate) async fn purge(&self, marker: &Marker) -> Result<(), String> {
         let tenant = TenantClient {
             client: self,
             collection: &marker.collection,
@@ -188,7 +188,7 @@ impl Client {
 }
 
 /// One tenant's points. Every filter and every point ID includes the tenant.
-pub(super) struct TenantClient<'a> {
+pub(crate) struct TenantClient<'a> {
     client: &'a Client,
     collection: &'a str,
     tenant: String,
@@ -200,7 +200,7 @@ impl TenantClient<'_> {
     }
 
     /// Not the item's own ID: two tenants that imported the same file share those.
-    pub(super) fn id(&self, item: Item) -> Uuid {
+    pub(crate) fn id(&self, item: Item) -> Uuid {
         hashed(&format!("{} {}", item_name(item), self.tenant))
     }
 
@@ -209,7 +209,7 @@ impl TenantClient<'_> {
     }
 
     /// The marker's version, and the nearest items.
-    pub(super) async fn search(&self, vector: &Vector) -> Result<(Option<i64>, Candidates), String> {
+    pub(crate) async fn search(&self, vector: &Vector) -> Result<(Option<i64>, Candidates), String> {
         let query = QueryPointsBuilder::new(self.collection)
             .query(floats(vector))
             .filter(self.filter())
@@ -235,7 +235,7 @@ impl TenantClient<'_> {
         Ok((marker, candidates))
     }
 
-    pub(super) async fn count(&self) -> Result<u64, String> {
+    pub(crate) async fn count(&self) -> Result<u64, String> {
         let request = CountPointsBuilder::new(self.collection)
             .filter(self.filter())
             .exact(true);
@@ -244,7 +244,7 @@ impl TenantClient<'_> {
     }
 
     /// The version of every point.
-    pub(super) async fn versions(&self) -> Result<HashMap<Uuid, i64>, String> {
+    pub(crate) async fn versions(&self) -> Result<HashMap<Uuid, i64>, String> {
         let mut versions = HashMap::new();
         let visit = |point: RetrievedPoint| {
             if let Some(PointIdOptions::Uuid(id)) = point.id.and_then(|id| id.point_id_options)
@@ -258,7 +258,7 @@ impl TenantClient<'_> {
     }
 
     /// Writes the vectors together with the marker, so that a late write of a former leader lowers the marker.
-    pub(super) async fn upsert(&self, vectors: &[(Item, Vector)], marker: i64) -> Result<(), String> {
+    pub(crate) async fn upsert(&self, vectors: &[(Item, Vector)], marker: i64) -> Result<(), String> {
         let field = |name: &str, value: Value| (name.to_owned(), value);
         let payload = HashMap::from([field(MARKER, self.tenant.clone().into()), field(VERSION, marker.into())]);
         let placeholder = vec![1.0_f32; self.client.dimensions];
@@ -278,7 +278,7 @@ impl TenantClient<'_> {
         Ok(())
     }
 
-    pub(super) async fn delete(&self, ids: &[Uuid]) -> Result<(), String> {
+    pub(crate) async fn delete(&self, ids: &[Uuid]) -> Result<(), String> {
         for batch in ids.chunks(BATCH) {
             let ids: Vec<PointId> = batch.iter().copied().map(point_id).collect();
             let request = DeletePointsBuilder::new(self.collection)
@@ -292,7 +292,7 @@ impl TenantClient<'_> {
     }
 }
 
-pub(super) fn version(vector: &Vector) -> i64 {
+pub(crate) fn version(vector: &Vector) -> i64 {
     let bytes: Vec<u8> = vector.components.iter().map(|value| value.cast_unsigned()).collect();
     let hash = blake3::hash(&bytes);
     i64::from_be_bytes(std::array::from_fn(|index| hash.as_bytes()[index]))

@@ -19,8 +19,8 @@ use waggle_shard::Proposal;
 
 use crate::call::Call;
 use crate::engine::Engine;
+use crate::engine::fitness;
 use crate::error::CallError;
-use crate::fitness;
 
 /// AuditService.
 #[derive(Clone)]

@@ -1,83 +1,19 @@
-//! QuotaService: a tenant's usage, and the sums of the rates that gateways report.
+//! Changes to quotas, and the sums of the rates that gateways report.
 
 use std::collections::HashMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tonic::{Request, Response, Status};
 use waggle_memory::id::TenantId;
 use waggle_memory::policy::Policy;
-use waggle_memory::quota::{self, Resource, Subject};
-use waggle_memory::tables::typed::TenantRows;
-use waggle_proto::wire::quota_service_server::QuotaService;
-use waggle_proto::wire::quotas_reply::Usage;
-use waggle_proto::wire::{QuotaSetting, QuotasReply, QuotasRequest, ShareRatesReply, ShareRatesRequest};
+use waggle_memory::quota::{Resource, Subject};
+use waggle_proto::wire::QuotaSetting;
 
-use crate::call::Call;
-use crate::engine::Engine;
 use crate::error::CallError;
 
-/// Namespaces and agents in one response.
-const SUBJECTS_MAX: usize = 1_000;
 const BUCKETS_MAX: usize = 100_000;
 /// A full bucket takes a minute to refill. What gateways admitted beyond it is repaid for at most another minute.
 const BACKLOG_MAX: Duration = Duration::from_secs(120);
-
-#[derive(Clone)]
-pub(crate) struct QuotaCalls {
-    pub(crate) engine: Arc<Engine>,
-}
-
-#[tonic::async_trait]
-impl QuotaService for QuotaCalls {
-    async fn quotas(&self, request: Request<QuotasRequest>) -> Result<Response<QuotasReply>, Status> {
-        let call = Call::new(&self.engine, request.into_inner().context)?;
-        call.linearize().await?;
-        Ok(Response::new(call.read(|_, rows| Ok(report(rows))).await?))
-    }
-
-    async fn share_rates(&self, request: Request<ShareRatesRequest>) -> Result<Response<ShareRatesReply>, Status> {
-        let request = request.into_inner();
-        let call = Call::new(&self.engine, request.context)?;
-        call.check_leads()?;
-        let now = self.engine.clock.monotonic();
-        let backlogs = request.uses.into_iter().map(|used| {
-            let time = Duration::from_micros(used.micros);
-            let backlog = self.engine.rates.add(&call.tenant, used.bucket, time, now);
-            u64::try_from(backlog.as_micros()).unwrap_or(u64::MAX)
-        });
-        Ok(Response::new(ShareRatesReply {
-            backlog_micros: backlogs.collect(),
-        }))
-    }
-}
-
-fn report(rows: TenantRows<'_>) -> QuotasReply {
-    let (policy, subjects) = (rows.policy(), quota::subjects(rows));
-    let mut reply = QuotasReply {
-        omitted: subjects.len().saturating_sub(SUBJECTS_MAX) as u64,
-        ..QuotasReply::default()
-    };
-    for (subject, resource, limit) in quota::settings(&policy) {
-        reply.settings.push(QuotaSetting {
-            kind: subject.kind().to_owned(),
-            name: subject.name().to_owned(),
-            resource: resource.word().to_owned(),
-            limit: Some(limit),
-        });
-    }
-    for subject in subjects.iter().take(SUBJECTS_MAX) {
-        reply.usage.extend(Resource::ALL.map(|resource| Usage {
-            kind: subject.kind().to_owned(),
-            name: subject.name().to_owned(),
-            resource: resource.word().to_owned(),
-            used: subject.used(rows, resource),
-            limit: subject.limit(&policy, resource),
-        }));
-    }
-    reply
-}
 
 /// Validated changes to the limits in a policy.
 pub(crate) struct Changes(Vec<(Subject, Resource, Option<i64>)>);
@@ -117,7 +53,7 @@ struct Buckets {
 
 impl SharedRates {
     /// Returns the bucket's backlog. With too many buckets, a new one is limited only by each gateway.
-    fn add(&self, tenant: &TenantId, bucket: String, used: Duration, now: Duration) -> Duration {
+    pub(crate) fn add(&self, tenant: &TenantId, bucket: String, used: Duration, now: Duration) -> Duration {
         let mut buckets = self.0.lock();
         if now.saturating_sub(buckets.swept_at) >= BACKLOG_MAX {
             buckets.full_at.retain(|_, full_at| *full_at > now);

@@ -16,7 +16,7 @@ use waggle_proto::introduction::Introduction;
 use waggle_proto::wire::ErrorDetail;
 use waggle_proto::wire::cluster_service_client::ClusterServiceClient;
 
-use super::Known;
+use super::known::Known;
 use crate::error::CallError;
 
 /// Calls to another node, which says which cluster they come from.

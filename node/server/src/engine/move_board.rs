@@ -14,34 +14,34 @@ use waggle_proto::wire::{self, MoveInfo};
 pub(crate) struct MoveBoard(Mutex<HashMap<MoveId, Seen>>);
 
 #[derive(Clone, Copy, Default)]
-pub(super) struct Seen {
-    pub(super) rows: u64,
-    pub(super) lag: u64,
-    pub(super) step: &'static str,
+pub(crate) struct Seen {
+    pub(crate) rows: u64,
+    pub(crate) lag: u64,
+    pub(crate) step: &'static str,
     /// Comparing all rows was tried, and is fast enough.
-    pub(super) tried: bool,
-    pub(super) frozen: Option<Instant>,
-    pub(super) frozen_ms: u64,
-    pub(super) activated: bool,
-    pub(super) committed: Option<Instant>,
+    pub(crate) tried: bool,
+    pub(crate) frozen: Option<Instant>,
+    pub(crate) frozen_ms: u64,
+    pub(crate) activated: bool,
+    pub(crate) committed: Option<Instant>,
 }
 
 impl MoveBoard {
-    pub(super) fn note(&self, id: MoveId, change: impl FnOnce(&mut Seen)) {
+    pub(crate) fn note(&self, id: MoveId, change: impl FnOnce(&mut Seen)) {
         change(self.0.lock().entry(id).or_default());
     }
 
-    pub(super) fn seen(&self, id: MoveId) -> Seen {
+    pub(crate) fn seen(&self, id: MoveId) -> Seen {
         self.0.lock().get(&id).copied().unwrap_or_default()
     }
 
     /// Since when this driver knows that writes wait.
-    pub(super) fn frozen_since(&self, id: MoveId) -> Instant {
+    pub(crate) fn frozen_since(&self, id: MoveId) -> Instant {
         let mut all = self.0.lock();
         *all.entry(id).or_default().frozen.get_or_insert_with(Instant::now)
     }
 
-    pub(super) fn thaw(&self, id: MoveId) {
+    pub(crate) fn thaw(&self, id: MoveId) {
         self.note(id, |seen| {
             if let Some(frozen) = seen.frozen.take() {
                 seen.frozen_ms = u64::try_from(frozen.elapsed().as_millis()).unwrap_or(u64::MAX);
@@ -60,11 +60,11 @@ impl MoveBoard {
     }
 
     /// Keeps what belongs to these.
-    pub(super) fn keep(&self, known: &[Move]) {
+    pub(crate) fn keep(&self, known: &[Move]) {
         self.0.lock().retain(|id, _| known.iter().any(|known| known.id == *id));
     }
 
-    pub(super) fn clear(&self) {
+    pub(crate) fn clear(&self) {
         self.0.lock().clear();
     }
 

@@ -1,24 +1,27 @@
 //! The sweep: indexes turns of format 1, then prunes, archives and compresses what is due, one command at a time.
 
+mod due;
+
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
-use tokio_util::sync::CancellationToken;
+use waggle_memory::command::Command;
 use waggle_memory::format::FormatVersion;
-use waggle_memory::id::TurnId;
+use waggle_memory::id::{TenantId, TurnId};
 use waggle_memory::meta::ShardId;
 use waggle_memory::policy::Policies;
 use waggle_memory::tables::typed::{self, TenantRows};
 use waggle_memory::time::Millis;
 use waggle_memory::transcript::settings;
-use waggle_memory::transcript::storage::{Body, COMPRESS_BYTES_MIN, Queue, Queued, TurnChange};
+use waggle_memory::transcript::storage::{Body, COMPRESS_BYTES_MIN, ChangeTurns, Queue, Queued, TurnChange};
 use waggle_proto::wire::{CallContext, SweepReport};
 
-use super::{command, tenants};
+use super::{Job, Round, Scope};
 use crate::call::Call;
-use crate::engine::Engine;
+use crate::engine::{Engine, tenants_with};
 use crate::error::CallError;
+pub(crate) use due::{DUE_COUNT_MAX, count_due};
 
 /// How often the interval is read again; also the shortest that a policy can set.
 const TICK: Duration = Duration::from_secs(10);
@@ -34,47 +37,77 @@ const PAUSE: Duration = Duration::from_millis(5);
 const QUEUES: &[Queue] = &[Queue::Prune, Queue::Archive, Queue::Compress];
 
 /// Sweeps the tenants of every shard that this node leads. A new leader needs nothing but the tables to continue.
-pub(crate) async fn sweep_periodically(engine: Arc<Engine>, stop: CancellationToken) {
-    let rounds = async {
-        let (mut compressed_at, mut aged_at) = (Instant::now(), Instant::now());
-        loop {
-            sleep(TICK).await;
-            let led = engine.shards.handles().into_iter().filter(|handle| handle.leads());
-            let led: Vec<ShardId> = led
-                .map(|handle| handle.shard())
-                .filter(|shard| *shard != ShardId::META)
-                .collect();
-            let is_active = engine.placement.load().may_use(FormatVersion::SECOND);
-            let Some(first) = led.first().copied().filter(|_| is_active) else {
-                continue;
-            };
-            let Ok(cluster) = engine.few_rows(first, |_, tables| typed::cluster_policy(tables)).await else {
-                continue;
-            };
-            let policies = Policies {
-                cluster,
-                ..Policies::default()
-            };
-            let queues: &[Queue] = if aged_at.elapsed().as_secs() >= settings::SWEEP_INTERVAL.get(&policies, "") {
-                aged_at = Instant::now();
-                QUEUES
-            } else if compressed_at.elapsed() >= COMPRESS_EVERY {
-                &[Queue::Compress]
-            } else {
-                continue;
-            };
-            compressed_at = Instant::now();
-            for shard in led {
-                sweep_shard(&engine, shard, queues).await;
-            }
-        }
-    };
-    stop.run_until_cancelled(Box::pin(rounds)).await;
+pub(crate) struct Sweeps {
+    engine: Arc<Engine>,
+    compressed_at: Instant,
+    aged_at: Instant,
 }
 
-async fn sweep_shard(engine: &Arc<Engine>, shard: ShardId, queues: &'static [Queue]) {
-    // A failure is logged where it is made.
-    let found = engine.blocking(move |engine| tenants(engine, shard)).await;
+impl Sweeps {
+    pub(crate) fn new(engine: Arc<Engine>) -> Self {
+        Self {
+            engine,
+            compressed_at: Instant::now(),
+            aged_at: Instant::now(),
+        }
+    }
+}
+
+impl Job for Sweeps {
+    const NAME: &str = "transcript_sweep";
+    const SCOPE: Scope = Scope::DataLeaders;
+    const INTERVAL: Duration = TICK;
+
+    async fn run(&mut self, round: &mut Round) {
+        let is_active = self.engine.placement.load().may_use(FormatVersion::SECOND);
+        let Some(first) = round.shards.first().copied().filter(|_| is_active) else {
+            return;
+        };
+        let cluster = self.engine.few_rows(first, |_, tables| typed::cluster_policy(tables));
+        let Some(cluster) = round.check(cluster.await) else {
+            return;
+        };
+        let policies = Policies {
+            cluster,
+            ..Policies::default()
+        };
+        let interval = settings::SWEEP_INTERVAL.get(&policies, "");
+        let ages = round.now.is_some() && self.aged_at.elapsed().as_secs() >= interval;
+        if !ages && self.compressed_at.elapsed() < COMPRESS_EVERY {
+            return;
+        }
+        let started = Instant::now();
+        for shard in round.shards.clone() {
+            sweep_shard(
+                &self.engine,
+                shard,
+                if ages { QUEUES } else { &[Queue::Compress] },
+                round,
+            )
+            .await;
+        }
+        if !round.has_failed() {
+            self.compressed_at = started;
+            self.aged_at = if ages { started } else { self.aged_at };
+        }
+    }
+}
+
+/// The command for a change to the turns of the call's tenant.
+pub(crate) fn command(call: &Call, change: TurnChange) -> Command {
+    Command::ChangeTurns(Box::new(ChangeTurns {
+        tenant: call.tenant.clone(),
+        change,
+    }))
+}
+
+/// The tenants of a shard that have turns. Blocks.
+pub(crate) fn tenants(engine: &Engine, shard: ShardId) -> Result<Vec<TenantId>, CallError> {
+    tenants_with(engine, shard, &|rows| rows.state().counters.turns > 0)
+}
+
+async fn sweep_shard(engine: &Arc<Engine>, shard: ShardId, queues: &'static [Queue], round: &mut Round) {
+    let found = round.check(engine.blocking(move |engine| tenants(engine, shard)).await);
     for tenant in found.unwrap_or_default() {
         let context = CallContext {
             tenant: tenant.to_string(),
@@ -85,25 +118,36 @@ async fn sweep_shard(engine: &Arc<Engine>, shard: ShardId, queues: &'static [Que
         let Ok(call) = Call::new(engine, Some(context)) else {
             continue;
         };
-        if call.check_leads().is_err() {
+        if round.check(call.check_leads()).is_none() {
             return;
         }
-        match run(call, queues, None).await {
-            Err(error) if !error.is_passing() && !error.is_wrong_shard() => {
-                metrics::counter!("waggle_transcript_sweep_errors_total").increment(1);
-                tracing::warn!(?error, %tenant, "a transcript sweep failed; the next one continues it");
-            }
-            _ => {}
+        let swept = run(call, queues, round.now, None).await;
+        if let Some(error) = swept.as_ref().err().filter(|error| !error.is_transient()) {
+            metrics::counter!("waggle_transcript_sweep_errors_total").increment(1);
+            tracing::warn!(?error, %tenant, "a transcript sweep failed; the next one continues it");
         }
+        round.check(swept);
     }
 }
 
 /// Sweeps one tenant now. After `time_max` it stops between two commands and reports that more is due.
 pub(crate) async fn sweep(call: &Call, time_max: Duration) -> Result<SweepReport, CallError> {
-    Box::pin(run(call.without_request(), QUEUES, Some(Instant::now() + time_max))).await
+    Box::pin(run(
+        call.without_request(),
+        QUEUES,
+        None,
+        Some(Instant::now() + time_max),
+    ))
+    .await
 }
 
-async fn run(call: Call, queues: &'static [Queue], until: Option<Instant>) -> Result<SweepReport, CallError> {
+/// Without `now`, it goes by the time of a read.
+async fn run(
+    call: Call,
+    queues: &'static [Queue],
+    now: Option<Millis>,
+    until: Option<Instant>,
+) -> Result<SweepReport, CallError> {
     let (policies, unindexed) = call
         .read(|_, rows| Ok((rows.policies(), rows.unindexed_turns())))
         .await?;
@@ -120,7 +164,7 @@ async fn run(call: Call, queues: &'static [Queue], until: Option<Instant>) -> Re
     if unindexed > 0 && !call.engine.has_no_room(call.shard) {
         sweep.index_old_turns().await?;
     }
-    let work = call.read(move |engine, rows| Ok(due_queues(rows, queues, engine.now(rows))));
+    let work = call.read(move |engine, rows| Ok(due_queues(rows, queues, now.unwrap_or_else(|| engine.now(rows)))));
     for (queue, namespace, cutoff) in work.await? {
         // Compression writes before it frees. Pruning must go on when the disk is full.
         if queue != Queue::Compress || !call.engine.has_no_room(call.shard) {
@@ -237,7 +281,7 @@ impl Sweep {
     async fn step(&mut self, queue: Queue, batch: Vec<Queued>) -> Result<u64, CallError> {
         let ids: Vec<TurnId> = batch.iter().map(|entry| entry.id).collect();
         let compressing = match queue {
-            Queue::Compress => Some(self.call.engine.erasure.compressing.read().await),
+            Queue::Compress => Some(self.call.engine.compressing.read().await),
             Queue::Archive | Queue::Prune => None,
         };
         let change = match queue {

@@ -2,7 +2,6 @@
 
 mod endpoint;
 pub(crate) mod passages;
-pub(crate) mod sentences;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -44,7 +44,7 @@ pub(super) async fn handle(call: &Call, request: EraseRequest) -> Result<EraseRe
         count(&mut reply, &targets);
         // The last step always requests a scrub: the text may have been deleted earlier and still be in files.
         if !request.dry_run && (!targets.is_empty() || next.is_none()) {
-            let _exclusive = call.engine.erasure.compressing.write().await;
+            let _exclusive = call.engine.compressing.write().await;
             let removed = call.propose_always(command(&call.tenant, Step::Remove(targets))).await;
             removed.map_err(|error| if has_removed { error.after_a_part() } else { error })?;
             has_removed = true;

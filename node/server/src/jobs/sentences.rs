@@ -6,61 +6,53 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio_util::sync::CancellationToken;
 use waggle_memory::command::{AttachVectors, Command, LateVector};
 use waggle_memory::format::FormatVersion;
 use waggle_memory::id::TurnId;
 use waggle_memory::kind::Role;
-use waggle_memory::memory::Vector;
 use waggle_memory::tables::Item;
 use waggle_memory::tables::typed::TenantRows;
-use waggle_memory::transcript::Turn;
 use waggle_recall::cache::Home;
-use waggle_recall::encoder::passages::sentences;
 
-use super::passages;
+use super::{Job, Round, Scope};
 use crate::engine::Engine;
+use crate::engine::embed::passages;
 use crate::error::CallError;
 
-const POLL: Duration = Duration::from_secs(1);
 /// Turns that are read, and at most embedded, for one command.
 const PAGE: usize = 16;
 
-pub(crate) fn are_missing(turn: &Turn, vector: &Vector) -> bool {
-    turn.role == Role::User && vector.components.len() == Vector::DIMENSIONS && !sentences(&turn.text).is_empty()
-}
+pub(crate) struct Sentences(pub(crate) Arc<Engine>);
 
-pub(crate) async fn backfill(engine: Arc<Engine>, stop: CancellationToken) {
-    let pending = &engine.embedder.without_sentences;
-    while stop.run_until_cancelled(tokio::time::sleep(POLL)).await.is_some() {
+impl Job for Sentences {
+    const NAME: &str = "sentence_vectors";
+    const SCOPE: Scope = Scope::DataLeaders;
+    const INTERVAL: Duration = Duration::from_secs(1);
+
+    async fn run(&mut self, round: &mut Round) {
+        let (engine, pending) = (&self.0, &self.0.embedder.without_sentences);
         if engine.require_format(FormatVersion::THIRD).is_err() || !engine.embedder.is_available() {
-            continue;
+            return;
         }
-        let homes: Vec<Home> = pending.lock().iter().cloned().collect();
+        pending.lock().retain(|home| engine.shards.get(home.shard).is_some());
+        let mut homes: Vec<Home> = pending.lock().iter().cloned().collect();
+        homes.retain(|home| round.shards.contains(&home.shard));
         for home in homes {
-            let done = match engine.shard(home.shard) {
-                Ok(shard) if !shard.leads() => continue,
-                Ok(_) => Box::pin(fill_tenant(&engine, &home, &stop)).await,
-                Err(_) => Ok(true),
+            let done = match Box::pin(fill_tenant(engine, &home)).await {
+                Err(error) if error.is_wrong_shard() => Ok(true),
+                done => done,
             };
-            match done {
-                Ok(false) => {}
-                Err(error) if error.is_passing() || error.may_pass().is_some() => {}
-                done => {
-                    if let Some(error) = done.err().filter(|error| !error.is_wrong_shard()) {
-                        tracing::warn!(?error, tenant = %home.tenant, "sentence vectors wait for the next index load");
-                    }
-                    pending.lock().remove(&home);
-                }
+            if round.check(done) == Some(true) {
+                pending.lock().remove(&home);
             }
         }
     }
 }
 
-/// False if it has to be repeated: the node stops, the disk is full, or the encoder takes nothing.
-async fn fill_tenant(engine: &Arc<Engine>, home: &Home, stop: &CancellationToken) -> Result<bool, CallError> {
+/// False if it has to be repeated: the disk is full, or the encoder takes nothing.
+async fn fill_tenant(engine: &Arc<Engine>, home: &Home) -> Result<bool, CallError> {
     let (mut after, mut filled) = (None, 0_usize);
-    while !stop.is_cancelled() && !engine.has_no_room(home.shard) {
+    while !engine.has_no_room(home.shard) {
         let reading = home.clone();
         let read = engine.blocking(move |engine| {
             engine.with_rows(reading.shard, &reading.tenant, |rows| Ok(page(engine, rows, after)))
@@ -72,13 +64,7 @@ async fn fill_tenant(engine: &Arc<Engine>, home: &Home, stop: &CancellationToken
         }
         after = last;
         filled += turns.len();
-        if !turns.is_empty()
-            && stop
-                .run_until_cancelled(Box::pin(attach(engine, home, turns)))
-                .await
-                .transpose()?
-                != Some(true)
-        {
+        if !turns.is_empty() && !Box::pin(attach(engine, home, turns)).await? {
             break;
         }
     }
@@ -93,7 +79,9 @@ fn page(engine: &Engine, rows: TenantRows<'_>, after: Option<TurnId>) -> (Option
         let vector = rows
             .vector(Item::Turn(turn.id))
             .filter(|vector| vector.model == engine.embedder.model())?;
-        let turn = rows.turn(turn.id).filter(|turn| are_missing(turn, &vector))?;
+        let turn = rows
+            .turn(turn.id)
+            .filter(|turn| passages::lacks_sentences(turn, &vector))?;
         Some((turn.id, passages::turn_texts(engine, turn.role, &turn.text)))
     });
     (listed.last().map(|(turn, _)| turn.id), missing.collect())

@@ -1,0 +1,113 @@
+//! Background work. Every loop of a node is a [`Job`] that owns its state; the runner supplies leadership, the clock guard,
+//! backoff and cancellation, restarts a job after a panic, and reports how each one is doing.
+
+mod expiry;
+mod late_vectors;
+mod qdrant;
+pub(crate) mod reembed;
+pub(crate) mod retention;
+mod runner;
+pub(crate) mod scrub;
+mod sentences;
+mod steady_time;
+pub(crate) mod sweep;
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use tokio_util::sync::CancellationToken;
+use waggle_config::runtime::tasks::{Kind, Tasks};
+use waggle_memory::meta::ShardId;
+use waggle_memory::time::Millis;
+use waggle_shard::ShardHandle;
+
+use crate::engine::Engine;
+pub(crate) use expiry::{Files, RequestIds};
+pub(crate) use late_vectors::LateVectors;
+pub(crate) use qdrant::QdrantSync;
+pub use runner::JobStatus;
+pub(crate) use runner::{Board, Job, Round, Scope};
+pub(crate) use sentences::Sentences;
+use steady_time::SteadyTime;
+
+/// The jobs of one node.
+pub(crate) struct Jobs {
+    engine: Arc<Engine>,
+    tasks: Tasks,
+    pub(crate) board: Arc<Board>,
+}
+
+impl Jobs {
+    pub(crate) fn new(engine: Arc<Engine>) -> Self {
+        Self {
+            engine,
+            tasks: Tasks::new(),
+            board: Arc::default(),
+        }
+    }
+
+    pub(crate) fn start<J: Job>(&self, job: J) {
+        let host = NodeHost {
+            time: SteadyTime::new(self.engine.clock.wall(), self.engine.clock.monotonic()),
+            engine: Arc::clone(&self.engine),
+        };
+        let supervised = runner::supervise(job, host, Arc::clone(&self.board));
+        self.tasks.spawn(Kind::Job, J::NAME, Box::pin(supervised));
+    }
+
+    /// For work on a blocking thread, which does not end when its job is dropped.
+    pub(crate) fn stopping(&self) -> CancellationToken {
+        self.tasks.stopping()
+    }
+
+    /// Drops every job at its next await. False if one has not reached it in time.
+    pub(crate) async fn stop(self, time_max: Duration) -> bool {
+        self.tasks.finish(time_max).await
+    }
+}
+
+struct NodeHost {
+    engine: Arc<Engine>,
+    time: SteadyTime,
+}
+
+impl runner::Host for NodeHost {
+    fn led(&self, scope: Scope) -> Vec<ShardId> {
+        let handles = match scope {
+            Scope::Node => Vec::new(),
+            Scope::MetaLeader => Vec::from_iter(self.engine.shards.get(ShardId::META)),
+            Scope::DataLeaders => {
+                let mut all = self.engine.shards.handles();
+                all.retain(|handle| handle.shard() != ShardId::META);
+                all
+            }
+        };
+        let led = handles.iter().filter(|handle| handle.leads());
+        led.map(ShardHandle::shard).collect()
+    }
+
+    fn wall(&self) -> Millis {
+        self.engine.clock.wall()
+    }
+
+    fn trusted_time(&mut self) -> Option<Millis> {
+        let now = self.time.now(self.engine.clock.wall(), self.engine.clock.monotonic());
+        (self.engine.clock_ahead_ms.load(Ordering::Relaxed) == 0).then_some(now)
+    }
+}
+
+/// Sets the gauges of storage, indexes and the encoder.
+pub(crate) struct Gauges(pub(crate) Arc<Engine>);
+
+impl Job for Gauges {
+    const NAME: &str = "gauges";
+    const INTERVAL: Duration = Duration::from_secs(5);
+
+    async fn run(&mut self, round: &mut Round) {
+        // Not in line with reads: a busy node is one that somebody looks at.
+        let engine = Arc::clone(&self.0);
+        let set = tokio::task::spawn_blocking(move || crate::status::set_gauges(&engine)).await;
+        round.check(set.map_err(|failed| crate::error::CallError::of_task("set gauges", &failed)));
+    }
+}

@@ -1,0 +1,187 @@
+//! Embeds what was stored as text first. Work that a former process left is found at start in the tables.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::mpsc;
+use waggle_memory::command::{AttachVectors, Command, LateVector};
+use waggle_memory::id::TenantId;
+use waggle_memory::meta::ShardId;
+use waggle_memory::tables::Item;
+use waggle_memory::tables::typed::TenantRows;
+
+use super::{Job, Round};
+use crate::engine::embed::passages;
+use crate::engine::indexing::IndexObserver;
+use crate::engine::{Engine, tenants_with};
+use crate::error::CallError;
+
+/// Texts embedded for one AttachVectors, or more if the last item has several.
+const LATE_BATCH: usize = 32;
+/// How long the encoder is left alone after it took nothing.
+const LATE_EVERY: Duration = Duration::from_millis(500);
+/// Tenants that were announced and not yet looked at.
+const ANNOUNCED_MAX: usize = 1_024;
+
+pub(crate) struct LateVectors {
+    engine: Arc<Engine>,
+    observer: Arc<IndexObserver>,
+    announced: mpsc::Receiver<(ShardId, TenantId)>,
+    /// With the number of their texts, as last read.
+    waiting: BTreeMap<(ShardId, TenantId), u64>,
+}
+
+impl LateVectors {
+    pub(crate) fn new(engine: Arc<Engine>, observer: Arc<IndexObserver>) -> Self {
+        let (announce, announced) = mpsc::channel(ANNOUNCED_MAX);
+        observer.announce_late_vectors(announce);
+        for handle in engine.shards.handles() {
+            observer.look_through(handle.shard());
+        }
+        Self {
+            engine,
+            observer,
+            announced,
+            waiting: BTreeMap::new(),
+        }
+    }
+}
+
+impl Job for LateVectors {
+    const NAME: &str = "late_vectors";
+    const INTERVAL: Duration = Duration::from_secs(2);
+    /// The other tenants wait as long as the one that failed.
+    const BACKOFF_MAX: Duration = LATE_EVERY;
+
+    async fn run(&mut self, round: &mut Round) {
+        for shard in self.observer.take_unheard() {
+            let awaits = |rows: TenantRows<'_>| rows.state().awaiting_vectors > 0;
+            let found = self.engine.blocking(move |engine| tenants_with(engine, shard, &awaits));
+            let Some(tenants) = round.check(found.await) else {
+                self.observer.look_through(shard);
+                continue;
+            };
+            for tenant in tenants {
+                self.waiting.entry((shard, tenant)).or_default();
+            }
+        }
+        while let Ok(next) = self.announced.try_recv() {
+            self.waiting.entry(next).or_default();
+        }
+        let mut has_progressed = false;
+        for ((shard, tenant), mut count) in self.waiting.clone() {
+            let attached = round.check(attach_batch(&self.engine, shard, &tenant, &mut count).await);
+            has_progressed |= matches!(attached, Some(Attached::Some));
+            match attached {
+                Some(Attached::All) => self.waiting.remove(&(shard, tenant)),
+                _ => self.waiting.insert((shard, tenant), count),
+            };
+        }
+        self.engine.embedder.set_awaiting_vectors(self.waiting.values().sum());
+        if !self.waiting.is_empty() {
+            round.next_in = Some(if has_progressed { Duration::ZERO } else { LATE_EVERY });
+        }
+    }
+
+    async fn woken(&mut self) {
+        // The observer, which this job holds, keeps the channel open.
+        if let Some(next) = self.announced.recv().await {
+            self.waiting.entry(next).or_default();
+        }
+    }
+}
+
+/// How far the waiting items of a tenant are.
+enum Attached {
+    /// Nothing waits any more.
+    All,
+    /// A batch is done; there may be more.
+    Some,
+    /// The encoder takes nothing right now.
+    None,
+}
+
+/// Embeds some waiting items of a tenant, and notes how many there are.
+async fn attach_batch(
+    engine: &Arc<Engine>,
+    shard: ShardId,
+    tenant: &TenantId,
+    count: &mut u64,
+) -> Result<Attached, CallError> {
+    // The leader does it; here the tenant waits in case this replica leads next, until the leader is done with it.
+    let Ok(handle) = engine.shard(shard) else {
+        // The replica has left this node.
+        return Ok(Attached::All);
+    };
+    let leads = handle.leads();
+    let reading = tenant.clone();
+    let read = engine.blocking(move |engine| {
+        engine.with_rows(shard, &reading, |rows| {
+            let texts = if leads { waiting_texts(engine, rows) } else { Vec::new() };
+            Ok((rows.state().awaiting_vectors, texts))
+        })
+    });
+    let (awaiting, texts) = match read.await {
+        Ok(found) => found,
+        // It moved away with all that waits. The rows say so: what this node knows of the placement may be older than a
+        // move that brought the tenant here.
+        Err(error) if error.is_wrong_shard() => return Ok(Attached::All),
+        Err(error) => return Err(error),
+    };
+    *count = awaiting;
+    if awaiting == 0 {
+        return Ok(Attached::All);
+    }
+    // Vectors need space, too, and can wait for it.
+    if texts.is_empty() || engine.has_no_room(shard) {
+        return Ok(Attached::None);
+    }
+    let items: Vec<(Item, u32, usize)> = texts
+        .iter()
+        .map(|(item, version, texts)| (*item, *version, texts.len()))
+        .collect();
+    let texts = texts.into_iter().flat_map(|(.., texts)| texts).collect();
+    let Some(vectors) = engine.embedder.late(texts).await else {
+        return Ok(Attached::None);
+    };
+    let mut vectors = vectors.into_iter();
+    let items = items
+        .into_iter()
+        .map(|(item, text_version, count)| LateVector {
+            item,
+            text_version,
+            vector: passages::join(vectors.by_ref().take(count).collect()),
+        })
+        .collect();
+    let command = Command::AttachVectors(AttachVectors {
+        tenant: tenant.clone(),
+        items,
+    });
+    engine.execute(shard, command).await?;
+    Ok(Attached::Some)
+}
+
+fn waiting_texts(engine: &Engine, rows: TenantRows<'_>) -> Vec<(Item, u32, Vec<String>)> {
+    let (mut waiting, mut count) = (Vec::new(), 0);
+    for item in rows.awaiting_vectors(None, LATE_BATCH) {
+        let found = match item {
+            Item::Memory(id) => rows.memory(id).map(|memory| {
+                (
+                    memory.text_version,
+                    passages::texts(engine, &memory.label, &memory.content),
+                )
+            }),
+            Item::Turn(id) => rows
+                .turn(id)
+                .map(|turn| (0, passages::turn_texts(engine, turn.role, &turn.text))),
+        };
+        let (version, texts) = found.unwrap_or((0, vec![String::new()]));
+        count += texts.len();
+        waiting.push((item, version, texts));
+        if count >= LATE_BATCH {
+            break;
+        }
+    }
+    waiting
+}

@@ -1,0 +1,89 @@
+//! ErasureService: erasing on request, the state of erasures, and retention.
+
+mod erase;
+mod retention;
+
+use std::sync::Arc;
+
+use tokio::sync::Notify;
+use tonic::{Request, Response, Status};
+use waggle_memory::federation::feed::Outbound;
+use waggle_memory::format::FormatVersion;
+use waggle_proto::wire::erasure_service_server::ErasureService;
+use waggle_proto::wire::{
+    CallContext, EraseReply, EraseRequest, ErasureStatusReply, ErasureStatusRequest, RetentionReply, RetentionRequest,
+};
+
+use crate::call::Call;
+use crate::engine::Engine;
+use crate::error::CallError;
+use crate::federation::Site;
+use crate::jobs::retention::command;
+use crate::jobs::scrub::Scrubs;
+
+/// ErasureService.
+#[derive(Clone)]
+pub(crate) struct ErasureCalls {
+    pub(crate) engine: Arc<Engine>,
+    pub(crate) site: Arc<Site>,
+    pub(crate) scrubs: Arc<Scrubs>,
+    /// Starts the next round of the retention job at once.
+    pub(crate) wake: Arc<Notify>,
+}
+
+impl ErasureCalls {
+    /// Every step is idempotent, so none is recorded under the request ID.
+    async fn begin(&self, context: Option<CallContext>) -> Result<Call, CallError> {
+        let call = Call::new(&self.engine, context)?.without_request();
+        self.engine.require_format(FormatVersion::SECOND)?;
+        call.linearize().await?;
+        Ok(call)
+    }
+}
+
+#[tonic::async_trait]
+impl ErasureService for ErasureCalls {
+    async fn erase(&self, request: Request<EraseRequest>) -> Result<Response<EraseReply>, Status> {
+        let request = request.into_inner();
+        let call = self.begin(request.context.clone()).await?;
+        Ok(Response::new(erase::handle(&call, request).await?))
+    }
+
+    async fn erasure_status(
+        &self,
+        request: Request<ErasureStatusRequest>,
+    ) -> Result<Response<ErasureStatusReply>, Status> {
+        let call = self.begin(request.into_inner().context).await?;
+        Ok(Response::new(
+            status(&call, &self.scrubs, self.site.peer_names()).await?,
+        ))
+    }
+
+    async fn retention(&self, request: Request<RetentionRequest>) -> Result<Response<RetentionReply>, Status> {
+        let request = request.into_inner();
+        let call = self.begin(request.context).await?;
+        Ok(Response::new(
+            retention::handle(&call, &self.wake, request.action).await?,
+        ))
+    }
+}
+
+async fn status(call: &Call, scrubs: &Scrubs, mut peers: Vec<String>) -> Result<ErasureStatusReply, CallError> {
+    let read = call.read(move |_, rows| {
+        let row = rows.retention();
+        // The feed is in order, so a peer has the deletions unless it still needs a record that is as old.
+        peers.retain(|peer| {
+            let oldest = Outbound::new(rows, peer, None).backlog().oldest;
+            let has_skipped = !rows.peer_view(peer).skipped.is_empty();
+            row.erased_at
+                .is_some_and(|erased| has_skipped || oldest.is_some_and(|oldest| oldest <= erased))
+        });
+        Ok((row, peers))
+    });
+    let (row, unconfirmed_peers) = read.await?;
+    Ok(ErasureStatusReply {
+        pending_nodes: scrubs.collect(&call.engine, call.shard, &call.tenant, &row).await?,
+        unconfirmed_peers,
+        erased_at: row.erased_at.map(|at| at.0),
+    })
+}
