@@ -13,6 +13,8 @@ use crate::secrets::of_value;
 
 /// The cache is emptied when it holds this many regexes.
 const CACHED_MAX: usize = 512;
+/// How often a candidate for the Luhn check is shortened.
+const LUHN_GROUPS_MAX: usize = 8;
 
 /// Compiled regexes by source. Compiling one costs more than a write.
 static CACHE: Mutex<BTreeMap<String, Arc<Regex>>> = Mutex::new(BTreeMap::new());
@@ -54,6 +56,7 @@ impl<'a> Rule<'a> {
     /// The candidates in `text`, to be confirmed by [`Self::accepts`]. `key` is the JSON key whose value `text` is.
     pub(super) fn find<'t>(&'t self, text: &'t str, key: &str) -> Box<dyn Iterator<Item = Range<usize>> + 't> {
         match &self.regex {
+            Some(regex) if self.luhn => Box::new(luhn_candidates(regex, text)),
             Some(regex) => Box::new(regex.find_iter(text).map(|found| found.range())),
             None => Box::new(of_value(text, key).into_iter().map(|secret| secret.start..secret.end)),
         }
@@ -62,6 +65,31 @@ impl<'a> Rule<'a> {
     pub(super) fn accepts(&self, candidate: &str) -> bool {
         !candidate.is_empty() && (!self.luhn || passes_luhn(candidate))
     }
+}
+
+/// A greedy match may take the digits beside a card number with it, such as an expiry date. So every group of digits starts a
+/// candidate, and each candidate is shortened group by group until it passes the check.
+fn luhn_candidates<'t>(regex: &'t Regex, text: &'t str) -> impl Iterator<Item = Range<usize>> + 't {
+    let mut from = 0;
+    std::iter::from_fn(move || {
+        let found = regex.find_at(text.get(from..).map(|_| text)?, from)?;
+        let is_group_end = |at: &usize| {
+            let digit = |at: usize| text.as_bytes().get(at).is_some_and(u8::is_ascii_digit);
+            *at == found.end() || (digit(at - 1) && !digit(*at))
+        };
+        let ends = (found.start() + 1..=found.end()).filter(is_group_end);
+        let is_card = |end: &usize| {
+            let shortened = || regex.find_at(&text[..*end], found.start());
+            passes_luhn(&text[found.start()..*end])
+                && (*end == found.end() || shortened().is_some_and(|again| again.range() == (found.start()..*end)))
+        };
+        let card = ends.clone().rev().take(LUHN_GROUPS_MAX).find(is_card);
+        // Candidates may overlap: one in ten passes by chance, and could end in the middle of the real number.
+        from = ends
+            .min()
+            .unwrap_or_else(|| text.ceil_char_boundary(found.end() + 1).max(from + 1));
+        Some(found.start()..card.unwrap_or(found.start()))
+    })
 }
 
 fn compile(source: &str) -> Result<Arc<Regex>, Error> {

@@ -33,6 +33,11 @@ fn matches_are_masked_and_a_second_pass_changes_nothing() {
         ("credentials", "use password=hunter2", "use [REDACTED:credentials]"),
         ("card:luhn=[0-9]{16}", "4111111111111111", "[REDACTED:card]"),
         ("card:luhn=[0-9]{16}", "4111111111111112", "4111111111111112"),
+        (
+            "card:luhn=(?:[0-9]-?){13,19}",
+            "4111-1111-1111-1111-12",
+            "[REDACTED:card]-12",
+        ),
         ("one=abc two=bcde", "-abcde-abc", "-[REDACTED:one]-[REDACTED:one]"),
         ("caps=[A-Z]{4,}", "a LOUD word", "a [REDACTED:caps] word"),
         ("pin=[0-9]{4}", "[REDACTED:1234]", "[REDACTED:[REDACTED:pin]]"),

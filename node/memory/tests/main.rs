@@ -10,4 +10,5 @@ mod pair_table;
 mod random_commands;
 mod rules_properties;
 mod safety;
+mod secrets;
 mod stored_pairs;

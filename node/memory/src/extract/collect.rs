@@ -12,7 +12,7 @@ use super::links::{Facts, links};
 use super::names::{Entity, code, introduced};
 use super::own_output::mask_own_output;
 use super::parts::parts;
-use super::secrets::secrets;
+use super::secrets::{is_mark, secrets};
 use super::split::{Joint, Piece, pieces};
 use super::structure::mask_scaffolding;
 use super::{Draft, Extraction, Speaker};
@@ -87,7 +87,8 @@ impl Collected {
             let enough = self.statements > said.statements_max;
             // They stand in their order, none inside another.
             let next = hidden.partition_point(|(_, to)| *to <= piece.span.0);
-            let secret = hidden.get(next).is_some_and(|(from, _)| *from < piece.span.1);
+            let secret = hidden.get(next).is_some_and(|(from, _)| *from < piece.span.1)
+                || is_mark(text.get(piece.span.0..piece.span.1).unwrap_or_default());
             // A list in reply to a question offers options; none of them is chosen yet.
             let option = self.asked && speaker == Speaker::Assistant && piece.bullet;
             if enough || secret || option || promised.get(index) == Some(&true) {
@@ -253,7 +254,7 @@ impl Collected {
         }
         for Entity { name, span, path } in found {
             let key = name.to_lowercase();
-            if self.names.contains_key(&key) || self.entities.len() >= said.statements_max {
+            if is_mark(&name) || self.names.contains_key(&key) || self.entities.len() >= said.statements_max {
                 continue;
             }
             self.names.insert(key, self.entities.len());

@@ -183,7 +183,9 @@ pub fn decompose(content: &str, context: &str, author: &str, observed_at: Millis
     let mut extraction = collected.finish();
     let pieces = extraction.drafts.len();
     if !context.trim().is_empty() && pieces > 0 {
-        extraction.drafts.push(context_draft(context.trim(), said));
+        extraction
+            .drafts
+            .push(context_draft(&secrets::masked(context.trim()), said));
         for source in 0..pieces {
             extraction.links.push(DraftLink {
                 source,
