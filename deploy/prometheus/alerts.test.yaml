@@ -260,3 +260,15 @@ tests:
             exp_annotations:
               summary: "Site b has records that are missing or different here"
               runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglepeerdiffers
+  - interval: 1m
+    input_series:
+      - { series: 'waggle_job_consecutive_failures{job="waggle-node",site="a",instance="n1",name="retention"}', values: 0 5 0+0x28 3+2x90 }
+    alert_rule_test:
+      - { alertname: WaggleJobFailing, eval_time: 30m }
+      - alertname: WaggleJobFailing
+        eval_time: 110m
+        exp_alerts:
+          - exp_labels: { job: waggle-node, site: a, instance: n1, name: retention, severity: ticket }
+            exp_annotations:
+              summary: "The background job retention on n1 keeps failing"
+              runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglejobfailing

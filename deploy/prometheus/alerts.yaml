@@ -95,6 +95,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has an embedding backlog"
           runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglevectorsbehind
+      - alert: WaggleJobFailing
+        expr: waggle_job_consecutive_failures >= 3
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "The background job {{ $labels.name }} on {{ $labels.instance }} keeps failing"
+          runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglejobfailing
       - alert: WaggleFileDescriptorsLow
         expr: process_open_fds{job=~"waggle-(node|gateway)"} / process_max_fds > 0.8
         for: 10m
