@@ -27,6 +27,7 @@ fn main() -> io::Result<()> {
             "Verify",
             "Selection",
             "Evict",
+            "Trust",
         ] {
             builder = builder.message_attribute(
                 format!(".waggle.wire.v1.Site.{request}"),

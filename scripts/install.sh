@@ -9,13 +9,15 @@ umask 022
 
 mkdir -p "$prefix/bin"
 install -s -m 0755 "$binary" "$prefix/bin/waggle"
-# The older product may have installed a program of this name.
-link=$prefix/bin/waggle-mcp
-if [ ! -e "$link" ] && [ ! -L "$link" ]; then
-    ln -s waggle "$link"
-elif [ "$(readlink "$link")" != waggle ]; then
-    echo "kept $link, which is another program; to replace it: ln -sf waggle '$link'" >&2
-fi
+# The original Waggle may have installed programs of these names.
+for name in waggle-mcp transcript-extractor; do
+    link=$prefix/bin/$name
+    if [ ! -e "$link" ] && [ ! -L "$link" ]; then
+        ln -s waggle "$link"
+    elif [ "$(readlink "$link")" != waggle ]; then
+        echo "kept $link, which is another program; to replace it: ln -sf waggle '$link'" >&2
+    fi
+done
 "$binary" man-pages "$prefix/share/man/man1"
 for entry in bash:bash-completion/completions/waggle zsh:zsh/site-functions/_waggle fish:fish/vendor_completions.d/waggle.fish; do
     file=$prefix/share/${entry#*:}

@@ -1,5 +1,6 @@
 //! Calls to a running cluster: REST for administration, MCP for memories.
 
+mod credential;
 mod pages;
 pub(crate) mod recall;
 mod refusal;
@@ -14,11 +15,11 @@ use std::time::Duration;
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
 use waggle_config::certificates::https::read_authorities;
-use waggle_config::identity;
 use waggle_gateway::ToolSet;
 
 use crate::context::{self, Context};
 use crate::failure::{self, Failure};
+pub(crate) use credential::{Credential, SignIn, finish_refresh};
 pub(crate) use pages::percent;
 use refusal::refused;
 
@@ -34,13 +35,13 @@ pub(crate) struct ClientArgs {
     /// WAGGLE_ADMIN_URL), then the context saved by `waggle dev`.
     #[arg(long, value_name = "URL")]
     url: Option<String>,
-    /// File that contains the API key. Default: WAGGLE_KEY, then the context saved by `waggle dev`.
+    /// File that contains the API key. Default: WAGGLE_KEY, then the context saved by `waggle login` or `waggle dev`.
     #[arg(long, value_name = "FILE")]
     key_file: Option<PathBuf>,
     /// PEM file of CAs to trust for HTTPS, instead of the system's. Default: WAGGLE_CA_FILE.
     #[arg(long, value_name = "FILE")]
     ca_file: Option<PathBuf>,
-    /// Context to use. Default: WAGGLE_CONTEXT, then the context of the first `waggle dev`.
+    /// Context to use. Default: WAGGLE_CONTEXT, then that of `waggle login`, then that of the first `waggle dev`.
     #[arg(long, value_name = "NAME")]
     context: Option<String>,
 }
@@ -57,16 +58,31 @@ enum Side {
 pub(crate) struct Known {
     /// The address as it was given.
     pub(crate) base: String,
-    pub(crate) key: Option<String>,
+    pub(crate) credential: Option<Credential>,
     /// Where the key came from, if from a file.
     pub(crate) key_file: Option<PathBuf>,
+}
+
+impl Known {
+    /// The API key. A sign-in has none that could be handed on.
+    pub(crate) fn key(&self) -> Option<&str> {
+        match &self.credential {
+            Some(Credential::Key(key)) => Some(key),
+            Some(Credential::SignIn(_)) | None => None,
+        }
+    }
+}
+
+pub(crate) fn no_credential() -> Failure {
+    Failure::new(failure::USAGE, "no API key is configured")
+        .next("pass --key-file, set WAGGLE_KEY, or run `waggle login`")
 }
 
 #[derive(Clone)]
 pub(crate) struct Client {
     http: reqwest::Client,
     base: String,
-    key: String,
+    credential: Credential,
 }
 
 impl Client {
@@ -75,12 +91,21 @@ impl Client {
         Ok(Self {
             http: http(base)?,
             base: base.to_owned(),
-            key: identity::read_key(key_file)?,
+            credential: Credential::read(key_file)?,
         })
     }
 }
 
 impl ClientArgs {
+    /// For a token that has not been saved yet.
+    pub(crate) fn with_token(base: &str, token: &str, ca_file: Option<&Path>) -> Result<Client> {
+        Ok(Client {
+            http: http_trusting(base, ca_file)?,
+            base: base.to_owned(),
+            credential: Credential::Key(token.to_owned()),
+        })
+    }
+
     pub(crate) fn public(&self) -> Result<Client> {
         self.connect(Side::Public)
     }
@@ -101,7 +126,11 @@ impl ClientArgs {
     /// The context that counts; one that was asked for by name must exist.
     pub(crate) fn context(&self) -> Result<Option<Context>> {
         let Some(name) = self.context.clone().or_else(|| variable_text("WAGGLE_CONTEXT")) else {
-            return Context::load(context::DEV);
+            let url = self.url.clone().or_else(|| variable_text("WAGGLE_URL"));
+            return match Context::load(context::LOGIN)? {
+                Some(login) if url.is_none_or(|url| login.is_exactly_at(&url)) => Ok(Some(login)),
+                _ => Context::load(context::DEV),
+            };
         };
         match Context::load(&name)? {
             Some(context) => Ok(Some(context)),
@@ -128,19 +157,23 @@ impl ClientArgs {
             None => context.as_ref().map(|context| context.key_file.clone()),
         };
         let is_other = self.key_file.is_none() && context.as_ref().is_some_and(|context| !context.is_at(&base));
-        let key = match (&key_file, from_variable) {
+        let credential = match (&key_file, from_variable) {
             (None, false) => None,
             // Another cluster, whose key nobody gave.
             (Some(_), false) if is_other => {
                 return Ok(Known {
                     base,
-                    key: None,
+                    credential: None,
                     key_file: None,
                 });
             }
             _ => Some(self.key(Side::Public, &base, context.as_ref())?),
         };
-        Ok(Known { base, key, key_file })
+        Ok(Known {
+            base,
+            credential,
+            key_file,
+        })
     }
 
     fn base(&self, side: Side, context: Option<&Context>) -> Result<String> {
@@ -168,26 +201,24 @@ impl ClientArgs {
     fn connect(&self, side: Side) -> Result<Client> {
         let context = self.context()?;
         let base = self.base(side, context.as_ref())?;
-        let key = self.key(side, &base, context.as_ref())?;
+        let credential = self.key(side, &base, context.as_ref())?;
         let http = self.http(&base)?;
         Ok(Client {
             http,
             base: without_mcp(&base).to_owned(),
-            key,
+            credential,
         })
     }
 
-    fn key(&self, side: Side, base: &str, context: Option<&Context>) -> Result<String> {
+    fn key(&self, side: Side, base: &str, context: Option<&Context>) -> Result<Credential> {
         if let Some(path) = &self.key_file {
-            return Ok(identity::read_key(path)?);
+            return Credential::read(path);
         }
         if let Some(key) = variable_text("WAGGLE_KEY") {
-            return Ok(key.trim().to_owned());
+            return Ok(Credential::Key(key.trim().to_owned()));
         }
         let Some(context) = context else {
-            return Err(Failure::new(failure::USAGE, "no API key is configured")
-                .next("pass --key-file, or set WAGGLE_KEY")
-                .into());
+            return Err(no_credential().into());
         };
         if !context.is_at(base) {
             // A variable of some project must not send this machine's keys elsewhere.
@@ -202,7 +233,7 @@ impl ClientArgs {
             Side::Public => &context.key_file,
             Side::Admin => &context.operator_key_file,
         };
-        Ok(identity::read_key(path)?)
+        Credential::read(path)
     }
 }
 
@@ -282,7 +313,11 @@ impl Client {
     /// Posts, and gives status and body of whatever the gateway answers.
     pub(crate) fn exchange(&self, path: &str, body: &Value) -> Result<(u16, Value)> {
         block_on(async {
-            let request = self.http.post(self.address(path)).json(body).bearer_auth(&self.key);
+            let request = self
+                .http
+                .post(self.address(path))
+                .json(body)
+                .bearer_auth(self.credential.bearer().await?);
             let response = request.send().await.map_err(|error| self.unreachable(&error))?;
             let status = response.status().as_u16();
             let text = response.text().await.map_err(|error| self.unreachable(&error))?;
@@ -322,7 +357,7 @@ impl Client {
     pub(crate) fn download(&self, path: &str, query: &[(&str, String)], out: &mut dyn Write) -> Result<()> {
         block_on(async {
             let request = self.http.get(self.address_with(path, query)).timeout(TRANSFER_TIME_MAX);
-            let sent = request.bearer_auth(&self.key).send().await;
+            let sent = request.bearer_auth(self.credential.bearer().await?).send().await;
             let mut response = sent.map_err(|error| self.unreachable(&error))?;
             let status = response.status().as_u16();
             if !(200..300).contains(&status) {
@@ -406,7 +441,7 @@ impl Client {
 
     async fn send(&self, request: reqwest::RequestBuilder) -> Result<Value> {
         let response = request
-            .bearer_auth(&self.key)
+            .bearer_auth(self.credential.bearer().await?)
             .send()
             .await
             .map_err(|error| self.unreachable(&error))?;
@@ -442,12 +477,12 @@ fn text_of(value: &Value, field: &str) -> String {
         .to_owned()
 }
 
-fn variable_text(name: &str) -> Option<String> {
+pub(crate) fn variable_text(name: &str) -> Option<String> {
     env::var(name).ok().filter(|text| !text.trim().is_empty())
 }
 
 /// People paste the URL that they gave their client.
-fn without_mcp(url: &str) -> &str {
+pub(crate) fn without_mcp(url: &str) -> &str {
     let url = url.trim_end_matches('/');
     let known = ToolSet::ALL.into_iter().map(ToolSet::path);
     let base = known

@@ -12,6 +12,8 @@ use crate::client::is_loopback;
 
 /// The context that `waggle dev` writes and that commands use when nothing else is said.
 pub(crate) const DEV: &str = "dev";
+/// The context that `waggle login` writes. It comes before [`DEV`].
+pub(crate) const LOGIN: &str = "login";
 
 /// Loopback answers at once or not at all.
 const CONNECT_TIME_MAX: std::time::Duration = std::time::Duration::from_millis(300);
@@ -58,14 +60,26 @@ impl Context {
 
     /// Whether an address is one of this context: the same host and port, or both on this machine, where a cluster has several.
     pub(crate) fn is_at(&self, base: &str) -> bool {
+        self.is_exactly_at(base)
+            || (is_loopback(base) && [&self.mcp_url, &self.admin_url].iter().any(|url| is_loopback(url)))
+    }
+
+    pub(crate) fn is_exactly_at(&self, base: &str) -> bool {
         let place = |url: &str| {
             let url = reqwest::Url::parse(url).ok()?;
-            Some((url.host_str()?.to_owned(), url.port_or_known_default()))
+            Some((
+                url.scheme() == "https",
+                url.host_str()?.to_owned(),
+                url.port_or_known_default(),
+            ))
         };
-        let own = [&self.mcp_url, &self.admin_url];
-        let is_same = |url: &str| place(url).is_some() && place(url) == place(base);
-        own.iter()
-            .any(|url| is_same(url) || (is_loopback(url) && is_loopback(base)))
+        [&self.mcp_url, &self.admin_url]
+            .iter()
+            .any(|url| place(url).is_some() && place(url) == place(base))
+    }
+
+    pub(crate) fn remove(name: &str) -> std::io::Result<()> {
+        path_of(name).map_or(Ok(()), std::fs::remove_file)
     }
 
     /// Whether something listens at its address.
@@ -84,7 +98,7 @@ impl Context {
 }
 
 /// `$WAGGLE_CONFIG_HOME`, else `$XDG_CONFIG_HOME/waggle`, else `~/.config/waggle`.
-fn config_home() -> Option<PathBuf> {
+pub(crate) fn config_home() -> Option<PathBuf> {
     let of = |name: &str| env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
     of("WAGGLE_CONFIG_HOME")
         .or_else(|| of("XDG_CONFIG_HOME").map(|dir| dir.join("waggle")))

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use clap::Command;
 
 const GROUPS: [(&str, &str); 7] = [
-    ("Get started", "dev connect disconnect demo doctor"),
+    ("Get started", "dev login logout connect disconnect demo doctor"),
     (
         "Work with memory",
         "memory replay transcript import export ingest-transcript-handoff",

@@ -9,6 +9,7 @@ mod context;
 mod documented;
 mod failure;
 mod help;
+mod oauth;
 mod output;
 #[cfg(test)]
 mod reference_page;
@@ -67,7 +68,7 @@ enum Command {
     Site(commands::site::Verb),
     /// Summarise the health of the gateway and the nodes.
     Status(commands::status::Args),
-    /// Create and list tenants.
+    /// Create, list and delete tenants.
     #[command(subcommand)]
     Tenant(commands::tenant::Verb),
     /// Create, list, rotate and revoke API keys.
@@ -111,6 +112,10 @@ enum Command {
     /// Store a complete transcript and extract memories from it.
     #[command(name = "ingest-transcript-handoff")]
     IngestTranscriptHandoff(Box<commands::handoff::Args>),
+    /// Sign in with the gateway's identity provider, instead of using an API key.
+    Login(commands::login::Login),
+    /// End the sign-in.
+    Logout,
     /// Configure MCP clients to use a gateway. Their configuration files are backed up first.
     Connect(commands::connect::Connect),
     /// Connect every installed client through the stdio bridge, and write the rules for agents.
@@ -217,6 +222,8 @@ fn main() -> ExitCode {
         Command::Pull(args) => commands::transfer::remote::pull(*args),
         Command::Share(args) => commands::transfer::remote::share(&args),
         Command::IngestTranscriptHandoff(args) => return commands::handoff::run(&args),
+        Command::Login(args) => commands::login::login(&args),
+        Command::Logout => commands::login::logout(),
         Command::Connect(args) => commands::connect::connect(args),
         Command::Setup(args) => commands::connect::setup::setup(args),
         Command::Init(args) => commands::connect::setup::init(args),

@@ -48,7 +48,7 @@ fn the_reference_lists_nested_commands_and_omits_hidden_ones() {
     for hidden in ["create-tenant", "--conformance-fixtures"] {
         assert!(!page.contains(hidden), "{hidden} is listed");
     }
-    assert_eq!(page.matches("| `--ca-file FILE` |").count(), 1);
+    assert_eq!(page.matches("| `--context NAME` |").count(), 1);
 }
 
 fn render() -> String {

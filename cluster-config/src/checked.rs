@@ -23,6 +23,7 @@ pub(crate) use reader::effective;
 /// What `waggle node` runs with.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeConfig {
+    transcripts: Option<String>,
     data_dir: PathBuf,
     listen: SocketAddr,
     admin_listen: SocketAddr,
@@ -67,6 +68,7 @@ pub struct RecallConfig {
 /// What `waggle gateway` runs with.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GatewayConfig {
+    transcripts: Option<String>,
     listen: SocketAddr,
     admin_listen: SocketAddr,
     public_hosts: Vec<String>,
@@ -145,6 +147,11 @@ getters!(RaftConfig { heartbeat_interval: Duration, election_timeout_min: Durati
     election_timeout_max: Duration, dormant_after: Duration, snapshot_entries: u64, kept_entries: u64; });
 getters!(RecallConfig { index_bytes_max: u64, exact_scan_max: u64, encoder_deferral_budget: Duration; embedding: embedding::EmbeddingConfig });
 impl NodeConfig {
+    /// The `[transcripts]` section, as a policy file.
+    pub fn transcripts(&self) -> Option<&str> {
+        self.transcripts.as_deref()
+    }
+
     pub fn join_token_file(&self) -> Option<&Path> {
         self.join_token_file.as_deref()
     }
@@ -158,6 +165,11 @@ getters!(GatewayConfig { ; metrics: MetricsConfig });
 getters!(LogConfig { format: LogFormat; filter: str });
 
 impl GatewayConfig {
+    /// The `[transcripts]` section, as a policy file.
+    pub fn transcripts(&self) -> Option<&str> {
+        self.transcripts.as_deref()
+    }
+
     pub fn hooks_file(&self) -> Option<&Path> {
         self.hooks_file.as_deref()
     }
@@ -216,6 +228,7 @@ pub fn federation_verify_interval(raw: &Raw) -> Result<Duration, Problems> {
 pub fn node(raw: &Raw) -> Result<NodeConfig, Problems> {
     let mut reader = Reader::new(raw, Role::Node);
     let mut config = NodeConfig {
+        transcripts: raw.transcripts.clone(),
         data_dir: reader.path("node.data_dir"),
         listen: reader.listen("node.listen"),
         admin_listen: reader.listen("node.admin_listen"),
@@ -262,6 +275,7 @@ pub fn node(raw: &Raw) -> Result<NodeConfig, Problems> {
 pub fn gateway(raw: &Raw) -> Result<GatewayConfig, Problems> {
     let mut reader = Reader::new(raw, Role::Gateway);
     let mut config = GatewayConfig {
+        transcripts: raw.transcripts.clone(),
         listen: reader.listen("gateway.listen"),
         admin_listen: reader.listen("gateway.admin_listen"),
         public_hosts: reader.list("gateway.public_hosts"),

@@ -255,7 +255,7 @@ pub const ALL: &[Key] = &[
     key("limits.call_time_default", GATEWAY, Kind::Time { min: ms(100), max: ms(300_000) },
         Default::Time(limits::CALL_TIME_DEFAULT), "Timeout of a call. Keep it below the 60 s after which clients give up."),
     key("limits.call_time_max", GATEWAY, Kind::Time { min: ms(100), max: ms(300_000) },
-        Default::Time(limits::CALL_TIME_MAX), "The highest `limits.call_time_default` that is accepted. It limits no call itself."),
+        Default::Time(limits::CALL_TIME_MAX), "Upper bound for `limits.call_time_default`, and for the admin calls that wait longer, such as those for sites. Imports and exports have their own."),
 
     key("metrics.listen", BOTH, Kind::Listen, Default::Nothing,
         "A listener for `/metrics` and health probes only, on any address. Plain HTTP."),

@@ -65,6 +65,7 @@ pub const SECTIONS: &[Section] = &[
             Key::new("archive_grace_secs", Kind::Seconds),
             positive("max_decompressed_bytes", settings::CAP_MIN, 32 << 20),
             Key::new("auto_extract", Kind::Flag),
+            Key::new("age_when_expired", Kind::Flag),
             positive("sweep.interval_secs", 10, 86_400),
             positive("sweep.batch_rows", 1, 1_000),
             positive("sweep.batch_bytes", 1, 64 << 20),
@@ -109,6 +110,22 @@ impl PolicyFile {
         policy.settings.extend(self.policy.settings.clone());
         policy.texts.extend(self.policy.texts.clone());
     }
+
+    /// Installs the `[transcripts]` section of a server's configuration. Returns false, and changes nothing, if the policy has
+    /// one from a policy file.
+    pub fn apply_as_configured(&self, policy: &mut Policy) -> bool {
+        // A policy file replaces every setting of the section, and so removes this one.
+        const FROM_CONFIG: &str = "transcripts.from_config";
+        if policy.has_section(settings::SECTION) && !policy.settings.contains_key(FROM_CONFIG) {
+            return false;
+        }
+        policy
+            .settings
+            .retain(|name, _| name.split('.').next() != Some(settings::SECTION));
+        policy.settings.extend(self.policy.settings.clone());
+        policy.set(FROM_CONFIG, Pattern::document(), Some(1));
+        true
+    }
 }
 
 /// Parses a file, or returns all its problems.
@@ -118,12 +135,29 @@ pub fn parse(text: &str, owner: Owner) -> Result<PolicyFile, Vec<String>> {
     }
     let document: Table =
         toml::from_str(text.trim_start_matches('\u{feff}')).map_err(|error| vec![error.to_string()])?;
+    parse_table(&document, owner)
+}
+
+/// The `[transcripts]` section of a server's configuration file, as a policy file.
+pub(crate) fn transcripts_of_config(text: &str) -> Result<String, Vec<String>> {
+    // The reader of the configuration reports syntax errors itself.
+    let mut document: Table = toml::from_str(text).unwrap_or_default();
+    document.retain(|name, _| name == settings::SECTION);
+    let file = parse_table(&document, Owner::Cluster)?;
+    if file.warnings.is_empty() {
+        Ok(render(&file.policy))
+    } else {
+        Err(file.warnings)
+    }
+}
+
+fn parse_table(document: &Table, owner: Owner) -> Result<PolicyFile, Vec<String>> {
     let mut parser = Parser {
         owner,
         file: PolicyFile::default(),
         problems: Vec::new(),
     };
-    for (name, value) in &document {
+    for (name, value) in document {
         match (SECTIONS.iter().find(|known| known.name == name.as_str()), value) {
             (Some(section), Value::Table(table)) => parser.section(section, table),
             (Some(_), _) => parser.problems.push(format!("{name} must be a table: [{name}]")),

@@ -38,6 +38,8 @@ pub struct Raw {
     pub(crate) problems: Vec<Problem>,
     /// Sections that the file has: they say which role it is for.
     sections: Vec<String>,
+    /// The `[transcripts]` section, as a policy file.
+    pub(crate) transcripts: Option<String>,
 }
 
 /// What one place gives for a key, before its kind is known.
@@ -85,6 +87,17 @@ impl Raw {
                 raw.unknown(name, at(section.span().start));
                 continue;
             };
+            if name == waggle_memory::transcript::settings::SECTION {
+                match crate::policy_file::transcripts_of_config(text) {
+                    Ok(policy) => raw.transcripts = Some(policy),
+                    Err(problems) => raw.problems.extend(
+                        problems
+                            .into_iter()
+                            .map(|why| Problem::new("config_bad_value", why).at(at(section.span().start))),
+                    ),
+                }
+                continue;
+            }
             raw.sections.push(name.to_string());
             for (word, value) in inside {
                 let path = format!("{name}.{}", word.get_ref());

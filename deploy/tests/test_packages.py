@@ -19,6 +19,7 @@ class Packages(Case):
             "lib/systemd/system/waggle-node.service",
             "lib/systemd/system/waggle-gateway.service",
             "usr/bin/waggle-mcp",
+            "usr/bin/transcript-extractor",
             "usr/share/man/man1/waggle-node.1.gz",
             "usr/share/zsh/vendor-completions/_waggle",
         ):
@@ -31,6 +32,7 @@ class Packages(Case):
         run(ROOT / "scripts/install.sh", WAGGLE, prefix)
         self.assert_stores_and_recalls(prefix / "bin/waggle")
 
+        run(prefix / "bin/transcript-extractor", "--help")
         link = prefix / "bin/waggle-mcp"
         self.assertTrue(link.samefile(prefix / "bin/waggle"))
         link.unlink()

@@ -14,6 +14,7 @@ use http::Response;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 use waggle_config::checked::access::OidcConfig;
+use waggle_proto::wire::PolicyRequest;
 
 use crate::audit::recorder::{self, Recorder};
 use crate::audit::signing::AuditKey;
@@ -32,10 +33,13 @@ use crate::ops::ToolSet;
 use crate::options::GatewayOptions;
 use crate::read_point::ReadPoints;
 use crate::route::Cluster;
+use crate::route::MetaRpc as _;
 use crate::secret_marks::secret_marks;
 use crate::state::App;
 use crate::transfer::Transfer;
 use crate::uses::{Uses, tell_nodes};
+
+const INSTALL_AGAIN: Duration = Duration::from_secs(5);
 
 /// How often uploads are looked at.
 const SWEEP_EVERY: Duration = Duration::from_secs(60);
@@ -150,6 +154,27 @@ impl Gateway {
     pub fn with_public_url(self, url: &str) -> Self {
         self.app.public_url.get_or_init(|| url.trim_end_matches('/').to_owned());
         self
+    }
+
+    /// Installs the `[transcripts]` section of the configuration in the cluster's policy. Retries until the cluster has it.
+    pub fn install_transcripts(&self, section: &str) -> impl Future<Output = ()> + Send + use<> {
+        let cluster = Arc::clone(&self.app.cluster);
+        let request = PolicyRequest {
+            principal: "system".to_owned(),
+            configured: Some(section.to_owned()),
+            ..PolicyRequest::default()
+        };
+        async move {
+            loop {
+                match cluster.meta(|client, left| request.clone().send(client, left)).await {
+                    Ok(reply) if reply.applied => return,
+                    other => {
+                        tracing::warn!(error = ?other.err(), "the [transcripts] section is not installed yet; retrying")
+                    }
+                }
+                tokio::time::sleep(INSTALL_AGAIN).await;
+            }
+        }
     }
 
     /// Accepts the access tokens of an OpenID Connect provider beside API keys. Call it once, before [`Self::serve`].

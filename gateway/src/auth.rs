@@ -2,6 +2,7 @@
 //! from it.
 
 mod claims;
+mod grants;
 mod jwks;
 pub(crate) mod oidc;
 mod restricted;
@@ -61,6 +62,8 @@ pub(crate) struct Caller {
     /// None: every namespace of the tenant.
     pub(crate) permissions: Option<Permissions>,
     pub(crate) unlimited: bool,
+    /// The grants of a token, if its scopes do not all reach the same namespaces. See [`Self::for_scopes`].
+    pub(crate) grants: Vec<(KeyScopes, Option<Permissions>)>,
 }
 
 impl Caller {
@@ -73,6 +76,7 @@ impl Caller {
             scopes: KeyScopes::default(),
             permissions: None,
             unlimited: false,
+            grants: Vec::new(),
         }
     }
 
@@ -219,7 +223,7 @@ impl Auth {
             );
             return Err(TokenError::Forbidden("no_tenant", what).into_refusal());
         }
-        if caller.permissions.is_some() {
+        if caller.permissions.is_some() || !caller.grants.is_empty() {
             self.require_format_2().await.map_err(|fault| (fault, "unavailable"))?;
         }
         Ok(caller)
@@ -320,6 +324,7 @@ impl Auth {
             scopes: info.granted_scopes(),
             permissions,
             unlimited: info.unlimited,
+            grants: Vec::new(),
         })
     }
 
@@ -394,6 +399,21 @@ impl Auth {
             fetched: asked_at,
         };
         self.rows.insert(kid.to_owned(), Arc::new(row));
+    }
+
+    /// Forgets a tenant that was deleted through this gateway, with its keys.
+    pub(crate) fn forget_tenant(&self, tenant: &TenantId) {
+        self.tenants.invalidate(tenant.as_str());
+        for (kid, row) in &self.rows {
+            if row
+                .reply
+                .key
+                .as_ref()
+                .is_some_and(|key| key.tenant_id == tenant.as_str())
+            {
+                self.forget(&kid);
+            }
+        }
     }
 
     /// Forgets a key that was revoked through this gateway.

@@ -177,6 +177,7 @@ mod tests {
             scopes: KeyScopes::ALL,
             permissions: None,
             unlimited,
+            grants: Vec::new(),
         }
     }
 

@@ -11,6 +11,7 @@ pub(crate) mod secrets;
 pub(crate) mod signing;
 pub(crate) mod source;
 pub(crate) mod uploads;
+mod vault_approvals;
 pub(crate) mod vault_import;
 mod vault_records;
 pub(crate) mod vault_report;

@@ -15,6 +15,7 @@ mod federation;
 mod handoff;
 mod history;
 mod link;
+mod linked;
 mod malformed;
 mod memory;
 mod message;

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # usage: tests/mcp/oauth.sh BINARY
 # The official TypeScript client, given only a URL, signs in at a real OpenID Connect provider over HTTPS, stores and recalls.
+# Then `waggle login` does, for the command line, the bridge and hooks.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 binary=${1:?usage: oauth.sh BINARY}
@@ -18,4 +19,8 @@ openssl req -x509 -newkey rsa:2048 -nodes -days 2 -config "$work/openssl.cnf" \
     cat "$work/openssl.log" >&2
     exit 1
 }
-NODE_EXTRA_CA_CERTS=$work/https.pem node "$place/sign_in.ts" "$binary" "$work"
+for program in sign_in login; do
+    mkdir "$work/$program"
+    cp "$work"/https.* "$work/$program/"
+    NODE_EXTRA_CA_CERTS=$work/https.pem node "$place/$program.ts" "$binary" "$work/$program"
+done

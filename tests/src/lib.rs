@@ -11,6 +11,7 @@ pub mod machine;
 pub mod mcp;
 pub mod metrics;
 pub mod offline;
+pub mod operator;
 pub mod server;
 pub mod site;
 pub mod texts;

@@ -237,3 +237,43 @@ async fn a_tenant_is_restored_only_from_intact_files_and_with_its_secrets() -> R
     ensure!(total(&Client::new(&new.mcp_url, &key)?).await? == 1);
     new.stop()
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_brings_back_neither_a_deleted_tenant_nor_erased_tags() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let operator = Operator {
+        folder: folder.path().to_owned(),
+        endpoint: None,
+    };
+    let options = ["--gateways", "2", "--shards", "2"];
+    let old = Dev::start_with(&folder.path().join("old"), &options)?;
+    let admin = waggle_tests::operator::Operator::of_cluster(&old)?;
+    admin.run("tenant create --tenant-id doomed").await?;
+    let key = admin.run("key create --tenant-id doomed --name agent").await?;
+    let key = key["raw_api_key"].as_str().context("the key")?;
+    let secret = json!({"label": "Offsite", "content": "We chose Zanzibar", "node_type": "fact"});
+    Client::new(&old.mcp_url, key)?.call("store_node", secret).await?.ok()?;
+    for (session, tag) in [("first", "kept"), ("second", "zanzibar")] {
+        let node = json!({"label": "Queue", "content": "We use Kafka", "node_type": "fact", "session_id": session, "tags": [tag]});
+        Client::of(&old)?.call("store_node", node).await?.ok()?;
+    }
+    let create = "backup create --config old/config/gateway-1.toml --to backups";
+    operator.json(create).await?;
+    admin.run("erase --tenant-id dev --session second").await?;
+    admin.run("tenant delete doomed --confirm doomed").await?;
+    operator.json(&format!("{create} --erasures-only")).await?;
+    old.stop()?;
+
+    operator.prepare_new_node().await?;
+    let restore = format!("backup restore --from backups --config new/config/node-1.toml {SECRETS}");
+    let restored = operator.json(&restore).await?;
+    ensure!(restored["memories"] == 1, "{restored}");
+    ensure!(
+        Disk::read(&folder.path().join("new/node-1"))?
+            .files_with("zanzibar")
+            .is_empty()
+    );
+    let new = Dev::start_with(&folder.path().join("new"), &options)?;
+    ensure!(total(&Client::new(&new.mcp_url, key)?).await.is_err());
+    new.stop()
+}

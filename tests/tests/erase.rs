@@ -1,63 +1,18 @@
 //! Erased text leaves every file of every node, and retention works from the command line.
 
-use std::path::{Path, PathBuf};
-use std::process::Stdio;
+use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
-use tokio::io::AsyncWriteExt as _;
-use tokio::process::Command;
 use waggle_tests::cluster::Cluster;
 use waggle_tests::disk::Disk;
+use waggle_tests::operator::Operator;
 use waggle_tests::server::Dev;
 use waggle_tests::site::{Site, eventually};
-use waggle_tests::workspace;
 use waggle_tests::world::World;
 
 const SECRET: &str = "zeppelin4711";
 const CONTROL: &str = "marmalade0815";
-
-/// The command line of an operator, for the tenant `dev`.
-struct Operator {
-    url: String,
-    key_file: PathBuf,
-}
-
-impl Operator {
-    fn of(dev: &Dev) -> Result<Self> {
-        let in_data = Path::new(dev.ready["data_dir"].as_str().context("data_dir")?).join("secrets/operator-key");
-        Ok(Self {
-            url: dev.admin_url.clone(),
-            key_file: dev.ready["operator_key_file"].as_str().map_or(in_data, PathBuf::from),
-        })
-    }
-
-    /// The exit code, the JSON on stdout, and stderr.
-    async fn attempt(&self, arguments: &str, stdin: &str) -> Result<(Option<i32>, Value, String)> {
-        let mut child = Command::new(workspace::binary()?)
-            .args(arguments.split_whitespace())
-            .args(["--json", "--tenant-id", "dev", "--url", &self.url, "--key-file"])
-            .arg(&self.key_file)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()?;
-        child.stdin.take().context("stdin")?.write_all(stdin.as_bytes()).await?;
-        let output = child.wait_with_output().await?;
-        let report = serde_json::from_slice(&output.stdout).unwrap_or(Value::Null);
-        Ok((
-            output.status.code(),
-            report,
-            String::from_utf8_lossy(&output.stderr).into_owned(),
-        ))
-    }
-
-    async fn run(&self, arguments: &str) -> Result<Value> {
-        let (code, report, errors) = self.attempt(arguments, "").await?;
-        ensure!(code == Some(0), "{arguments}: {code:?} {report} {errors}");
-        Ok(report)
-    }
-}
 
 /// Stores two turns and the memories extracted from them. Returns the ID of the first memory.
 async fn say(site: &Site, session: &str, word: &str) -> Result<String> {

@@ -13,6 +13,7 @@ use waggle_memory::id::TurnId;
 use waggle_memory::tables::{Key, Row, TenantKey};
 use waggle_memory::transcript::storage::{Body, TranscriptKey, TranscriptRow};
 use waggle_tests::offline::Offline;
+use waggle_tests::operator::Operator;
 use waggle_tests::server::Dev;
 use waggle_tests::site::{Site, eventually};
 use waggle_tests::turns::{checked_frame, compressed_turn, oversized_frame, post, request};
@@ -86,6 +87,67 @@ async fn format_1_turns_survive_a_year_and_age_only_under_a_policy() -> Result<(
     assert_eq!(waggle(&dev, &data, &["transcript", "sweep"]).await?["pruned"], 1);
     let stats = waggle(&dev, &data, &["transcript", "stats"]).await?;
     assert_eq!(stats["namespaces"][0]["rows"], 1);
+    dev.stop()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_turn_ages_with_its_memories_only_where_the_policy_says_so() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let data = folder.path().join("data");
+    let text = "[transcripts.namespaces.\"brief/*\"]\nage_when_expired = true\n";
+    let dev = start_after(&data, 0, &["--policy", &write(folder.path(), "policy.toml", text)?])?;
+    let site = Site::of(&dev.ready)?;
+    for (project, text, valid_to) in [
+        ("brief/a", "The door code is 1234", "2020-01-02"),
+        ("brief/b", "The canteen opens at noon", "2999-01-01"),
+        ("other", "Badges are blue", "2020-01-02"),
+    ] {
+        let node = json!({
+            "project": project, "node_type": "fact", "label": text, "content": text, "transcript": text,
+            "valid_from": "2020-01-01", "valid_to": valid_to,
+        });
+        site.tool("store_node", node).await?;
+    }
+    assert_eq!(waggle(&dev, &data, &["transcript", "sweep"]).await?["archived"], 0);
+    dev.stop()?;
+    for (days, action) in [(400, "archived"), (410, "pruned")] {
+        let dev = start_after(&data, days, &[])?;
+        assert_eq!(waggle(&dev, &data, &["transcript", "sweep"]).await?[action], 1);
+        let listed = waggle(&dev, &data, &["transcript", "list"]).await?.to_string();
+        assert!(listed.contains("brief/b") && listed.contains("other"), "{listed}");
+        Site::of(&dev.ready)?.holds("door code", true).await?;
+        dev.stop()?;
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_configured_section_is_the_policy_until_one_is_applied() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let (data, options) = (folder.path().join("data"), ["--gateways", "2", "--shards", "1"]);
+    Dev::start_with(&data, &options)?.stop()?;
+    let config = data.join("config/node-1.toml");
+    let text = std::fs::read_to_string(&config)?;
+    std::fs::write(&config, format!("{text}\n[transcripts]\ndefault_ttl_secs = 123456\n"))?;
+    let shows = async |dev: &Dev, seconds: &str| {
+        let shown = Operator::of_cluster(dev)?.run("policy show").await?;
+        ensure!(shown.to_string().contains(seconds), "{shown}");
+        Ok(())
+    };
+    let dev = Dev::start_with(&data, &options)?;
+    eventually(async || shows(&dev, "123456").await).await?;
+    let policy = write(
+        folder.path(),
+        "policy.toml",
+        "[transcripts]\ndefault_ttl_secs = 654321\n",
+    )?;
+    Operator::of_cluster(&dev)?
+        .run(&format!("policy apply {policy}"))
+        .await?;
+    dev.stop()?;
+    let dev = Dev::start_with(&data, &options)?;
+    Site::of(&dev.ready)?.store("p", "The node is up again").await?;
+    shows(&dev, "654321").await?;
     dev.stop()
 }
 

@@ -11,12 +11,14 @@ use tokio::sync::mpsc::Sender;
 
 use super::MESSAGE_BYTES_MAX;
 use super::message::{Message, REFUSED};
+use crate::client::Credential;
+use crate::failure::Failure;
 
 /// Where messages go.
 pub(crate) struct Gateway {
     http: reqwest::Client,
     url: String,
-    key: String,
+    credential: Credential,
     /// What `initialize` agreed on; later messages name it.
     version: OnceLock<String>,
 }
@@ -25,11 +27,11 @@ pub(crate) struct Gateway {
 type Refusal = String;
 
 impl Gateway {
-    pub(crate) fn new(http: reqwest::Client, url: String, key: String) -> Self {
+    pub(crate) fn new(http: reqwest::Client, url: String, credential: Credential) -> Self {
         Self {
             http,
             url,
-            key,
+            credential,
             version: OnceLock::new(),
         }
     }
@@ -52,10 +54,16 @@ impl Gateway {
 
     /// True when the request got its answer.
     async fn exchange(&self, message: &Message, answers: &Sender<Value>) -> Result<bool, Refusal> {
+        let bearer = self.credential.bearer().await.map_err(|error| {
+            let failure = Failure::from_error(&error);
+            failure
+                .next
+                .map_or(failure.what.clone(), |next| format!("{}; {next}", failure.what))
+        })?;
         let mut request = self
             .http
             .post(&self.url)
-            .bearer_auth(&self.key)
+            .bearer_auth(bearer)
             .header("accept", "application/json, text/event-stream")
             .json(&message.body);
         for (name, value) in message.headers(self.version.get().map(String::as_str)) {

@@ -17,12 +17,14 @@ use waggle_config::limits::{QUERY_BYTES_MAX, SCOPE_PART_BYTES_MAX};
 use waggle_formats::json_text::replace_lone_surrogates;
 use waggle_memory::encoding::{LineEndings, decode};
 
-use crate::client::{Client, ClientArgs};
+use crate::client::{Client, ClientArgs, finish_refresh};
 use crate::connect::hooks::{Event, Hooks};
 use crate::output::{print, print_error};
 use recorder::Recorder;
 use spool::Spool;
 
+/// With the default timeout, this stays below the 15 s after which a client stops a hook.
+const REFRESH_TIME_MAX: Duration = Duration::from_secs(10);
 const PAYLOAD_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// Fits the 10,000 characters of context that Claude Code takes from a hook.
 const BRIEFING_TOKENS: u32 = 1_500;
@@ -147,7 +149,9 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value) -> Result<O
         let context = call.map_or(Ok(None), |(tool, arguments)| recall(&client, tool, &arguments));
         drop(sender.send(context));
     });
-    result.recv_timeout(timeout).context("wait for the gateway")?
+    let context = result.recv_timeout(timeout).context("wait for the gateway");
+    finish_refresh(REFRESH_TIME_MAX);
+    context?
 }
 
 fn recall(client: &Client, tool: &str, arguments: &Value) -> Result<Option<String>> {
@@ -155,6 +159,8 @@ fn recall(client: &Client, tool: &str, arguments: &Value) -> Result<Option<Strin
     let has_any = |list: &str| found[list].as_array().is_some_and(|items| !items.is_empty());
     // A briefing is requested only once, so the agent must learn that it is incomplete.
     let is_partial = tool == "prime_context" && crate::client::recall::is_partial(&found);
+    // Without a redaction policy, a stored text may hold a secret. The model's provider is not to see it.
+    let text = waggle_formats::redaction::redact(&text).text;
     Ok((has_any("sections") || has_any("nodes") || is_partial).then(|| format!("{PREAMBLE}\n{text}")))
 }
 

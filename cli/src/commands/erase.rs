@@ -31,7 +31,7 @@ pub(crate) struct Args {
     /// Everything that matches a regular expression. For a secret use --stdin.
     #[arg(long, group = "what", value_name = "REGEX")]
     pattern: Option<String>,
-    /// Everything that contains the text on standard input, in any case.
+    /// Everything that contains the text on standard input, in any case or escaping, and what was derived from it.
     #[arg(long, group = "what")]
     stdin: bool,
     /// Erase nothing new; report on earlier erasures and wait for them.
@@ -59,15 +59,31 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     let client = args.client.admin()?;
     let mut report = if args.status { json!({}) } else { remove(&client, args)? };
     if !args.dry_run {
-        let status = wait(&client, args)?;
+        let tenant = args.tenant_id.as_ref().map_or("", TenantId::as_str);
+        let status = wait(args.wait, || client.get(&format!("{PATH}?tenant_id={tenant}")))?;
         for (name, value) in status.as_object().into_iter().flatten() {
             report[name] = value.clone();
         }
     }
     args.output.show(&report, || summary(&report))?;
+    if let Some(residue) = report["residue"].as_object() {
+        let found: Vec<String> = residue
+            .iter()
+            .map(|(kind, count)| format!("{kind} ({count})"))
+            .collect();
+        let what = format!("the search after the erasure still found it in: {}", found.join(", "));
+        let next = "stop whatever writes it and run this again; a session ID goes with --session, a project or agent name \
+                    only with its tenant, and merged tags after `waggle cluster finalize-upgrade`";
+        return Err(Failure::new(failure::CHECK_FAILED, what).next(next).into());
+    }
+    check_complete(&report, "waggle erase --status")
+}
+
+/// `again` is the command that asks once more.
+pub(super) fn check_complete(report: &Value, again: &str) -> Result<()> {
     if report["complete"] == false {
         let what = "the data is no longer served, but some nodes have not confirmed that it has left their files";
-        let next = "they continue in the background; check with `waggle erase --status`";
+        let next = format!("they continue in the background; check with `{again}`");
         return Err(Failure::new(failure::PARTIAL, what).next(next).into());
     }
     Ok(())
@@ -91,6 +107,10 @@ fn remove(client: &Client, args: &Args) -> Result<Value> {
         report["tenant_id"] = page["tenant_id"].take();
         for name in COUNTS {
             report[name] = json!(report[name].as_u64().unwrap_or(0) + page[name].as_u64().unwrap_or(0));
+        }
+        for (kind, count) in page["residue"].as_object().into_iter().flatten() {
+            let sum = report["residue"][kind].as_u64().unwrap_or(0) + count.as_u64().unwrap_or(0);
+            report["residue"][kind] = json!(sum);
         }
         if page["next"].is_null() {
             return Ok(report);
@@ -116,12 +136,12 @@ fn read_text() -> Result<String> {
     Ok(text.trim_start_matches('\u{feff}').trim().to_owned())
 }
 
-fn wait(client: &Client, args: &Args) -> Result<Value> {
-    let tenant = args.tenant_id.as_ref().map_or("", TenantId::as_str);
-    let deadline = Instant::now() + Duration::from_secs(args.wait.into());
+/// Asks for the status until it is complete or `seconds` have passed.
+pub(super) fn wait(seconds: u32, status: impl Fn() -> Result<Value>) -> Result<Value> {
+    let deadline = Instant::now() + Duration::from_secs(seconds.into());
     let mut shown: Vec<String> = Vec::new();
     loop {
-        let status = client.get(&format!("{PATH}?tenant_id={tenant}"))?;
+        let status = status()?;
         if status["complete"] == true || Instant::now() >= deadline {
             return Ok(status);
         }
@@ -160,7 +180,7 @@ fn summary(report: &Value) -> String {
         lines.push("Dry run: nothing was erased.".to_owned());
     } else if report["erased_at"].is_null() {
         lines.push("This tenant has had no erasure.".to_owned());
-    } else if report["complete"] == true {
+    } else if report["complete"] == true && report["residue"].is_null() {
         lines.push("The erased data has left the tables, logs and snapshots of every node.".to_owned());
     }
     lines.extend(pending_nodes(report));

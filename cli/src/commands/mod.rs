@@ -16,6 +16,7 @@ pub(crate) mod features;
 pub(crate) mod handoff;
 pub(crate) mod hooks;
 pub(crate) mod key;
+pub(crate) mod login;
 pub(crate) mod manual;
 pub(crate) mod mcp;
 pub(crate) mod memory;

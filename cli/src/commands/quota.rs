@@ -32,7 +32,7 @@ pub(crate) struct Set {
     /// Limit each namespace that matches: NAME, PREFIX/* or *.
     #[arg(long, value_name = "PATTERN", value_parser = NonEmptyStringValueParser::new(), conflicts_with = "agent")]
     namespace: Option<String>,
-    /// Limit a credential: key:ID, user:ISSUER#SUBJECT, or * for each.
+    /// Limit a credential: key:ID, user:AUTHOR, or * for each.
     #[arg(long, value_name = "AUTHOR", value_parser = NonEmptyStringValueParser::new())]
     agent: Option<String>,
     /// A count, `unlimited`, or `none` to remove the limit.

@@ -29,13 +29,16 @@ pub(crate) fn run(args: Serve) -> Result<()> {
     mcp::run(args.bridge)
 }
 
-/// The command line. Under the name `waggle-mcp`, no command means `serve`.
+/// The command line. Under the name `waggle-mcp`, no command means `serve`; `transcript-extractor` is that hook.
 pub(crate) fn arguments() -> Vec<OsString> {
     let mut arguments: Vec<OsString> = std::env::args_os().collect();
-    if let [program] = arguments.as_slice()
-        && Path::new(program).file_name().is_some_and(|name| name == "waggle-mcp")
+    match arguments
+        .first()
+        .and_then(|program| Path::new(program).file_name()?.to_str())
     {
-        arguments.push("serve".into());
+        Some("waggle-mcp") if arguments.len() == 1 => arguments.push("serve".into()),
+        Some("transcript-extractor") => drop(arguments.splice(1..1, ["hooks".into(), "transcript-extractor".into()])),
+        _ => {}
     }
     arguments
 }

@@ -101,6 +101,15 @@ pub(crate) enum Verb {
     },
     /// Revoke a peer's key and remove its rules. Each site keeps what it has received.
     Remove(PeerArgs),
+    /// Replace this site's key, and pause its peers until each trusts the new one. Upgrade the peers first.
+    RotateKey(Common),
+    /// Accept the new key of a peer that has run `rotate-key`.
+    Trust {
+        #[command(flatten)]
+        peer: PeerArgs,
+        /// As `waggle site list` shows it at the peer. Get it from that site's operator.
+        fingerprint: String,
+    },
     /// List, retry or drop the records that were refused.
     #[command(subcommand)]
     Quarantine(QuarantineVerb),
@@ -335,6 +344,10 @@ pub(crate) fn run(verb: Verb) -> Result<()> {
                        rules allow. Removing an exclusion lets a broader rule send its namespaces.\n"
             },
         ),
+        Verb::RotateKey(common) => common.show(|client| client.post("/api/admin/site-key", &json!({})), tables::rotated),
+        Verb::Trust { peer, fingerprint } => peer.post("trust", json!({"fingerprint": fingerprint}), |_: Overview| {
+            format!("Only the new key of {} is accepted now. It can resume this site.\n", peer.peer)
+        }),
         Verb::List(common) => common.show(|client| client.get(SITES), tables::peers),
         Verb::Show(peer) => peer.common.show(|client| client.get(&peer.path()), tables::details),
         Verb::Pause(peer) => peer.post("pause", Empty {}, |_: Overview| format!("Paused {}.\n", peer.peer)),

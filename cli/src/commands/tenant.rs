@@ -1,11 +1,15 @@
 //! `waggle tenant`: for operators.
 
-use anyhow::Result;
+use std::io::IsTerminal as _;
+
+use anyhow::{Context as _, Result};
 use serde_json::json;
 use waggle_gateway::api::{PlacedTenant, TenantPage};
 use waggle_memory::id::TenantId;
 
+use super::erase;
 use crate::client::ClientArgs;
+use crate::failure::{self, Failure};
 use crate::output::{JsonArgs, OutputArgs, decode, row, table};
 
 #[derive(clap::Subcommand)]
@@ -16,6 +20,25 @@ pub(crate) enum Verb {
     List(List),
     /// Show a tenant's slot and shard, and whether it is pinned.
     Show(Show),
+    /// Delete a tenant for good: its keys, data, indexes and files. Its ID is not used again.
+    Delete(Delete),
+}
+
+#[derive(clap::Args)]
+pub(crate) struct Delete {
+    /// The tenant ID.
+    #[arg(value_name = "TENANT")]
+    tenant: TenantId,
+    /// The tenant ID again. A terminal asks for it.
+    #[arg(long, value_name = "TENANT")]
+    confirm: Option<String>,
+    /// How long to wait for the nodes. The work continues afterwards.
+    #[arg(long, value_name = "SECONDS", default_value_t = 300)]
+    wait: u32,
+    #[command(flatten)]
+    client: ClientArgs,
+    #[command(flatten)]
+    output: OutputArgs,
 }
 
 #[derive(clap::Args)]
@@ -64,6 +87,7 @@ pub(crate) fn run(verb: Verb) -> Result<()> {
             let page: TenantPage = decode(&answer)?;
             args.output.show(&answer, || tenants_table(&page.tenants))
         }
+        Verb::Delete(args) => delete(&args),
         Verb::Show(args) => {
             let tenant = args
                 .client
@@ -73,6 +97,29 @@ pub(crate) fn run(verb: Verb) -> Result<()> {
             args.output.show(&tenant, || tenants_table(&[placed]))
         }
     }
+}
+
+fn delete(args: &Delete) -> Result<()> {
+    let (tenant, client) = (&args.tenant, args.client.admin()?);
+    let mut typed = args.confirm.clone().unwrap_or_default();
+    if args.confirm.is_none() && std::io::stdin().is_terminal() {
+        eprint!("This deletes all keys and data of {tenant} for good. Type its ID to continue: ");
+        std::io::stdin().read_line(&mut typed).context("read the answer")?;
+    }
+    let again = format!("waggle tenant delete {tenant} --confirm {tenant}");
+    if typed.trim() != tenant.as_str() {
+        let what = format!("the deletion of {tenant} is not confirmed; nothing was deleted");
+        return Err(Failure::new(failure::USAGE, what).next(format!("run `{again}`")).into());
+    }
+    let status = erase::wait(args.wait, || {
+        client.delete(&format!("/api/admin/tenants/{tenant}?confirm={tenant}"))
+    })?;
+    args.output.show(&status, || {
+        format!(
+            "Deleted {tenant}.\nNext: `waggle backup create --erasures-only`, so that no restore of an older backup brings it back.\n"
+        )
+    })?;
+    erase::check_complete(&status, &again)
 }
 
 fn tenants_table(tenants: &[PlacedTenant]) -> String {

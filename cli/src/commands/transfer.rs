@@ -62,13 +62,20 @@ pub(crate) struct How {
     /// Report what would be imported, and change nothing.
     #[arg(long)]
     dry_run: bool,
+    /// Bring deleted memories back, under new IDs. Erased ones never return. Needs admin:write.
+    #[arg(long)]
+    undelete: bool,
 }
 
 impl How {
     pub(super) fn query(self) -> Vec<(&'static str, String)> {
         let mut query = vec![("strategy", self.strategy)];
         query.extend(self.project.map(|project| ("project", project)));
-        for (name, on) in [("allow_dangling", self.allow_dangling), ("dry_run", self.dry_run)] {
+        for (name, on) in [
+            ("allow_dangling", self.allow_dangling),
+            ("dry_run", self.dry_run),
+            ("undelete", self.undelete),
+        ] {
             if on {
                 query.push((name, "true".to_owned()));
             }
@@ -184,7 +191,7 @@ fn import_file(args: Import, client: &Client) -> Result<Value> {
         return usage("--tenant-id applies only to Waggle's SQLite database, and this file is not one");
     }
     match source::open(&args.file, &progress).with_context(|| format!("read {}", args.file.display()))? {
-        Source::Conversations(_) if args.how.strategy != "merge" || args.how.allow_dangling => {
+        Source::Conversations(_) if args.how.strategy != "merge" || args.how.allow_dangling || args.how.undelete => {
             usage("--strategy and --allow-dangling are for memories, and this file contains conversations")
         }
         Source::Conversations(text) => {

@@ -32,7 +32,7 @@ use crate::context::{self, Context};
 use crate::failure::{self, Failure};
 use crate::output::print;
 
-pub(super) const TENANT: &str = "dev";
+pub(crate) const TENANT: &str = "dev";
 
 /// More than one, so that a laptop runs the same routing as a cluster; each costs about 200 KB resident.
 const DATA_SHARDS: u32 = 4;

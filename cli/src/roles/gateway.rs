@@ -13,7 +13,7 @@ use waggle_config::identity;
 use waggle_config::limits::DRAIN_TIME_MAX;
 use waggle_config::peer_tls::PeerTls;
 use waggle_config::runtime::clock::{Clock, System};
-use waggle_config::runtime::tasks::Tasks;
+use waggle_config::runtime::tasks::{Kind, Tasks};
 use waggle_gateway::{Connect, Gateway, GatewayOptions, Listen, Secret};
 use waggle_memory::meta::NodeId;
 use waggle_node::{Dial as _, TlsDial};
@@ -101,6 +101,9 @@ async fn serve(
     super::hooks::load_and_watch(gateway.hooks(), config.hooks_file().map(Path::to_owned), &tasks)?;
     if let Some(oidc) = config.oidc() {
         gateway.enable_oidc(oidc.clone())?;
+    }
+    if let Some(section) = config.transcripts() {
+        tasks.spawn(Kind::Job, "transcripts policy", gateway.install_transcripts(section));
     }
     // Probes are answered until the drain is over.
     let drained = CancellationToken::new();

@@ -119,6 +119,7 @@ async fn serve(args: &Args, config: NodeConfig, tls: PeerTls, clock: Arc<dyn Clo
         node.set_reranker(reranker);
     }
     node.set_federation_verify_interval(config.federation_verify_interval());
+    node.set_configured_transcripts(config.transcripts());
     node.set_federation_listen(config.federation_listen());
     let outgrown = node.outgrown();
     health.started(node.status_probe());

@@ -141,19 +141,24 @@ impl NewCluster {
             "rows": counts.rows,
             "erased_memories": counts.erased_memories,
             "revoked_keys": counts.revoked_keys,
+            "deleted_tenants": counts.deleted_tenants,
             "paused_peers": counts.paused_peers,
             "operator_key_file": dir.operator_key(),
             "pepper_file": dir.pepper(),
             "cluster_secret_file": dir.cluster_secret(),
         });
         output.show(&fields, || {
+            let deleted = match counts.deleted_tenants {
+                0 => String::new(),
+                count => format!(" {count} tenants were deleted later and are left out."),
+            };
             let peers = match counts.paused_peers {
                 0 => "",
                 _ => "Federation is paused. Once the old cluster is gone, run `waggle site resume PEER`.\n",
             };
             format!(
                 "Created cluster {} on node {} with {shards} data shards: {} tenants, {} memories.\n\
-                 Later erasures removed {} memories and revoked {} keys.\n\
+                 Later erasures removed {} memories and revoked {} keys.{deleted}\n\
                  A new operator key is in {}, beside the pepper and the cluster secret.\n{peers}\n\
                  Next: run `waggle node --config {}`, restart the gateways, and join more nodes from empty directories.\n",
                 claimed.identity.cluster,

@@ -181,13 +181,22 @@ impl ImportRedactor {
         let project = match record {
             Record::Session(session) => &session.project,
             Record::Turn(turn, _) => &turn.scope.project,
-            Record::Memory(record) => &record.memory.scope.project,
+            // A memory that is already stored stays in its project, whatever the record says.
+            Record::Memory(record) => {
+                let projects =
+                    stored_project(record.memory.id)
+                        .into_iter()
+                        .chain([record.memory.scope.project.clone()]);
+                return projects.map(|project| namespace_of(&project)).collect();
+            }
             Record::Link(link) => {
                 let of_end = |id: MemoryId| {
                     let imported = self.namespaces.get(&id).cloned();
-                    imported.or_else(|| stored_project(id).map(|project| namespace_of(&project)))
+                    imported
+                        .into_iter()
+                        .chain(stored_project(id).map(|project| namespace_of(&project)))
                 };
-                return [link.source, link.target].into_iter().filter_map(of_end).collect();
+                return [link.source, link.target].into_iter().flat_map(of_end).collect();
             }
             Record::Redirect(_) | Record::Tombstone(..) => return BTreeSet::new(),
         };

@@ -4,23 +4,44 @@ use serde_json::Value;
 use waggle_config::checked::access::{Grant, OidcConfig};
 use waggle_memory::id::TenantId;
 use waggle_memory::meta::KeyScopes;
-use waggle_memory::permissions::{Permissions, Right};
 
 use super::token_error::TokenError;
 use super::{Caller, OPERATOR_TENANT};
 
 /// With its prefix, an author must fit the 256 bytes of an API key's `created_by`.
 const NAME_BYTES_MAX: usize = 250;
+/// In a grant, names a service instead of a group.
+const SERVICE_PREFIX: &str = "client_id=";
 
 pub(super) fn caller_of(config: &OidcConfig, claims: &Value) -> Result<Caller, TokenError> {
     let subject = name(claims, "sub")?;
-    let author = name(claims, &config.author_claim)?;
+    let service = service_of(claims);
+    // Claims about a person, such as Okta's `uid`, are absent from a service's token.
+    let has_author = claim(claims, &config.author_claim).is_some();
+    let author = if service.is_some() && !has_author {
+        subject
+    } else {
+        name(claims, &config.author_claim)?
+    };
     let claimed_tenant = match &config.tenant_claim {
         Some(path) => Some(name(claims, path)?),
         None => None,
     };
-    let groups = texts(claim(claims, &config.groups_claim));
-    let (tenant, granted) = grant_for(&config.grants, &groups, claimed_tenant)?;
+    let client_group = service.map(|client| format!("{SERVICE_PREFIX}{client}"));
+    let mut groups = texts(claim(claims, &config.groups_claim));
+    groups.retain(|group| !group.starts_with(SERVICE_PREFIX));
+    groups.extend(client_group.as_deref());
+    let (tenant, granted) = grant_for(&config.grants, &groups, claimed_tenant).map_err(|error| match error {
+        TokenError::Forbidden("no_grant", _) if has_group_overage(claims, &config.groups_claim) => {
+            let what = format!(
+                "the provider left the claim '{}' out because this user has too many groups (group overage); ask your \
+                 administrator to use app roles, or to send only the groups that are assigned to the application",
+                config.groups_claim
+            );
+            TokenError::Forbidden("group_overage", what)
+        }
+        other => other,
+    })?;
     let scopes = KeyScopes::from_bits(granted.bits() & token_scopes(claims).bits());
     if scopes == KeyScopes::default() {
         let what = format!(
@@ -29,48 +50,46 @@ pub(super) fn caller_of(config: &OidcConfig, claims: &Value) -> Result<Caller, T
         );
         return Err(TokenError::NoScope(what));
     }
-    Ok(Caller {
+    let matching = config
+        .grants
+        .iter()
+        .filter(|grant| is_member(grant, &groups) && tenant_of(grant, claimed_tenant).is_some());
+    let caller = Caller {
         // Rate limits and cursors follow the user across token renewals. The id of an API key has no colon.
         key_id: format!("user:{tenant}/{subject}"),
         principal: format!("user:{author}"),
         tenant,
         scopes,
-        permissions: permissions_for(&config.grants, &groups, claimed_tenant),
+        permissions: None,
         unlimited: false,
-    })
+        grants: Vec::new(),
+    };
+    Ok(caller.with_grants(
+        matching
+            .map(|grant| (grant.scopes, grant.permissions.clone()))
+            .collect(),
+    ))
 }
 
-/// What the matching grants allow together. A grant without rules opens every namespace, but only for its own scopes.
-fn permissions_for(grants: &[Grant], groups: &[&str], claimed: Option<&str>) -> Option<Permissions> {
-    let (mut unrestricted, mut restricted) = (KeyScopes::default(), KeyScopes::default());
-    let mut rules = Vec::new();
-    for grant in grants {
-        if !is_member(grant, groups) || tenant_of(grant, claimed).is_none() {
-            continue;
-        }
-        match &grant.permissions {
-            Some(permissions) => {
-                restricted = restricted.with(grant.scopes);
-                rules.push(permissions);
-            }
-            None => unrestricted = unrestricted.with(grant.scopes),
-        }
-    }
-    if unrestricted.contains(restricted) {
-        return None;
-    }
-    let everywhere = [
-        (KeyScopes::GRAPH_READ, Right::Transcripts),
-        (KeyScopes::GRAPH_WRITE, Right::Write),
-    ]
-    .into_iter()
-    .filter(|(scope, _)| unrestricted.contains(*scope))
-    .map(|(_, right)| right);
-    Some(
-        rules
-            .into_iter()
-            .fold(Permissions::everywhere(everywhere), |all, more| all.union(more)),
-    )
+/// The client of a token that was issued to a service and not to a person: it is its own subject, or Entra ID says so.
+fn service_of(claims: &Value) -> Option<&str> {
+    let client = ["cid", "client_id", "azp", "appid"]
+        .into_iter()
+        .find_map(|name| claims[name].as_str());
+    let subject = claims["sub"].as_str()?;
+    let is_service =
+        client == Some(subject) || claims["idtyp"] == "app" || (claims["oid"] == subject && !has_scope_claim(claims));
+    is_service.then(|| client.unwrap_or(subject))
+}
+
+fn has_scope_claim(claims: &Value) -> bool {
+    claims.get("scope").or_else(|| claims.get("scp")).is_some()
+}
+
+/// Entra ID replaces a long list of groups by a reference to its API.
+fn has_group_overage(claims: &Value, groups_claim: &str) -> bool {
+    claim(claims, groups_claim).is_none()
+        && (claims["_claim_names"].get(groups_claim).is_some() || claims["hasgroups"] == true)
 }
 
 fn is_member(grant: &Grant, groups: &[&str]) -> bool {
@@ -115,10 +134,13 @@ fn tenant_of(grant: &Grant, claimed: Option<&str>) -> Option<TenantId> {
     }
 }
 
-/// Providers use `scope` or `scp`, as a list or as words in one text. Scopes of other services are ignored.
+/// Providers use `scope` or `scp`, as a list or as words in one text. Scopes of other services are ignored. Entra ID gives
+/// an application `roles` instead. An ID token has those too, but is not a service's.
 fn token_scopes(claims: &Value) -> KeyScopes {
+    let has_roles_instead = !has_scope_claim(claims) && service_of(claims).is_some();
     ["scope", "scp"]
         .into_iter()
+        .chain(has_roles_instead.then_some("roles"))
         .flat_map(|path| texts(claims.get(path)))
         .flat_map(str::split_whitespace)
         .filter_map(|word| word.parse::<KeyScopes>().ok())
@@ -190,27 +212,40 @@ mod tests {
     }
 
     #[test]
-    fn an_unrestricted_grant_does_not_widen_the_scopes_of_another() {
-        let grants: Vec<Grant> = [
-            "readers -> acme graph:read",
-            "staff -> acme graph:read graph:write",
-            "admins -> acme admin:write",
-            "pay -> acme graph:read graph:write write=pay/*",
-            "legal -> acme graph:read read=legal",
-        ]
-        .iter()
-        .map(|text| text.parse().expect("a grant"))
-        .collect();
-        for (groups, expected) in [
-            (vec!["readers"], None),
-            (vec!["readers", "legal"], None),
-            (vec!["staff", "pay"], None),
-            (vec!["pay", "legal"], Some("read=legal write=pay/*")),
-            (vec!["pay", "readers"], Some("write=pay/* transcripts=*")),
-            (vec!["admins", "legal"], Some("read=legal")),
+    fn only_a_service_gets_scopes_from_its_roles() {
+        let roles = json!(["agents", "graph:read"]);
+        for (claims, service, scopes) in [
+            (
+                json!({"sub": "s", "oid": "s", "azp": "app", "roles": roles}),
+                Some("app"),
+                KeyScopes::GRAPH_READ,
+            ),
+            (
+                json!({"sub": "s", "idtyp": "app", "roles": roles}),
+                Some("s"),
+                KeyScopes::GRAPH_READ,
+            ),
+            (
+                json!({"sub": "0oa", "cid": "0oa", "scp": ["graph:write"]}),
+                Some("0oa"),
+                KeyScopes::GRAPH_WRITE,
+            ),
+            (
+                json!({"sub": "pairwise", "oid": "o", "roles": roles}),
+                None,
+                KeyScopes::default(),
+            ),
+            (
+                json!({"sub": "ada", "cid": "0oa", "scp": "email", "roles": roles}),
+                None,
+                KeyScopes::default(),
+            ),
         ] {
-            let found = permissions_for(&grants, &groups, None).map(|permissions| permissions.words().join(" "));
-            assert_eq!(found.as_deref(), expected, "{groups:?}");
+            assert_eq!(
+                (service_of(&claims), token_scopes(&claims)),
+                (service, scopes),
+                "{claims}"
+            );
         }
     }
 

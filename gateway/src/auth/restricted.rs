@@ -1,5 +1,6 @@
 //! What a caller with namespace permissions may call and hand on. Nodes enforce the permissions themselves.
 
+use waggle_memory::meta::KeyScopes;
 use waggle_memory::permissions::Permissions;
 use waggle_proto::wire::KeyInfo;
 
@@ -63,6 +64,11 @@ impl Caller {
     /// Whether the caller's namespace permissions leave it this operation. Scopes are checked separately.
     pub(crate) fn may_call(&self, operation: &str) -> bool {
         self.permissions.is_none() || OPERATIONS.contains(&operation)
+    }
+
+    /// Whether scopes and namespace permissions allow an operation.
+    pub(crate) fn is_allowed(&self, operation: &str, needed: KeyScopes) -> bool {
+        self.scopes.contains(needed) && self.for_scopes(needed).may_call(operation)
     }
 
     pub(crate) fn require_operation(&self, operation: &str) -> Result<(), Fault> {

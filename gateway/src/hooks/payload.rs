@@ -62,16 +62,19 @@ impl Hooked for StoreMemoryRequest {
             "tags": self.tags,
             "metadata": object(&self.metadata),
             "transcript": self.transcript,
+            "source_prompt": given(&self.source_prompt),
         }))
     }
 
     fn modify(&mut self, delta: Map<String, Value>) -> Result<(), String> {
-        let allowed = ["label", "content", "tags", "metadata", "transcript"];
+        let allowed = ["label", "content", "tags", "metadata", "transcript", "source_prompt"];
         let payload = patched(self.payload(), delta, &allowed)?;
         let (label, content): (String, String) = (field(&payload, "label")?, field(&payload, "content")?);
         let tags: Option<Vec<String>> = field(&payload, "tags")?;
         let transcript: Option<String> = field(&payload, "transcript")?;
+        let source_prompt: Option<String> = field(&payload, "source_prompt")?;
         self.metadata = metadata(&payload)?.unwrap_or_default();
+        self.source_prompt = source_prompt.unwrap_or_default();
         (self.label, self.content, self.tags) = (label, content, tags.unwrap_or_default());
         if transcript != self.transcript {
             // The offsets referred to the old text.
@@ -95,15 +98,27 @@ impl Hooked for UpdateMemoryRequest {
     fn payload(&self) -> Value {
         let tags = self.tags.as_ref().map(|list| &list.tags);
         let metadata = self.metadata.as_deref().map(object);
-        without_nulls(json!({"label": self.label, "content": self.content, "tags": tags, "metadata": metadata}))
+        without_nulls(json!({
+            "label": self.label,
+            "content": self.content,
+            "tags": tags,
+            "metadata": metadata,
+            "reason": given(&self.note),
+        }))
     }
 
     fn modify(&mut self, delta: Map<String, Value>) -> Result<(), String> {
-        let payload = patched(self.payload(), delta, &["label", "content", "tags", "metadata"])?;
+        let payload = patched(
+            self.payload(),
+            delta,
+            &["label", "content", "tags", "metadata", "reason"],
+        )?;
         let label: Option<String> = field(&payload, "label")?;
         let content: Option<String> = field(&payload, "content")?;
         let tags: Option<Vec<String>> = field(&payload, "tags")?;
+        let reason: Option<String> = field(&payload, "reason")?;
         self.metadata = metadata(&payload)?;
+        self.note = reason.unwrap_or_default();
         (self.label, self.content) = (label, content);
         self.tags = tags.map(|tags| TagList { tags });
         Ok(())
@@ -122,13 +137,20 @@ impl Hooked for DecomposeRequest {
     }
 
     fn payload(&self) -> Value {
-        json!({"content": self.content})
+        without_nulls(json!({"content": self.content, "context": given(&self.about)}))
     }
 
     fn modify(&mut self, delta: Map<String, Value>) -> Result<(), String> {
-        self.content = field(&patched(self.payload(), delta, &["content"])?, "content")?;
+        let payload = patched(self.payload(), delta, &["content", "context"])?;
+        let context: Option<String> = field(&payload, "context")?;
+        self.content = field(&payload, "content")?;
+        self.about = context.unwrap_or_default();
         Ok(())
     }
+}
+
+fn given(text: &str) -> Option<&str> {
+    (!text.is_empty()).then_some(text)
 }
 
 fn object(metadata: &str) -> Value {

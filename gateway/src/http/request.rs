@@ -98,7 +98,7 @@ fn query(entry: &Entry, route: &Route, uri: &Uri) -> Result<Arguments, Fault> {
     for (name, mut text) in pairs(uri)? {
         let kind = entry.field(&name).map(|field| &field.kind);
         // The admin API ignores the parameters that it does not use.
-        if entry.is_admin() && (kind.is_none() || route.method != Method::GET) {
+        if entry.is_admin() && (kind.is_none() || (route.method != Method::GET && name != "confirm")) {
             continue;
         }
         if matches!(kind, Some(FieldKind::Flag)) && text.is_empty() {

@@ -5,7 +5,6 @@ use std::sync::{Arc, LazyLock};
 
 use rmcp::model::{JsonObject, MetaObject, Tool, ToolAnnotations};
 use serde_json::{Value, json};
-use waggle_memory::meta::KeyScopes;
 
 use crate::arguments::{Field, FieldKind, Visibility};
 use crate::ops::{Entry, ToolSet, registry};
@@ -78,9 +77,9 @@ fn compact(kind: &FieldKind) -> Value {
 }
 
 /// The tools of a path that a credential may call.
-pub(crate) fn list_tools(set: ToolSet, scopes: KeyScopes) -> Vec<Tool> {
+pub(crate) fn list_tools(set: ToolSet, is_allowed: impl Fn(&Entry) -> bool) -> Vec<Tool> {
     let tools = registry::tools().zip(DEFINITIONS.iter());
-    let allowed = tools.filter(|(entry, _)| set.has(entry) && scopes.contains(entry.scopes()));
+    let allowed = tools.filter(|(entry, _)| set.has(entry) && is_allowed(entry));
     allowed.map(|(_, tool)| tool.clone()).collect()
 }
 
@@ -91,7 +90,7 @@ pub(crate) fn definition(name: &str) -> Option<Tool> {
 
 /// Size of a path's whole tool list as JSON. Tokens are a quarter of it, rounded up.
 pub fn tool_list_bytes(set: ToolSet) -> usize {
-    serde_json::to_string(&list_tools(set, KeyScopes::ALL)).map_or(0, |text| text.len())
+    serde_json::to_string(&list_tools(set, |_| true)).map_or(0, |text| text.len())
 }
 
 /// Fields that every tool of a kind shares are described once, here; the first line says what the server is for.

@@ -209,7 +209,8 @@ impl ServerHandler for Mcp {
         _page: Option<PaginatedRequestParams>,
         context: RequestContext<RoleServer>,
     ) -> Result<ListToolsResult, ErrorData> {
-        let tools = schema::list_tools(self.set, asked(&context)?.caller.scopes);
+        let caller = &asked(&context)?.caller;
+        let tools = schema::list_tools(self.set, |tool| caller.is_allowed(tool.name, tool.scopes()));
         let list = ListToolsResult::with_all_items(tools);
         Ok(if is_modern(&context) {
             list.with_ttl_ms(LIST_TTL_MS).with_cache_scope(CacheScope::Private)

@@ -2,6 +2,7 @@
 
 pub(crate) mod audit;
 pub(crate) mod create_key;
+pub(crate) mod delete_tenant;
 pub(crate) mod erase;
 pub(crate) mod finalize_upgrade;
 pub(crate) mod get_cluster;

@@ -25,18 +25,23 @@ pub(super) fn record(
     if !is_denied && entry.is_read_only() && (is_operator_call || entry.scopes().words().is_empty()) {
         return;
     }
-    if entry.is_admin()
-        && let Ok(content) = result
-        && let Some(tenant) = content.structured["tenant_id"].as_str()
-        && let Ok(tenant) = tenant.parse::<TenantId>()
-    {
+    let response = result
+        .ok()
+        .filter(|_| entry.is_admin())
+        .map(|content| &content.structured);
+    let named_tenant = response.and_then(|response| response["tenant_id"].as_str()?.parse::<TenantId>().ok());
+    if let Some(tenant) = &named_tenant {
         for chain in Chain::ALL {
-            app.audit.touch(&tenant, chain);
+            app.audit.touch(tenant, chain);
         }
     }
+    // It proposes nothing, but has searched the tenant's text.
+    let is_search = entry.name == "erase" && response.is_some_and(|response| response["dry_run"] == true);
+    let tenant = named_tenant.as_ref().filter(|_| is_search).unwrap_or(&caller.tenant);
     let (status, (event_type, resource_type)) = match result {
         Err(_) if is_denied => ("denied", ("permission.denied", "operation")),
         Err(_) => ("failed", ("operation.failed", "operation")),
+        Ok(_) if is_search => ("ok", ("erase.searched", "graph")),
         Ok(_) if entry.is_read_only() => ("ok", read_event(entry)),
         // Nodes carry these out under their own name, or without any command.
         Ok(_) if is_operator_call => ("ok", ("cluster.operation", "cluster")),
@@ -53,7 +58,7 @@ pub(super) fn record(
     };
     let shown = result.map(|content| content.shown.as_slice()).unwrap_or_default();
     let ids = named.into_iter().chain(shown.iter().copied());
-    app.audit.note(&caller.tenant, chain, group, app.clock.wall(), ids);
+    app.audit.note(tenant, chain, group, app.clock.wall(), ids);
 }
 
 /// The event type and resource type of a successful read.

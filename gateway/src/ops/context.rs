@@ -118,7 +118,9 @@ impl Context<'_> {
     ) -> Result<R::Response, Fault> {
         self.app
             .cluster
-            .meta_within(timeout, |client, left| request.clone().send(client, left))
+            .meta_within(timeout.min(self.app.limits.call_time_max()), |client, left| {
+                request.clone().send(client, left)
+            })
             .await
     }
 

@@ -38,7 +38,7 @@ pub(crate) async fn execute(
     entry: &'static Entry,
     request: impl Future<Output = Result<Request, Fault>>,
 ) -> Result<Response, Fault> {
-    let mut named = None;
+    let (caller, mut named) = (&*caller.for_scopes(entry.scopes()), None);
     let running = AssertUnwindSafe(Box::pin(run(app, caller, entry, request, &mut named)));
     let result = running.catch_unwind().await.unwrap_or_else(|_| {
         tracing::error!(operation = entry.name, "a call panicked");

@@ -1,5 +1,6 @@
 use waggle_formats::abhi::Importer;
 use waggle_memory::id::Principal;
+use waggle_memory::meta::KeyScopes;
 use wire::import_head::Strategy as WireStrategy;
 
 use super::import_vault::FileArguments;
@@ -30,6 +31,9 @@ pub(super) struct ImportOptions {
     /// Drop edges without ends
     pub(super) allow_dangling: bool,
     pub(super) dry_run: bool,
+    /// Bring deleted memories back, under new ids. Needs admin:write
+    #[schemars(extend("x-hidden" = true))]
+    pub(super) undelete: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Deserialize, JsonSchema)]
@@ -103,7 +107,11 @@ impl Operation for ImportBackup {
 
 impl ImportOptions {
     pub(super) async fn import(self, cx: &Context<'_>, call: &Call, source: Source) -> Result<BackupImported, Fault> {
+        if self.undelete {
+            cx.caller.require(KeyScopes::ADMIN_WRITE)?;
+        }
         let import = Import {
+            undelete: self.undelete,
             source,
             strategy: match self.strategy {
                 Strategy::Merge => WireStrategy::Merge,

@@ -67,6 +67,7 @@ impl Operation for ImportFile {
             ("strategy", options.strategy != Strategy::Merge),
             ("project", options.project.is_some()),
             ("allow_dangling", options.allow_dangling),
+            ("undelete", options.undelete),
         ];
         if let Some((field, _)) = for_backups.into_iter().find(|(_, given)| *given) {
             let what = format!(

@@ -8,6 +8,10 @@ use crate::error_codes::ERROR_CODES;
 pub(super) struct MemoryCapabilities {
     /// Result schemas too
     include_schema: bool,
+    /// The version of the response. There is one, whichever is asked for
+    #[serde(rename = "accept")]
+    #[schemars(extend("x-hidden" = true))]
+    _accept: Option<Text<8>>,
     #[serde(rename = "token_budget")]
     #[schemars(extend("x-hidden" = true))]
     _token_budget: TokenBudget,
@@ -78,7 +82,7 @@ impl Operation for MemoryCapabilities {
             let capability = ToolCapability {
                 name: tool.name,
                 scopes: tool.scopes().words(),
-                allowed: cx.caller.scopes.contains(tool.scopes()) && cx.caller.may_call(tool.name),
+                allowed: cx.caller.is_allowed(tool.name, tool.scopes()),
                 result: self
                     .include_schema
                     .then(|| outline::outline(tool.output, tool.is_paginated())),

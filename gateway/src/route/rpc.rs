@@ -139,6 +139,7 @@ meta_rpcs! {
     create_key(CreateKeyRequest) -> KeyInfo;
     create_tenant(CreateTenantRequest) -> TenantInfo;
     finalize_upgrade(FinalizeUpgradeRequest) -> FinalizeUpgradeReply;
+    find_key(FindKeyRequest) -> FindKeyReply;
     find_tenant(FindTenantRequest) -> FindTenantReply;
     get_placement(GetPlacementRequest) -> Placement;
     list_keys(ListKeysRequest) -> ListKeysReply;

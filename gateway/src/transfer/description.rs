@@ -217,6 +217,7 @@ mod tests {
             scopes: KeyScopes::ALL,
             permissions: None,
             unlimited: false,
+            grants: Vec::new(),
         }
     }
 

@@ -43,6 +43,7 @@ pub(crate) struct Import {
     pub(crate) project: Option<String>,
     pub(crate) allow_dangling: bool,
     pub(crate) dry_run: bool,
+    pub(crate) undelete: bool,
     /// For what a file of Waggle's does not say.
     pub(crate) importer: Importer,
 }
@@ -122,6 +123,7 @@ pub(crate) async fn run(app: &Arc<App>, caller: &Caller, call: &Call, import: &I
         overwrite_newer: is_admin,
         allow_dangling: import.allow_dangling,
         dry_run: import.dry_run,
+        undelete: import.undelete,
     };
     let format = verified.format;
     let reply = app

@@ -242,14 +242,18 @@ impl Uploads {
 
     /// Removes what is too old.
     pub(crate) fn sweep(&self, now: Millis) {
+        self.remove_all(|kept| kept.upload.expires_at <= now);
+    }
+
+    pub(crate) fn forget_tenant(&self, tenant: &str) {
+        self.remove_all(|kept| kept.tenant == tenant);
+    }
+
+    fn remove_all(&self, is_selected: impl Fn(&Kept) -> bool) {
         let mut state = self.state.lock();
-        let old: Vec<String> = state
-            .kept
-            .iter()
-            .filter(|(_, kept)| kept.upload.expires_at <= now)
-            .map(|(id, _)| id.clone())
-            .collect();
-        for id in old {
+        let selected = state.kept.iter().filter(|(_, kept)| is_selected(kept));
+        let ids: Vec<String> = selected.map(|(id, _)| id.clone()).collect();
+        for id in ids {
             state.remove(&id);
         }
     }

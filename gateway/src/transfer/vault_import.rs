@@ -1,7 +1,7 @@
 //! Takes an edited vault in: the files are compared with the graph as it is, then the plan is done step by step. Every
 //! step is harmless to repeat, so an import that broke off is simply repeated.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use waggle_formats::vault::{
@@ -19,6 +19,7 @@ use super::export::open;
 use super::import::{blocking, send_records};
 use super::pages::{archive_fault, collect};
 use super::source::Source;
+use super::vault_approvals::{projects_of, refuse_if_held};
 use super::vault_records::{record_of, settled_link};
 use super::vault_report::{VaultConflict, VaultImported, broken_off};
 use crate::auth::Caller;
@@ -39,7 +40,8 @@ pub(crate) async fn run(
     source: Source,
     dry_run: bool,
 ) -> Result<VaultImported, Fault> {
-    let plan = plan(app, caller, call, source).await?;
+    let (plan, projects) = plan(app, caller, call, source).await?;
+    Box::pin(refuse_if_held(app, caller, call, projects)).await?;
     let mut done = VaultImported {
         nodes_unchanged: plan.unchanged,
         ..VaultImported::default()
@@ -64,7 +66,8 @@ pub(crate) async fn run(
     Ok(steps.done)
 }
 
-async fn plan(app: &Arc<App>, caller: &Caller, call: &Call, source: Source) -> Result<Plan, Fault> {
+/// Also returns the projects that the plan writes to.
+async fn plan(app: &Arc<App>, caller: &Caller, call: &Call, source: Source) -> Result<(Plan, BTreeSet<String>), Fault> {
     let everything = Description {
         format: Format::Vault,
         project: String::new(),
@@ -88,7 +91,9 @@ async fn plan(app: &Arc<App>, caller: &Caller, call: &Call, source: Source) -> R
             read_json(&source.text()?, &limits, &mut importer)
         };
         read.map_err(|error| archive_fault(&error))?;
-        Ok(importer.finish())
+        let plan = importer.finish();
+        let projects = projects_of(&plan, &graph);
+        Ok((plan, projects))
     })
     .await
 }

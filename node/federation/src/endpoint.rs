@@ -30,11 +30,18 @@ pub struct Federation {
     pub(crate) host: Arc<dyn Host>,
     pub(crate) directory: watch::Receiver<Arc<Directory>>,
     tasks: Tasks,
-    listener: Mutex<Option<SocketAddr>>,
+    listener: Mutex<Option<Listener>>,
     /// The sources of pending handshakes.
     handshakes: Mutex<Vec<IpAddr>>,
     logged: Mutex<HashMap<&'static str, Instant>>,
     peers: Mutex<BTreeMap<String, PeerLink>>,
+}
+
+struct Listener {
+    endpoint: Endpoint,
+    address: SocketAddr,
+    /// The private key that it presents.
+    key: Vec<u8>,
 }
 
 #[derive(Default)]
@@ -61,24 +68,36 @@ impl Federation {
         Arc::clone(&self.directory.borrow())
     }
 
-    /// Starts the listener unless it runs. Returns its address.
+    /// Starts the listener unless it runs, and gives it the current key. Returns its address.
     pub fn listen(self: &Arc<Self>, address: SocketAddr) -> Result<SocketAddr, Error> {
         let mut listener = self.listener.lock();
-        if let Some(bound) = *listener {
-            return Ok(bound);
+        let key = self.directory().sites.private_key.clone();
+        if let Some(running) = &mut *listener {
+            if running.key != key {
+                running
+                    .endpoint
+                    .set_server_config(Some(SiteKey::from_pkcs8(&key)?.server()?));
+                running.key = key;
+            }
+            return Ok(running.address);
         }
         let failed = |error| Code::Connection.with(format_args!("cannot listen on UDP {address}: {error}"));
-        let config = SiteKey::from_pkcs8(&self.directory().sites.private_key)?.server()?;
+        let config = SiteKey::from_pkcs8(&key)?.server()?;
         let endpoint = Endpoint::server(config, address).map_err(failed)?;
         let bound = endpoint.local_addr().map_err(failed)?;
         tracing::info!(address = %bound, "listening for peers");
+        *listener = Some(Listener {
+            endpoint: endpoint.clone(),
+            address: bound,
+            key,
+        });
         let this = Arc::clone(self);
         self.tasks.spawn(TaskKind::Job, "federation listener", async move {
             while let Some(incoming) = endpoint.accept().await {
                 this.admit(incoming);
             }
         });
-        Ok(*listener.insert(bound))
+        Ok(bound)
     }
 
     fn admit(self: &Arc<Self>, incoming: Incoming) {
@@ -273,6 +292,7 @@ impl Federation {
 
     /// Closes every connection, so that peers move to another node without waiting for a timeout.
     pub fn close(&self) {
+        self.listener.lock().take();
         for session in std::mem::take(&mut *self.peers.lock())
             .into_values()
             .filter_map(|link| link.session)

@@ -67,3 +67,9 @@ pub fn show_fingerprint(fingerprint: &[u8]) -> String {
     }
     format!("SHA256:{}", STANDARD_NO_PAD.encode(fingerprint))
 }
+
+/// Reads the output of [`show_fingerprint`].
+pub fn parse_fingerprint(text: &str) -> Option<Vec<u8>> {
+    let bytes = STANDARD_NO_PAD.decode(text.trim().strip_prefix("SHA256:")?).ok()?;
+    (bytes.len() == 32).then_some(bytes)
+}

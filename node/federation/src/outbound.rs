@@ -172,7 +172,12 @@ pub(crate) struct Signer<'a> {
 
 impl<'a> Signer<'a> {
     pub(crate) fn new(sites: &'a Sites, tenant: &TenantId) -> Self {
-        let material = [&sites.private_key, tenant.as_str().as_bytes()].concat();
+        let secret = if sites.first_key.is_empty() {
+            &sites.private_key
+        } else {
+            &sites.first_key
+        };
+        let material = [secret, tenant.as_str().as_bytes()].concat();
         Self {
             site: &sites.name,
             key: blake3::derive_key("waggle federation revision mac 1", &material),

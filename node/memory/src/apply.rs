@@ -14,6 +14,7 @@ mod erasure;
 mod federation;
 mod handoff;
 pub(crate) mod import;
+mod linked;
 mod links;
 mod meta;
 mod moving;
@@ -24,6 +25,7 @@ pub(crate) mod requests;
 mod resolve;
 pub mod restore;
 mod split;
+mod tenant;
 mod transaction;
 mod transcripts;
 mod update;
@@ -77,6 +79,12 @@ fn refused(rejection: Rejection) -> Applied {
 
 /// A command that nothing but its own contents can refuse.
 fn apply_open(tables: &mut dyn Tables, stamp: Stamp, entry: &Entry) -> Applied {
+    if let Some(outcome) = tenant::after_deletion(&*tables, &entry.command) {
+        return Applied {
+            outcome,
+            effects: Effects::default(),
+        };
+    }
     let request = entry.request.as_ref().zip(entry.command.tenant());
     if let Some((request, tenant)) = request
         && let Some(outcome) = requests::first_outcome(&*tables, tenant, request)
@@ -124,6 +132,7 @@ fn execute(tables: &mut dyn Tables, stamp: Stamp, entry: &Entry, effects: &mut E
     };
     match &entry.command {
         Command::Remember(c) => on(&c.tenant, &|tx| remember::apply_remember(tx, c)),
+        Command::RememberLinked(c) => linked::apply_linked(tables, stamp, entry, c, effects),
         Command::UpdateMemory(c) => on(&c.tenant, &|tx| update::apply_update(tx, c)),
         Command::DeleteMemory {
             tenant,
@@ -148,6 +157,7 @@ fn execute(tables: &mut dyn Tables, stamp: Stamp, entry: &Entry, effects: &mut E
         Command::NoteUse(c) => on(&c.tenant, &|tx| Ok(usage::apply_note(tx, c))),
         Command::StoreMessages(c) => on(&c.tenant, &|tx| handoff::apply_store(tx, c)),
         Command::RememberMessages(c) => on(&c.remember.tenant, &|tx| handoff::apply_remember(tx, c)),
+        Command::InstallPolicy(tenant, new) if new.is_deleted() => tenant::purge(tables, tenant, new, now, effects),
         Command::InstallPolicy(tenant, new) => on(tenant, &|tx| Ok(policy::install(tx, new))),
         Command::ChangeTurns(c) => on(&c.tenant, &|tx| transcripts::apply_change(tx, &c.change)),
         Command::Federate(command) => federation::apply(tables, stamp, command, effects),
@@ -162,6 +172,7 @@ fn execute(tables: &mut dyn Tables, stamp: Stamp, entry: &Entry, effects: &mut E
         Command::CreateJoinToken(token) => meta::create_join_token(tables, token, now),
         Command::JoinNode(join) => meta::join_node(tables, join, now),
         Command::CreateTenant(tenant) => meta::create_tenant(tables, tenant, now),
+        Command::DeleteTenant(id) => tenant::delete(tables, id),
         Command::CreateKey(key) => meta::create_key(tables, key, now),
         Command::RevokeKey { id, of_tenant } => meta::revoke_key(tables, id, of_tenant.as_ref(), now),
         Command::RotateKey {

@@ -3,7 +3,8 @@
 //! The held write is the log entry that the leader proposed, so it is already redacted. It has a row of its own, which is
 //! deleted when the approval ends.
 
-use crate::command::{Command, Entry};
+use crate::command::{Command, Entry, Remember};
+use crate::guards;
 use crate::id::{MemoryId, Principal, TenantId};
 use crate::tables::typed::TenantRows;
 use crate::tables::{Row, TenantKey};
@@ -139,17 +140,11 @@ impl TenantRows<'_> {
 }
 
 /// The name of a command that can be held.
-pub const fn operation_of(command: &Command) -> Option<&'static str> {
-    Some(match command {
-        Command::Remember(_) => "store",
-        Command::UpdateMemory(_) => "update",
-        Command::StoreLink(_) => "link",
-        Command::UpdateLink(_) => "update_link",
-        Command::ResolveConflict(_) => "resolve",
-        Command::Canonicalize(_) => "merge",
-        Command::SplitAlias(_) => "split",
-        _ => return None,
-    })
+pub fn operation_of(command: &Command) -> Option<&'static str> {
+    match command.guards().approval {
+        guards::Approval::Held(operation) => Some(operation),
+        guards::Approval::Refused | guards::Approval::Immediate => None,
+    }
 }
 
 /// The stored memory whose text a held write may quote.
@@ -166,23 +161,29 @@ pub fn contents(command: &Command) -> Vec<(&'static str, String)> {
     let mut all: Vec<(&'static str, String)> = Vec::new();
     let time = |at: Option<Millis>| at.map(|at| at.to_string()).unwrap_or_default();
     let weight = |thousandths: u32| format!("{}.{:03}", thousandths / 1_000, thousandths % 1_000);
+    let remember = |all: &mut Vec<(&'static str, String)>, c: &Remember| {
+        all.extend(c.turns.iter().map(|turn| (turn.role.word(), turn.text.clone())));
+        for memory in &c.memories {
+            all.push((memory.kind.word(), memory.content.clone()));
+            let others = [("label", &memory.label), ("evidence", &memory.evidence.text)];
+            let others = others.into_iter().filter(|(_, text)| **text != memory.content);
+            all.extend(others.map(|(name, text)| (name, text.clone())));
+            all.extend(memory.tags.iter().map(|tag| ("tag", tag.clone())));
+            all.extend([
+                ("source_prompt", memory.source_prompt.clone()),
+                ("metadata", memory.metadata.clone()),
+                ("valid_from", time(memory.valid_from)),
+                ("valid_to", time(memory.valid_to)),
+            ]);
+        }
+        all.extend(c.links.iter().map(|link| ("link", link.reason.clone())));
+    };
     match command {
-        Command::Remember(c) => {
-            all.extend(c.turns.iter().map(|turn| (turn.role.word(), turn.text.clone())));
-            for memory in &c.memories {
-                all.push((memory.kind.word(), memory.content.clone()));
-                let others = [("label", &memory.label), ("evidence", &memory.evidence.text)];
-                let others = others.into_iter().filter(|(_, text)| **text != memory.content);
-                all.extend(others.map(|(name, text)| (name, text.clone())));
-                all.extend(memory.tags.iter().map(|tag| ("tag", tag.clone())));
-                all.extend([
-                    ("source_prompt", memory.source_prompt.clone()),
-                    ("metadata", memory.metadata.clone()),
-                    ("valid_from", time(memory.valid_from)),
-                    ("valid_to", time(memory.valid_to)),
-                ]);
-            }
-            all.extend(c.links.iter().map(|link| ("link", link.reason.clone())));
+        Command::Remember(c) => remember(&mut all, c),
+        Command::RememberLinked(c) => {
+            remember(&mut all, &c.remember);
+            all.extend(c.supersedes.iter().map(|(id, _)| ("supersedes", id.to_string())));
+            all.extend(c.turn_links.iter().map(|link| ("memory", link.memory.to_string())));
         }
         Command::UpdateMemory(c) => {
             let cleared = |text: String| if text.is_empty() { "(none)".to_owned() } else { text };
@@ -221,5 +222,13 @@ pub fn contents(command: &Command) -> Vec<(&'static str, String)> {
         _ => {}
     }
     all.retain(|(_, value)| !value.is_empty());
+    all
+}
+
+/// The free text among the [`contents`] of a held write, without IDs, times and numbers.
+pub fn texts(command: &Command) -> Vec<(&'static str, String)> {
+    const OTHERS: [&str; 6] = ["memory", "supersedes", "conflict", "winner", "valid_from", "valid_to"];
+    let mut all = contents(command);
+    all.retain(|(name, _)| command.guards().redaction == guards::Redaction::Request && !OTHERS.contains(name));
     all
 }

@@ -19,7 +19,7 @@ use crate::recheck::SplitAlias;
 use crate::scope::Scope;
 use crate::statement::Statement;
 use crate::time::{Millis, Stamp};
-use crate::transcript::storage::ChangeTurns;
+use crate::transcript::storage::{ChangeTurns, TurnLink};
 
 /// One entry of a shard's log.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -147,6 +147,10 @@ pub enum Command {
     SetClusterPolicy(Policy),
     /// Compresses, links, archives or removes turns.
     ChangeTurns(Box<ChangeTurns>),
+    /// A [`Remember`] with its links to stored memories. Needs format 3.
+    RememberLinked(Box<RememberLinked>),
+    /// Meta: removes a tenant with its keys, and replaces its policy by [`Policy::deleted`]. Needs format 3.
+    DeleteTenant(TenantId),
 }
 
 impl Command {
@@ -154,6 +158,7 @@ impl Command {
     pub fn tenant(&self) -> Option<&TenantId> {
         match self {
             Self::Remember(c) => Some(&c.tenant),
+            Self::RememberLinked(c) => Some(&c.remember.tenant),
             Self::UpdateMemory(c) => Some(&c.tenant),
             Self::DeleteMemory { tenant, .. } | Self::DeleteLink { tenant, .. } => Some(tenant),
             Self::StoreLink(c) => Some(&c.tenant),
@@ -187,9 +192,35 @@ impl Command {
             | Self::SetSites(_)
             | Self::SetPolicy(..)
             | Self::SetClusterPolicy(_)
+            | Self::DeleteTenant(_)
             | Self::MoveStep(_) => None,
         }
     }
+
+    /// The new turns and memories of a write that can be held.
+    pub(crate) fn as_remember(&self) -> Option<&Remember> {
+        match self {
+            Self::Remember(remember) => Some(remember),
+            Self::RememberLinked(linked) => Some(&linked.remember),
+            _ => None,
+        }
+    }
+}
+
+/// One call's write together with what it says about stored memories, so that all of it is held, refused or applied.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RememberLinked {
+    /// What is new.
+    pub remember: Remember,
+    /// The memories that its first memory replaces, each with the ID for the `updates` link if there is no conflict yet.
+    pub supersedes: Vec<(MemoryId, LinkId)>,
+    /// The stored memories that its turns are evidence for.
+    pub turn_links: Vec<TurnLink>,
+}
+
+impl RememberLinked {
+    /// The note on the resolution that closes a superseded memory.
+    pub const NOTE: &str = "named in supersedes";
 }
 
 /// Which memories were shown on a day. It makes no version and no change: whoever reads changes nothing that is known.

@@ -1,7 +1,10 @@
 //! Erasure on request and by age. The leader selects what to remove, and the command carries only IDs: a pattern never
 //! reaches the log.
 
+mod derived;
 pub mod expiry;
+pub mod literal;
+pub mod residue;
 pub mod retention;
 pub mod select;
 
@@ -53,4 +56,9 @@ pub enum Target {
     Session(String, String),
     /// The held write and the note of an approval.
     Approval(u64),
+    /// The tags and metadata that duplicate writes merged into a memory that stays, by the versions that they replaced. Needs
+    /// format 3.
+    Merges(MemoryId, Vec<u32>),
+    /// Every memory deleted so far, whose text can no longer be searched: none is undeleted. Needs format 3.
+    EarlierDeletions,
 }

@@ -78,4 +78,6 @@ pub struct Batch {
 pub struct Shipped {
     pub record: Record,
     pub vector: VectorDraft,
+    /// The record is the tombstone of a memory or turn that was erased on request. Needs format 3.
+    pub erased: bool,
 }

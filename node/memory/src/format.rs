@@ -5,11 +5,13 @@
 use std::fmt;
 
 use crate::command::Command;
+use crate::erasure;
 use crate::federation::Action;
 use crate::meta::Placement;
 use crate::moving::Step;
 use crate::outcome::Rejection;
 use crate::tables::TenantKey;
+use crate::transcript::storage::TurnChange;
 
 /// One version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -20,7 +22,8 @@ impl FormatVersion {
     pub const FIRST: Self = Self(1);
     /// Adds replicated policies and federation.
     pub const SECOND: Self = Self(2);
-    /// A statement never closes a later one, a stored vector can gain rows in place, and a deletion names the peers it is for.
+    /// A statement never closes a later one, a stored vector can gain rows in place, a deletion names the peers it is for, a
+    /// call is one command, and a tenant can be deleted.
     pub const THIRD: Self = Self(3);
 }
 
@@ -104,7 +107,11 @@ impl Command {
             | Self::Canonicalize(_)
             | Self::Clear(_)
             | Self::NoteUse(_) => FormatVersion::FIRST,
-            Self::SetSites(sites) if !sites.removed.is_empty() => FormatVersion::THIRD,
+            Self::RememberLinked(_) | Self::DeleteTenant(_) => FormatVersion::THIRD,
+            Self::InstallPolicy(_, policy) if policy.is_deleted() => FormatVersion::THIRD,
+            Self::ChangeTurns(turns) if matches!(turns.change, TurnChange::ArchiveExpired(_)) => FormatVersion::THIRD,
+            Self::Erasure(erasure) if has_target_of_format_3(&erasure.step) => FormatVersion::THIRD,
+            Self::SetSites(sites) if !sites.removed.is_empty() || !sites.first_key.is_empty() => FormatVersion::THIRD,
             Self::Federate(command) if is_of_format_3(&command.action) => FormatVersion::THIRD,
             Self::SetSites(_) | Self::SetPolicy(..) | Self::InstallPolicy(..) | Self::Federate(_) => {
                 FormatVersion::SECOND
@@ -127,9 +134,16 @@ impl Command {
     }
 }
 
-const fn is_of_format_3(action: &Action) -> bool {
+fn has_target_of_format_3(step: &erasure::Step) -> bool {
+    let is_new =
+        |target: &erasure::Target| matches!(target, erasure::Target::Merges(..) | erasure::Target::EarlierDeletions);
+    matches!(step, erasure::Step::Remove(targets) if targets.iter().any(is_new))
+}
+
+fn is_of_format_3(action: &Action) -> bool {
     match action {
-        Action::Scan | Action::Merge(_) | Action::Acknowledge(_) | Action::Drop(_) => false,
+        Action::Merge(batch) => batch.records.iter().any(|shipped| shipped.erased),
+        Action::Scan | Action::Acknowledge(_) | Action::Drop(_) => false,
         Action::NoteRules(_) | Action::NotePull(_) | Action::Evict(_) | Action::Withhold(_) => true,
     }
 }

@@ -95,7 +95,32 @@ impl From<MemoryId> for ErasedId {
     }
 }
 
+impl RequestId {
+    const SCOPE_END: char = '\u{2}';
+
+    /// From format 3 on, each credential has request IDs of its own.
+    pub fn scoped(principal: &Principal, given: &str) -> Self {
+        let scope = xxhash_rust::xxh3::xxh3_64(principal.0.as_bytes());
+        Self(format!("{scope:016x}{}{given}", Self::SCOPE_END))
+    }
+
+    /// The ID as the caller gave it, if it is scoped.
+    pub(crate) fn unscoped(&self) -> Option<&str> {
+        self.0.split_once(Self::SCOPE_END).map(|(_, given)| given)
+    }
+}
+
 impl ErasedId {
+    /// Marks a memory or turn as erased on request, which no import undoes. Written from format 3 on.
+    pub fn on_request(id: impl Into<Self>) -> Self {
+        Self::hashed("", "\0erased", &id.into().bytes())
+    }
+
+    /// What the duplicate that replaced a version of a memory added to it.
+    pub(crate) fn of_merge(memory: MemoryId, version: u32) -> Self {
+        Self::hashed("", "\0merge", &[&memory.bytes()[..], &version.to_be_bytes()].concat())
+    }
+
     /// A session of a project.
     pub fn of_session(project_key: &str, session: &str) -> Self {
         Self::hashed(project_key, session, &[])

@@ -6,6 +6,7 @@
 pub mod check;
 pub mod erased;
 pub mod prepare;
+pub mod undelete;
 
 use std::fmt;
 

@@ -31,6 +31,7 @@ pub mod transcript;
 
 pub mod command;
 pub mod export;
+pub mod guards;
 pub mod import;
 pub mod outcome;
 pub mod tables;

@@ -185,6 +185,20 @@ pub struct Version {
     pub superseded_by: Option<MemoryId>,
 }
 
+impl Version {
+    /// The note of a merge that gave the memory its metadata. Written from format 3 on.
+    pub(crate) const ADDED_METADATA: &str = "a duplicate added its metadata";
+
+    /// The tags that the next state has and this one lacks.
+    pub(crate) fn added_tags(&self, memory: &Memory, versions: &[Self]) -> Vec<String> {
+        let next = versions
+            .iter()
+            .find(|next| Some(next.version) == self.version.checked_add(1));
+        let tags = next.map_or(&memory.tags, |next| &next.tags);
+        tags.iter().filter(|tag| !self.tags.contains(tag)).cloned().collect()
+    }
+}
+
 /// Why a version came to be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ChangeReason {

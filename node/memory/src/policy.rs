@@ -78,6 +78,25 @@ impl Policy {
     /// Maximum number of values in one policy.
     pub const VALUES_MAX: usize = 256;
 
+    /// No policy file can set it.
+    const DELETED: &str = "tenant.deleted";
+
+    /// The next version: the tombstone of a deleted tenant.
+    #[must_use]
+    pub fn deleted(&self) -> Self {
+        let mut tombstone = Self {
+            version: self.version.saturating_add(1),
+            ..Self::default()
+        };
+        tombstone.set(Self::DELETED, Pattern::document(), Some(1));
+        tombstone
+    }
+
+    /// Whether it is the tombstone of a deleted tenant.
+    pub fn is_deleted(&self) -> bool {
+        self.settings.contains_key(Self::DELETED)
+    }
+
     /// The value of the most specific pattern that sets `name` for this namespace.
     pub fn resolve(&self, name: &str, namespace: &str) -> Option<i64> {
         self.find_number(name, namespace).map(|(_, value)| *value)

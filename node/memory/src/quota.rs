@@ -66,14 +66,12 @@ impl Subject {
 
     /// The subject of a setting, from user input.
     pub fn parse(kind: &str, name: &str) -> Result<Self, String> {
-        let is_principal = ["key:", "user:"].iter().any(|prefix| name.starts_with(prefix));
+        let is_principal = matches!(name.split_once(':'), Some(("key" | "user", rest)) if !rest.is_empty());
         match kind {
             "tenant" => Ok(Self::Tenant),
             "namespace" => Ok(Self::Namespace(name.parse::<Pattern>()?.to_string())),
             "agent" if name == "*" || is_principal => Ok(Self::Agent(name.to_owned())),
-            "agent" => {
-                Err("an agent is named by its credential: key:ID, user:ISSUER#SUBJECT, or * for each".to_owned())
-            }
+            "agent" => Err("an agent is named by its credential: key:ID, user:AUTHOR, or * for each".to_owned()),
             _ => Err("must be tenant, namespace or agent".to_owned()),
         }
     }

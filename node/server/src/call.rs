@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use waggle_config::limits::REQUEST_ID_BYTES_MAX;
 use waggle_memory::command::{Command, Request};
+use waggle_memory::format::FormatVersion;
 use waggle_memory::id::{Principal, RequestId, TenantId};
 use waggle_memory::meta::ShardId;
 use waggle_memory::outcome::Outcome;
@@ -70,14 +71,19 @@ impl Call {
             return Err(CallError::wrong_shard(owner.0, placement.version));
         }
         let permissions = context.permissions.as_ref().map(|rules| rules.read()).transpose()?;
-        let request = (!context.request_id.is_empty()).then_some(Request {
-            id: RequestId(context.request_id),
+        let principal = Principal(context.principal);
+        let request = (!context.request_id.is_empty()).then(|| Request {
+            id: if placement.may_use(FormatVersion::THIRD) {
+                RequestId::scoped(&principal, &context.request_id)
+            } else {
+                RequestId(context.request_id)
+            },
             arguments: context.arguments_fingerprint,
         });
         Ok(Self {
             engine: Arc::clone(engine),
             tenant,
-            principal: Principal(context.principal),
+            principal,
             shard: owner,
             permissions,
             request,

@@ -49,6 +49,8 @@ use known::Known;
 use move_board::MoveBoard;
 use peers::Peers;
 
+/// The author of a node's own commands.
+pub(crate) const SYSTEM: &str = "system";
 /// Above this a text takes more than some ten milliseconds of a processor.
 const LONG_TEXT_BYTES: usize = 16 * 1024;
 

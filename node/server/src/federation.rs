@@ -38,6 +38,8 @@ pub(crate) struct Site {
     /// Remembers a port that the system chose, because peers keep dialing it.
     port_file: PathBuf,
     pub(crate) verify_interval: OnceLock<Duration>,
+    /// The `[transcripts]` section of the configuration, until this node has led the meta shard and installed it.
+    pub(crate) configured: parking_lot::Mutex<Option<String>>,
     stalls: status::Stalls,
 }
 
@@ -51,6 +53,7 @@ impl Site {
             listen: OnceLock::new(),
             port_file,
             verify_interval: OnceLock::new(),
+            configured: parking_lot::Mutex::default(),
             stalls: status::Stalls::default(),
         })
     }

@@ -284,6 +284,11 @@ impl Node {
         self.site.verify_interval.get_or_init(|| interval);
     }
 
+    /// Installs the `[transcripts]` section of the configuration in the cluster's policy, once this node leads the meta shard.
+    pub fn set_configured_transcripts(&self, section: Option<&str>) {
+        *self.site.configured.lock() = section.map(str::to_owned);
+    }
+
     /// Sets the UDP address for other sites. It is bound only once a peer has been invited.
     pub fn set_federation_listen(&self, address: SocketAddr) {
         self.site.set_listen(address);

@@ -57,6 +57,8 @@ fn command_to_message(command: &Command) -> pb::entry::Command {
     use pb::entry::Command as Case;
     match command {
         Command::Remember(remember) => Case::Remember(remember.to_message()),
+        Command::RememberLinked(linked) => Case::RememberLinked(linked.to_message()),
+        Command::DeleteTenant(tenant) => Case::DeleteTenant(tenant.to_string()),
         Command::UpdateMemory(update) => Case::UpdateMemory(update.to_message()),
         Command::DeleteMemory {
             tenant,
@@ -126,6 +128,8 @@ fn command_from_message(case: pb::entry::Command) -> Result<Command, Malformed> 
     use pb::entry::Command as Case;
     Ok(match case {
         Case::Remember(m) => Command::Remember(Box::new(Remember::from_message(m)?)),
+        Case::RememberLinked(m) => Command::RememberLinked(Box::new(Persisted::from_message(m)?)),
+        Case::DeleteTenant(id) => Command::DeleteTenant(tenant("delete_tenant", &id)?),
         Case::UpdateMemory(m) => Command::UpdateMemory(Box::new(UpdateMemory::from_message(m)?)),
         Case::DeleteMemory(m) => Command::DeleteMemory {
             tenant: tenant("delete.tenant", &m.tenant)?,

@@ -6,7 +6,7 @@ use waggle_memory::id::{EvidenceId, LinkId, MemoryId, TurnId};
 use waggle_memory::time::Millis;
 
 use super::generated as pb;
-use super::malformed::{Malformed, id, ids, need, tenant, word};
+use super::malformed::{Malformed, bounded, id, ids, need, tenant, word};
 use super::message::{Persisted, from_messages, needed, to_messages};
 
 impl Persisted for Erasure {
@@ -94,6 +94,11 @@ impl Persisted for Target {
                 memory: memory.bytes().to_vec(),
                 ids: all.iter().map(|evidence| evidence.bytes().to_vec()).collect(),
             }),
+            Self::Merges(memory, versions) => Kind::Merges(pb::erasure::Merges {
+                memory: memory.bytes().to_vec(),
+                versions: versions.clone(),
+            }),
+            Self::EarlierDeletions => Kind::EarlierDeletions(true),
             Self::Turn(turn) => Kind::Turn(turn.bytes().to_vec()),
             Self::Link(link) => Kind::Link(link.bytes().to_vec()),
             Self::Approval(approval) => Kind::Approval(*approval),
@@ -111,6 +116,11 @@ impl Persisted for Target {
                 id("target.memory", &m.memory, MemoryId::from_bytes)?,
                 ids("target.evidence", &m.ids, EvidenceId::from_bytes)?,
             ),
+            Kind::Merges(m) => {
+                bounded("target.versions", m.versions.len())?;
+                Self::Merges(id("target.memory", &m.memory, MemoryId::from_bytes)?, m.versions)
+            }
+            Kind::EarlierDeletions(_) => Self::EarlierDeletions,
             Kind::Turn(bytes) => Self::Turn(id("target.turn", &bytes, TurnId::from_bytes)?),
             Kind::Link(bytes) => Self::Link(id("target.link", &bytes, LinkId::from_bytes)?),
             Kind::Approval(approval) => Self::Approval(approval),
@@ -136,6 +146,7 @@ impl Persisted for Retention {
             erasures: self.erasures,
             erased_at: self.erased_at.map(|at| at.0),
             scrubbed: self.scrubbed,
+            unmarked_until: self.unmarked_until.map(|at| at.0),
         }
     }
 
@@ -152,6 +163,7 @@ impl Persisted for Retention {
             erasures: m.erasures,
             erased_at: m.erased_at.map(Millis),
             scrubbed: m.scrubbed,
+            unmarked_until: m.unmarked_until.map(Millis),
         })
     }
 }

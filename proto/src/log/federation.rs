@@ -164,6 +164,7 @@ impl Persisted for Shipped {
         pb::Shipped {
             record: Some(self.record.to_message()),
             vector: Some(self.vector.to_message()),
+            erased: self.erased,
         }
     }
 
@@ -171,6 +172,7 @@ impl Persisted for Shipped {
         Ok(Self {
             record: needed("shipped.record", m.record)?,
             vector: needed("shipped.vector", m.vector)?,
+            erased: m.erased,
         })
     }
 }

@@ -59,6 +59,7 @@ const WORDS: &[&str] = &[
     "tags",
     "target_id",
     "tenant",
+    "tenant_id",
     "text",
     "turn",
     "turns",

@@ -71,6 +71,7 @@ impl Persisted for Sites {
             version: self.version,
             name: self.name.clone(),
             private_key: self.private_key.clone(),
+            first_key: self.first_key.clone(),
             peers: to_messages(&self.peers),
             removed: to_messages(&self.removed),
         }
@@ -81,6 +82,7 @@ impl Persisted for Sites {
             version: m.version,
             name: m.name,
             private_key: m.private_key,
+            first_key: m.first_key,
             peers: from_messages("sites.peers", m.peers)?,
             removed: from_messages("sites.removed", m.removed)?,
         })

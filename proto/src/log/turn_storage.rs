@@ -140,6 +140,7 @@ impl Persisted for ChangeTurns {
                     .collect(),
             }),
             TurnChange::Archive(turns) => Case::Archive(list(turns)),
+            TurnChange::ArchiveExpired(turns) => Case::ArchiveExpired(list(turns)),
             TurnChange::Prune(turns) => Case::Prune(list(turns)),
             TurnChange::Delete(turns) => Case::Delete(list(turns)),
             TurnChange::Link(links) => Case::Link(Links {
@@ -168,6 +169,7 @@ impl Persisted for ChangeTurns {
                 TurnChange::Compress(turns)
             }
             Case::Archive(turns) => TurnChange::Archive(list(turns)?),
+            Case::ArchiveExpired(turns) => TurnChange::ArchiveExpired(list(turns)?),
             Case::Prune(turns) => TurnChange::Prune(list(turns)?),
             Case::Delete(turns) => TurnChange::Delete(list(turns)?),
             Case::Link(links) => TurnChange::Link(from_messages("turns.links", links.links)?),

@@ -21,7 +21,7 @@ pub const FORMAT_2: usize = 32;
 /// The number of the import among them.
 pub const IMPORT: usize = 11;
 
-const REMEMBER: usize = 0;
+pub const REMEMBER: usize = 0;
 const FIRST_STEP: usize = FORMAT_2 - 10;
 
 impl Draw {

@@ -58,6 +58,7 @@ impl Draw {
             erasures: self.u64(),
             erased_at: self.maybe(Self::time),
             scrubbed: self.u64(),
+            unmarked_until: None,
         }
     }
 

@@ -73,6 +73,7 @@ impl Draw {
             private_key: self.bytes::<2>().to_vec(),
             peers: self.list(peer),
             removed: Vec::new(),
+            first_key: Vec::new(),
         }
     }
 
@@ -218,6 +219,7 @@ impl Draw {
                 advance: self.maybe(|draw| (draw.checkpoint(), draw.checkpoint())),
                 head: self.u64(),
                 records: vec![Shipped {
+                    erased: false,
                     record: self.federated_record(),
                     vector: self.vector_draft(),
                 }],

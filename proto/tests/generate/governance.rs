@@ -1,10 +1,11 @@
-//! The commands and row variants of format 2 that [`Draw::command`] and [`Draw::row`] do not cover.
+//! The commands and row variants since format 2 that [`Draw::command`] and [`Draw::row`] do not cover.
 //!
 //! They are listed by name, so that adding one does not change what a seed gives elsewhere.
 
 use waggle_memory::approval::Decide;
 use waggle_memory::audit::{Activity, Audit, AuditRow, Chain, Head, Signature, Step};
-use waggle_memory::command::{Command, Entry, RequeueVectors};
+use waggle_memory::command::{Command, Entry, RememberLinked, RequeueVectors};
+use waggle_memory::erasure::{self, Erasure, Target};
 use waggle_memory::federation::{Action, FederationRow};
 use waggle_memory::id::EvidenceId;
 use waggle_memory::meta::{ApiKey, KeyId};
@@ -15,7 +16,7 @@ use waggle_memory::tables::{RequestRow, Row};
 use waggle_memory::transcript::storage::{Body, ChangeTurns, Totals, TranscriptRow, TurnChange, TurnLink};
 
 use super::Draw;
-use super::commands::FORMAT_2;
+use super::commands::{COMMANDS, FORMAT_2, REMEMBER};
 
 pub type Generator<T> = fn(&mut Draw) -> T;
 
@@ -98,6 +99,44 @@ pub const NAMED_COMMANDS: &[(&str, Generator<Command>)] = &[
     ("set_cluster_policy", |draw| {
         Command::SetClusterPolicy(draw.policy_with_texts())
     }),
+    ("change_turns_archive_expired", |draw| {
+        let turns = draw.list(Draw::turn_id);
+        draw.change_turns(TurnChange::ArchiveExpired(turns))
+    }),
+    ("remember_linked", |draw| {
+        let Command::Remember(remember) = draw.command(REMEMBER) else {
+            unreachable!("the first command is Remember")
+        };
+        Command::RememberLinked(Box::new(RememberLinked {
+            remember: *remember,
+            supersedes: draw.list(|draw| (draw.memory_id(), draw.link_id())),
+            turn_links: draw.list(Draw::turn_link),
+        }))
+    }),
+    ("delete_tenant", |draw| Command::DeleteTenant(draw.tenant())),
+    ("erasure_remove_merges", |draw| {
+        Command::Erasure(Box::new(Erasure {
+            tenant: draw.tenant(),
+            step: erasure::Step::Remove(vec![
+                Target::Merges(draw.memory_id(), draw.list(Draw::u32)),
+                Target::EarlierDeletions,
+            ]),
+        }))
+    }),
+    ("set_sites_rotated", |draw| {
+        let mut sites = draw.sites();
+        sites.first_key = draw.bytes::<2>().to_vec();
+        Command::SetSites(sites)
+    }),
+    ("federate_merge_erased", |draw| {
+        let mut command = draw.command(COMMANDS - 1);
+        if let Command::Federate(federate) = &mut command
+            && let Action::Merge(batch) = &mut federate.action
+        {
+            batch.records[0].erased = true;
+        }
+        command
+    }),
 ];
 
 /// Each has the golden file `row_NAME.txt`.
@@ -106,6 +145,11 @@ pub const NAMED_ROWS: &[(&str, Generator<Row>)] = &[
     ("federation_reach", |draw| Row::Federation(Box::new(draw.reach()))),
     ("federation_former_name", |draw| {
         Row::Federation(Box::new(FederationRow::FormerName(draw.text())))
+    }),
+    ("retention_unmarked", |draw| {
+        let mut retention = draw.retention();
+        retention.unmarked_until = Some(draw.time());
+        Row::Retention(Box::new(retention))
     }),
     ("api_key_permissions", |draw| Row::ApiKey(draw.restricted_key())),
     ("policy_texts", |draw| Row::Policy(draw.policy_with_texts())),

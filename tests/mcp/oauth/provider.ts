@@ -1,4 +1,5 @@
-// oidc-provider on loopback: dynamic registration, PKCE, and JWT access tokens for one resource.
+// oidc-provider on loopback: dynamic registration, PKCE, the device flow, rotating refresh tokens, and JWT
+// access tokens for one resource.
 import { generateKeyPairSync, randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:https";
@@ -7,8 +8,8 @@ import Provider, { errors } from "oidc-provider";
 
 const SCOPES = ["graph:read", "graph:write"];
 
-/** Starts the provider and returns its issuer. Every user is in the group `staff`. */
-export async function startProvider(tls: { cert: Buffer; key: Buffer }, resource: string): Promise<string> {
+/** Starts the provider. Every user is in the group `staff`. */
+export async function startProvider(tls: { cert: Buffer; key: Buffer }, resource: string, tokenSeconds = 600): Promise<Provider> {
   const server = createServer(tls).listen(0, "127.0.0.1");
   await once(server, "listening");
   const issuer = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
@@ -16,12 +17,14 @@ export async function startProvider(tls: { cert: Buffer; key: Buffer }, resource
   const provider = new Provider(issuer, {
     jwks: { keys: [privateKey.export({ format: "jwk" })] },
     cookies: { keys: [randomUUID()] },
-    scopes: ["openid", ...SCOPES],
-    ttl: { AccessToken: 600, Grant: 600, Interaction: 600, Session: 600 },
+    scopes: ["openid", "offline_access", ...SCOPES],
+    ttl: { AccessToken: tokenSeconds, DeviceCode: 600, RefreshToken: 600, Grant: 600, Interaction: 600, Session: 600 },
     findAccount: (_context, sub) => ({ accountId: sub, claims: () => ({ sub }) }),
     extraTokenClaims: () => ({ groups: ["staff"] }),
     features: {
       registration: { enabled: true },
+      deviceFlow: { enabled: true },
+      revocation: { enabled: true },
       resourceIndicators: {
         enabled: true,
         getResourceServerInfo: (_context, requested) => {
@@ -32,15 +35,18 @@ export async function startProvider(tls: { cert: Buffer; key: Buffer }, resource
     },
   });
   server.on("request", provider.callback());
-  return issuer;
+  return provider;
 }
 
-/** Plays the user's browser on the provider's login and consent pages. Returns the query of the final redirect. */
-export async function logIn(start: URL, user: string, redirectUrl: string): Promise<URLSearchParams> {
+/**
+ * Plays the user's browser on the provider's pages, and submits each form. Returns the final redirect to `end`. The device flow
+ * has none: it enters `userCode`, and ends on a page of the provider.
+ */
+export async function logIn(start: URL, user: string, end: { redirectUrl: string } | { userCode: string }): Promise<URL> {
   const cookies = new Map<string, string>();
   let url = start;
   let form: URLSearchParams | undefined;
-  for (let step = 0; step < 12; step++) {
+  for (let step = 0; step < 16; step++) {
     const headers = { cookie: [...cookies.values()].join("; ") };
     const response = await fetch(url, { method: form ? "POST" : "GET", body: form, headers, redirect: "manual" });
     for (const header of response.headers.getSetCookie()) {
@@ -49,15 +55,18 @@ export async function logIn(start: URL, user: string, redirectUrl: string): Prom
     }
     const page = await response.text();
     const location = response.headers.get("location");
-    if (location?.startsWith(redirectUrl)) return new URL(location).searchParams;
+    if ("redirectUrl" in end && location?.startsWith(end.redirectUrl)) return new URL(location);
+    if ("userCode" in end && page.includes("Sign-in Success")) return url;
     if (location) {
       url = new URL(location, url);
       form = undefined;
       continue;
     }
-    const prompt = /name="prompt" value="(\w+)"/.exec(page)?.[1];
-    if (!prompt) throw new Error(`${url} returned ${response.status} without a form: ${page.slice(-500)}`);
-    form = new URLSearchParams({ prompt, login: user, password: "any" });
+    const action = /<form[^>]* action="([^"]+)"/.exec(page)?.[1];
+    if (!action) throw new Error(`${url} returned ${response.status} without a form: ${page.slice(-500)}`);
+    url = new URL(action, url);
+    form = new URLSearchParams({ login: user, password: "any", ...("userCode" in end && { user_code: end.userCode }) });
+    for (const [, name, value] of page.matchAll(/type="hidden" name="(\w+)" value="([^"]*)"/g)) form.set(name, value);
   }
-  throw new Error("the provider did not redirect back to the client");
+  throw new Error("the provider did not finish the sign-in");
 }

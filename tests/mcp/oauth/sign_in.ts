@@ -48,7 +48,7 @@ async function signIn(url: URL, user: string): Promise<Client> {
   const anonymous = new StreamableHTTPClientTransport(url, { authProvider: session });
   await assert.rejects(newClient().connect(anonymous), UnauthorizedError);
   assert.ok(session.authorizationUrl, "the client found no provider");
-  await anonymous.finishAuth(await logIn(session.authorizationUrl, user, session.redirectUrl));
+  await anonymous.finishAuth((await logIn(session.authorizationUrl, user, session)).searchParams);
   const client = newClient();
   await client.connect(new StreamableHTTPClientTransport(url, { authProvider: session }));
   return client;
@@ -66,7 +66,7 @@ try {
   const port = await freePort();
   const url = new URL(`https://127.0.0.1:${port}/mcp`);
   const tls = { cert: readFileSync(`${work}/https.pem`), key: readFileSync(`${work}/https.key`) };
-  await servers.start(binary, work, port, await startProvider(tls, url.href));
+  await servers.start(binary, work, port, (await startProvider(tls, url.href)).issuer);
 
   const memory = { label: "Ledger", content: "The ledger runs on PostgreSQL.", node_type: "fact" };
   const stored = await call<{ id: string; author: string }>(await signIn(url, "ada"), "store_node", memory);

@@ -36,7 +36,8 @@ impl Setup {
         let folder = tempfile::tempdir()?;
         let key = SigningKey::new("first")?;
         let provider = Provider::start(&key).await?;
-        let grants = "staff -> dev graph:read graph:write, guests -> dev graph:read, lost -> nowhere graph:read";
+        let grants = "staff -> dev graph:read graph:write, guests -> dev graph:read, lost -> nowhere graph:read, \
+                      client_id=0oa1 -> dev graph:read";
         let settings = [
             ("GATEWAY__PUBLIC_URL", "https://memory.example.org"),
             ("GATEWAY__PUBLIC_HOSTS", "memory.example.org"),
@@ -263,4 +264,34 @@ async fn without_a_provider_nothing_advertises_sign_in() -> Result<()> {
     let (status, _) = world.get("", &format!("{METADATA_PATH}/mcp")).await?;
     ensure!(status.as_u16() == 404, "{status}");
     world.stop()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn services_sign_in_and_group_overage_is_named() -> Result<()> {
+    let setup = Setup::start("1h").await?;
+    let entra = json!({"sub": "7c1", "oid": "7c1", "azp": "app", "scope": null, "roles": ["graph:read"]});
+    let okta = json!({"sub": "0oa1", "cid": "0oa1", "scope": null, "groups": null, "scp": ["graph:read"]});
+    for (claims, author) in [(entra, "user:7c1"), (okta, "user:0oa1")] {
+        let client = setup.client("/mcp", &setup.token(claims)?)?;
+        assert_eq!(
+            client
+                .call("memory_capabilities", json!({}))
+                .await?
+                .ok()?
+                .str("author")?,
+            author
+        );
+        client.call("get_stats", json!({})).await?.ok()?;
+    }
+    assert_eq!(
+        setup
+            .post(&setup.token(json!({"groups": ["client_id=0oa1"]}))?)
+            .await?
+            .status,
+        403
+    );
+    let overage = setup.token(json!({"groups": null, "_claim_names": {"groups": "src1"}}))?;
+    let reply = setup.post(&overage).await?;
+    assert!(reply.status == 403 && reply.body.contains("group overage"), "{reply:?}");
+    Ok(())
 }

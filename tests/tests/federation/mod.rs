@@ -2,6 +2,7 @@
 
 mod bad_peer;
 mod chaos;
+mod day_two;
 mod fake_peer;
 mod guide;
 mod operating;

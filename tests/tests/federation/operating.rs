@@ -13,7 +13,7 @@ use waggle_tests::workspace;
 use super::assert_fails;
 
 /// Two sites, `a` and `b`, that share everything.
-async fn pair(folder: &Path) -> Result<([Site; 2], [Dev; 2])> {
+pub(super) async fn pair(folder: &Path) -> Result<([Site; 2], [Dev; 2])> {
     let settings = [("WAGGLE__NODE__FEDERATION_VERIFY_INTERVAL", "1s")];
     let start = |name| Dev::start_in(&folder.join(name), &[], &settings);
     let servers = [start("a")?, start("b")?];

@@ -12,7 +12,7 @@ use sha2::{Digest as _, Sha256};
 use uuid::Uuid;
 use waggle_config::identity::{self, Access};
 
-use crate::client::{Client, Known};
+use crate::client::{Client, Credential, Known, SignIn};
 
 const FILES_MAX: usize = 10_000;
 const BYTES_MAX: u64 = 256 * 1024 * 1024;
@@ -27,13 +27,17 @@ impl Spool {
     /// Each credential has its own spool, so that messages never reach another tenant. A key file keeps its spool when
     /// the key in it is rotated.
     pub(super) fn open(known: &Known) -> Result<Self> {
-        let credential = match &known.key_file {
+        let mut credential = match &known.key_file {
             Some(file) => std::path::absolute(file)?.display().to_string(),
             None => known
-                .key
-                .clone()
+                .key()
+                .map(str::to_owned)
                 .context("no API key is known; give --key-file or set WAGGLE_KEY")?,
         };
+        // The next user who signs in gets the same file.
+        if let Some(Credential::SignIn(file)) = &known.credential {
+            credential += &SignIn::load(file)?.user;
+        }
         let variable = |name: &str| {
             std::env::var_os(name)
                 .filter(|value| !value.is_empty())

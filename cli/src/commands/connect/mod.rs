@@ -10,7 +10,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, Result};
 
-use crate::client::ClientArgs;
+use crate::client::{ClientArgs, Credential};
 use crate::connect::clients::{ALL, Client};
 use crate::connect::places::Places;
 use crate::connect::target::{Bridge, Target, Way};
@@ -124,8 +124,13 @@ fn target(client: &ClientArgs, variable: &str, way: Way) -> Result<Target> {
     Ok(Target {
         url,
         variable: variable.to_owned(),
-        key: known.key,
-        way,
+        key: known.key().map(str::to_owned),
+        // Only the bridge can renew a token.
+        way: if matches!(known.credential, Some(Credential::SignIn(_))) {
+            Way::Bridge
+        } else {
+            way
+        },
         bridge: Bridge {
             program: program.display().to_string(),
             arguments,

@@ -19,7 +19,7 @@ pub(super) fn context(client: &ClientArgs) -> Vec<Check> {
             "start a server, or give --url and --key-file",
         )],
         Ok(known) => {
-            let key = match (&known.key, &known.key_file) {
+            let key = match (&known.credential, &known.key_file) {
                 (_, Some(file)) => format!("key from {}", file.display()),
                 (Some(_), None) => "key from WAGGLE_KEY".to_owned(),
                 (None, None) => {

@@ -158,3 +158,13 @@ pub(super) fn quarantine(quarantine: Quarantine) -> String {
         removed => format!("Records that left the quarantine: {removed}\n{listed}"),
     }
 }
+
+pub(super) fn rotated(overview: Overview) -> String {
+    let Overview { name, fingerprint, .. } = overview;
+    format!(
+        "This site has a new key, and its peers are paused. For each peer:\n\
+         1. there: waggle site trust {name} {fingerprint}\n\
+         2. then here: waggle site resume PEER\n\
+         A peer without `site trust` must be upgraded, or remove this site and join it again.\n"
+    )
+}

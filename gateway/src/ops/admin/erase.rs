@@ -1,5 +1,7 @@
 //! Erases data from a tenant, and reports whether it has left every node's files.
 
+use std::collections::BTreeMap;
+
 use waggle_memory::id::TenantId;
 use wire::erase_request::Selector;
 
@@ -43,6 +45,8 @@ output! {
         turns: u64,
         links: u64,
         sessions: u64,
+        /// The rows that the search after the removal still found, by kind.
+        residue?: Option<BTreeMap<String, u64>>,
         /// Null at the end of the scan.
         next: Option<String>,
     }
@@ -99,6 +103,7 @@ impl Operation for Erase {
             turns: reply.turns,
             links: reply.links,
             sessions: reply.sessions,
+            residue: (!reply.residue.is_empty()).then(|| reply.residue.into_iter().collect()),
             next: Some(reply.next_cursor).filter(|next| !next.is_empty()),
         }))
     }
@@ -112,19 +117,23 @@ impl Operation for GetErasure {
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
         let tenant = target(cx, &self.tenant_id.0).await?;
-        let reply = send_to(cx, &tenant, wire::ErasureStatusRequest { context: None }).await?;
-        let pending = |node: wire::erasure_status_reply::PendingNode| UnscrubbedNode {
-            node: node.node,
-            reason: node.reason,
-        };
-        Ok(Reply::from(ErasureStatus {
-            tenant_id: tenant.to_string(),
-            complete: reply.pending_nodes.is_empty(),
-            erased_at: reply.erased_at.map(time),
-            pending_nodes: reply.pending_nodes.into_iter().map(pending).collect(),
-            unconfirmed_peers: reply.unconfirmed_peers,
-        }))
+        status(cx, &tenant).await
     }
+}
+
+pub(super) async fn status(cx: &Context<'_>, tenant: &TenantId) -> Result<Reply<ErasureStatus>, Fault> {
+    let reply = send_to(cx, tenant, wire::ErasureStatusRequest { context: None }).await?;
+    let pending = |node: wire::erasure_status_reply::PendingNode| UnscrubbedNode {
+        node: node.node,
+        reason: node.reason,
+    };
+    Ok(Reply::from(ErasureStatus {
+        tenant_id: tenant.to_string(),
+        complete: reply.pending_nodes.is_empty(),
+        erased_at: reply.erased_at.map(time),
+        pending_nodes: reply.pending_nodes.into_iter().map(pending).collect(),
+        unconfirmed_peers: reply.unconfirmed_peers,
+    }))
 }
 
 /// The existing tenant that a call is about. An operator must name it: erasing from the wrong one would look like success.

@@ -23,7 +23,7 @@ pub(crate) struct SetQuota {
     tenant_id: Name<NAME_BYTES_MAX>,
     /// Limit each namespace that matches NAME, PREFIX/* or *
     namespace: Option<Text<SCOPE_PART_BYTES_MAX>>,
-    /// Limit key:ID, user:ISSUER#SUBJECT, or with * each agent
+    /// Limit key:ID, user:AUTHOR, or with * each agent
     agent: Option<Text<512>>,
     /// A count, unlimited, or none to remove the limit
     memories: Option<Text<32>>,
@@ -105,6 +105,21 @@ impl Operation for SetQuota {
             return Err(Fault::validation("", "give memories, stored_bytes or transcript_bytes"));
         }
         let tenant = target(cx, &self.tenant_id.0).await?;
+        if kind == "agent" {
+            let principal = principal_of(cx, &tenant, &name).await;
+            let mut resolved = Vec::new();
+            for quota in quotas {
+                // A limit that can never apply may have been stored earlier, and must be removable.
+                if quota.limit.is_none() {
+                    resolved.push(quota.clone());
+                }
+                if quota.limit.is_some() || principal.is_ok() {
+                    let name = principal.clone()?;
+                    resolved.push(wire::QuotaSetting { name, ..quota });
+                }
+            }
+            quotas = resolved;
+        }
         let request = wire::PolicyRequest {
             principal: cx.principal(),
             tenant: tenant.to_string(),
@@ -113,6 +128,38 @@ impl Operation for SetQuota {
         };
         cx.send_meta_within(TIMEOUT, request).await?;
         show(cx, &tenant).await
+    }
+}
+
+/// The author that a quota's `agent` stands for. Refuses a name that no write can have.
+async fn principal_of(cx: &Context<'_>, tenant: &TenantId, agent: &str) -> Result<String, Fault> {
+    let never = |why: String| {
+        Err(Fault::validation(
+            "agent",
+            format!("this quota could never apply: {why}"),
+        ))
+    };
+    if let Some(key_id) = agent.strip_prefix("key:") {
+        let request = wire::FindKeyRequest {
+            key_id: key_id.to_owned(),
+            any_replica: false,
+        };
+        if cx
+            .send_meta(request)
+            .await?
+            .key
+            .is_none_or(|key| key.tenant_id != tenant.as_str())
+        {
+            return never(format!("tenant {tenant} has no such key; see `waggle key list`"));
+        }
+    }
+    let qualified = agent.strip_prefix("user:").and_then(|user| user.split_once('#'));
+    let Some((issuer, subject)) = qualified.filter(|(issuer, _)| issuer.contains("://")) else {
+        return Ok(agent.to_owned());
+    };
+    match cx.app.auth.oidc().map(|oidc| &oidc.config) {
+        Some(config) if config.issuer == issuer && config.author_claim == "sub" => Ok(format!("user:{subject}")),
+        _ => never("a user is named by the value of oidc.author_claim, as user:AUTHOR".to_owned()),
     }
 }
 

@@ -42,6 +42,8 @@ actions! {
     ResumeSite: Resume(Empty), IdempotentWrite, "Resume a peer";
     VerifySite: Verify(Verify), IdempotentWrite, "Compare and repair one page of shared records";
     EvictSite: Evict(Evict), Destructive, "Remove one page of a peer's data from this site only";
+    RotateSiteKey: RotateKey(Empty), Write, "Replace this site's key and pause its peers";
+    TrustSite: Trust(Trust), IdempotentWrite, "Pin a peer's new key";
     ListQuarantine: Quarantine(Selection), Read, "List quarantined records";
     RetryQuarantine: Retry(Selection), IdempotentWrite, "Fetch quarantined records again";
     DropQuarantine: Drop(Selection), Destructive, "Discard quarantined records";

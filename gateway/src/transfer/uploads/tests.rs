@@ -14,6 +14,7 @@ async fn a_removed_directory_is_recreated() {
         scopes: KeyScopes::GRAPH_WRITE,
         permissions: None,
         unlimited: false,
+        grants: Vec::new(),
     };
     let now = Millis(1);
 

@@ -4,19 +4,20 @@ use std::collections::BTreeSet;
 
 use super::policy::check_count;
 use super::transaction::Transaction;
-use super::{audit, quotas};
-use crate::approval::{Approval, Approvals, Decide, HOLD, SECTION, Status, operation_of, quoted_memory};
+use super::{audit, quotas, requests};
+use crate::approval::{Approval, Approvals, Decide, HOLD, SECTION, Status, quoted_memory};
 use crate::audit::Activity;
 use crate::clear::ClearTarget;
-use crate::command::{Command, Entry};
+use crate::command::Entry;
+use crate::format::FormatVersion;
+use crate::guards;
 use crate::id::{Principal, TenantId};
 use crate::outcome::{Effects, Outcome, Rejection};
 use crate::scope::{name_key, namespace_of};
 use crate::tables::overlay::Overlay;
 use crate::tables::typed::TenantRows;
-use crate::tables::{Key, Row, Tables, TenantKey};
+use crate::tables::{Key, Row, Tables, TenantKey, typed};
 use crate::time::{Millis, Stamp};
-use crate::transcript::storage::TurnChange;
 
 /// Executes a command, unless it would change a namespace that holds writes.
 pub(super) fn execute(
@@ -25,9 +26,8 @@ pub(super) fn execute(
     entry: &Entry,
     effects: &mut Effects,
 ) -> Result<Outcome, Rejection> {
-    let operation = operation_of(&entry.command);
-    let is_write = operation.is_some() || is_bulk_write(&entry.command);
-    let Some(tenant) = entry.command.tenant().filter(|_| is_write) else {
+    let guard = entry.command.guards().approval;
+    let Some(tenant) = entry.command.tenant().filter(|_| guard != guards::Approval::Immediate) else {
         return quotas::execute(tables, stamp, entry, effects);
     };
     let policies = TenantRows::new(&*tables, tenant).policies();
@@ -49,7 +49,7 @@ pub(super) fn execute(
         *effects = trial_effects;
         return Ok(outcome);
     };
-    let Some(operation) = operation else {
+    let guards::Approval::Held(operation) = guard else {
         let why = format!(
             "'{namespace}' holds writes for approval, and imports, hand-offs and links to turns cannot be held; store the \
              items one by one, or use another project"
@@ -77,15 +77,6 @@ pub(super) fn execute(
     tables.put(Key::Tenant(tenant.clone(), TenantKey::Held(id)), held);
     ledger.save(tables, tenant);
     Err(Rejection::PendingApproval { id })
-}
-
-/// One of several commands of a call, whose later commands depend on it.
-fn is_bulk_write(command: &Command) -> bool {
-    match command {
-        Command::ImportRecords(_) | Command::StoreMessages(_) | Command::RememberMessages(_) => true,
-        Command::ChangeTurns(command) => matches!(command.change, TurnChange::Link(_)),
-        _ => false,
-    }
 }
 
 fn changed_projects(trial: &Overlay<'_>, tenant: &TenantId) -> BTreeSet<String> {
@@ -146,6 +137,14 @@ pub(super) fn decide(
         audit::append(tables, tenant, stamp.wall, decision);
         if let Some(Ok(outcome)) = &result {
             audit::record(tables, stamp.wall, &held, outcome, effects);
+            // From now on a retry gets the result of the write.
+            if let Some(request) = held
+                .request
+                .as_ref()
+                .filter(|_| typed::format(&*tables) >= FormatVersion::THIRD)
+            {
+                requests::record(tables, tenant, request, stamp.wall, outcome);
+            }
         }
         let (status, failure) = match result {
             None => (Status::Rejected, String::new()),
@@ -171,9 +170,9 @@ pub(super) fn clear(tx: &mut Transaction<'_>, target: &ClearTarget) {
             ClearTarget::Project(project) => is_in(project),
             ClearTarget::Session { project, session } => {
                 project.as_deref().is_none_or(is_in)
-                    && rows.held(approval.id).is_some_and(|held| match held.command {
-                        Command::Remember(remember) => remember.scope.session_id == *session,
-                        _ => false,
+                    && rows.held(approval.id).is_some_and(|held| {
+                        let remember = held.command.as_remember();
+                        remember.is_some_and(|remember| remember.scope.session_id == *session)
                     })
             }
         }

@@ -35,10 +35,11 @@ pub(super) fn record(tables: &mut dyn Tables, now: Millis, entry: &Entry, outcom
         }));
     }
     // The commands of one call share its ID, followed by U+0001 and a step number.
-    let request_id = entry
-        .request
-        .as_ref()
-        .and_then(|request| request.id.0.split('\u{1}').next());
+    let format = typed::format(&*tables);
+    let request_id = entry.request.as_ref().and_then(|request| {
+        let given = request.id.unscoped().filter(|_| format >= FormatVersion::THIRD);
+        given.unwrap_or(&request.id.0).split('\u{1}').next()
+    });
     let mut writer = Writer::open(tables, &tenant, chain, now);
     for mut activity in activities {
         if activity.actor.is_empty() {

@@ -3,11 +3,13 @@
 
 use super::transaction::{Transaction, is_open};
 use crate::command::{DedupReason, NewMemory};
+use crate::format::FormatVersion;
+use crate::id::MemoryId;
 use crate::kind::Kind;
-use crate::memory::{Alias, ChangeReason, Evidence, Memory};
+use crate::memory::{Alias, ChangeReason, Evidence, Memory, Version};
 use crate::outcome::StoredMemory;
 use crate::repeats::validity_agrees;
-use crate::tables::Form;
+use crate::tables::{Form, Row, TenantKey};
 use crate::time::Millis;
 
 /// Most tags that a memory collects by merges, bookkeeping tags included.
@@ -106,8 +108,56 @@ pub(super) fn merge(tx: &mut Transaction<'_>, found: Duplicate, new: &NewMemory,
         alias_added,
         aliases_full,
     };
+    let adds_metadata = memory.metadata != old.metadata;
     tx.change_memory(&old, memory, ChangeReason::Merge);
+    // So that erasing the duplicate's author or session finds it.
+    if adds_metadata && tx.format >= FormatVersion::THIRD {
+        let version = Version {
+            note: Version::ADDED_METADATA.to_owned(),
+            ..tx.version_of(&old, ChangeReason::Merge)
+        };
+        tx.put(TenantKey::Version(old.id, old.version), Row::Version(Box::new(version)));
+    }
     stored
+}
+
+/// Metadata that has been replaced is no longer a duplicate's, and stays when that is erased.
+pub(super) fn forget_merged_metadata(tx: &mut Transaction<'_>, id: MemoryId) {
+    if tx.format < FormatVersion::THIRD {
+        return;
+    }
+    for mut version in tx.rows().versions(id, Memory::VERSIONS_KEPT_MAX as usize) {
+        if version.reason == ChangeReason::Merge && version.note == Version::ADDED_METADATA {
+            version.note.clear();
+            tx.put(TenantKey::Version(id, version.version), Row::Version(Box::new(version)));
+        }
+    }
+}
+
+/// Takes back the tags and metadata that the merges which replaced these versions added.
+pub(super) fn undo(tx: &mut Transaction<'_>, id: MemoryId, numbers: &[u32]) {
+    let Some(mut memory) = tx.rows().memory(id) else { return };
+    let versions = tx.rows().versions(id, Memory::VERSIONS_KEPT_MAX as usize);
+    let merges: Vec<&Version> = versions.iter().filter(|one| numbers.contains(&one.version)).collect();
+    let Some(first) = merges.iter().map(|merge| merge.version).min() else {
+        return;
+    };
+    let added: Vec<String> = merges
+        .iter()
+        .flat_map(|merge| merge.added_tags(&memory, &versions))
+        .collect();
+    if merges.iter().any(|merge| merge.note == Version::ADDED_METADATA) {
+        memory.metadata.clear();
+    }
+    memory.tags.retain(|tag| !added.contains(tag));
+    tx.rewrite_memory(memory);
+    for mut version in versions.into_iter().filter(|version| version.version >= first) {
+        version.tags.retain(|tag| !added.contains(tag));
+        if numbers.contains(&version.version) {
+            version.note.clear();
+        }
+        tx.put(TenantKey::Version(id, version.version), Row::Version(Box::new(version)));
+    }
 }
 
 /// If one states a validity, the merged memory has it; of two defaults, the earlier.

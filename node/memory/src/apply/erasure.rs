@@ -8,6 +8,7 @@ use super::transaction::Transaction;
 use crate::erasure::expiry::is_still_prunable;
 use crate::erasure::retention::{Retention, Run, RunStatus, check_range};
 use crate::erasure::{Step, Target};
+use crate::format::FormatVersion;
 use crate::id::{ErasedId, MemoryId, TurnId};
 use crate::memory::Evidence;
 use crate::outcome::{Outcome, Rejection};
@@ -23,6 +24,10 @@ pub(super) fn apply_step(tx: &mut Transaction<'_>, step: &Step) -> Result<Outcom
                 remove(tx, target);
             }
             super::approvals::withdraw(tx, &|_, approval| targets.contains(&Target::Approval(approval.id)));
+            if tx.format >= FormatVersion::THIRD {
+                let covers_deletions = targets.contains(&Target::EarlierDeletions);
+                row.unmarked_until = Some(if covers_deletions { tx.now } else { row.unmarked_until() });
+            }
             (row.erasures, row.erased_at) = (row.erasures.saturating_add(1), Some(tx.now));
         }
         Step::ConfirmScrub(erasures) => row.scrubbed = row.erasures.min(*erasures).max(row.scrubbed),
@@ -127,12 +132,26 @@ fn remove(tx: &mut Transaction<'_>, target: &Target) {
     match target {
         // If it was merged since it was selected, its text is now in the memory that it was merged into.
         Target::Memory(id) => {
+            mark_as_requested(tx, tx.rows().follow(*id));
             if let Some(memory) = tx.rows().resolved(*id) {
                 erase(tx, &memory);
+            } else if tx.format >= FormatVersion::THIRD {
+                tx.erased_late.push(tx.rows().follow(*id));
             }
         }
+        // Noted in the retention row.
+        Target::EarlierDeletions => {}
         Target::Evidence(memory, ids) => remove_evidence(tx, *memory, |evidence| ids.contains(&evidence.id)),
-        Target::Turn(id) => delete_turn(tx, *id),
+        Target::Merges(memory, versions) => {
+            super::duplicates::undo(tx, *memory, versions);
+            for version in versions {
+                mark(tx, ErasedId::of_merge(*memory, *version));
+            }
+        }
+        Target::Turn(id) => {
+            mark_as_requested(tx, *id);
+            delete_turn(tx, *id);
+        }
         Target::Link(id) => {
             if let Some(link) = tx.rows().link(*id) {
                 tx.cut_link(&link);
@@ -152,6 +171,13 @@ fn remove(tx: &mut Transaction<'_>, target: &Target) {
                 tx.delete(TenantKey::Session(project.clone(), session.clone()));
             }
         }
+    }
+}
+
+/// Tells an erasure from a deletion, which an import can undo.
+fn mark_as_requested(tx: &mut Transaction<'_>, id: impl Into<ErasedId>) {
+    if tx.format >= FormatVersion::THIRD {
+        mark(tx, ErasedId::on_request(id));
     }
 }
 

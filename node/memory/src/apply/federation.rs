@@ -58,6 +58,9 @@ pub(super) fn capturing(
         _ => {}
     }
     records.capture(before);
+    for id in std::mem::take(&mut records.tx.erased_late) {
+        records.send_again(RecordKey::Memory(id));
+    }
     records.finish();
     Ok(outcome)
 }

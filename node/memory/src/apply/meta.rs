@@ -153,6 +153,13 @@ pub(super) fn create_tenant(tables: &mut dyn Tables, tenant: &Tenant, now: Milli
             id: tenant.id.to_string(),
         }),
         Some(_) => Ok(Outcome::Done),
+        None if typed::tenant_policy(&*tables, &tenant.id).is_deleted() => Err(Rejection::Invalid {
+            field: "tenant_id",
+            why: format!(
+                "the tenant '{}' was deleted, and its ID is not used again; choose another",
+                tenant.id
+            ),
+        }),
         None => {
             let row = Tenant {
                 created_at: now,

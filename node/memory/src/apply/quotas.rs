@@ -5,7 +5,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::command::{Command, Entry};
+use crate::command::Entry;
+use crate::guards::Quota;
 use crate::id::TenantId;
 use crate::outcome::{Effects, Outcome, Rejection};
 use crate::policy::Policy;
@@ -26,7 +27,7 @@ pub(super) fn execute(
         return super::execute(tables, stamp, entry, effects);
     };
     let policy = TenantRows::new(&*tables, tenant).policy();
-    if !quota::is_set(&policy) || !is_limited(&entry.command) {
+    if !quota::is_set(&policy) || entry.command.guards().quota == Quota::Free {
         let outcome = super::execute(tables, stamp, entry, effects)?;
         if quota::counts_agents(&policy) {
             update_charges(tables, tenant, &effects.changed, &|_| None);
@@ -61,20 +62,6 @@ pub(super) fn commit(tables: &mut dyn Tables, writes: impl IntoIterator<Item = (
             None => tables.delete(key),
         }
     }
-}
-
-/// Deletions and upkeep are never refused. Nor is a peer's batch: later deletions would wait behind it.
-const fn is_limited(command: &Command) -> bool {
-    matches!(
-        command,
-        Command::Remember(_)
-            | Command::UpdateMemory(_)
-            | Command::ImportRecords(_)
-            | Command::StoreMessages(_)
-            | Command::RememberMessages(_)
-            | Command::Canonicalize(_)
-            | Command::SplitAlias(_)
-    )
 }
 
 /// Usage that is above a lowered limit may stay there or fall.

@@ -10,6 +10,7 @@ use super::remember::prefix;
 use super::transaction::Transaction;
 use super::{federation, moving, next_stamp};
 use crate::approval::Status;
+use crate::format::FormatVersion;
 use crate::id::{ErasedId, LinkId, MemoryId, Principal, TenantId, TurnId};
 use crate::memory::{Evidence, Memory};
 use crate::meta::ApiKey;
@@ -59,6 +60,7 @@ pub fn is_backed_up(key: &Key, row: &Row, only: Option<&TenantId>) -> bool {
 /// Whether a meta row must override its state in an older backup. A rotation ends a key by moving its expiry.
 pub fn is_revocation(row: &Row) -> bool {
     matches!(row, Row::ApiKey(key) if key.revoked_at.is_some() || key.expires_at.is_some())
+        || matches!(row, Row::Policy(policy) if policy.is_deleted())
 }
 
 /// Visits the erasure records of a tenant. They never expire, so the newest set replaces all earlier ones.
@@ -131,10 +133,23 @@ pub enum Replayed {
     Key,
     /// The tenant needs a [`sweep`] once all records are in.
     Marked(TenantId),
+    /// A tenant was deleted in the meta shard. The caller removes the rows of its data shard.
+    Tenant(TenantId),
 }
 
 /// Applies a record from [`erasures`], or a revoked key, to restored tables.
 pub fn replay(tables: &mut dyn Tables, now: Stamp, key: Key, row: Row) -> Replayed {
+    if let (Key::Shard(ShardKey::Policy(tenant)), Row::Policy(policy)) = (&key, &row) {
+        if !policy.is_deleted() || super::tenant::delete(tables, tenant).is_err() {
+            return Replayed::Nothing;
+        }
+        let tenant = tenant.clone();
+        if typed::format(&*tables) < FormatVersion::THIRD {
+            // An earlier format has no tombstone.
+            tables.delete(key);
+        }
+        return Replayed::Tenant(tenant);
+    }
     let Key::Tenant(tenant, place) = key.clone() else {
         return end_key(tables, key, &row);
     };
@@ -261,6 +276,12 @@ fn sweep_evidence(tx: &mut Transaction<'_>, memory: &Memory) {
             ..memory.clone()
         });
     }
+    let versions = tx.rows().versions(memory.id, Memory::VERSIONS_KEPT_MAX as usize);
+    let numbers = versions.iter().map(|version| version.version);
+    let merges: Vec<u32> = numbers
+        .filter(|number| tx.rows().is_erased(ErasedId::of_merge(memory.id, *number)))
+        .collect();
+    super::duplicates::undo(tx, memory.id, &merges);
 }
 
 fn sweep_session(tx: &mut Transaction<'_>, project: &str, mut session: Session) {

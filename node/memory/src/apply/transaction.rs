@@ -32,6 +32,8 @@ pub(super) struct Transaction<'a> {
     pub(super) scope: Scope,
     /// While federation captures a command: what each changed graph row was before it.
     pub(super) before: Option<BTreeMap<TenantKey, Option<Row>>>,
+    /// Memories that were deleted earlier and that this command erases. Peers are told again.
+    pub(super) erased_late: Vec<MemoryId>,
     effects: &'a mut Effects,
     state: TenantState,
     /// The project whose counters were touched last, with its key; written back on a change of project and at the end.
@@ -55,6 +57,7 @@ impl<'a> Transaction<'a> {
             principal,
             scope: Scope::default(),
             before: None,
+            erased_late: Vec::new(),
             effects,
             state,
             project: None,

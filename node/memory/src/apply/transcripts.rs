@@ -10,7 +10,9 @@ use crate::id::{MemoryId, TurnId};
 use crate::memory::{Evidence, TurnSpan};
 use crate::outcome::{Outcome, Rejection};
 use crate::tables::{Item, Row, TenantKey};
-use crate::transcript::storage::{Body, Codec, Queue, TranscriptKey, TranscriptRow, TurnChange, TurnInfo, TurnLink};
+use crate::transcript::storage::{
+    Body, Codec, Queue, TranscriptKey, TranscriptRow, TurnChange, TurnInfo, TurnLink, has_expired,
+};
 use crate::transcript::{Turn, span_of};
 
 pub(super) fn apply_change(tx: &mut Transaction<'_>, change: &TurnChange) -> Result<Outcome, Rejection> {
@@ -22,9 +24,23 @@ pub(super) fn apply_change(tx: &mut Transaction<'_>, change: &TurnChange) -> Res
                 set_info(tx, id, Some(info));
             }
         }
+        TurnChange::ArchiveExpired(ids) => {
+            for id in ids {
+                if let Some(mut info) = tx.rows().turn_info(*id).filter(|_| is_expired(tx, *id)) {
+                    info.archived_at = info.archived_at.or(Some(tx.now));
+                    set_info(tx, *id, Some(info));
+                }
+            }
+        }
         TurnChange::Prune(ids) => {
-            for (id, _) in still_due(tx, Queue::Prune, ids) {
-                expire_turn(tx, id);
+            for (id, mut info) in still_due(tx, Queue::Prune, ids) {
+                // A memory was reopened, or the policy changed, during the grace period.
+                if info.linked && !is_expired(tx, id) {
+                    info.archived_at = None;
+                    set_info(tx, id, Some(info));
+                } else {
+                    expire_turn(tx, id);
+                }
             }
         }
         TurnChange::Delete(ids) => ids.iter().for_each(|id| delete_turn(tx, *id)),
@@ -113,6 +129,12 @@ fn compress(tx: &mut Transaction<'_>, id: TurnId, body: Option<&Body>) {
     set_info(tx, id, Some(info));
     write(tx, TranscriptKey::Body(id), Some(TranscriptRow::Body(body.clone())));
     tx.put(TenantKey::Turn(id), Row::Turn(Box::new(turn)));
+}
+
+fn is_expired(tx: &Transaction<'_>, id: TurnId) -> bool {
+    let rows = tx.rows();
+    let turn = rows.turn_without_body(id);
+    turn.is_some_and(|(turn, _)| has_expired(rows, &rows.policies(), &turn, tx.now))
 }
 
 fn still_due(tx: &Transaction<'_>, queue: Queue, ids: &[TurnId]) -> Vec<(TurnId, TurnInfo)> {

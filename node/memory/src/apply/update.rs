@@ -46,6 +46,9 @@ pub(super) fn apply_update(tx: &mut Transaction<'_>, command: &UpdateMemory) -> 
         let why = format!("must lie after valid_from ({})", new.valid_from);
         return Err(Rejection::Invalid { field: "valid_to", why });
     }
+    if new.metadata != old.metadata && !old.metadata.is_empty() {
+        super::duplicates::forget_merged_metadata(tx, old.id);
+    }
     new.confidence = Confidence::Explicit;
     let evidence = Evidence {
         id: tx.evidence_id(old.id, old.evidence_count.saturating_add(1)),

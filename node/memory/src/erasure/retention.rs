@@ -29,6 +29,8 @@ pub struct Retention {
     pub erased_at: Option<Millis>,
     /// How many of them every node has scrubbed from its files.
     pub scrubbed: u64,
+    /// Set by every erasure from format 3 on. See [`Self::unmarked_until`].
+    pub unmarked_until: Option<Millis>,
 }
 
 impl Default for Retention {
@@ -45,11 +47,18 @@ impl Default for Retention {
             erasures: 0,
             erased_at: None,
             scrubbed: 0,
+            unmarked_until: None,
         }
     }
 }
 
 impl Retention {
+    /// Any deletion up to this time may be covered by an erasure that left no mark on it: one before format 3, or one that
+    /// searched after the memory had gone.
+    pub fn unmarked_until(&self) -> Millis {
+        self.unmarked_until.or(self.erased_at).unwrap_or_default()
+    }
+
     pub const RUNS_KEPT: usize = 100;
     pub const DAYS: RangeInclusive<u32> = 1..=36_500;
     pub const INTERVAL_HOURS: RangeInclusive<u32> = 1..=8_760;

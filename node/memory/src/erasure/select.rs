@@ -3,10 +3,10 @@
 use std::fmt;
 use std::str::FromStr;
 
-use super::Target;
+use super::literal::Literal;
+use super::{Target, derived};
 use crate::approval::{Approval, contents};
-use crate::command::Command;
-use crate::federation::{RecordKey, Value};
+use crate::federation::RecordKey;
 use crate::id::{EvidenceId, LinkId, MemoryId, Principal, TurnId};
 use crate::link::Link;
 use crate::memory::{ChangeReason, Evidence, Memory};
@@ -16,7 +16,7 @@ use crate::transcript::{Session, Turn};
 
 const PAGE: usize = 64;
 /// More than the versions, or the evidence, that one memory keeps.
-const HISTORY_MAX: usize = (Memory::VERSIONS_KEPT_MAX + Memory::EVIDENCE_KEPT_MAX) as usize;
+pub(super) const HISTORY_MAX: usize = (Memory::VERSIONS_KEPT_MAX + Memory::EVIDENCE_KEPT_MAX) as usize;
 
 /// Whether a text contains what is to be erased.
 pub type Matcher<'a> = &'a dyn Fn(&str) -> bool;
@@ -31,6 +31,8 @@ pub enum Selector<'a> {
     },
     Author(&'a Principal),
     Text(Matcher<'a>),
+    /// What contains a text, and what was derived from it.
+    Literal(&'a Literal),
 }
 
 /// The position of a scan: the kind of rows, in scan order, and the last one that was read.
@@ -44,7 +46,10 @@ pub enum Cursor {
 
 /// A memory and the turns that it is derived from. Empty if it was erased before; `None` if it never existed.
 pub fn memory_with_turns(rows: TenantRows<'_>, id: MemoryId) -> Option<Vec<Target>> {
-    let Some(memory) = rows.resolved(id) else {
+    let Some(memory) = rows
+        .resolved(id)
+        .or_else(|| crate::import::undelete::returned(rows, id))
+    else {
         return rows.tombstone(rows.follow(id)).map(|_| Vec::new());
     };
     let evidence = rows.evidence(memory.id, HISTORY_MAX).into_iter();
@@ -76,15 +81,16 @@ impl Selector<'_> {
             }
             Cursor::Memories(after) => {
                 let page = rows.memories_after(after, PAGE);
-                let all = page.iter().zip(rows.evidence_of_neighbours(&page, HISTORY_MAX));
-                targets.extend(all.filter_map(|(memory, evidence)| self.memory_target(rows, memory, &evidence)));
+                for (memory, evidence) in page.iter().zip(rows.evidence_of_neighbours(&page, HISTORY_MAX)) {
+                    targets.extend(self.memory_targets(rows, memory, &evidence));
+                }
                 Some(
                     page.last()
                         .map_or(Cursor::Turns(None), |last| Cursor::Memories(Some(last.id))),
                 )
             }
             Cursor::Turns(after) => {
-                let page: Vec<Turn> = if matches!(self, Self::Text(_)) {
+                let page: Vec<Turn> = if self.is_textual() {
                     rows.turns_after(after, PAGE)
                 } else {
                     let page = rows.turns_without_body(after, PAGE);
@@ -109,21 +115,34 @@ impl Selector<'_> {
         }
     }
 
+    pub(super) const fn is_textual(self) -> bool {
+        matches!(self, Self::Text(_) | Self::Literal(_))
+    }
+
+    pub(super) fn matches(self, text: &str) -> bool {
+        match self {
+            Self::Text(matcher) => matcher(text),
+            Self::Literal(literal) => literal.is_in(text),
+            Self::Session { .. } | Self::Author(_) => false,
+        }
+    }
+
     /// Whether something written in this scope by this author is selected.
-    fn origin(self, scope: &Scope, author: &Principal) -> bool {
+    pub(super) fn origin(self, scope: &Scope, author: &Principal) -> bool {
         match self {
             Self::Session { project, id } => {
                 scope.session_id == id && project.is_none_or(|project| scope.project_key() == project)
             }
             Self::Author(selected) => author == selected,
-            Self::Text(_) => false,
+            Self::Text(_) | Self::Literal(_) => false,
         }
     }
 
-    /// A memory goes if its own text is selected, and otherwise loses the evidence that is.
-    fn memory_target(self, rows: TenantRows<'_>, memory: &Memory, evidence: &[Evidence]) -> Option<Target> {
-        let selected: Vec<&Evidence> = evidence.iter().filter(|evidence| self.evidence(evidence)).collect();
+    /// A memory goes if its own text is selected, and otherwise loses the evidence and the merges that are.
+    pub(super) fn memory_targets(self, rows: TenantRows<'_>, memory: &Memory, evidence: &[Evidence]) -> Vec<Target> {
+        let selected: Vec<&Evidence> = evidence.iter().filter(|one| self.evidence(rows, one)).collect();
         let versions = || (memory.version > 1).then(|| rows.versions(memory.id, HISTORY_MAX));
+        let matcher = &|text: &str| self.matches(text);
         let has_selected_text = match self {
             // An alias does not record its session, so any from an author who spoke there counts.
             Self::Session { .. } => {
@@ -134,61 +153,70 @@ impl Selector<'_> {
                 memory.aliases.iter().any(|alias| alias.author == *author)
                     || versions().iter().flatten().any(|version| {
                         version.replaced_by == *author
+                            && version.reason != ChangeReason::Merge
                             && (version.reason == ChangeReason::Update || !version.note.is_empty())
                     })
             }
-            Self::Text(matcher) => {
+            Self::Literal(literal) if derived::is_made_from(literal, memory, evidence, &selected) => true,
+            Self::Text(_) | Self::Literal(_) => {
                 memory_matches(matcher, memory)
                     || revision_matches(matcher, rows, memory.id)
-                    || versions().iter().flatten().any(|version| {
-                        let texts = [&version.label, &version.content, &version.note];
-                        texts.into_iter().chain(&version.tags).any(|text| matcher(text))
-                    })
+                    || versions()
+                        .iter()
+                        .flatten()
+                        .any(|version| super::residue::of_version(version).any(matcher))
             }
         };
         if has_selected_text || self.origin(&memory.scope, &memory.author) {
-            return Some(Target::Memory(memory.id));
+            return vec![Target::Memory(memory.id)];
+        }
+        if selected.is_empty() {
+            return Vec::new();
         }
         let ids: Vec<EvidenceId> = selected.iter().map(|evidence| evidence.id).collect();
-        (!ids.is_empty()).then_some(Target::Evidence(memory.id, ids))
+        let merges = match versions().filter(|_| !self.is_textual()) {
+            Some(versions) => derived::merges(memory, &versions, evidence, &selected),
+            None => Vec::new(),
+        };
+        let merges = (!merges.is_empty()).then_some(Target::Merges(memory.id, merges));
+        merges.into_iter().chain([Target::Evidence(memory.id, ids)]).collect()
     }
 
     fn approval(self, rows: TenantRows<'_>, approval: &Approval) -> bool {
         let held = rows.held(approval.id);
         let (by_note, by_write) = match self {
             Self::Session { .. } => {
-                let by_write = held.is_some_and(
-                    |held| matches!(&held.command, Command::Remember(c) if self.origin(&c.scope, &held.principal)),
-                );
+                let by_write = held.is_some_and(|held| {
+                    let remember = held.command.as_remember();
+                    remember.is_some_and(|remember| self.origin(&remember.scope, &held.principal))
+                });
                 (false, by_write)
             }
             Self::Author(author) => (
                 approval.decided_by == author.0,
                 held.is_some_and(|held| held.principal == *author),
             ),
-            Self::Text(matcher) => (
-                matcher(&approval.note),
-                held.is_some_and(|held| contents(&held.command).iter().any(|(_, text)| matcher(text))),
+            Self::Text(_) | Self::Literal(_) => (
+                self.matches(&approval.note),
+                held.is_some_and(|held| contents(&held.command).iter().any(|(_, text)| self.matches(text))),
             ),
         };
         by_write || (by_note && !approval.note.is_empty())
     }
 
-    fn evidence(self, evidence: &Evidence) -> bool {
+    fn evidence(self, rows: TenantRows<'_>, evidence: &Evidence) -> bool {
         match self {
+            Self::Literal(literal) => derived::quotes(rows, literal, evidence),
             Self::Text(matcher) => matcher(&evidence.text),
             Self::Session { .. } | Self::Author(_) => self.origin(&evidence.scope, &evidence.author),
         }
     }
 
     fn turn(self, turn: &Turn) -> bool {
-        match self {
-            Self::Text(matcher) => matcher(&turn.text),
-            Self::Session { .. } | Self::Author(_) => self.origin(&turn.scope, &turn.author),
-        }
+        self.matches(&turn.text) || self.origin(&turn.scope, &turn.author)
     }
 
-    fn link(self, link: &Link) -> bool {
+    pub(super) fn link(self, link: &Link) -> bool {
         let resolution = link.resolution.as_ref();
         match self {
             Self::Session { .. } => false,
@@ -197,10 +225,10 @@ impl Selector<'_> {
                     || resolution
                         .is_some_and(|resolved| resolved.by.as_ref() == Some(author) && !resolved.note.is_empty())
             }
-            Self::Text(matcher) => {
+            Self::Text(_) | Self::Literal(_) => {
                 let note = resolution.map(|resolved| &resolved.note);
                 let mut texts = link.shared_terms.iter().chain([&link.reason]).chain(note);
-                texts.any(|text| matcher(text))
+                texts.any(|text| self.matches(text))
             }
         }
     }
@@ -211,24 +239,22 @@ impl Selector<'_> {
             Self::Session { project, id } if name == id && project.is_none_or(|project| project == key) => {
                 Some(Target::Session(key.to_owned(), name.clone()))
             }
-            Self::Text(matcher) if matcher(&session.title) => Some(Target::Title(key.to_owned(), name.clone())),
+            _ if self.matches(&session.title) => Some(Target::Title(key.to_owned(), name.clone())),
             _ => None,
         }
     }
 }
 
 fn memory_matches(matcher: Matcher<'_>, memory: &Memory) -> bool {
-    let own = [&memory.label, &memory.content, &memory.source_prompt, &memory.metadata];
-    let aliases = memory.aliases.iter().map(|alias| &alias.text);
-    let mut texts = own.into_iter().chain(&memory.tags).chain(aliases);
-    texts.any(|text| matcher(text))
+    super::residue::of_memory(memory).any(matcher)
 }
 
-/// The federation record of a memory also keeps the texts that lost to a concurrent edit.
+/// The federation records of a memory also keep the texts that lost to a concurrent edit.
 fn revision_matches(matcher: Matcher<'_>, rows: TenantRows<'_>, id: MemoryId) -> bool {
-    let heads = rows.record(RecordKey::Memory(id)).map(|record| record.heads);
-    let mut values = heads.iter().flatten().map(|head| &head.value);
-    values.any(|value| matches!(value, Value::Memory(memory) if memory_matches(matcher, memory)))
+    let mut records = [RecordKey::Memory(id), RecordKey::Attributes(id)]
+        .into_iter()
+        .filter_map(|key| rows.record(key));
+    records.any(|record| super::residue::of_record(&record).into_iter().any(matcher))
 }
 
 impl fmt::Display for Cursor {

@@ -1,6 +1,8 @@
 //! Reading a tenant's feed for one peer.
 
+use std::cell::RefCell;
 use std::collections::BTreeSet;
+use std::rc::Rc;
 
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -9,6 +11,8 @@ use super::{
     RevisionId, Sharing, Shipped, Terms, Value, site_of, wording,
 };
 use crate::format::FormatVersion;
+use crate::id::MemoryId;
+use crate::memory::Memory;
 use crate::memory::VectorDraft;
 use crate::tables::Item;
 use crate::tables::typed::TenantRows;
@@ -61,6 +65,7 @@ pub struct Outbound<'a> {
     theirs: Option<Sharing>,
     sources: Option<BTreeSet<String>>,
     is_format_3: bool,
+    last_read: RefCell<Option<Rc<Memory>>>,
     /// Up to this sequence, the peer has what this feed allows.
     earlier: Option<(u64, Box<Self>)>,
 }
@@ -76,6 +81,7 @@ impl<'a> Outbound<'a> {
             ours: Sharing::new(rows.policy(), peer),
             theirs: theirs.cloned(),
             sources: None,
+            last_read: RefCell::default(),
             is_format_3: rows.format() >= FormatVersion::THIRD,
             earlier: None,
         }
@@ -228,11 +234,17 @@ impl<'a> Outbound<'a> {
         if head.id.site == self.peer || !self.is_format_3 {
             return head.id.site == self.peer || is_ours || transit;
         }
+        let mut quoted = None;
         if let Value::Evidence(of, evidence) = &head.value
             && (evidence.turn.is_none() || !turns)
-            && wording::quotes_earlier(self.rows, *of, evidence)
         {
-            return false;
+            quoted = self.resolved(*of);
+            if quoted
+                .as_ref()
+                .is_some_and(|memory| wording::quotes_earlier(self.rows, memory, *of, evidence))
+            {
+                return false;
+            }
         }
         if !is_ours {
             return transit;
@@ -240,8 +252,16 @@ impl<'a> Outbound<'a> {
         head.value.retain_aliases(|alias| !wording::is_earlier(alias));
         self.sources.as_ref().filter(|_| !transit).is_none_or(|sources| {
             let is_foreign = |site: &str| site != self.site && site != self.peer && !sources.contains(site);
-            wording::remove_foreign(self.rows, head, is_foreign)
+            wording::remove_foreign(self.rows, head, quoted.as_deref(), is_foreign)
         })
+    }
+
+    /// A memory's records follow each other in the feed, so its row is read once for all of them.
+    fn resolved(&self, id: MemoryId) -> Option<Rc<Memory>> {
+        let last = self.last_read.take().filter(|memory| memory.id == id);
+        let memory = last.or_else(|| self.rows.resolved(id).map(Rc::new));
+        self.last_read.replace(memory.clone());
+        memory
     }
 
     /// Whether the peer wrote all of it, and needs it back only if it lost data.
@@ -254,9 +274,8 @@ impl<'a> Outbound<'a> {
         let item = match (record.key, record.value()) {
             (RecordKey::Memory(id), Some(Value::Memory(sent))) => {
                 let is_shown = self
-                    .rows
-                    .memory(id)
-                    .is_some_and(|shown| shown.label == sent.label && shown.content == sent.content);
+                    .resolved(id)
+                    .is_some_and(|shown| shown.id == id && shown.label == sent.label && shown.content == sent.content);
                 is_shown.then_some(Item::Memory(id))
             }
             (RecordKey::Turn(id), Some(_)) => Some(Item::Turn(id)),
@@ -268,7 +287,9 @@ impl<'a> Outbound<'a> {
             }
         }
         let vector = item.and_then(|item| self.rows.vector(item));
+        let mark = record.erasure_mark();
         Shipped {
+            erased: mark.is_some_and(|mark| self.rows.is_erased(mark)),
             record,
             vector: vector.map_or(VectorDraft::Pending, VectorDraft::Ready),
         }
@@ -278,7 +299,12 @@ impl<'a> Outbound<'a> {
     pub fn inventory(&self, after: u64) -> (Vec<Summary>, Option<u64>) {
         let (records, next) = self.rows.records_after(after);
         // Whether this evidence crossed depends on the wording when it was offered, so a peer may rightly lack it.
-        let is_optional = |record: &Record| matches!(record.value(), Some(Value::Evidence(of, _)) if self.is_format_3 && wording::reworded(self.rows, *of).is_some());
+        let is_optional = |record: &Record| match record.value() {
+            Some(Value::Evidence(of, _)) if self.is_format_3 => self
+                .resolved(*of)
+                .is_some_and(|memory| wording::is_reworded(&memory, *of)),
+            _ => false,
+        };
         let required = records.into_iter().filter(|record| !is_optional(record));
         let allowed = required.filter_map(|record| self.allowed(record));
         (allowed.map(|record| Summary::of(&record)).collect(), next)

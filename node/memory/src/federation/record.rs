@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{RecordKey, Value};
-use crate::id::MemoryId;
+use crate::id::{ErasedId, MemoryId};
 use crate::time::Stamp;
 
 /// Identifies a revision within its record, and orders revisions: by hybrid clock, then by site.
@@ -74,6 +74,15 @@ impl Record {
 
     pub const fn is_deleted(&self) -> bool {
         self.heads.is_empty()
+    }
+
+    /// The mark that says that its deletion was an erasure, if it is the tombstone of a memory or turn.
+    pub(crate) fn erasure_mark(&self) -> Option<ErasedId> {
+        match self.key {
+            RecordKey::Memory(id) if self.is_deleted() => Some(ErasedId::on_request(id)),
+            RecordKey::Turn(id) if self.is_deleted() => Some(ErasedId::on_request(id)),
+            _ => None,
+        }
     }
 
     /// Whether it is a tombstone that each site derives from a deleted memory. Those never cross: for a live memory, one

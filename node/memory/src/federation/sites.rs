@@ -15,6 +15,9 @@ pub struct Sites {
     pub name: String,
     /// The site's private key, as PKCS #8. Every node needs it, because any node may hold a connection.
     pub private_key: Vec<u8>,
+    /// The site's first private key, once it has been rotated. No peer accepts it, but it still authenticates the site's own
+    /// revisions when a peer returns them. Needs format 3.
+    pub first_key: Vec<u8>,
     pub peers: Vec<Peer>,
     /// Removed peers, oldest first. Records carry their names, so only the same key may join under one again.
     pub removed: Vec<Peer>,

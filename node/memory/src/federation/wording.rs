@@ -13,15 +13,16 @@ pub(crate) const fn is_earlier(alias: &Alias) -> bool {
     alias.exact.is_none()
 }
 
-/// The memory that evidence belongs to, if an edit or a merge may have replaced the text that it quotes.
-pub(super) fn reworded(rows: TenantRows<'_>, of: MemoryId) -> Option<Memory> {
-    let memory = rows.resolved(of)?;
-    (memory.id != of || memory.text_version > 1 || memory.aliases.iter().any(is_earlier)).then_some(memory)
+/// Whether an edit or a merge may have replaced the text that the evidence of `of` quotes. `memory` is what `of` resolves to.
+pub(super) fn is_reworded(memory: &Memory, of: MemoryId) -> bool {
+    memory.id != of || memory.text_version > 1 || memory.aliases.iter().any(is_earlier)
 }
 
 /// Whether evidence quotes text that was edited out of its memory.
-pub(super) fn quotes_earlier(rows: TenantRows<'_>, of: MemoryId, evidence: &Evidence) -> bool {
-    let Some(memory) = reworded(rows, of) else { return false };
+pub(super) fn quotes_earlier(rows: TenantRows<'_>, memory: &Memory, of: MemoryId, evidence: &Evidence) -> bool {
+    if !is_reworded(memory, of) {
+        return false;
+    }
     let merged = rows.record(RecordKey::Memory(of)).filter(|_| memory.id != of);
     let merged = match merged.as_ref().and_then(Record::value) {
         Some(Value::Memory(merged)) => Some(&merged.content),
@@ -33,20 +34,24 @@ pub(super) fn quotes_earlier(rows: TenantRows<'_>, of: MemoryId, evidence: &Evid
     !current.any(|text| text.to_lowercase().contains(&quoted))
 }
 
-/// Removes the aliases of other sites from a revision. Returns false if its main text is theirs as well.
-pub(super) fn remove_foreign(rows: TenantRows<'_>, head: &mut Revision, is_foreign: impl Fn(&str) -> bool) -> bool {
+/// Removes the aliases of other sites from a revision. Returns false if its main text is theirs as well. `quoted` is the memory
+/// of a piece of evidence.
+pub(super) fn remove_foreign(
+    rows: TenantRows<'_>,
+    head: &mut Revision,
+    quoted: Option<&Memory>,
+    is_foreign: impl Fn(&str) -> bool,
+) -> bool {
     let is_theirs = |author: &Principal| site_of(author).is_some_and(&is_foreign);
     head.value.retain_aliases(|alias| !is_theirs(&alias.author));
     if head.value.authors().iter().any(|author| is_theirs(author)) {
         return false;
     }
-    let quoted;
     let memory = match &head.value {
         Value::Memory(memory) => &**memory,
         // Every update leaves evidence that quotes the memory's text, whoever wrote that.
-        Value::Evidence(of, evidence) if evidence.turn.is_none() => {
-            quoted = rows.resolved(*of);
-            let Some(memory) = &quoted else { return true };
+        Value::Evidence(_, evidence) if evidence.turn.is_none() => {
+            let Some(memory) = quoted else { return true };
             memory
         }
         _ => return true,

@@ -65,6 +65,11 @@ pub fn policies(tables: &dyn ReadTables) -> BTreeMap<TenantId, Policy> {
     rows.into_iter().filter_map(typed).collect()
 }
 
+/// A tenant's policy in the meta shard.
+pub fn tenant_policy(tables: &dyn ReadTables, tenant: &TenantId) -> Policy {
+    row!(tables, Key::Shard(ShardKey::Policy(tenant.clone())), Policy).unwrap_or_default()
+}
+
 /// The cluster's policy: the original in the meta shard, a copy in a data shard.
 pub fn cluster_policy(tables: &dyn ReadTables) -> Policy {
     row!(tables, Key::Shard(ShardKey::ClusterPolicy), Policy).unwrap_or_default()
@@ -161,6 +166,14 @@ impl<'a> TenantRows<'a> {
     /// What a request led to, as long as its id is kept: the first outcome, or that the id was used with other arguments.
     pub fn first_outcome(&self, request: &Request) -> Option<Outcome> {
         first_outcome(self.tables, self.tenant, request)
+    }
+
+    /// The conflict link on which `new` could be chosen over `old`.
+    pub fn conflict_between(&self, new: MemoryId, old: MemoryId) -> Option<LinkId> {
+        self.link_of(new, Relationship::Updates, old)
+            .or_else(|| self.link_of(new, Relationship::Contradicts, old))
+            .or_else(|| self.link_of(old, Relationship::Contradicts, new))
+            .map(|link| link.id)
     }
 
     /// A memory.

@@ -5,6 +5,8 @@ use crate::time::Millis;
 
 /// The section of a policy file whose presence turns ageing on.
 pub const SECTION: &str = "transcripts";
+/// The flag that lets a turn age once all its memories have expired.
+pub const AGE_EXPIRED: &str = "transcripts.age_when_expired";
 /// The lowest cap that a policy can set.
 pub const CAP_MIN: i64 = 64 << 10;
 

@@ -3,9 +3,11 @@
 //! These rows exist from format 2 on. A turn of format 1 has none until the leader indexes it.
 
 use crate::id::{EvidenceId, MemoryId, TenantId, TurnId};
+use crate::memory::State;
 use crate::policy::Policies;
 use crate::scope::namespace_of;
 use crate::tables::Row;
+use crate::tables::typed::TenantRows;
 use crate::time::Millis;
 use crate::transcript::{Turn, settings};
 
@@ -36,7 +38,7 @@ pub struct TurnInfo {
     pub compressed_size: u64,
     /// The form of the text.
     pub codec: Codec,
-    /// Whether a memory rests on it. A linked turn does not age.
+    /// Whether a memory rests on it. A linked turn is in no archive queue: see [`has_expired`].
     pub linked: bool,
     /// The start of its grace period.
     pub archived_at: Option<Millis>,
@@ -76,6 +78,21 @@ impl TurnInfo {
         self.queues()
             .any(|(own, since)| own == queue && cutoff.is_some_and(|cutoff| since < cutoff))
     }
+}
+
+/// Whether a linked turn ages: it is past its time to live, the policy lets it, and all its memories have expired.
+pub fn has_expired(rows: TenantRows<'_>, policies: &Policies, turn: &Turn, now: Millis) -> bool {
+    let namespace = namespace_of(&turn.scope.project);
+    let is_closed = |id: &MemoryId| {
+        rows.memory(*id)
+            .is_none_or(|memory| memory.state_at(now) == State::Closed)
+    };
+    !turn.memories.is_empty()
+        && policies.number(settings::AGE_EXPIRED, &namespace) == Some(1)
+        && Queue::Archive
+            .cutoff(policies, &namespace, now)
+            .is_some_and(|cutoff| turn.recorded_at < cutoff)
+        && turn.memories.iter().all(is_closed)
 }
 
 /// Work that a turn waits for. Queues are ordered by start time, not by deadline, so a policy change rewrites nothing.
@@ -248,6 +265,8 @@ pub enum TurnChange {
     Compress(Vec<(TurnId, Option<Body>)>),
     /// Archives those that are unlinked and past their time to live.
     Archive(Vec<TurnId>),
+    /// Archives linked turns whose memories have all expired, where the policy says so. Needs format 3.
+    ArchiveExpired(Vec<TurnId>),
     /// Removes those that are past their grace period.
     Prune(Vec<TurnId>),
     /// Removes them, linked or not.

@@ -184,6 +184,7 @@ fn a_peer_cannot_grow_a_record_past_its_limit_or_freeze_a_live_memory() {
     let mut record = sites.rows(1).record(RecordKey::Memory(id)).expect("a record");
     let mut deliver = |record| {
         let records = vec![Shipped {
+            erased: false,
             record,
             vector: VectorDraft::None,
         }];

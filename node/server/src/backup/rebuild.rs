@@ -14,8 +14,10 @@ use waggle_memory::apply::restore::{self, Replayed, Sweep};
 use waggle_memory::format::FormatVersion;
 use waggle_memory::id::TenantId;
 use waggle_memory::meta::{NodeInfo, NodeState, Placement, ShardId};
+use waggle_memory::moving::Unit;
 use waggle_memory::policy::Policy;
-use waggle_memory::tables::{Key, ReadTables, Row, ShardKey, Tables, TenantKey, typed};
+use waggle_memory::tables::typed::TenantRows;
+use waggle_memory::tables::{Area, Key, ReadTables, Row, ShardKey, Tables, TenantKey, typed};
 use waggle_memory::time::{Millis, Stamp};
 use waggle_shard::Member;
 use waggle_store::{Database, Fault, OpenError, ShardTransaction, take_backup_row};
@@ -73,6 +75,8 @@ pub struct Rebuilt {
     pub erased_memories: u64,
     /// Keys of the source that were revoked later.
     pub revoked_keys: u64,
+    /// Tenants of the source that were deleted later.
+    pub deleted_tenants: u64,
     /// Federation peers, all of which are paused.
     pub paused_peers: usize,
 }
@@ -203,6 +207,7 @@ impl Rebuild {
                         self.counts.memories = self.counts.memories.saturating_sub(1);
                     }
                     Replayed::Key => self.counts.revoked_keys += 1,
+                    Replayed::Tenant(tenant) => self.remove_tenant(&tenant)?,
                     Replayed::Marked(tenant) => {
                         self.to_sweep.insert(tenant);
                     }
@@ -212,12 +217,33 @@ impl Rebuild {
         Ok(())
     }
 
+    fn remove_tenant(&mut self, tenant: &TenantId) -> Result<(), RebuildError> {
+        let mut tables = self.database.transaction(self.shard_of(tenant));
+        let memories: u64 = TenantRows::new(&tables, tenant)
+            .state()
+            .counters
+            .memories_by_kind
+            .iter()
+            .sum();
+        tables.delete_all(Area::Unit(Unit::Tenant(tenant.clone())));
+        tables.commit(&self.applied_state)?;
+        self.installed.remove(tenant);
+        self.to_sweep.remove(tenant);
+        self.counts.deleted_tenants += 1;
+        self.counts.tenants = self.counts.tenants.saturating_sub(1);
+        self.counts.memories = self.counts.memories.saturating_sub(memories);
+        Ok(())
+    }
+
     /// Completes the erasures and gives the store its final name.
     pub fn finish(self) -> Result<Rebuilt, RebuildError> {
         if let Some(tenant) = &self.tenant
             && self.counts.tenants == 0
         {
-            return Err(RebuildError::Refused(format!("the backup has no tenant '{tenant}'")));
+            return Err(RebuildError::Refused(match self.counts.deleted_tenants {
+                0 => format!("the backup has no tenant '{tenant}'"),
+                _ => format!("the tenant '{tenant}' was deleted after this backup"),
+            }));
         }
         for tenant in &self.to_sweep {
             let mut next = Some(Sweep::START);
@@ -240,7 +266,7 @@ impl Rebuild {
             tables.commit(&self.applied_state)?;
         }
         // What was loaded and then erased is still in the files, and no later scrub would know.
-        let has_erased = self.counts.erased_memories > 0 || !self.to_sweep.is_empty();
+        let has_erased = self.counts.erased_memories + self.counts.deleted_tenants > 0 || !self.to_sweep.is_empty();
         if has_erased && !self.database.scrub_offline()? {
             tracing::warn!("erased text may remain in a write-ahead log file until it is reused");
         }

@@ -12,7 +12,7 @@ use waggle_memory::placement::upgrade;
 use waggle_memory::tables::typed;
 use waggle_shard::{Proposal, Proposed};
 
-use super::Engine;
+use super::{Engine, SYSTEM};
 use crate::error::CallError;
 
 impl Engine {
@@ -52,11 +52,22 @@ impl Engine {
 
     /// Proposes a command of the node's own. A rejection is an error.
     pub(crate) async fn execute(self: &Arc<Self>, shard: ShardId, command: Command) -> Result<(), CallError> {
-        match self
-            .propose(shard, by_system(command), self.options.call_time_max)
-            .await?
-            .outcome
-        {
+        self.execute_as(SYSTEM, shard, command).await
+    }
+
+    /// As [`Self::execute`], with the operator who asked for it as its author in the audit log.
+    pub(crate) async fn execute_as(
+        self: &Arc<Self>,
+        by: &str,
+        shard: ShardId,
+        command: Command,
+    ) -> Result<(), CallError> {
+        let proposal = Proposal {
+            principal: Principal(by.to_owned()),
+            request: None,
+            command,
+        };
+        match self.propose(shard, proposal, self.options.call_time_max).await?.outcome {
             Outcome::Rejected(rejection) => Err(rejection.into()),
             _ => Ok(()),
         }
@@ -98,7 +109,7 @@ impl Engine {
 
 fn by_system(command: Command) -> Proposal {
     Proposal {
-        principal: Principal("system".to_owned()),
+        principal: Principal(SYSTEM.to_owned()),
         request: None,
         command,
     }

@@ -67,7 +67,8 @@ pub(crate) fn connect(engine: &Engine, url: &str, api_key_file: Option<&Path>) -
 }
 
 pub(crate) fn is_enabled(rows: TenantRows<'_>) -> bool {
-    rows.policies().number("qdrant.enabled", "") == Some(1)
+    let policies = rows.policies();
+    policies.number("qdrant.enabled", "") == Some(1) && !policies.tenant.is_deleted()
 }
 
 pub(crate) fn leads(engine: &Engine, shard: ShardId) -> bool {

@@ -37,7 +37,10 @@ impl Site {
             .ok_or_else(|| CallError::invalid("action", "is missing"))?;
         if !matches!(
             (&action, peer),
-            (Action::Invite(_) | Action::Accept(_) | Action::Evict(_), _) | (Action::List(_), "")
+            (
+                Action::Invite(_) | Action::Accept(_) | Action::Evict(_) | Action::RotateKey(_) | Action::Trust(_),
+                _
+            ) | (Action::List(_), "")
         ) {
             check_peer(&directory, peer)?;
         }
@@ -100,6 +103,16 @@ impl Site {
                 })
                 .await?;
                 tracing::info!(peer, by, paused, "changed a peer's state");
+                Output::Overview(self.overview(peer).await)
+            }
+            Action::RotateKey(_) => {
+                self.rotate_key().await?;
+                tracing::info!(by, "rotated the site's key");
+                Output::Overview(self.overview("").await)
+            }
+            Action::Trust(trust) => {
+                self.trust(peer, &trust.fingerprint).await?;
+                tracing::info!(peer, by, fingerprint = trust.fingerprint, "pinned a peer's new key");
                 Output::Overview(self.overview(peer).await)
             }
             Action::Remove(_) => {
@@ -169,7 +182,7 @@ impl Site {
         let (deletions, old_deletions) = counts.await?;
         if !dry_run {
             sharing = self
-                .commit(|directory| {
+                .commit(by, |directory| {
                     check_peer(directory, peer).and_then(|()| next_policy(directory, tenant, peer, &change))
                 })
                 .await?
@@ -249,8 +262,10 @@ impl Site {
     /// Removes every tenant's rules for a name.
     pub(super) async fn clear_rules(&self, peer: &str) -> Result<(), CallError> {
         for tenant in self.directory().tenants(peer) {
-            self.commit(|directory| next_policy(directory, &tenant, peer, Sharing::clear))
-                .await?;
+            self.commit(crate::engine::SYSTEM, |directory| {
+                next_policy(directory, &tenant, peer, Sharing::clear)
+            })
+            .await?;
         }
         Ok(())
     }

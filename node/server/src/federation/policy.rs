@@ -7,6 +7,8 @@ use std::time::Duration;
 use futures::future::join_all;
 use tokio::time::timeout;
 use waggle_config::policy_file::{self, Owner, PolicyFile};
+use waggle_federation::Directory;
+use waggle_memory::audit::CLUSTER_TENANT;
 use waggle_memory::command::Command;
 use waggle_memory::format::FormatVersion;
 use waggle_memory::id::TenantId;
@@ -36,14 +38,27 @@ impl Site {
         let meta = self.engine.shard(ShardId::META)?;
         meta.linearizable_read(LEADER_TIMEOUT).await?;
         self.engine.require_format(FormatVersion::SECOND)?;
+        let by = request.principal.as_str();
+        if let Some(text) = &request.configured {
+            self.install_configured(by, text).await?;
+            return Ok(PolicyReply {
+                applied: true,
+                ..PolicyReply::default()
+            });
+        }
+        if request.delete_tenant {
+            self.delete_tenant(by, &tenant_of(&request.tenant)?).await?;
+            return Ok(PolicyReply::default());
+        }
         let tenant = match request.tenant.as_str() {
             "" => None,
             name => Some(self.tenant(name).await?),
         };
         if let Some(tenant) = tenant.as_ref().filter(|_| !request.quotas.is_empty()) {
             let changes = crate::guards::quotas::Changes::parse(&request.quotas)?;
-            self.change_policy(tenant, |policy| changes.apply_to(policy)).await?;
-            tracing::info!(by = request.principal.as_str(), %tenant, "changed a quota");
+            self.change_policy(by, tenant, |policy| changes.apply_to(policy))
+                .await?;
+            tracing::info!(by, %tenant, "changed a quota");
             return Ok(PolicyReply::default());
         }
         let directory = self.refresh().await?;
@@ -67,11 +82,11 @@ impl Site {
             reply.due = Some(self.preview(tenant.as_ref(), policy).await);
             if !request.dry_run {
                 *policy = match &tenant {
-                    Some(tenant) => self.change_policy(tenant, |policy| file.apply_to(policy)).await?,
-                    None => self.change_cluster_policy(&file, &mut reply.warnings).await?,
+                    Some(tenant) => self.change_policy(by, tenant, |policy| file.apply_to(policy)).await?,
+                    None => self.change_cluster_policy(by, &file, &mut reply.warnings).await?,
                 };
                 reply.applied = true;
-                let (by, tenant) = (request.principal.as_str(), request.tenant.as_str());
+                let tenant = request.tenant.as_str();
                 tracing::info!(by, tenant, version = policy.version, "applied a policy");
             }
         }
@@ -99,13 +114,67 @@ impl Site {
         Ok(reply)
     }
 
+    /// The job that keeps the cluster's policy takes it to the data shards.
+    async fn install_configured(&self, by: &str, text: &str) -> Result<(), CallError> {
+        let file = policy_file::parse(text, Owner::Cluster);
+        let file = file.map_err(|problems| CallError::invalid("transcripts", problems.join("; ")))?;
+        let current = self.cluster_policy().await?;
+        let mut policy = current.clone();
+        if !file.apply_as_configured(&mut policy) {
+            tracing::warn!(
+                "the [transcripts] section of a configuration file is ignored: `waggle policy apply` has set one"
+            );
+        } else if policy != current {
+            policy.version += 1;
+            self.engine
+                .execute_as(by, ShardId::META, Command::SetClusterPolicy(policy))
+                .await?;
+            tracing::info!("installed the [transcripts] section of a configuration file as the cluster's policy");
+        }
+        Ok(())
+    }
+
+    /// Repeating it completes an interrupted deletion, and so does the job that installs policies.
+    async fn delete_tenant(&self, by: &str, tenant: &TenantId) -> Result<(), CallError> {
+        if tenant.as_str() == CLUSTER_TENANT {
+            return Err(CallError::invalid(
+                "tenant_id",
+                "the operators' tenant cannot be deleted",
+            ));
+        }
+        let tombstone = |directory: Arc<Directory>| {
+            directory
+                .policies
+                .get(tenant)
+                .filter(|policy| policy.is_deleted())
+                .cloned()
+        };
+        if tombstone(self.refresh().await?).is_none() {
+            let command = Command::DeleteTenant(tenant.clone());
+            self.engine.execute_as(by, ShardId::META, command).await?;
+            tracing::info!(by, %tenant, "deleted a tenant");
+        }
+        let policy = tombstone(self.refresh().await?).unwrap_or_default();
+        let installed = self
+            .at_leader(call(tenant, "", Kind::Install(encode_policy(&policy))))
+            .await;
+        installed.map_err(|error| {
+            let detail = &error.detail;
+            error.code.with(format!(
+                "the tenant is deleted, and its data goes when its shard is available: {detail}"
+            ))
+        })?;
+        Ok(())
+    }
+
     /// Changes a tenant's policy. It is in force in the data shard when this returns.
     pub(super) async fn change_policy(
         &self,
+        by: &str,
         tenant: &TenantId,
         change: impl Fn(&mut Policy) + Sync,
     ) -> Result<Policy, CallError> {
-        let committed = self.commit(|directory| {
+        let committed = self.commit(by, |directory| {
             let mut policy = directory.policies.get(tenant).cloned().unwrap_or_default();
             change(&mut policy);
             policy.version += 1;
@@ -128,14 +197,19 @@ impl Site {
             .await
     }
 
-    async fn change_cluster_policy(&self, file: &PolicyFile, warnings: &mut Vec<String>) -> Result<Policy, CallError> {
+    async fn change_cluster_policy(
+        &self,
+        by: &str,
+        file: &PolicyFile,
+        warnings: &mut Vec<String>,
+    ) -> Result<Policy, CallError> {
         let current = self.cluster_policy().await?;
         let mut policy = current.clone();
         file.apply_to(&mut policy);
         if policy != current {
             policy.version += 1;
             let command = Command::SetClusterPolicy(policy.clone());
-            self.engine.execute(ShardId::META, command).await?;
+            self.engine.execute_as(by, ShardId::META, command).await?;
         }
         for (shard, reply) in self.ask_shards(self.data_shards(), "", &policy, false).await {
             if reply.is_none() {
@@ -272,6 +346,17 @@ impl Job for ClusterPolicy {
         let Self(site, installed) = self;
         if !site.leads(ShardId::META) {
             return;
+        }
+        let configured = site.configured.lock().clone();
+        if configured.is_some() && site.engine.require_format(FormatVersion::SECOND).is_ok() {
+            let request = PolicyRequest {
+                principal: crate::engine::SYSTEM.to_owned(),
+                configured,
+                ..PolicyRequest::default()
+            };
+            if round.check(Box::pin(site.administer_policy(request)).await).is_some() {
+                site.configured.lock().take();
+            }
         }
         let Some(policy) = round.check(site.cluster_policy().await) else {
             return;

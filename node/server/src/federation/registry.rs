@@ -7,6 +7,7 @@ use waggle_federation::tls::SiteKey;
 use waggle_federation::{Code, Directory, connect, invitation};
 use waggle_memory::command::Command;
 use waggle_memory::federation::{Peer, Sites, check_site_name};
+use waggle_memory::format::FormatVersion;
 use waggle_memory::meta::{NodeState, ShardId};
 use waggle_memory::policy::Policy;
 use waggle_memory::tables::{Row, typed};
@@ -17,6 +18,7 @@ use waggle_proto::wire::federation::{Call, Invitation, Redeem, Reply};
 use waggle_proto::wire::site::{Invite, Invited};
 
 use super::{Site, refusal, tenant_of};
+use crate::engine::SYSTEM;
 use crate::error::CallError;
 
 const TTL_DEFAULT: u64 = 24 * 60 * 60;
@@ -56,11 +58,12 @@ impl Site {
     /// Commits the command that `change` makes of the newest directory, again if another change came between.
     pub(super) async fn commit(
         &self,
+        by: &str,
         change: impl Fn(&Directory) -> Result<Command, CallError>,
     ) -> Result<Arc<Directory>, CallError> {
         loop {
             let command = change(&*self.refresh().await?)?;
-            match self.engine.execute(ShardId::META, command).await {
+            match self.engine.execute_as(by, ShardId::META, command).await {
                 Ok(()) => return self.refresh().await,
                 Err(error) if error.is_version_conflict() => {}
                 Err(error) => return Err(error),
@@ -72,7 +75,7 @@ impl Site {
         &self,
         change: impl Fn(&mut Sites) -> Result<(), CallError> + Sync,
     ) -> Result<Arc<Directory>, CallError> {
-        self.commit(|directory| {
+        self.commit(SYSTEM, |directory| {
             let mut sites = directory.sites.clone();
             sites.version += 1;
             change(&mut sites)?;
@@ -90,6 +93,53 @@ impl Site {
             Ok(())
         });
         Ok(SiteKey::from_pkcs8(&directory.await?.sites.private_key)?)
+    }
+
+    /// Replaces the site's key. Every peer is paused: one that does not know the new key yet would answer as if it had removed
+    /// this site, and would then miss the deletions made meanwhile.
+    pub(super) async fn rotate_key(&self) -> Result<(), CallError> {
+        self.engine.require_format(FormatVersion::THIRD)?;
+        let changed = self.change_sites(|sites| {
+            if sites.private_key.is_empty() {
+                return Err(CallError::invalid(
+                    "site",
+                    "has no key yet; it gets one with its first peer",
+                ));
+            }
+            let old = std::mem::replace(&mut sites.private_key, SiteKey::generate()?.to_pkcs8());
+            if sites.first_key.is_empty() {
+                sites.first_key = old;
+            }
+            sites.peers.iter_mut().for_each(|peer| peer.paused = true);
+            Ok(())
+        });
+        changed.await.map(drop)
+    }
+
+    /// Pins the new key of a peer, or of a removed one, that has rotated its key.
+    pub(super) async fn trust(&self, name: &str, shown: &str) -> Result<(), CallError> {
+        let invalid = |why: &str| CallError::invalid("fingerprint", why);
+        let fingerprint = invitation::parse_fingerprint(shown);
+        let fingerprint =
+            fingerprint.ok_or_else(|| invalid("is not the SHA256:... that `waggle site list` shows at the peer"))?;
+        let changed = self.change_sites(|sites| {
+            let own = SiteKey::from_pkcs8(&sites.private_key).map(|key| key.fingerprint());
+            let is_taken = |peer: &Peer| peer.name != name && peer.fingerprint == fingerprint;
+            if own.is_ok_and(|own| own == fingerprint) || sites.peers.iter().any(is_taken) {
+                return Err(invalid("is the key of this site or of another peer"));
+            }
+            let known = sites.peers.iter_mut().chain(&mut sites.removed);
+            let mut known = known
+                .filter(|peer| peer.name == name && !peer.fingerprint.is_empty())
+                .peekable();
+            if known.peek().is_none() {
+                let why = format!("no peer '{}' has joined; see `waggle site list`", name.escape_debug());
+                return Err(CallError::rejected("not_found", why));
+            }
+            known.for_each(|peer| peer.fingerprint.clone_from(&fingerprint));
+            Ok(())
+        });
+        changed.await.map(drop)
     }
 
     pub(super) async fn invite(&self, peer: &str, invite: Invite) -> Result<Invited, CallError> {

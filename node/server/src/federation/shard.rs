@@ -244,7 +244,7 @@ impl Feed<'_> {
             .prepare(merge)
             .map(|batch| batch.map(|batch| crate::guards::redaction::screen(engine, rows, batch)))
         });
-        let batch = match prepared.await? {
+        let mut batch = match prepared.await? {
             Ok(Some(batch)) => batch,
             Ok(None) => {
                 return Ok(Reply {
@@ -254,6 +254,9 @@ impl Feed<'_> {
             }
             Err(error) => return Ok(refusal(error)),
         };
+        if self.site.engine.require_format(FormatVersion::THIRD).is_err() {
+            batch.records.iter_mut().for_each(|shipped| shipped.erased = false);
+        }
         if batch.records.iter().any(|shipped| !shipped.record.is_deleted()) {
             self.check_room()?;
         }

@@ -3,6 +3,7 @@
 use waggle_compress::{Caps, DECODER_BYTES, Error, Reservation};
 use waggle_config::limits::MESSAGE_BYTES_MAX;
 use waggle_memory::command::Command;
+use waggle_memory::guards::Permission;
 use waggle_memory::id::{TenantId, TurnId};
 use waggle_memory::scope::namespace_of;
 use waggle_memory::transcript::settings;
@@ -59,16 +60,12 @@ async fn cap_of(call: &Call, namespace: &str) -> Result<u64, CallError> {
 
 /// Refuses a command with a new turn that could not be replayed.
 pub(crate) async fn check_cap(call: &Call, command: &Command) -> Result<(), CallError> {
-    let (scope, largest) = match command {
-        Command::Remember(c) => (&c.scope, c.turns.iter().map(|turn| turn.text.len()).max()),
-        Command::StoreMessages(c) => (&c.scope, c.messages.iter().map(|new| new.turn.text.len()).max()),
+    let guards = command.guards();
+    let size = guards.largest_turn as u64;
+    let namespace = match guards.permission {
+        Permission::Project(project) if size > settings::CAP_MIN.unsigned_abs() => namespace_of(project),
         _ => return Ok(()),
     };
-    let size = largest.unwrap_or(0) as u64;
-    if size <= settings::CAP_MIN.unsigned_abs() {
-        return Ok(());
-    }
-    let namespace = namespace_of(&scope.project);
     let cap = cap_of(call, &namespace).await?;
     if size <= cap {
         return Ok(());

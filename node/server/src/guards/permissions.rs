@@ -3,33 +3,19 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use waggle_memory::clear::ClearTarget;
 use waggle_memory::command::Command;
-use waggle_memory::id::{LinkId, MemoryId, TurnId};
+use waggle_memory::guards::{Permission, Stored};
+use waggle_memory::id::MemoryId;
 use waggle_memory::outcome::{Outcome, Rejection};
 use waggle_memory::permissions::{Permissions, Right};
 use waggle_memory::scope::namespace_of;
 use waggle_memory::tables::typed::TenantRows;
-use waggle_memory::transcript::storage::TurnChange;
 use waggle_memory::transcript::{Counters, TenantState};
 
 use crate::call::Call;
 use crate::error::CallError;
 
 const LINKS_PER_PAGE: usize = 1_000;
-
-/// What a command changes.
-enum Target {
-    Project(String),
-    Items(Vec<Stored>),
-}
-
-#[derive(Clone, Copy)]
-enum Stored {
-    Memory(MemoryId),
-    Link(LinkId),
-    Turn(TurnId),
-}
 
 pub(crate) fn needs_unrestricted() -> CallError {
     CallError::rejected(
@@ -45,9 +31,10 @@ pub(crate) async fn authorize(
     permissions: &Permissions,
     command: &Command,
 ) -> Result<Option<Outcome>, CallError> {
-    let items = match target(command).ok_or_else(needs_unrestricted)? {
-        Target::Project(project) => return require_write(permissions, &project).map(|()| None),
-        Target::Items(items) => items,
+    let items = match command.guards().permission {
+        Permission::Project(project) => return require_write(permissions, project).map(|()| None),
+        Permission::Items(items) => items,
+        Permission::Unrestricted => return Err(needs_unrestricted()),
     };
     call.linearize().await?;
     let found = call.read(move |_, rows| Ok(projects_of(rows, &items))).await?;
@@ -74,43 +61,6 @@ pub(crate) fn without_usage(rejection: Rejection) -> Rejection {
         }
         other => other,
     }
-}
-
-/// None for a command that a restricted caller may never propose.
-fn target(command: &Command) -> Option<Target> {
-    let project = |name: &str| Some(Target::Project(name.to_owned()));
-    let items = match command {
-        Command::Remember(remember) => return project(&remember.scope.project),
-        Command::StoreMessages(messages) => return project(&messages.scope.project),
-        Command::RememberMessages(messages) => return project(&messages.remember.scope.project),
-        Command::Clear(clear) => {
-            return match &clear.target {
-                ClearTarget::Session {
-                    project: Some(name), ..
-                } => project(name),
-                _ => None,
-            };
-        }
-        Command::UpdateMemory(update) => vec![Stored::Memory(update.id)],
-        Command::DeleteMemory { id, .. } => vec![Stored::Memory(*id)],
-        Command::SplitAlias(split) => vec![Stored::Memory(split.id)],
-        Command::StoreLink(link) => vec![Stored::Memory(link.source), Stored::Memory(link.target)],
-        Command::UpdateLink(update) => vec![Stored::Link(update.id)],
-        Command::DeleteLink { id, .. } => vec![Stored::Link(*id)],
-        Command::ResolveConflict(resolve) => vec![Stored::Link(resolve.link)],
-        Command::Canonicalize(merge) => {
-            let ids = merge.memories.iter().chain([&merge.canonical]);
-            ids.copied().map(Stored::Memory).collect()
-        }
-        Command::ChangeTurns(turns) => match &turns.change {
-            TurnChange::Delete(ids) => ids.iter().copied().map(Stored::Turn).collect(),
-            // Apply requires a linked memory to be in its turn's project.
-            TurnChange::Link(links) => links.iter().map(|link| Stored::Memory(link.memory)).collect(),
-            _ => return None,
-        },
-        _ => return None,
-    };
-    Some(Target::Items(items))
 }
 
 /// `rows` is the caller's view, so a hidden item gets the same error as one that never existed.

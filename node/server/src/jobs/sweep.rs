@@ -22,6 +22,7 @@ use crate::call::Call;
 use crate::engine::{Engine, tenants_with};
 use crate::error::CallError;
 pub(crate) use due::{DUE_COUNT_MAX, count_due};
+use due::{ages_expired, expired_after};
 
 /// How often the interval is read again; also the shortest that a policy can set.
 const TICK: Duration = Duration::from_secs(10);
@@ -171,6 +172,10 @@ async fn run(
             sweep.drain(queue, namespace, cutoff).await?;
         }
     }
+    let is_active = call.engine.require_format(FormatVersion::THIRD).is_ok();
+    if queues.contains(&Queue::Archive) && is_active && ages_expired(&policies) {
+        sweep.archive_expired(now).await?;
+    }
     Ok(sweep.report)
 }
 
@@ -247,6 +252,35 @@ impl Sweep {
             after = Some(batch.last().map_or(last, |entry| entry.id));
             if !batch.is_empty() {
                 self.step(Queue::Compress, batch).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// No queue knows when a turn's memories expire, so this reads every turn.
+    async fn archive_expired(&mut self, now: Option<Millis>) -> Result<(), CallError> {
+        let mut after = None;
+        while self.has_time() {
+            let page = self.call.read(move |engine, rows| {
+                Ok(expired_after(
+                    rows,
+                    &rows.policies(),
+                    now.unwrap_or_else(|| engine.now(rows)),
+                    after,
+                ))
+            });
+            let (ids, last) = page.await?;
+            if last.is_none() {
+                break;
+            }
+            after = last;
+            let count = ids.len() as u64;
+            if count > 0 {
+                let change = TurnChange::ArchiveExpired(ids);
+                self.call.propose_always(command(&self.call, change)).await?;
+                self.report.archived += count;
+                metrics::counter!("waggle_transcript_sweep_rows_total", "action" => "archived").increment(count);
+                sleep(PAUSE).await;
             }
         }
         Ok(())

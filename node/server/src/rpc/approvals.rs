@@ -61,6 +61,7 @@ async fn decide(engine: &Arc<Engine>, mut request: DecideApprovalRequest) -> Res
         note: request.note,
     });
     if request.approve {
+        crate::guards::approvals::check_rules(&call, id).await?;
         call.propose(command).await?;
     } else {
         call.propose_always(command).await?;

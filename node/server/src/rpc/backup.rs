@@ -1,5 +1,6 @@
 //! BackupService: streams one snapshot of a shard. The snapshot is held while the stream lasts, so a stalled reader ends it.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -7,7 +8,11 @@ use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
+use waggle_config::certificates::Subject;
 use waggle_memory::apply::restore;
+use waggle_memory::audit::{Activity, Audit, CLUSTER_TENANT, Chain, Step};
+use waggle_memory::command::Command;
+use waggle_memory::format::FormatVersion;
 use waggle_memory::id::TenantId;
 use waggle_memory::meta::{Placement, ShardId};
 use waggle_memory::moving::missing_units;
@@ -18,7 +23,7 @@ use waggle_store::{Fault, put_backup_row};
 
 use super::placement::newest;
 use crate::backup::{tenants_in, visit_tenant};
-use crate::engine::Engine;
+use crate::engine::{Engine, SYSTEM};
 use crate::error::CallError;
 
 /// A page is sent once it has this many bytes.
@@ -43,7 +48,9 @@ impl BackupService for BackupCalls {
     type ReadShardStream = ReceiverStream<Page>;
 
     async fn begin_backup(&self, request: Request<BeginBackupRequest>) -> Result<Response<wire::Placement>, Status> {
-        Ok(Response::new(begin(&self.engine, request.into_inner()).await?))
+        let caller = request.extensions().get::<Subject>().map(|subject| subject.id);
+        let by = caller.map_or_else(|| SYSTEM.to_owned(), |id| format!("gateway:{id}"));
+        Ok(Response::new(begin(&self.engine, &by, request.into_inner()).await?))
     }
 
     async fn read_shard(&self, request: Request<ReadShardRequest>) -> Result<Response<Self::ReadShardStream>, Status> {
@@ -56,12 +63,36 @@ fn tenant_of(text: &str) -> Result<Option<TenantId>, CallError> {
     parsed.map_err(|bad| CallError::invalid("tenant", bad.to_string()))
 }
 
-async fn begin(engine: &Arc<Engine>, request: BeginBackupRequest) -> Result<wire::Placement, CallError> {
+async fn begin(engine: &Arc<Engine>, by: &str, request: BeginBackupRequest) -> Result<wire::Placement, CallError> {
     let placement = newest(engine).await?;
-    if let Some(tenant) = tenant_of(&request.tenant)? {
-        let found = engine.few_rows(ShardId::META, move |_, tables| typed::tenant_info(tables, &tenant));
-        if found.await?.is_none() {
+    let only = tenant_of(&request.tenant)?;
+    if let Some(tenant) = only.clone() {
+        // The backup of a deleted tenant records its deletion.
+        let is_known = engine.few_rows(ShardId::META, move |_, tables| {
+            typed::tenant_info(tables, &tenant).is_some() || typed::tenant_policy(tables, &tenant).is_deleted()
+        });
+        if !is_known.await? {
             return Err(CallError::not_found("tenant", &request.tenant));
+        }
+    }
+    if placement.may_use(FormatVersion::SECOND) {
+        let activity = Activity {
+            actor: by.to_owned(),
+            ..Activity::new(
+                "backup.started",
+                "read",
+                if only.is_some() { "tenant" } else { "cluster" },
+            )
+            .on(&only)
+        };
+        for tenant in BTreeSet::from_iter(tenant_of(CLUSTER_TENANT)?.into_iter().chain(only)) {
+            let step = Step::Append(vec![activity.clone()]);
+            let chain = Chain::Control;
+            let command = Command::Audit(Box::new(Audit { tenant, chain, step }));
+            // A cluster whose disks are full needs its backup most.
+            if !engine.has_no_room(ShardId::META) {
+                engine.execute_as(by, ShardId::META, command).await?;
+            }
         }
     }
     Ok(wire::placement(&placement))

@@ -24,6 +24,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: PrepareWriteRequest) -
     }
     let namespace = namespaces.first().cloned().unwrap_or_default();
     let auto_extract = policies.number("transcripts.auto_extract", &namespace) == Some(1);
+    let holds = crate::guards::approvals::holds(&policies, &namespace);
     if request.redact {
         write = redaction::redact(engine, policies, namespaces, write).await?.0;
     }
@@ -31,5 +32,6 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: PrepareWriteRequest) -
         write: Some(write),
         namespace,
         auto_extract,
+        holds,
     })
 }

@@ -5,7 +5,7 @@ pub(super) mod supersede;
 use std::sync::Arc;
 
 use waggle_config::limits::{METADATA_BYTES_MAX, SOURCE_PROMPT_BYTES_MAX};
-use waggle_memory::command::{Command, Remember};
+use waggle_memory::command::Remember;
 use waggle_memory::kind::{Kind, Origin};
 use waggle_memory::memory::VectorDraft;
 use waggle_memory::outcome::{Outcome, StoredMemory};
@@ -67,7 +67,9 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: StoreMemoryRequest) ->
         memories,
         links: Vec::new(),
     };
-    let written = call.propose(Command::Remember(Box::new(command))).await?;
+    let written = call
+        .propose(supersede::command(&call, command, &replaced).await?)
+        .await?;
     let Outcome::Remembered(remembered) = written.outcome else {
         return Err(CallError::halted(
             "store a memory",

@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use waggle_config::limits::{LINKS_PER_CALL_MAX, MESSAGE_BYTES_MAX, TRANSCRIPT_BATCH_BYTES_MAX};
-use waggle_memory::command::{Command, NewMemory, NewSpan, NewTurn, Remember};
+use waggle_memory::command::{Command, NewMemory, NewSpan, NewTurn, Remember, RememberLinked};
 use waggle_memory::format::FormatVersion;
-use waggle_memory::id::TurnId;
+use waggle_memory::id::{MemoryId, TurnId};
 use waggle_memory::kind::{Origin, Role};
 use waggle_memory::memory::VectorDraft;
 use waggle_memory::outcome::{Outcome, Rejection};
@@ -24,6 +24,7 @@ use super::store_memory::check_text;
 use crate::call::Call;
 use crate::engine::Engine;
 use crate::error::CallError;
+use crate::guards::approvals::refuse_if_held;
 use crate::guards::cap::decode_frame;
 use crate::jobs::sweep::{DUE_COUNT_MAX, command, count_due, sweep};
 use crate::plan;
@@ -118,7 +119,7 @@ pub(super) fn attach(
     Ok(vec![new_turn(Role::User, text, now)])
 }
 
-/// Checks everything, stores the turns in one command and their links in a second.
+/// Checks everything, then stores the turns with their links. Before format 3, the links take a second command.
 async fn put(call: &Call, request: Put) -> Result<Vec<TranscriptInfo>, CallError> {
     call.engine.require_format(FormatVersion::SECOND)?;
     let scope = wire::scope_of(request.scope)?;
@@ -177,25 +178,40 @@ async fn put(call: &Call, request: Put) -> Result<Vec<TranscriptInfo>, CallError
         memories: Vec::new(),
         links: Vec::new(),
     };
-    let written = call.propose(Command::Remember(Box::new(remember))).await?;
-    let Outcome::Remembered(remembered) = written.outcome else {
+    let links_of = |ids: &[TurnId]| -> Vec<TurnLink> {
+        let link = |&(position, memory, (start, end)): &(usize, MemoryId, (u32, u32))| {
+            Some(TurnLink {
+                evidence: plan::new_evidence_id(),
+                memory,
+                turn: *ids.get(position)?,
+                start,
+                end,
+            })
+        };
+        links.iter().filter_map(link).collect()
+    };
+    let links_later = !links.is_empty() && call.engine.require_format(FormatVersion::THIRD).is_err();
+    if links_later {
+        refuse_if_held(call, "links", &remember.scope.project).await?;
+    }
+    let write = if links.is_empty() || links_later {
+        Command::Remember(Box::new(remember))
+    } else {
+        let ids: Vec<TurnId> = remember.turns.iter().map(|turn| turn.id).collect();
+        Command::RememberLinked(Box::new(RememberLinked {
+            remember,
+            supersedes: Vec::new(),
+            turn_links: links_of(&ids),
+        }))
+    };
+    let Outcome::Remembered(remembered) = call.propose(write).await?.outcome else {
         return Err(CallError::halted("store turns", &"the outcome is of another command"));
     };
     // The ids come from the outcome: a repeated request gets those of the first.
     let ids = remembered.turns;
-    let mut resolved = Vec::new();
-    for (position, memory, (start, end)) in links {
-        resolved.extend(ids.get(position).map(|turn| TurnLink {
-            evidence: plan::new_evidence_id(),
-            memory,
-            turn: *turn,
-            start,
-            end,
-        }));
-    }
-    if !resolved.is_empty() {
+    if links_later {
         let step = call.step(1);
-        let linked = step.propose(command(call, TurnChange::Link(resolved))).await;
+        let linked = step.propose(command(call, TurnChange::Link(links_of(&ids)))).await;
         linked.map_err(CallError::after_a_part)?;
     }
     described(call, ids).await.map_err(CallError::after_a_part)

@@ -1,36 +1,18 @@
 //! Signs in to Google with the operator's own OAuth client: an authorization code with PKCE, sent to a loopback callback.
 
-use std::collections::HashMap;
 use std::path::PathBuf;
-use std::process::{Command, Stdio};
-use std::time::Duration;
 
-use anyhow::{Context as _, Result, anyhow};
-use axum::Router;
-use axum::extract::{Query, State};
-use axum::routing::get;
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use reqwest::header::CONTENT_TYPE;
-use reqwest::{StatusCode, Url};
+use anyhow::{Context as _, Result};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use sha2::{Digest as _, Sha256};
-use tokio::net::TcpListener;
-use tokio::sync::mpsc;
 use waggle_config::identity::{self, Access};
 
-use crate::client::is_loopback;
 use crate::failure::{self, Failure};
-use crate::output::print_error;
+use crate::oauth::{Callback, post_form};
+pub(super) use crate::oauth::{endpoint, http};
 
 /// Reaches only the files that this OAuth client created.
 const SCOPE: &str = "https://www.googleapis.com/auth/drive.file";
-const SIGN_IN_TIME_MAX: Duration = Duration::from_secs(300);
-const CONNECT_TIME_MAX: Duration = Duration::from_secs(10);
-/// Longest silence of a server, which includes the time to send it one chunk.
-const READ_TIME_MAX: Duration = Duration::from_secs(300);
-const OPENER: &str = if cfg!(target_os = "macos") { "open" } else { "xdg-open" };
 
 #[derive(clap::Args)]
 pub(super) struct SignIn {
@@ -110,53 +92,15 @@ impl Session {
     }
 
     async fn sign_in(&mut self, args: &SignIn) -> Result<()> {
-        let listener = TcpListener::bind(("127.0.0.1", args.callback_port)).await;
-        let listener = listener.with_context(|| format!("listen on port {}", args.callback_port))?;
-        let redirect = format!("http://{}/", listener.local_addr()?);
-        let (state, verifier) = (random()?, random()?);
+        let callback = Callback::listen(args.callback_port).await?;
         let mut url = endpoint(&self.client.auth_uri)?;
         url.query_pairs_mut()
             .append_pair("client_id", &self.client.client_id)
-            .append_pair("redirect_uri", &redirect)
-            .append_pair("response_type", "code")
             .append_pair("scope", SCOPE)
             .append_pair("access_type", "offline")
-            .append_pair("prompt", "consent")
-            .append_pair("state", &state)
-            .append_pair("code_challenge_method", "S256")
-            .append_pair("code_challenge", &URL_SAFE_NO_PAD.encode(Sha256::digest(&verifier)));
-        let seconds = SIGN_IN_TIME_MAX.as_secs();
-        print_error(&format!("Sign in to Google Drive within {seconds} s:\n{url}"));
-        if !args.no_open_browser {
-            let mut opener = Command::new(OPENER);
-            opener.arg(url.as_str());
-            opener.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-            if let Err(error) = opener.spawn() {
-                print_error(&format!(
-                    "warning: {OPENER} did not start ({error}); open the URL yourself"
-                ));
-            }
-        }
-
-        let (sender, mut answers) = mpsc::channel(1);
-        let routes = Router::new().route("/", get(callback)).with_state((state, sender));
-        let answer = tokio::select! {
-            answer = answers.recv() => answer,
-            _ = axum::serve(listener, routes).into_future() => None,
-            () = tokio::time::sleep(SIGN_IN_TIME_MAX) => None,
-        };
-        let late = || Failure::new(failure::TIME_OUT, format!("nobody signed in within {seconds} s"));
-        let answer: Parameters = answer.ok_or_else(late)?;
-        let Some(code) = answer.get("code") else {
-            let why = answer.get("error").map_or("no reason given", String::as_str);
-            return Err(Failure::new(failure::PERMISSION, format!("the sign-in was refused: {why}")).into());
-        };
-        let grant = [
-            ("grant_type", "authorization_code"),
-            ("code", code.as_str()),
-            ("code_verifier", verifier.as_str()),
-            ("redirect_uri", redirect.as_str()),
-        ];
+            .append_pair("prompt", "consent");
+        let code = callback.authorize(url, "Google Drive", !args.no_open_browser).await?;
+        let grant = code.grant();
         if self.exchange(&grant).await? {
             return Ok(());
         }
@@ -166,19 +110,12 @@ impl Session {
     /// Trades a grant for tokens. False if the grant is not valid.
     async fn exchange(&mut self, grant: &[(&str, &str)]) -> Result<bool> {
         let url = endpoint(&self.client.token_uri)?;
-        let mut form = url.clone();
-        form.query_pairs_mut()
-            .clear()
-            .extend_pairs(grant)
-            .append_pair("client_id", &self.client.client_id)
-            .append_pair("client_secret", &self.client.client_secret);
-        let request = http(&url)?
-            .post(url)
-            .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
-            .body(form.query().unwrap_or_default().to_owned());
-        let response = request.send().await.context("reach Google's token endpoint")?;
-        let status = response.status();
-        let body: Value = response.json().await.unwrap_or_default();
+        let client = [
+            ("client_id", self.client.client_id.as_str()),
+            ("client_secret", self.client.client_secret.as_str()),
+        ];
+        let sent = post_form(&http(&url)?, url, &[grant, &client].concat()).await;
+        let (status, body) = sent.context("reach Google's token endpoint")?;
         if body["error"] == "invalid_grant" {
             return Ok(false);
         }
@@ -202,45 +139,8 @@ impl Session {
     }
 }
 
-type Parameters = HashMap<String, String>;
-
-/// Requests without the expected state do not end the wait.
-async fn callback(
-    State((state, answers)): State<(String, mpsc::Sender<Parameters>)>,
-    Query(parameters): Query<Parameters>,
-) -> (StatusCode, &'static str) {
-    if parameters.get("state") != Some(&state) || answers.try_send(parameters).is_err() {
-        return (StatusCode::BAD_REQUEST, "waggle is not waiting for this sign-in.");
-    }
-    (StatusCode::OK, "You can close this page and return to the terminal.")
-}
-
 fn or_default(given: Option<PathBuf>, name: &str) -> Result<PathBuf> {
     let default = || Some(PathBuf::from(std::env::var_os("HOME")?).join(".waggle").join(name));
     let path = given.or_else(default);
     path.context("HOME is not set; pass --client-secret-path and --token-path")
-}
-
-fn random() -> Result<String> {
-    let mut bytes = [0_u8; 32];
-    getrandom::fill(&mut bytes).map_err(|error| anyhow!("take randomness from the operating system: {error}"))?;
-    Ok(URL_SAFE_NO_PAD.encode(bytes))
-}
-
-/// An address that credentials may be sent to.
-pub(super) fn endpoint(text: &str) -> Result<Url> {
-    let is_safe = |url: &Url| url.scheme() == "https" || (url.scheme() == "http" && is_loopback(text));
-    let url = Url::parse(text).ok().filter(is_safe);
-    url.ok_or_else(|| Failure::new(failure::CONFIGURATION, format!("'{text}' is not an https:// URL")).into())
-}
-
-/// Trusts the system's authorities, whatever `--ca-file` says about the cluster.
-pub(super) fn http(url: &Url) -> Result<reqwest::Client> {
-    let mut builder = reqwest::Client::builder()
-        .connect_timeout(CONNECT_TIME_MAX)
-        .read_timeout(READ_TIME_MAX);
-    if is_loopback(url.as_str()) {
-        builder = builder.no_proxy();
-    }
-    builder.build().context("set up HTTP")
 }

@@ -4,6 +4,7 @@ use crate::audit::{Activity, CLUSTER_TENANT};
 use crate::command::Command;
 use crate::erasure::Step;
 use crate::federation::{Action, Federate};
+use crate::guards::Audit;
 use crate::id::{LinkId, TenantId};
 use crate::outcome::{Outcome, Rejection, Remembered};
 use crate::tables::{ReadTables, typed};
@@ -15,6 +16,7 @@ pub(super) fn activities(command: &Command, outcome: &Outcome) -> Vec<Activity> 
         Outcome::Rejected(Rejection::PendingApproval { id }) => {
             return vec![Activity::new("approval.requested", "create", "approval").on([id])];
         }
+        _ if command.guards().audit == Audit::Silent => return Vec::new(),
         // Nothing changed. The gateway records the call if it failed.
         Outcome::Rejected(_)
         | Outcome::MessageReused { .. }
@@ -28,7 +30,14 @@ pub(super) fn activities(command: &Command, outcome: &Outcome) -> Vec<Activity> 
     };
     let detected =
         (!conflicts.is_empty()).then(|| Activity::new("graph.conflict.detected", "create", "edge").on(conflicts));
-    main.into_iter().chain(detected).collect()
+    let superseded = match command {
+        Command::RememberLinked(linked) if !linked.supersedes.is_empty() => {
+            let replaced = linked.supersedes.iter().map(|(id, _)| id);
+            Some(Activity::new("graph.conflict.resolved", "update", "node").on(replaced))
+        }
+        _ => None,
+    };
+    main.into_iter().chain(detected).chain(superseded).collect()
 }
 
 /// Whose control chain records a command that has no tenant rows. `None` in a data shard, which only keeps copies.
@@ -83,17 +92,6 @@ fn of_outcome(outcome: &Outcome) -> Option<Activity> {
 
 fn of_command(command: &Command) -> Option<Activity> {
     Some(match command {
-        // Bookkeeping, derived data, and the audit log's own steps.
-        Command::AttachVectors(_)
-        | Command::RequeueVectors(_)
-        | Command::NoteUse(_)
-        | Command::ExpireRequests { .. }
-        | Command::InstallPolicy(..)
-        | Command::MoveStep(_)
-        | Command::ActivateFormat(_)
-        | Command::Audit(_) => return None,
-        // It records its own events, because a repeated decision has none.
-        Command::Decide(_) => return None,
         Command::UpdateMemory(update) => Activity::new("graph.node.updated", "update", "node").on([update.id]),
         Command::DeleteMemory { id, .. } => Activity::new("graph.node.deleted", "delete", "node").on([id]),
         Command::SplitAlias(_) => Activity::new("graph.node.split", "update", "node"),
@@ -106,6 +104,7 @@ fn of_command(command: &Command) -> Option<Activity> {
         Command::Erasure(erasure) => of_erasure(&erasure.step),
         Command::Federate(federate) => return of_federation(federate),
         Command::CreateTenant(tenant) => Activity::new("tenant.created", "create", "tenant").on([&tenant.id]),
+        Command::DeleteTenant(id) => Activity::new("tenant.deleted", "delete", "tenant").on([id]),
         Command::CreateKey(key) => Activity::new("api_key.created", "create", "api_key").on([&key.id]),
         Command::RevokeKey { id, .. } => Activity::new("api_key.revoked", "delete", "api_key").on([id]),
         Command::RotateKey { new, old, .. } => Activity::new("api_key.rotated", "update", "api_key").on([old, &new.id]),
@@ -124,7 +123,9 @@ fn of_command(command: &Command) -> Option<Activity> {
 fn of_turns(change: &TurnChange) -> Option<Activity> {
     Some(match change {
         TurnChange::Compress(_) => return None,
-        TurnChange::Archive(ids) => Activity::new("transcript.archived", "update", "transcript").on(ids),
+        TurnChange::Archive(ids) | TurnChange::ArchiveExpired(ids) => {
+            Activity::new("transcript.archived", "update", "transcript").on(ids)
+        }
         TurnChange::Prune(ids) => Activity::new("transcript.pruned", "delete", "transcript").on(ids),
         TurnChange::Delete(ids) => Activity::new("transcript.deleted", "delete", "transcript").on(ids),
         TurnChange::Link(links) => {

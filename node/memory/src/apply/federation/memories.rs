@@ -8,7 +8,7 @@ use crate::apply::duplicates::united;
 use crate::apply::import::turns::enter;
 use crate::change::ChangeKind;
 use crate::federation::{Attributes, Record, RecordKey, Revision, Value, site_of, wording};
-use crate::id::MemoryId;
+use crate::id::{ErasedId, MemoryId};
 use crate::memory::{Alias, ChangeReason, Memory, Tombstone, VectorDraft};
 use crate::scope::namespace_of;
 use crate::tables::{Item, Row, TenantKey};
@@ -49,14 +49,10 @@ impl Records<'_, '_> {
             self.set_redirect(id, target);
         }
         if target.is_none() {
-            self.show_memory(id, &record);
-            if self.is_format_3()
-                && self
-                    .tx
-                    .rows()
-                    .memory(id)
-                    .is_some_and(|memory| memory.superseded_by.is_some())
-            {
+            let memory = self.assemble(id, &record);
+            let is_superseded = memory.as_ref().is_some_and(|memory| memory.superseded_by.is_some());
+            self.show_memory(id, &record, memory);
+            if is_superseded && self.is_format_3() {
                 self.open_cycle(id);
             }
         }
@@ -76,7 +72,25 @@ impl Records<'_, '_> {
                 .is_some_and(|tombstone| site_of(&tombstone.author).is_none())
     }
 
+    /// A memory that goes with an erased one, as its merged twin or its conflict copy, is erased too.
+    fn inherit_erasure(&mut self, id: MemoryId) {
+        let original = match self.get(RecordKey::Memory(id)).as_ref().and_then(Record::value) {
+            Some(Value::Memory(memory)) => memory.id,
+            _ => id,
+        };
+        let rows = self.tx.rows();
+        if [rows.follow(id), original]
+            .into_iter()
+            .any(|other| other != id && rows.is_erased(ErasedId::on_request(other)))
+        {
+            crate::apply::clear::mark(self.tx, ErasedId::on_request(id));
+        }
+    }
+
     fn delete_memory(&mut self, id: MemoryId) {
+        if self.is_format_3() {
+            self.inherit_erasure(id);
+        }
         for part in [
             RecordKey::Memory,
             RecordKey::Attributes,
@@ -177,8 +191,8 @@ impl Records<'_, '_> {
         Some(*memory)
     }
 
-    fn show_memory(&mut self, id: MemoryId, record: &Record) {
-        let (Some(memory), Some(winner)) = (self.assemble(id, record), record.winner()) else {
+    fn show_memory(&mut self, id: MemoryId, record: &Record, assembled: Option<Memory>) {
+        let (Some(memory), Some(winner)) = (assembled, record.winner()) else {
             return;
         };
         let vector = self

@@ -124,16 +124,7 @@ impl Records<'_, '_> {
         let peers = self.receivers(tombstone);
         if self.is_local(tombstone.key) && !peers.is_empty() {
             self.limit(tombstone.key, peers);
-            let previous = self
-                .tx
-                .rows()
-                .sequenced_record(tombstone.key)
-                .map(|(sequence, _)| sequence);
-            let sequence = self.append_to_feed(tombstone.key, previous);
-            self.put(
-                FederationKey::Record(tombstone.key),
-                FederationRow::Record(sequence, tombstone.clone()),
-            );
+            self.send_again(tombstone.key);
         }
     }
 

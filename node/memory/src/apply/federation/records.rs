@@ -130,6 +130,15 @@ impl<'t, 'a> Records<'t, 'a> {
         }
     }
 
+    /// Appends a tombstone to the feed once more.
+    pub(super) fn send_again(&mut self, key: RecordKey) {
+        let stored = self.tx.rows().sequenced_record(key);
+        if let Some((previous, tombstone)) = stored.filter(|(_, record)| record.is_deleted()) {
+            let sequence = self.append_to_feed(key, Some(previous));
+            self.put(FederationKey::Record(key), FederationRow::Record(sequence, tombstone));
+        }
+    }
+
     /// Merges a checked record from a peer. Returns whether it brought anything new.
     pub(super) fn receive(&mut self, site: &str, shipped: &Shipped) -> bool {
         let mut record = shipped.record.clone();
@@ -145,6 +154,13 @@ impl<'t, 'a> Records<'t, 'a> {
         self.receive_turn(&mut record, &shipped.vector);
         // Projected even if it is known, which repairs a graph that differs from its records.
         self.enqueue(record.key);
+        if let Some(mark) = record
+            .erasure_mark()
+            .filter(|mark| shipped.erased && !self.tx.rows().is_erased(*mark))
+        {
+            crate::apply::clear::mark(self.tx, mark);
+            self.send_again(record.key);
+        }
         if record.is_deleted() {
             self.pass_on(&record);
             self.note_deleted_at(site, record.key);

@@ -155,8 +155,9 @@ impl<'a> Restricted<'a> {
             (TenantKey::Evidence(id, _), Row::Evidence(mut evidence))
                 if self.sees_memory(*id) && self.reads(&evidence.scope.project) =>
             {
-                if !self.reads_transcripts(&evidence.scope.project) {
-                    evidence.turn = None;
+                // Its text quotes the turn.
+                if !self.reads_transcripts(&evidence.scope.project) && evidence.turn.take().is_some() {
+                    evidence.text.clear();
                 }
                 Some(Row::Evidence(evidence))
             }

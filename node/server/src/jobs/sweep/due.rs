@@ -1,15 +1,39 @@
 //! Counts what a sweep would do, without doing it.
 
+use waggle_memory::id::TurnId;
 use waggle_memory::policy::Policies;
 use waggle_memory::tables::typed::TenantRows;
 use waggle_memory::time::Millis;
 use waggle_memory::transcript::settings;
-use waggle_memory::transcript::storage::{Queue, TurnInfo};
+use waggle_memory::transcript::storage::{Queue, TurnInfo, has_expired};
 use waggle_proto::wire::SweepReport;
 
 /// Rows that one count reads in a shard. Beyond it the result is a lower bound.
 pub(crate) const DUE_COUNT_MAX: usize = 100_000;
 const PAGE: usize = 64;
+
+/// Whether some namespace lets turns age once their memories have expired.
+pub(super) fn ages_expired(policies: &Policies) -> bool {
+    let values = [&policies.tenant, &policies.cluster].map(|policy| policy.settings.get(settings::AGE_EXPIRED));
+    values.into_iter().flatten().flatten().any(|(_, flag)| *flag == 1)
+}
+
+/// The turns in the page after `after` that are to be archived for that reason, and the last turn of the page.
+pub(super) fn expired_after(
+    rows: TenantRows<'_>,
+    policies: &Policies,
+    now: Millis,
+    after: Option<TurnId>,
+) -> (Vec<TurnId>, Option<TurnId>) {
+    let page = rows.turns_without_body(after, PAGE);
+    let expired = page.iter().filter(|(turn, info)| {
+        info.as_ref().is_some_and(|info| info.archived_at.is_none()) && has_expired(rows, policies, turn, now)
+    });
+    (
+        expired.map(|(turn, _)| turn.id).collect(),
+        page.last().map(|(turn, _)| turn.id),
+    )
+}
 
 /// Adds a tenant's due turns to `report`, and takes the rows that it read from `budget`.
 pub(crate) fn count_due(
@@ -46,6 +70,15 @@ pub(crate) fn count_due(
             unindexed = unindexed.saturating_sub(1);
             report.archived += u64::from(TurnInfo::of(turn).is_due(Queue::Archive, policies, now));
         }
+    }
+    let mut after = None;
+    while ages_expired(policies) && *budget > 0 {
+        let (expired, last) = expired_after(rows, policies, now, after);
+        if last.is_none() {
+            break;
+        }
+        (after, *budget) = (last, budget.saturating_sub(PAGE));
+        report.archived += expired.len() as u64;
     }
     report.more |= *budget == 0;
 }

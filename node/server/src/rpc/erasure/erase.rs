@@ -1,12 +1,17 @@
-//! The first half of `waggle erase`: selecting rows and removing them from the tables.
+//! The first half of `waggle erase`: selecting rows, removing them from the tables, and searching for residue.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use regex::{Regex, RegexBuilder};
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use regex::Regex;
+use waggle_memory::erasure::literal::{Literal, composed, matches_any_form};
 use waggle_memory::erasure::select::{Cursor, Selector, memory_with_turns};
 use waggle_memory::erasure::{Step, Target};
+use waggle_memory::format::FormatVersion;
 use waggle_memory::id::{MemoryId, Principal};
+use waggle_memory::moving::Unit;
 use waggle_memory::scope::name_key;
 use waggle_memory::tables::typed::TenantRows;
 use waggle_proto::wire::erase_request::Selector as Requested;
@@ -20,6 +25,10 @@ use crate::error::CallError;
 const SCAN_TIME: Duration = Duration::from_secs(2);
 /// A scan pauses to propose once it has this many targets.
 const TARGETS_PER_COMMAND: usize = 256;
+/// Starts the cursor of the search for residue.
+const RESIDUE: &str = "residue:";
+/// Bytes of rows that the search reads at once.
+const PAGE_BYTES: usize = 256 * 1024;
 const SELECTOR_BYTES_MAX: usize = 4_096;
 /// A shorter literal is probably a mistake, and would select most of a tenant.
 const TEXT_CHARS_MIN: usize = 4;
@@ -30,18 +39,37 @@ enum Selection {
     Session { project: Option<String>, id: String },
     Author(Principal),
     Pattern(Regex),
+    Text(Literal),
 }
 
 pub(super) async fn handle(call: &Call, request: EraseRequest) -> Result<EraseReply, CallError> {
     let selection = Arc::new(Selection::parse(request.selector, &request.project)?);
-    let mut cursor =
-        Cursor::parse(&request.cursor).ok_or_else(|| CallError::invalid("after", "is not the `next` of an erasure"))?;
+    let bad_cursor = || CallError::invalid("after", "is not the `next` of an erasure");
     let deadline = Instant::now() + SCAN_TIME;
+    if let Some(place) = request.cursor.strip_prefix(RESIDUE) {
+        let place = URL_SAFE_NO_PAD.decode(place).map_err(|_| bad_cursor())?;
+        return search(call, selection, place, deadline, EraseReply::default()).await;
+    }
+    let mut cursor = Cursor::parse(&request.cursor).ok_or_else(bad_cursor)?;
     let (mut reply, mut has_removed) = (EraseReply::default(), false);
     loop {
-        let selection = Arc::clone(&selection);
-        let (targets, next) = call.read(move |_, rows| selection.scan(rows, cursor, deadline)).await?;
+        let scanning = Arc::clone(&selection);
+        let (mut targets, next) = call.read(move |_, rows| scanning.scan(rows, cursor, deadline)).await?;
         count(&mut reply, &targets);
+        if call.engine.require_format(FormatVersion::THIRD).is_err() {
+            // Their evidence stays too, so that they count as residue and are found again after the upgrade.
+            let merged: Vec<MemoryId> = targets.iter().filter_map(merged_memory).collect();
+            targets.retain(
+                |target| !matches!(target, Target::Merges(id, _) | Target::Evidence(id, _) if merged.contains(id)),
+            );
+        } else if let Selection::Memory(id) = &*selection {
+            // It was deleted before, and now must not be brought back.
+            if !targets.contains(&Target::Memory(*id)) {
+                targets.push(Target::Memory(*id));
+            }
+        } else if next.is_none() {
+            targets.push(Target::EarlierDeletions);
+        }
         // The last step always requests a scrub: the text may have been deleted earlier and still be in files.
         if !request.dry_run && (!targets.is_empty() || next.is_none()) {
             let _exclusive = call.engine.compressing.write().await;
@@ -51,12 +79,58 @@ pub(super) async fn handle(call: &Call, request: EraseRequest) -> Result<EraseRe
         }
         match next {
             Some(next) if Instant::now() < deadline => cursor = next,
-            next => {
-                reply.next_cursor = next.map(|next| next.to_string()).unwrap_or_default();
+            Some(next) => {
+                reply.next_cursor = next.to_string();
                 return Ok(reply);
+            }
+            None if request.dry_run => return Ok(reply),
+            None => {
+                let searched = search(call, selection, Vec::new(), deadline, reply).await;
+                return searched.map_err(CallError::after_a_part);
             }
         }
     }
+}
+
+const fn merged_memory(target: &Target) -> Option<MemoryId> {
+    match target {
+        Target::Merges(id, _) => Some(*id),
+        _ => None,
+    }
+}
+
+/// Looks at every row of the tenant after `place`, until the deadline.
+async fn search(
+    call: &Call,
+    selection: Arc<Selection>,
+    mut place: Vec<u8>,
+    deadline: Instant,
+    mut reply: EraseReply,
+) -> Result<EraseReply, CallError> {
+    let (shard, unit) = (call.shard, Unit::Tenant(call.tenant.clone()));
+    call.read(move |engine, rows| {
+        let searched = selection.with_selector(|selector| {
+            let view = engine.database.view(shard);
+            loop {
+                let page = view.page_of(&unit, &place, PAGE_BYTES)?;
+                for row in page.rows.iter().filter_map(|stored| stored.row.as_ref()) {
+                    if let Some(kind) = selector.residue_in(rows, row) {
+                        *reply.residue.entry(kind.to_owned()).or_default() += 1;
+                    }
+                }
+                place = page.cursor;
+                if !page.at_end && Instant::now() >= deadline {
+                    reply.next_cursor = format!("{RESIDUE}{}", URL_SAFE_NO_PAD.encode(&place));
+                }
+                if page.at_end || !reply.next_cursor.is_empty() {
+                    return view.check();
+                }
+            }
+        });
+        let failed = |fault: waggle_store::Fault| CallError::unreadable("search for residue", &fault);
+        searched.transpose().map_err(failed).map(|_| reply)
+    })
+    .await
 }
 
 fn count(reply: &mut EraseReply, targets: &[Target]) {
@@ -67,7 +141,7 @@ fn count(reply: &mut EraseReply, targets: &[Target]) {
             Target::Turn(_) => reply.turns += 1,
             Target::Link(_) => reply.links += 1,
             Target::Session(..) => reply.sessions += 1,
-            Target::Title(..) => {}
+            Target::Title(..) | Target::Merges(..) | Target::EarlierDeletions => {}
         }
     }
 }
@@ -89,18 +163,36 @@ impl Selection {
                 id: bounded("session_id", id)?,
             },
             Some(Requested::Author(author)) => Self::Author(Principal(bounded("author", author)?)),
-            Some(Requested::Pattern(pattern)) => {
-                Self::Pattern(compile("pattern", &bounded("pattern", pattern)?, false)?)
-            }
-            Some(Requested::Text(text)) if text.trim().chars().count() < TEXT_CHARS_MIN => {
-                let why = format!("must have at least {TEXT_CHARS_MIN} characters");
-                return Err(CallError::invalid("text", why));
-            }
+            Some(Requested::Pattern(pattern)) => Self::Pattern(compile("pattern", &bounded("pattern", pattern)?)?),
             Some(Requested::Text(text)) => {
-                // Stored copies can differ in line endings and wrapping.
-                let words: Vec<String> = bounded("text", text)?.split_whitespace().map(regex::escape).collect();
-                Self::Pattern(compile("text", &words.join(r"\s+"), true)?)
+                let too_short =
+                    || CallError::invalid("text", format!("must have at least {TEXT_CHARS_MIN} characters"));
+                if text.trim().is_empty() {
+                    return Err(too_short());
+                }
+                let literal = Literal::new(&bounded("text", text)?);
+                Self::Text(
+                    literal
+                        .filter(|literal| literal.char_count() >= TEXT_CHARS_MIN)
+                        .ok_or_else(too_short)?,
+                )
             }
+        })
+    }
+
+    /// `None` for a single memory, which needs no scan.
+    fn with_selector<T>(&self, work: impl FnOnce(Selector<'_>) -> T) -> Option<T> {
+        Some(match self {
+            Self::Memory(_) => return None,
+            Self::Session { project, id } => work(Selector::Session {
+                project: project.as_deref(),
+                id,
+            }),
+            Self::Author(author) => work(Selector::Author(author)),
+            Self::Pattern(regex) => work(Selector::Text(&|text| {
+                matches_any_form(text, &|text| regex.is_match(text))
+            })),
+            Self::Text(literal) => work(Selector::Literal(literal)),
         })
     }
 
@@ -111,29 +203,23 @@ impl Selection {
         mut cursor: Cursor,
         deadline: Instant,
     ) -> Result<(Vec<Target>, Option<Cursor>), CallError> {
-        let is_match = |text: &str| matches!(self, Self::Pattern(regex) if regex.is_match(text));
-        let selector = match self {
-            Self::Memory(id) => {
-                let targets = memory_with_turns(rows, *id);
-                return Ok((
-                    targets.ok_or_else(|| CallError::not_found("memory", &id.to_string()))?,
-                    None,
-                ));
-            }
-            Self::Session { project, id } => Selector::Session {
-                project: project.as_deref(),
-                id,
-            },
-            Self::Author(author) => Selector::Author(author),
-            Self::Pattern(_) => Selector::Text(&is_match),
-        };
-        let mut targets = Vec::new();
-        loop {
-            match selector.scan_page(rows, cursor, &mut targets) {
-                Some(next) if targets.len() < TARGETS_PER_COMMAND && Instant::now() < deadline => cursor = next,
-                next => return Ok((targets, next)),
-            }
+        if let Self::Memory(id) = self {
+            let targets = memory_with_turns(rows, *id);
+            return Ok((
+                targets.ok_or_else(|| CallError::not_found("memory", &id.to_string()))?,
+                None,
+            ));
         }
+        let mut targets = Vec::new();
+        let next = self.with_selector(|selector| {
+            loop {
+                match selector.scan_page(rows, cursor, &mut targets) {
+                    Some(next) if targets.len() < TARGETS_PER_COMMAND && Instant::now() < deadline => cursor = next,
+                    next => return next,
+                }
+            }
+        });
+        Ok((targets, next.flatten()))
     }
 }
 
@@ -145,8 +231,8 @@ fn bounded(field: &str, value: String) -> Result<String, CallError> {
     Ok(value)
 }
 
-fn compile(field: &str, pattern: &str, ignore_case: bool) -> Result<Regex, CallError> {
-    let regex = RegexBuilder::new(pattern).case_insensitive(ignore_case).build();
+fn compile(field: &str, pattern: &str) -> Result<Regex, CallError> {
+    let regex = Regex::new(&composed(pattern));
     // The earlier lines of a syntax error repeat the pattern.
     let regex = regex.map_err(|error| {
         let message = error.to_string();

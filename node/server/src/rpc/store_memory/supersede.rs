@@ -1,20 +1,21 @@
 //! What a write replaces: the memories that the caller names, and those that it may want to name.
 
 use waggle_config::limits::IDS_PER_CALL_MAX;
-use waggle_memory::command::{Command, ResolveConflict, StoreLink};
+use waggle_memory::command::{Command, Remember, RememberLinked, ResolveConflict, StoreLink};
+use waggle_memory::format::FormatVersion;
 use waggle_memory::id::{LinkId, MemoryId};
 use waggle_memory::kind::Relationship;
 use waggle_memory::memory::Memory;
 use waggle_memory::outcome::{Outcome, StoredMemory};
 use waggle_memory::scope::{Scope, namespace_of};
 use waggle_memory::tables::Item;
-use waggle_memory::tables::typed::TenantRows;
 use waggle_proto::wire::{self, PossibleDuplicate};
 use waggle_recall::index::{Filter, Items};
 use waggle_recall::pipeline::is_statement;
 
 use crate::call::Call;
 use crate::error::CallError;
+use crate::guards::approvals::refuse_if_held;
 use crate::plan;
 
 /// New memories of one write that are compared with the stored ones.
@@ -57,8 +58,24 @@ pub(super) async fn checked(call: &Call, scope: &Scope, given: &[Vec<u8>]) -> Re
     .await
 }
 
-/// Closes each of `old` in favour of `new` by resolving a conflict link between them, and returns those that `new` has
-/// replaced. One that another memory has replaced is left alone. Repeating the call completes an interrupted one.
+/// From format 3 on, the write itself closes the memories that it supersedes.
+pub(super) async fn command(call: &Call, remember: Remember, old: &[MemoryId]) -> Result<Command, CallError> {
+    if old.is_empty() {
+        return Ok(Command::Remember(Box::new(remember)));
+    }
+    if call.engine.require_format(FormatVersion::THIRD).is_err() {
+        refuse_if_held(call, "supersedes", &remember.scope.project).await?;
+        return Ok(Command::Remember(Box::new(remember)));
+    }
+    Ok(Command::RememberLinked(Box::new(RememberLinked {
+        remember,
+        supersedes: old.iter().map(|id| (*id, plan::new_link_id())).collect(),
+        turn_links: Vec::new(),
+    })))
+}
+
+/// Returns those of `old` that `new` has replaced. What a write before format 3 left open is closed here, with further
+/// commands; repeating the call completes an interrupted one.
 pub(super) async fn close(call: &Call, new: MemoryId, old: Vec<MemoryId>) -> Result<Vec<Vec<u8>>, CallError> {
     let mut closed = Vec::new();
     let mut step = 0;
@@ -67,7 +84,7 @@ pub(super) async fn close(call: &Call, new: MemoryId, old: Vec<MemoryId>) -> Res
         let (successor, link) = call
             .read_few(move |_, rows| {
                 let successor = rows.memory(id).and_then(|memory| memory.superseded_by);
-                Ok((successor, conflict_between(rows, new, id)))
+                Ok((successor, rows.conflict_between(new, id)))
             })
             .await?;
         if successor.is_none() {
@@ -79,7 +96,7 @@ pub(super) async fn close(call: &Call, new: MemoryId, old: Vec<MemoryId>) -> Res
                 tenant: call.tenant.clone(),
                 link,
                 winner: Some(new),
-                note: "named in supersedes".to_owned(),
+                note: RememberLinked::NOTE.to_owned(),
                 valid_to: None,
             };
             call.step(step + 1).propose(Command::ResolveConflict(command)).await?;
@@ -89,13 +106,6 @@ pub(super) async fn close(call: &Call, new: MemoryId, old: Vec<MemoryId>) -> Res
         }
     }
     Ok(closed)
-}
-
-fn conflict_between(rows: TenantRows<'_>, new: MemoryId, old: MemoryId) -> Option<LinkId> {
-    rows.link_of(new, Relationship::Updates, old)
-        .or_else(|| rows.link_of(new, Relationship::Contradicts, old))
-        .or_else(|| rows.link_of(old, Relationship::Contradicts, new))
-        .map(|link| link.id)
 }
 
 async fn link_update(call: &Call, source: MemoryId, target: MemoryId) -> Result<LinkId, CallError> {

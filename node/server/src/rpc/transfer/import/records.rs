@@ -10,6 +10,7 @@ use waggle_memory::id::{ErasedId, MemoryId, Principal};
 use waggle_memory::import::check::check;
 use waggle_memory::import::erased::without_erased;
 use waggle_memory::import::prepare::Preparation;
+use waggle_memory::import::undelete::Undelete;
 use waggle_memory::import::{ImportStrategy, RecordKind, overwrites_newer};
 use waggle_memory::memory::Memory;
 use waggle_memory::outcome::Rejection;
@@ -43,6 +44,7 @@ pub(super) struct Reader {
     /// What a branch left out so far.
     left_out: Mutex<BTreeSet<ErasedId>>,
     redactor: Mutex<ImportRedactor>,
+    undelete: Option<Mutex<Undelete>>,
 }
 
 /// Records with their sizes.
@@ -70,6 +72,12 @@ impl Reader {
         if new_ids && head.project.as_deref().unwrap_or_default().trim().is_empty() {
             return Err(CallError::invalid("project", "a branch needs a project of its own"));
         }
+        if new_ids && head.undelete {
+            return Err(CallError::invalid(
+                "undelete",
+                "cannot be combined with the strategy branch",
+            ));
+        }
         Ok(Self {
             preparation: Preparation {
                 author: (!head.keep_authors).then(|| importer.clone()),
@@ -82,6 +90,7 @@ impl Reader {
             guards_newer: strategy == ImportStrategy::Overwrite && !head.overwrite_newer,
             left_out: Mutex::default(),
             redactor: Mutex::default(),
+            undelete: head.undelete.then(Mutex::default),
         })
     }
 
@@ -102,9 +111,19 @@ impl Reader {
             renamed: Vec::new(),
         };
         for bytes in encoded {
-            let record = decode_record(&bytes)
+            let mut record = decode_record(&bytes)
                 .map_err(|malformed| CallError::invalid("records", format!("a record cannot be read: {malformed}")))?;
             check(&record).map_err(|rejection| named(&record, rejection))?;
+            let undeleted = self
+                .undelete
+                .as_ref()
+                .and_then(|state| state.lock().rename(rows, &mut record));
+            if let Some((from, to)) = undeleted.filter(|_| read.renamed.len() < renamed_max) {
+                read.renamed.push(RenamedMemory {
+                    from: from.bytes().to_vec(),
+                    to: to.bytes().to_vec(),
+                });
+            }
             let Some(record) = self.still_known(rows, record, &mut read.erased) else {
                 continue;
             };
