@@ -115,7 +115,12 @@ impl ClientArgs {
     }
 
     pub(crate) fn ca_file(&self) -> Option<PathBuf> {
-        self.ca_file.clone().or_else(ca_file_variable)
+        // A sign-in remembers the one that `waggle login` was given.
+        let of_sign_in = || match self.known().ok()?.credential? {
+            Credential::SignIn(file) => SignIn::load(&file).ok()?.ca_file,
+            Credential::Key(_) => None,
+        };
+        self.ca_file.clone().or_else(ca_file_variable).or_else(of_sign_in)
     }
 
     /// For calls to one address, trusting `--ca-file`.
