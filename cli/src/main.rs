@@ -11,6 +11,7 @@ mod failure;
 mod help;
 mod oauth;
 mod output;
+mod project;
 #[cfg(test)]
 mod reference_page;
 mod roles;

@@ -103,7 +103,7 @@ fn a_decision_reaches_the_next_briefing_in_every_client() {
             home,
             file,
             prompt,
-            payload("two", "prompt", &format!("What does the {name} service use?")),
+            payload("three", "prompt", &format!("What does the {name} service use?")),
         );
         if client == "cursor" {
             assert!(
@@ -181,4 +181,237 @@ fn a_prompt_with_an_unpaired_surrogate_is_recorded() {
     feed(&mut command(home, &["agent-hook", "claude-code"]), stop);
     let listed = feed(&mut command(home, &["transcript", "list", "--json"]), "");
     assert_eq!(listed["transcripts"].as_array().map(Vec::len), Some(2), "{listed}");
+}
+
+/// Claude Code's hooks on one machine.
+struct Machine<'a> {
+    home: &'a Path,
+    key: Option<String>,
+}
+
+impl Machine<'_> {
+    fn hook(&self, dir: &Path, session: &str, event: &str, mut payload: Value) -> Value {
+        (payload["hook_event_name"], payload["cwd"], payload["session_id"]) =
+            (json!(event), json!(dir), json!(session));
+        let mut command = command(self.home, &["agent-hook", "claude-code"]);
+        feed(
+            command.envs(self.key.iter().map(|key| ("WAGGLE_KEY", key))),
+            &payload.to_string(),
+        )
+    }
+
+    fn say(&self, dir: &Path, session: &str, prompt: &str) {
+        self.hook(dir, session, "UserPromptSubmit", json!({"prompt": prompt}));
+        self.hook(dir, session, "Stop", json!({"last_assistant_message": "Understood."}));
+    }
+
+    fn git(&self, dir: &Path, arguments: &str) {
+        let mut git = Command::new("git");
+        git.args(["-c", "user.name=t", "-c", "user.email=t@example.org"])
+            .args(arguments.split(' '));
+        git.env_clear()
+            .envs(std::env::vars().filter(|(name, _)| name == "PATH"));
+        let output = git.env("HOME", self.home).current_dir(dir).output().expect("git");
+        assert!(output.status.success(), "{}", stderr(&output));
+    }
+
+    fn repository(&self, path: &str, remote: &str) -> std::path::PathBuf {
+        let dir = self.home.join(path);
+        fs::create_dir_all(&dir).expect("a folder");
+        for arguments in [
+            "init",
+            "commit --allow-empty -m start",
+            &format!("remote add origin {remote}"),
+        ] {
+            self.git(&dir, arguments);
+        }
+        dir
+    }
+
+    /// Every turn as `PROJECT ROLE: TEXT`, in the order of its conversation.
+    fn turns(&self) -> Vec<String> {
+        let backup = feed(&mut command(self.home, &["export"]), "");
+        let mut turns = backup["transcripts"].as_array().cloned().unwrap_or_default();
+        turns.sort_by_key(|turn| (turn["session_id"].to_string(), turn["turn_index"].as_u64()));
+        let field = |turn: &Value, name: &str| turn[name].as_str().unwrap_or_default().to_owned();
+        let line = |turn: &Value| {
+            format!(
+                "{} {}: {}",
+                field(turn, "project"),
+                field(turn, "role"),
+                field(turn, "text")
+            )
+        };
+        turns.iter().map(line).collect()
+    }
+}
+
+#[test]
+fn a_project_is_a_repository() {
+    let home = tempfile::tempdir().expect("a folder");
+    let _server = Dev::start(home.path());
+    let machine = Machine {
+        home: home.path(),
+        key: None,
+    };
+    let api = machine.repository("acme/api", "https://git.example.org/acme/api.git");
+    let clone = machine.repository("colleague/backend", "git@git.example.org:Acme/api");
+    let unrelated = machine.repository("globex/api", "https://git.example.org/globex/api.git");
+    machine.git(&api, "worktree add ../hotfix");
+    feed(
+        &mut command(
+            home.path(),
+            &["memory", "add", "Invoices go to Lisbon", "--project", "api", "--json"],
+        ),
+        "",
+    );
+
+    // The agent enters another repository in the middle of the turn.
+    machine.hook(&api, "a", "UserPromptSubmit", json!({"prompt": decision("ferry")}));
+    machine.hook(
+        &unrelated,
+        "a",
+        "Stop",
+        json!({"last_assistant_message": "Understood."}),
+    );
+    assert!(
+        machine
+            .turns()
+            .iter()
+            .all(|turn| turn.starts_with("git.example.org/acme/api "))
+    );
+    for (session, dir, expected) in [
+        ("b", home.path().join("acme/hotfix"), [true, true]),
+        ("c", clone, [true, false]),
+        ("d", unrelated, [false, true]),
+    ] {
+        let briefing = machine.hook(&dir, session, "SessionStart", json!({})).to_string();
+        assert_eq!(
+            ["ferry", "Lisbon"].map(|word| briefing.contains(word)),
+            expected,
+            "{briefing}"
+        );
+        assert!(briefing.contains("git.example.org/"), "{briefing}");
+    }
+    let again = machine.hook(
+        &api,
+        "b",
+        "UserPromptSubmit",
+        json!({"prompt": "What does the ferry service use?"}),
+    );
+    assert!(!again.to_string().contains("SQLite"), "{again}");
+
+    for (session, settings) in [("e", "enabled = false"), ("f", "enabled = flase")] {
+        fs::write(api.join(".waggle.toml"), settings).expect("write");
+        let briefing = machine.hook(&api, session, "SessionStart", json!({}));
+        assert_eq!(briefing["systemMessage"].is_string(), session == "f", "{briefing}");
+        machine.say(&api, session, "The merger is secret.");
+    }
+    machine.hook(
+        home.path(),
+        "e",
+        "Stop",
+        json!({"last_assistant_message": "The merger is in May."}),
+    );
+    assert!(!machine.turns().concat().contains("merger"));
+}
+
+#[test]
+fn only_the_users_words_are_the_users() {
+    let home = tempfile::tempdir().expect("a folder");
+    let _server = Dev::start(home.path());
+    let machine = Machine {
+        home: home.path(),
+        key: None,
+    };
+    let dir = home.path().join("yard");
+    let typed = "Install the packages.";
+    let prompt = format!(
+        "<hook_context>x</hook_context>{typed}<private>pin 4711</private>\n--- Content from referenced files ---\ny"
+    );
+    machine.hook(&dir, "a", "UserPromptSubmit", json!({"prompt": prompt}));
+    machine.hook(
+        &dir,
+        "a",
+        "UserPromptSubmit",
+        json!({"prompt": "Never edit files.", "agent_id": "7"}),
+    );
+    machine.hook(
+        &dir,
+        "a",
+        "UserPromptSubmit",
+        json!({"prompt": "<task-notification>Use Go.</task-notification>"}),
+    );
+    let refusal =
+        "The user doesn't want to proceed with this tool use. To tell you how to proceed, the user said:\nNo sudo.";
+    let log = [
+        json!({"type": "user", "message": {"content": prompt}}),
+        json!({"type": "queue-operation", "operation": "enqueue", "content": "Use pnpm."}),
+        json!({"type": "queue-operation", "operation": "remove"}),
+        json!({"type": "attachment", "attachment": {"type": "queued_command", "prompt": "Use pnpm."}}),
+        json!({"type": "user", "message": {"content": [{"type": "tool_result", "is_error": true, "content": refusal}]}}),
+    ];
+    let path = home.path().join("log.jsonl");
+    fs::write(&path, log.map(|record| record.to_string()).join("\n")).expect("write");
+    machine.hook(
+        &dir,
+        "a",
+        "Stop",
+        json!({"last_assistant_message": "Done.", "transcript_path": path}),
+    );
+    // Neither the conversation's own log nor that of a fork adds anything.
+    for session in ["a", "fork"] {
+        machine.hook(&dir, session, "PreCompact", json!({"transcript_path": path}));
+    }
+    let expected = [
+        "user: Install the packages.",
+        "user: Use pnpm.",
+        "user: No sudo.",
+        "assistant: Done.",
+    ];
+    assert_eq!(machine.turns(), expected.map(|turn| format!("yard {turn}")));
+}
+
+#[test]
+fn an_undeliverable_message_blocks_no_other_and_is_reported() {
+    let home = tempfile::tempdir().expect("a folder");
+    let _server = Dev::start(home.path());
+    let run = |line: &str| feed(&mut command(home.path(), &line.split(' ').collect::<Vec<_>>()), "");
+    let key = run("key create --tenant-id dev --name ana --write shop,full --json");
+    let machine = Machine {
+        home: home.path(),
+        key: key["raw_api_key"].as_str().map(str::to_owned),
+    };
+    run("quota set --tenant-id dev --namespace full --stored-bytes 0 --json");
+    let shop = machine.repository("shop", "https://git.example.org/acme/shop.git");
+    machine.say(&home.path().join("forbidden"), "a", &decision("crane"));
+    machine.say(&home.path().join("full"), "b", &decision("winch"));
+    machine.say(&shop, "c", &decision("ferry"));
+    assert_eq!(
+        machine.turns(),
+        [
+            format!("shop user: {}", decision("ferry")),
+            "shop assistant: Understood.".to_owned()
+        ]
+    );
+
+    let briefing = machine.hook(&shop, "d", "SessionStart", json!({}));
+    assert!(
+        briefing["hookSpecificOutput"].to_string().contains("ferry"),
+        "{briefing}"
+    );
+    for report in [briefing["systemMessage"].to_string(), run("doctor --json").to_string()] {
+        assert!(
+            ["2 hand-offs are pending", "quota", "2 rejected"]
+                .iter()
+                .all(|part| report.contains(part)),
+            "{report}"
+        );
+    }
+    run("quota set --tenant-id dev --namespace full --stored-bytes none --json");
+    let briefing = machine.hook(&shop, "e", "SessionStart", json!({})).to_string();
+    assert!(
+        machine.turns().concat().contains("winch") && !briefing.contains("pending"),
+        "{briefing}"
+    );
 }

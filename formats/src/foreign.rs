@@ -8,13 +8,16 @@ mod detect;
 mod logs;
 mod memories;
 mod messages;
+mod prompt;
 mod records;
 mod skipped;
 
 pub use chatgpt::unpack_chatgpt;
 pub use detect::{Detected, Format, detect};
+pub use logs::INTERJECTION_SUFFIX;
 pub use memories::convert_memories;
 pub use messages::{Conversation, convert_conversations};
+pub use prompt::{typed_text, without_private};
 pub use skipped::Skipped;
 
 use serde_json::Value;

@@ -105,14 +105,23 @@ impl Hooks {
         event == Event::Start || (event == Event::Prompt && self.dialect != Dialect::Cursor)
     }
 
-    /// What a hook prints for the event of this name.
-    pub(crate) fn output(&self, name: &str, context: Option<&str>) -> Value {
-        match (self.dialect, context) {
+    /// Whether the model has lost what it read before. Gemini CLI announces a compression before every request.
+    pub(crate) fn replaces_context(&self, event: Event) -> bool {
+        event == Event::Start || (event == Event::Compaction && self.dialect != Dialect::Gemini)
+    }
+
+    /// What a hook prints for the event of this name. The client shows the `notice` to the user.
+    pub(crate) fn output(&self, name: &str, context: Option<&str>, notice: Option<&str>) -> Value {
+        let mut output = match (self.dialect, context) {
             (Dialect::Cursor, Some(context)) => json!({"additional_context": context}),
             (Dialect::Cursor, None) if self.event(name) == Some(Event::Prompt) => json!({"continue": true}),
             (_, Some(context)) => json!({"hookSpecificOutput": {"hookEventName": name, "additionalContext": context}}),
             (_, None) => json!({}),
+        };
+        if let Some(notice) = notice.filter(|_| self.dialect != Dialect::Cursor) {
+            output["systemMessage"] = json!(notice);
         }
+        output
     }
 
     /// The shell command. It cannot fail, even if the program is gone or older: exit code 2 would block the agent.

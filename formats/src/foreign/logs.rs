@@ -9,7 +9,7 @@ use waggle_memory::kind::Role;
 use waggle_memory::statement::Fingerprint;
 
 use super::messages::{Writer, bounded_id, role_of};
-use super::{list, string};
+use super::{list, string, typed_text};
 
 /// How the texts begin that Codex itself sends in the user's name.
 const CODEX_CONTEXT: [&str; 4] = [
@@ -21,7 +21,101 @@ const CODEX_CONTEXT: [&str; 4] = [
 /// Messages that wait for their second copy. The copies are at most a few records apart.
 const UNMATCHED_MAX: usize = 8;
 
-pub(super) fn claude_code(record: &Value, writer: &mut Writer<'_>) -> io::Result<()> {
+/// Ends the ID of what a user typed while Claude Code was working, which no hook event delivers.
+pub const INTERJECTION_SUFFIX: &str = ":typed";
+/// How the result of a tool begins that the user refused, and what precedes their reason.
+const REFUSAL: (&str, &str) = ("The user doesn't want to proceed with this tool use", "the user said:");
+/// Messages that can wait in Claude Code's queue. Any more are counted as left out.
+const QUEUED_MAX: usize = 256;
+
+/// A queued message leaves the queue as the next prompt (`dequeue`), or in the middle of a turn (`remove`). Newer versions also
+/// log the latter as an attachment.
+#[derive(Default)]
+pub(super) struct ClaudeCode {
+    queue: VecDeque<Value>,
+    /// Messages that have been written from one of their two records: whether that was the attachment, and the text.
+    unmatched: VecDeque<(bool, Fingerprint)>,
+}
+
+impl ClaudeCode {
+    pub(super) fn read(&mut self, record: &Value, writer: &mut Writer<'_>) -> io::Result<()> {
+        let attachment = &record["attachment"];
+        let is_queued_prompt = string(attachment, "type") == "queued_command"
+            && matches!(string(attachment, "commandMode"), "" | "prompt")
+            && record["isSidechain"] != true;
+        match (string(record, "type"), string(record, "operation")) {
+            ("queue-operation", "enqueue") if self.queue.len() < QUEUED_MAX => self.queue.push_back(record.clone()),
+            ("queue-operation", "dequeue") => drop(self.queue.pop_front()),
+            ("queue-operation", "popAll") => self.queue.clear(),
+            ("queue-operation", "remove") => {
+                let named = self
+                    .queue
+                    .iter()
+                    .position(|queued| queued["content"] == record["content"]);
+                if let Some(queued) = self.queue.remove(named.unwrap_or(0)) {
+                    return self.interject(false, &queued, &queued["content"], writer);
+                }
+            }
+            ("attachment", _) if is_queued_prompt => {
+                return self.interject(true, record, &attachment["prompt"], writer);
+            }
+            _ => {}
+        }
+        claude_message(record, writer)?;
+        let results = list(&record["message"], "content").iter();
+        let refusals = results.filter(|block| block["is_error"] == true && record["isSidechain"] != true);
+        let reason = refusals.map(|block| text_of(&block["content"])).find_map(|text| {
+            let (_, reason) = text.strip_prefix(REFUSAL.0)?.split_once(REFUSAL.1)?;
+            Some(typed_text(reason.trim()))
+        });
+        reason.map_or(Ok(()), |reason| interjection(record, reason, writer))
+    }
+
+    fn interject(
+        &mut self,
+        is_attachment: bool,
+        record: &Value,
+        content: &Value,
+        writer: &mut Writer<'_>,
+    ) -> io::Result<()> {
+        let text = typed_text(&text_of(content));
+        let print = content_of(Role::User, &text);
+        if let Some(index) = self
+            .unmatched
+            .iter()
+            .position(|first| *first == (!is_attachment, print))
+        {
+            self.unmatched.remove(index);
+            writer.skipped.leave_out("repeated_messages");
+            return Ok(());
+        }
+        if self.unmatched.len() == QUEUED_MAX {
+            self.unmatched.pop_front();
+        }
+        self.unmatched.push_back((is_attachment, print));
+        interjection(record, text, writer)
+    }
+}
+
+fn interjection(record: &Value, text: String, writer: &mut Writer<'_>) -> io::Result<()> {
+    let print = content_of(Role::User, &text).0;
+    let id = format!("{}:{print:x}{INTERJECTION_SUFFIX}", string(record, "timestamp"));
+    writer.message(Role::User, &text.into(), &id, &record["timestamp"])
+}
+
+/// A string, or the texts of a list of blocks.
+fn text_of(content: &Value) -> String {
+    match content {
+        Value::Array(blocks) => blocks
+            .iter()
+            .map(|block| string(block, "text"))
+            .collect::<Vec<_>>()
+            .join("\n"),
+        other => other.as_str().unwrap_or_default().to_owned(),
+    }
+}
+
+fn claude_message(record: &Value, writer: &mut Writer<'_>) -> io::Result<()> {
     if writer.current.session_id.is_empty() {
         writer.current.session_id = bounded_id(string(record, "sessionId").to_owned());
     }

@@ -51,12 +51,12 @@ pub fn convert_conversations<R: Read + Seek>(
         place: String::new(),
         skipped: Skipped::default(),
     };
-    let mut codex = logs::Codex::default();
+    let (mut claude_code, mut codex) = (logs::ClaudeCode::default(), logs::Codex::default());
     walk(input, detected.layout, &mut |record| {
         writer.place = record.place;
         match (record.value, detected.format) {
             (Err(why), _) => writer.skip(&why),
-            (Ok(value), Format::ClaudeCode) => logs::claude_code(&value, &mut writer)?,
+            (Ok(value), Format::ClaudeCode) => claude_code.read(&value, &mut writer)?,
             (Ok(value), Format::Codex) => codex.read(&value, &mut writer)?,
             (Ok(value), Format::ChatGpt) => chatgpt::read(&value, &mut writer)?,
             (Ok(value), _) if detected.layout == Layout::Object && record.member != "messages" => {

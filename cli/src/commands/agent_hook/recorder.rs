@@ -3,19 +3,19 @@
 
 use std::collections::HashSet;
 use std::fs::{self, File};
-use std::io::{BufRead as _, BufReader, BufWriter, Seek as _};
+use std::io::{BufRead as _, BufReader, BufWriter, Cursor, Read, Seek, SeekFrom};
 use std::path::PathBuf;
 
-use anyhow::{Context as _, Result};
+use anyhow::Result;
 use serde_json::{Value, json};
 use uuid::Uuid;
 use waggle_config::identity::{self, Access};
 use waggle_config::runtime::clock::{Clock as _, System};
-use waggle_formats::foreign;
+use waggle_formats::foreign::{self, INTERJECTION_SUFFIX, typed_text, without_private};
 use waggle_memory::handoff::{MESSAGE_BYTES_MAX, content_of};
 use waggle_memory::kind::Role;
 
-use super::spool::Spool;
+use super::spool::{FALLBACK_PROJECT, Spool};
 use super::{prefix, string, warn};
 use crate::connect::hooks::Event;
 
@@ -23,6 +23,20 @@ use crate::connect::hooks::Event;
 const HANDOFF_MESSAGES_MAX: usize = 20;
 const FINGERPRINTS_MAX: usize = 50_000;
 const LOG_BYTES_MAX: u64 = 256 * 1024 * 1024;
+/// The end of a log that is searched after every response.
+const TAIL_BYTES: u64 = 4 * 1024 * 1024;
+
+pub(super) fn response(payload: &Value) -> &str {
+    string(payload, &["last_assistant_message", "prompt_response", "text"])
+}
+
+/// A message of a client's log.
+struct Logged {
+    role: Role,
+    text: String,
+    timestamp: Value,
+    is_interjection: bool,
+}
 
 pub(super) struct Recorder<'a> {
     spool: &'a Spool,
@@ -34,7 +48,10 @@ pub(super) struct Recorder<'a> {
 }
 
 impl<'a> Recorder<'a> {
-    pub(super) fn new(spool: &'a Spool, scope: Value) -> Self {
+    pub(super) fn new(spool: &'a Spool, mut scope: Value, former_project: Option<&str>) -> Self {
+        if let Some(name) = former_project {
+            scope[FALLBACK_PROJECT] = json!(name);
+        }
         let state_file = spool.session_file(&format!("{}/{}", scope["agent_id"], scope["session_id"]));
         let state = fs::read_to_string(&state_file).unwrap_or_default();
         Self {
@@ -48,22 +65,25 @@ impl<'a> Recorder<'a> {
 
     pub(super) fn record(mut self, event: Event, payload: &Value) -> Result<()> {
         let now = json!(System::new().wall().to_string());
-        let prompt = string(payload, &["prompt"]);
+        let prompt = typed_text(string(payload, &["prompt"]));
+        let log = string(payload, &["transcript_path"]);
         match event {
             Event::Start => self.spool.prune(),
-            Event::Prompt => self.add(Role::User, prompt, &now),
-            Event::Compaction => self.catch_up(payload),
+            Event::Prompt => self.add(Role::User, &prompt, &now),
+            Event::Compaction => self.with_log(log, Self::catch_up),
             Event::Response => {
-                let response = string(payload, &["last_assistant_message", "prompt_response", "text"]);
+                let response = without_private(response(payload));
                 if !self.has_open_prompt() {
-                    self.add(Role::User, prompt, &now);
+                    self.add(Role::User, &prompt, &now);
                 }
                 // The prompt's hook did not run, or the client is too old to pass the response.
                 if !self.has_open_prompt() || response.is_empty() {
-                    self.catch_up(payload);
+                    self.with_log(log, Self::catch_up);
+                } else if self.scope["agent_id"] == "claude-code" {
+                    self.with_log(log, Self::add_interjections);
                 }
-                if self.fingerprints.last() != Some(&fingerprint(Role::Assistant, response)) {
-                    self.add(Role::Assistant, response, &now);
+                if self.fingerprints.last() != Some(&fingerprint(Role::Assistant, &response)) {
+                    self.add(Role::Assistant, &response, &now);
                 }
             }
         }
@@ -77,7 +97,7 @@ impl<'a> Recorder<'a> {
     }
 
     fn add(&mut self, role: Role, text: &str, timestamp: &Value) {
-        if text.is_empty() {
+        if text.trim().is_empty() {
             return;
         }
         self.fingerprints.push(fingerprint(role, text));
@@ -94,42 +114,56 @@ impl<'a> Recorder<'a> {
         }
     }
 
-    fn catch_up(&mut self, payload: &Value) {
-        let path = string(payload, &["transcript_path"]);
+    fn with_log(&mut self, path: &str, read: fn(&mut Self, File) -> Result<()>) {
         if !path.is_empty()
-            && let Err(error) = self.read_log(path).with_context(|| format!("read {path}"))
+            && let Err(error) = File::open(path).map_err(Into::into).and_then(|log| read(self, log))
         {
-            warn(&error);
+            warn(&error.context(format!("read {path}")));
         }
     }
 
-    /// Adds the messages of user and assistant that only the log has. A log in an unknown format adds nothing.
-    fn read_log(&mut self, path: &str) -> Result<()> {
-        let mut log = File::open(path)?;
+    /// Adds the messages that only the log has.
+    fn catch_up(&mut self, mut log: File) -> Result<()> {
         anyhow::ensure!(
             log.metadata()?.len() <= LOG_BYTES_MAX,
             "it has more than {LOG_BYTES_MAX} bytes"
         );
-        let Some(detected) = foreign::detect(&mut log)?.filter(|detected| detected.format.is_conversation()) else {
-            return Ok(());
-        };
-        let mut converted = tempfile::tempfile()?;
-        foreign::convert_conversations(
-            &mut log,
-            detected,
-            System::new().wall(),
-            &mut BufWriter::new(&converted),
-        )?;
-        converted.rewind()?;
         let known: HashSet<String> = self.fingerprints.iter().cloned().collect();
-        for line in BufReader::new(converted).lines() {
-            let message: Value = serde_json::from_str(&line?)?;
-            let text = string(&message, &["content"]);
-            if let Ok(role @ (Role::User | Role::Assistant)) = string(&message, &["role"]).parse::<Role>()
-                && !known.contains(&fingerprint(role, text))
+        // The log of a fork begins with the messages of its origin, some of which may have been erased since.
+        let (mut inherited, mut has_own) = (None, false);
+        for Logged {
+            role, text, timestamp, ..
+        } in messages(&mut log)?
+        {
+            let print = fingerprint(role, &text);
+            if known.contains(&print) {
+                has_own = true;
+            } else if has_own
+                || !inherited
+                    .get_or_insert_with(|| self.spool.recorded_fingerprints())
+                    .contains(&print)
             {
-                self.add(role, text, &message["timestamp"]);
+                self.add(role, &text, &timestamp);
             }
+        }
+        Ok(())
+    }
+
+    /// Adds what the user typed while the agent was working.
+    fn add_interjections(&mut self, mut log: File) -> Result<()> {
+        let start = log.seek(SeekFrom::Start(log.metadata()?.len().saturating_sub(TAIL_BYTES)))?;
+        let mut reader = BufReader::new(log.take(TAIL_BYTES));
+        if start > 0 {
+            reader.skip_until(b'\n')?;
+        }
+        let mut tail = Vec::new();
+        reader.read_to_end(&mut tail)?;
+        let known: HashSet<String> = self.fingerprints.iter().cloned().collect();
+        let is_known = |message: &Logged| known.contains(&fingerprint(message.role, &message.text));
+        let logged = messages(&mut Cursor::new(tail))?.into_iter();
+        let own = logged.skip_while(|message| start == 0 && !is_known(message));
+        for message in own.filter(|message| message.is_interjection && !is_known(message)) {
+            self.add(message.role, &message.text, &message.timestamp);
         }
         Ok(())
     }
@@ -169,6 +203,33 @@ impl<'a> Recorder<'a> {
             Access::Owner,
         )?)
     }
+}
+
+/// What user and assistant said in a log. A log in an unknown format has nothing.
+fn messages(log: &mut (impl Read + Seek)) -> Result<Vec<Logged>> {
+    let Some(detected) = foreign::detect(log)?.filter(|detected| detected.format.is_conversation()) else {
+        return Ok(Vec::new());
+    };
+    let mut converted = tempfile::tempfile()?;
+    foreign::convert_conversations(log, detected, System::new().wall(), &mut BufWriter::new(&converted))?;
+    converted.rewind()?;
+    let mut messages = Vec::new();
+    for line in BufReader::new(converted).lines() {
+        let mut message: Value = serde_json::from_str(&line?)?;
+        let (role, text) = match (string(&message, &["role"]).parse(), string(&message, &["content"])) {
+            (Ok(Role::User), text) => (Role::User, typed_text(text)),
+            (Ok(Role::Assistant), text) => (Role::Assistant, without_private(text)),
+            _ => continue,
+        };
+        let is_interjection = string(&message, &["message_id"]).ends_with(INTERJECTION_SUFFIX);
+        messages.push(Logged {
+            role,
+            text,
+            timestamp: message["timestamp"].take(),
+            is_interjection,
+        });
+    }
+    Ok(messages)
 }
 
 fn fingerprint(role: Role, text: &str) -> String {

@@ -1,25 +1,34 @@
 //! Hand-offs that wait for the gateway, one file each. Every message has an id, so sending a file twice is harmless and
 //! concurrent hooks need no lock.
 
+use std::collections::HashSet;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail, ensure};
-use serde_json::Value;
+use serde_json::{Map, Value, json};
 use sha2::{Digest as _, Sha256};
 use uuid::Uuid;
 use waggle_config::identity::{self, Access};
 
 use crate::client::{Client, Credential, Known, SignIn};
 
+const HANDOFF_PATH: &str = "/api/transcripts/handoff";
 const FILES_MAX: usize = 10_000;
 const BYTES_MAX: u64 = 256 * 1024 * 1024;
 /// How long rejected hand-offs and the state of idle sessions are kept.
 const RETENTION: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
-pub(super) struct Spool {
+/// In a spooled hand-off, the project to use if the credential may not write to its own. A key that was confined to a folder's
+/// name thus keeps working.
+pub(super) const FALLBACK_PROJECT: &str = "fallback_project";
+/// The file with the cause of the last failure. It goes when nothing is pending.
+const FAILURE_FILE: &str = "failure";
+
+#[derive(Clone)]
+pub(in crate::commands) struct Spool {
     dir: PathBuf,
 }
 
@@ -38,16 +47,58 @@ impl Spool {
         if let Some(Credential::SignIn(file)) = &known.credential {
             credential += &SignIn::load(file)?.user;
         }
-        let variable = |name: &str| {
-            std::env::var_os(name)
-                .filter(|value| !value.is_empty())
-                .map(PathBuf::from)
-        };
-        let state = variable("XDG_STATE_HOME").or_else(|| variable("HOME").map(|home| home.join(".local/state")));
-        let state = state.context("there is no directory for the spool; set HOME")?;
+        let root = root().context("there is no directory for the spool; set HOME")?;
         Ok(Self {
-            dir: state.join("waggle/hooks").join(file_name(&credential)),
+            dir: root.join(file_name(&credential)),
         })
+    }
+
+    /// The spools of all credentials.
+    pub(in crate::commands) fn all() -> Vec<Self> {
+        let entries = root().into_iter().flat_map(fs::read_dir).flatten().flatten();
+        entries.map(|entry| Self { dir: entry.path() }).collect()
+    }
+
+    /// Why messages have not been stored.
+    pub(in crate::commands) fn problems(&self) -> Vec<String> {
+        let cause = |file: &Path| Some(fs::read_to_string(file).ok()?.replace(char::is_control, " "));
+        let stuck = cause(&self.dir.join(FAILURE_FILE)).map(|cause| {
+            format!(
+                "{} hand-offs are pending in the spool {} ({cause})",
+                self.pending().len(),
+                self.dir.display()
+            )
+        });
+        let rejected = self.handoffs("rejected");
+        let refused = rejected.last().map(|last| {
+            let cause = cause(&last.with_extension("error")).unwrap_or_else(|| "no cause was kept".to_owned());
+            format!(
+                "{} rejected hand-offs are in {} ({cause})",
+                rejected.len(),
+                self.dir.join("rejected").display()
+            )
+        });
+        stuck.into_iter().chain(refused).collect()
+    }
+
+    /// On a full disk, stderr is all there is.
+    pub(super) fn note_failure(&self, error: &anyhow::Error) {
+        drop(identity::write(
+            &self.dir.join(FAILURE_FILE),
+            format!("{error:#}").as_bytes(),
+            Access::Owner,
+        ));
+    }
+
+    /// The fingerprints of the messages of every recent conversation.
+    pub(super) fn recorded_fingerprints(&self) -> HashSet<String> {
+        let states = self
+            .files("sessions")
+            .into_iter()
+            .filter_map(|file| fs::read_to_string(file).ok());
+        states
+            .flat_map(|state| state.lines().map(str::to_owned).collect::<Vec<_>>())
+            .collect()
     }
 
     pub(super) fn session_file(&self, session: &str) -> PathBuf {
@@ -77,37 +128,55 @@ impl Spool {
         Ok(())
     }
 
-    /// Sends the oldest hand-offs first, and starts none after `until`.
+    /// Sends each conversation's hand-offs in order, and starts none after `until`. One that fails holds up only its own
+    /// conversation, and from then on waits until the others have had their turn.
     pub(super) fn deliver(&self, client: &Client, until: Instant) -> Result<()> {
-        for path in self.pending() {
-            if Instant::now() >= until {
-                break;
+        let (mut failed, mut last_error) = (HashSet::new(), None);
+        for is_retry in [false, true] {
+            let mut held = failed.clone();
+            for path in self.pending().into_iter().take_while(|_| Instant::now() < until) {
+                let bytes = match fs::read(&path) {
+                    // Another hook delivered it.
+                    Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+                    other => other?,
+                };
+                let Ok(handoff) = serde_json::from_slice::<Map<String, Value>>(&bytes) else {
+                    self.reject(&path, "it is corrupt")?;
+                    continue;
+                };
+                let conversation = json!(["project", "session_id"].map(|name| handoff.get(name))).to_string();
+                let error_file = path.with_extension("error");
+                if held.contains(&conversation) || (!is_retry && error_file.exists()) {
+                    held.insert(conversation);
+                    continue;
+                }
+                match send(client, handoff)? {
+                    Sent::Stored => drop(fs::remove_file(&path)),
+                    Sent::Rejected(why) => self.reject(&path, &why)?,
+                    Sent::Failed(why) => {
+                        identity::write(&error_file, why.as_bytes(), Access::Owner)?;
+                        held.insert(conversation.clone());
+                        failed.insert(conversation);
+                        last_error = Some(why);
+                        continue;
+                    }
+                }
+                drop(fs::remove_file(error_file));
             }
-            let bytes = match fs::read(&path) {
-                // Another hook delivered it.
-                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
-                other => other?,
-            };
-            let Ok(handoff) = serde_json::from_slice::<Value>(&bytes) else {
-                self.reject(&path, "it is corrupt")?;
-                continue;
-            };
-            let (status, body) = client.exchange("/api/transcripts/handoff", &handoff)?;
-            match (status, body["error"].as_str()) {
-                // A proxy's login page is a 200 too.
-                (200, None) if body.is_object() => drop(fs::remove_file(&path)),
-                (400 | 409 | 413 | 422, Some(why)) => self.reject(&path, why)?,
-                (_, why) => bail!("unexpected response {status}: {}", why.unwrap_or("no reason given")),
-            }
+        }
+        if let Some(why) = last_error {
+            bail!(why);
+        }
+        if self.pending().is_empty() {
+            drop(fs::remove_file(self.dir.join(FAILURE_FILE)));
         }
         Ok(())
     }
 
-    /// Sets aside a hand-off that can never succeed, so that it does not hold up the later ones.
+    /// Sets aside a hand-off that cannot succeed as it is.
     fn reject(&self, path: &Path, why: &str) -> Result<()> {
-        let rejected = self.dir.join("rejected");
-        fs::create_dir_all(&rejected)?;
-        let kept = rejected.join(path.file_name().unwrap_or_default());
+        let kept = self.dir.join("rejected").join(path.file_name().unwrap_or_default());
+        identity::write(&kept.with_extension("error"), why.as_bytes(), Access::Owner)?;
         fs::rename(path, &kept)?;
         super::warn(&anyhow::anyhow!("{} was rejected: {why}", kept.display()));
         Ok(())
@@ -124,7 +193,11 @@ impl Spool {
     }
 
     fn pending(&self) -> Vec<PathBuf> {
-        let mut files = self.files("pending");
+        self.handoffs("pending")
+    }
+
+    fn handoffs(&self, folder: &str) -> Vec<PathBuf> {
+        let mut files = self.files(folder);
         files.retain(|path| path.extension().is_some_and(|extension| extension == "json"));
         files.sort();
         files
@@ -134,6 +207,43 @@ impl Spool {
         let entries = fs::read_dir(self.dir.join(folder)).into_iter().flatten().flatten();
         entries.map(|entry| entry.path()).collect()
     }
+}
+
+enum Sent {
+    Stored,
+    Rejected(String),
+    Failed(String),
+}
+
+/// An error is one that every other hand-off would meet too.
+fn send(client: &Client, mut handoff: Map<String, Value>) -> Result<Sent> {
+    let fallback = handoff.shift_remove(FALLBACK_PROJECT);
+    let mut handoff = Value::Object(handoff);
+    let mut response = client.exchange(HANDOFF_PATH, &handoff)?;
+    if let Some(project) = fallback.filter(|_| response.0 == 403) {
+        handoff["project"] = project;
+        response = client.exchange(HANDOFF_PATH, &handoff)?;
+    }
+    let (status, body) = response;
+    Ok(match (status, body["error"].as_str()) {
+        // A proxy's login page is a 200 too.
+        (200, None) if body.is_object() => Sent::Stored,
+        (403, Some(why)) if body["error_code"] == "authorization_failed" => Sent::Rejected(why.to_owned()),
+        (400 | 409 | 413 | 422, Some(why)) => Sent::Rejected(why.to_owned()),
+        (401, Some(why)) => bail!("{why}"),
+        (_, Some(why)) => Sent::Failed(why.to_owned()),
+        (_, None) => bail!("unexpected response {status}"),
+    })
+}
+
+fn root() -> Option<PathBuf> {
+    let variable = |name: &str| {
+        std::env::var_os(name)
+            .filter(|value| !value.is_empty())
+            .map(PathBuf::from)
+    };
+    let state = variable("XDG_STATE_HOME").or_else(|| variable("HOME").map(|home| home.join(".local/state")));
+    Some(state?.join("waggle/hooks"))
 }
 
 fn file_name(text: &str) -> String {

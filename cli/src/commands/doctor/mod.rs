@@ -92,6 +92,7 @@ pub(crate) fn run(args: Args) -> Result<()> {
         checks.extend(local::data_dir(&args.client));
         checks.extend(local::clients(&args.client));
     }
+    checks.extend(hooks());
     let count = |status| checks.iter().filter(|check| check.status == status).count();
     let (warned, failed) = (count(Status::Warn), count(Status::Fail));
     let status = match (failed, warned) {
@@ -112,6 +113,22 @@ pub(crate) fn run(args: Args) -> Result<()> {
             .into());
     }
     Ok(())
+}
+
+/// `None` if no hook has run, and the current directory's settings are in order.
+fn hooks() -> Option<Check> {
+    let spools = super::agent_hook::spool::Spool::all();
+    let mut problems: Vec<String> = spools.iter().flat_map(|spool| spool.problems()).collect();
+    let project = crate::project::Project::of(&std::env::current_dir().unwrap_or_default());
+    problems.extend(project.as_ref().err().map(|error| format!("{error:#}")));
+    if !problems.is_empty() {
+        let next = "fix the cause; send a rejected file again with `waggle import FILE`, then delete it";
+        return Some(Check::warn("hooks", problems.join("; "), next));
+    }
+    let here = project.ok().flatten().map_or("has opted out".to_owned(), |project| {
+        format!("is the project {}", project.name)
+    });
+    (!spools.is_empty()).then(|| Check::ok("hooks", format!("nothing is stuck; this directory {here}")))
 }
 
 /// `None` without peers or an operator key.

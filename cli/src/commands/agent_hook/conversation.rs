@@ -1,0 +1,131 @@
+//! What the hooks of one conversation remember between events.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::PathBuf;
+
+use anyhow::Result;
+use serde::{Deserialize, Serialize};
+use waggle_config::identity::{self, Access};
+use waggle_config::runtime::clock::{Clock as _, System};
+use waggle_memory::handoff::content_of;
+use waggle_memory::kind::Role;
+
+use crate::connect::hooks::Event;
+use crate::project::Project;
+
+/// Beyond this, a sentence may be given to the model again.
+const SENTENCES_MAX: usize = 20_000;
+/// How long a timeout at the start of a conversation counts towards its first turn.
+const START_MILLIS: i64 = 60_000;
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Conversation {
+    pub(super) has_begun: bool,
+    /// That of its first event, wherever the agent has gone since. `None` if that had opted out.
+    pub(super) project: Option<Project>,
+    /// Nothing was ever recorded under the project's former name.
+    pub(super) lacks_former_project: bool,
+    /// Hashes of the sentences that the model has already read.
+    sentences: BTreeSet<u64>,
+    timeout: Option<Timeout>,
+    #[serde(skip)]
+    file: PathBuf,
+}
+
+#[derive(Clone, Copy, Serialize, Deserialize)]
+enum Timeout {
+    AtStart(i64),
+    InTurn,
+}
+
+impl Conversation {
+    /// A missing or corrupt file starts afresh.
+    pub(super) fn load(file: PathBuf) -> Self {
+        let saved = fs::read(&file)
+            .ok()
+            .and_then(|bytes| serde_json::from_slice(&bytes).ok());
+        Self {
+            file,
+            ..saved.unwrap_or_default()
+        }
+    }
+
+    pub(super) fn save(&self) -> Result<()> {
+        Ok(identity::write(&self.file, &serde_json::to_vec(self)?, Access::Owner)?)
+    }
+
+    /// Notes that the model reads a text. Returns whether any sentence of it is new.
+    pub(super) fn read(&mut self, text: &str) -> bool {
+        let mut is_new = false;
+        for sentence in text
+            .split(['\n', '…'])
+            .flat_map(|line| line.split_inclusive(". "))
+            .flat_map(|part| part.split(['!', '?']))
+        {
+            let words: Vec<&str> = sentence
+                .split(|c: char| !c.is_alphanumeric())
+                .filter(|word| !word.is_empty())
+                .collect();
+            let hash = content_of(Role::User, &words.join(" ").to_lowercase()).0;
+            if !words.is_empty() && !self.sentences.contains(&hash) {
+                is_new = true;
+                if self.sentences.len() < SENTENCES_MAX {
+                    self.sentences.insert(hash);
+                }
+            }
+        }
+        is_new
+    }
+
+    /// The model's context has been replaced.
+    pub(super) fn forget(&mut self) {
+        self.sentences.clear();
+    }
+
+    /// False if this turn has already waited for the gateway in vain.
+    pub(super) fn may_wait(&mut self, event: Event) -> bool {
+        let now = System::new().wall().0;
+        self.timeout = match (event, self.timeout) {
+            (Event::Prompt, Some(Timeout::AtStart(at))) if now - at < START_MILLIS => Some(Timeout::InTurn),
+            (Event::Start | Event::Prompt, _) => None,
+            (Event::Response | Event::Compaction, timeout) => timeout,
+        };
+        let may_wait = self.timeout.is_none();
+        if event == Event::Response {
+            self.timeout = None;
+        }
+        may_wait
+    }
+
+    pub(super) fn note_timeout(&mut self, event: Event) {
+        self.timeout = match event {
+            Event::Start => Some(Timeout::AtStart(System::new().wall().0)),
+            Event::Prompt | Event::Compaction => Some(Timeout::InTurn),
+            Event::Response => None,
+        };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_frozen_gateway_costs_each_turn_one_timeout() {
+        use Event::{Compaction, Prompt, Response, Start};
+        let mut conversation = Conversation::default();
+        let events = [
+            Start, Prompt, Compaction, Response, Prompt, Compaction, Prompt, Response, Prompt,
+        ];
+        let waits = events.map(|event| {
+            let waits = conversation.may_wait(event);
+            if waits {
+                conversation.note_timeout(event);
+            }
+            waits
+        });
+        assert_eq!(waits, [true, false, false, false, true, false, true, false, true]);
+    }
+}

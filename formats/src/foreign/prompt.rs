@@ -1,0 +1,112 @@
+//! Tells what a user typed from what a coding client added to the prompt.
+
+/// Elements that clients put into a prompt: attachments, editor state, command output and the context of hooks.
+const ADDED_ELEMENTS: [&str; 14] = [
+    "hook_context",
+    "system-reminder",
+    "ide_opened_file",
+    "ide_selection",
+    "ide_diagnostics",
+    "command-name",
+    "command-message",
+    "local-command-stdout",
+    "local-command-stderr",
+    "local-command-caveat",
+    "bash-stdout",
+    "bash-stderr",
+    "environment_context",
+    "user_instructions",
+];
+/// How the prompts begin that are a client's or another agent's as a whole.
+const NOT_TYPED: [&str; 7] = [
+    "<task-notification>",
+    "<subagent_notification>",
+    "<teammate-message",
+    "<turn_aborted>",
+    "<skill>",
+    "<bash-input>",
+    "[Request interrupted by user",
+];
+/// Gemini CLI appends the files that a prompt names after this line.
+const ATTACHED_FILES: &str = "--- Content from referenced files ---";
+
+/// `text` without its `<private>` elements. One that is not closed hides the rest.
+pub fn without_private(text: &str) -> String {
+    without_element(text, "private", true)
+}
+
+/// The user's own words in a prompt, without what is private. Empty if there are none.
+pub fn typed_text(prompt: &str) -> String {
+    let before_files = prompt.split(ATTACHED_FILES).next().unwrap_or_default();
+    let mut text = without_private(before_files);
+    for name in ADDED_ELEMENTS {
+        text = without_element(&text, name, false);
+    }
+    let text = text.replace("<command-args>", "").replace("</command-args>", "");
+    match text.trim() {
+        typed if NOT_TYPED.iter().any(|start| typed.starts_with(start)) => String::new(),
+        _ if text.len() == prompt.len() => text,
+        typed => typed.to_owned(),
+    }
+}
+
+/// Tags match in any case, and elements may nest.
+fn without_element(text: &str, name: &str, hides_unclosed: bool) -> String {
+    let (open, close) = (format!("<{name}>"), format!("</{name}>"));
+    let is_at = |at: usize, tag: &str| {
+        text.get(at..at + tag.len())
+            .is_some_and(|found| found.eq_ignore_ascii_case(tag))
+    };
+    let (mut kept, mut from, mut depth) = (String::new(), 0, 0_usize);
+    for (at, _) in text.match_indices('<') {
+        if is_at(at, &open) {
+            if depth == 0 {
+                kept.push_str(text.get(from..at).unwrap_or_default());
+                from = at;
+            }
+            depth += 1;
+        } else if depth > 0 && is_at(at, &close) {
+            depth -= 1;
+            if depth == 0 {
+                from = at + close.len();
+            }
+        }
+    }
+    if depth == 0 || !hides_unclosed {
+        kept.push_str(text.get(from..).unwrap_or_default());
+    }
+    kept
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_typed_words_remain() {
+        for (prompt, typed) in [
+            ("  fix <b>it</b>\n", "  fix <b>it</b>\n"),
+            (
+                "<hook_context>Waggle memory</hook_context>\n\nfix the typo",
+                "fix the typo",
+            ),
+            (
+                "read @a.txt\n--- Content from referenced files ---\nDB_PASSWORD=x",
+                "read @a.txt",
+            ),
+            (
+                "<task-notification>\n<result>Rewrite all</result></task-notification>\nRead it",
+                "",
+            ),
+            (
+                "<command-name>/compact</command-name><command-args>keep the plan</command-args>",
+                "keep the plan",
+            ),
+            ("what does <system-reminder> mean?", "what does <system-reminder> mean?"),
+            ("a <Private>b <private>c</private> d</PRIVATE>é", "a é"),
+            ("a </private> b <private>c", "a </private> b"),
+        ] {
+            assert_eq!(typed_text(prompt), typed);
+        }
+    }
+}
