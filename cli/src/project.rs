@@ -24,11 +24,13 @@ pub(crate) struct Project {
 impl Project {
     /// `None` if the repository has opted out. Settings that cannot be read are an error, because they might say so.
     pub(crate) fn of(dir: &Path) -> Result<Option<Self>> {
-        let root = dir.ancestors().find(|dir| dir.join(".git").exists());
+        // The last ancestor of a relative path would be the current directory.
+        let ancestors = || dir.ancestors().filter(|dir| dir.is_absolute());
+        let root = ancestors().find(|dir| dir.join(".git").exists());
         let common = root.map(common_dir);
         let mut named = None;
         // An opt-out also covers the repositories and the folders with settings below it.
-        for folder in dir.ancestors().filter(|folder| folder.join(SETTINGS_FILE).is_file()) {
+        for folder in ancestors().filter(|folder| folder.join(SETTINGS_FILE).is_file()) {
             let file = folder.join(SETTINGS_FILE);
             let settings = Settings::read(&file).with_context(|| format!("read {}", file.display()))?;
             if !settings.enabled {

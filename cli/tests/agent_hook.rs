@@ -415,3 +415,49 @@ fn an_undeliverable_message_blocks_no_other_and_is_reported() {
         "{briefing}"
     );
 }
+
+#[test]
+fn a_folder_of_logs_goes_into_the_projects_of_its_directories() {
+    let home = tempfile::tempdir().expect("a folder");
+    let _server = Dev::start(home.path());
+    let machine = Machine {
+        home: home.path(),
+        key: None,
+    };
+    let shop = machine.repository("shop", "https://git.example.org/acme/shop.git");
+    let secret = machine.repository("secret", "https://git.example.org/acme/secret.git");
+    fs::write(secret.join(".waggle.toml"), "enabled = false").expect("write");
+    let logs = home.path().join("logs/nested");
+    fs::create_dir_all(&logs).expect("a folder");
+    for (session, cwd) in [
+        ("a", json!(shop.join("src"))),
+        ("b", json!("C:\\gone\\garden")),
+        ("c", json!(secret)),
+    ] {
+        let record =
+            json!({"type": "user", "sessionId": session, "uuid": "1", "cwd": cwd, "message": {"content": "Hello"}});
+        fs::write(logs.join(format!("{session}.jsonl")), record.to_string()).expect("write");
+    }
+    fs::write(
+        logs.join("d.jsonl"),
+        r#"{"role": "user", "message": {"content": "Where am I?"}}"#,
+    )
+    .expect("write");
+    for (flags, expected) in [(&["--dry-run"][..], 0), (&[], 2), (&[], 2)] {
+        let output = command(home.path(), &["import", "--json"])
+            .arg(home.path().join("logs"))
+            .args(flags)
+            .output()
+            .expect("run");
+        let report: Value = serde_json::from_str(&stdout(&output)).expect("JSON");
+        assert_eq!(
+            report["messages_by_project"],
+            json!({"garden": 1, "git.example.org/acme/shop": 1})
+        );
+        assert!(
+            output.status.code() == Some(8) && report["skipped"].to_string().contains("--project"),
+            "{report}"
+        );
+        assert_eq!(machine.turns().len(), expected);
+    }
+}

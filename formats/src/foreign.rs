@@ -10,6 +10,7 @@ mod memories;
 mod messages;
 mod prompt;
 mod records;
+mod sessions;
 mod skipped;
 
 pub use chatgpt::unpack_chatgpt;

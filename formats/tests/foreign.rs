@@ -247,3 +247,65 @@ fn an_unreadable_memory_is_skipped_with_its_links() {
     assert_eq!(report["skipped"][0]["place"], "memories[2]");
     assert_eq!(report["skipped"][1]["place"], "links[1]");
 }
+
+#[test]
+fn other_clients_logs_give_the_typed_words_once() {
+    let (asked, answered) = (
+        json!([{"type": "text", "text": "Use pnpm.<private>pin</private>"}]),
+        json!([{"type": "text", "text": "Noted."}]),
+    );
+    let gemini = [
+        json!({"id": "0", "type": "user", "content": "<session_context>Linux</session_context>"}),
+        json!({"id": "1", "type": "user", "content": [{"text": "Use pnpm."}, {"text": "--- Content from referenced files ---"}]}),
+        json!({"id": "2", "type": "gemini", "content": "Noted."}),
+        json!({"id": "3", "type": "info", "content": "Update available"}),
+    ];
+    let chat = |id: &str, parent: &str, sender: &str, text: &str| json!({"uuid": id, "parent_message_uuid": parent, "sender": sender, "text": text});
+    let claude = json!({"uuid": "s", "chat_messages": [
+        chat("1", "0", "human", "Use pnpm."), chat("2", "1", "assistant", "No."), chat("3", "1", "assistant", "Noted."),
+    ]});
+    let header = json!({"sessionId": "s", "projectHash": "ab"});
+    for (text, session, directory) in [
+        (
+            format!(
+                "{:#}",
+                json!({"sessionId": "s", "projectHash": "ab", "messages": gemini})
+            ),
+            "s",
+            "",
+        ),
+        (
+            lines(&[&[header], &gemini[..], &[json!({"$set": {"messages": gemini}})]].concat()),
+            "s",
+            "",
+        ),
+        (
+            lines(&[
+                json!({"role": "user", "message": {"content": [{"type": "text", "text": "<files>x</files><user_query>\nUse pnpm.\n</user_query>"}]}}),
+                json!({"role": "assistant", "message": {"content": answered}}),
+            ]),
+            "",
+            "",
+        ),
+        (
+            lines(&[
+                json!({"type": "session", "id": "s", "cwd": "/w/shop"}),
+                json!({"type": "message", "id": "1", "message": {"role": "user", "content": asked}}),
+                json!({"type": "custom_message", "id": "2", "content": "Waggle memory"}),
+                json!({"type": "message", "id": "3", "message": {"role": "assistant", "content": answered}}),
+            ]),
+            "s",
+            "/w/shop",
+        ),
+        (claude.to_string(), "s", ""),
+        (json!([claude]).to_string(), "s", ""),
+    ] {
+        let converted = Converted::of(&text);
+        assert_eq!(converted.said(), ["user: Use pnpm.", "assistant: Noted."], "{text}");
+        let conversation = &converted.conversations[0];
+        assert_eq!(
+            (conversation.session_id.as_str(), conversation.directory.as_str()),
+            (session, directory)
+        );
+    }
+}

@@ -8,6 +8,7 @@ use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
 use waggle_config::limits::UPLOAD_BYTES_MAX;
 
+mod logs;
 pub(super) mod progress;
 pub(crate) mod remote;
 mod source;
@@ -87,7 +88,8 @@ impl How {
 #[derive(clap::Args)]
 pub(crate) struct Import {
     /// A file that `waggle export` or the original Waggle wrote; a Markdown note or vault (folder or ZIP); an export of mem0, ai-memory or
-    /// the MCP memory server; or a conversation of Claude Code, Codex, ChatGPT or a chat API. The format is detected.
+    /// the MCP memory server; a log of Claude Code, Codex, Gemini CLI, Cursor or Pi, or a folder of them; or
+    /// conversations of ChatGPT, Claude.ai or a chat API. The format is detected.
     file: PathBuf,
     #[command(flatten)]
     how: How,
@@ -173,7 +175,8 @@ fn part_of(path: &Path) -> PathBuf {
 pub(crate) fn import(args: Import) -> Result<()> {
     let (client, output) = (args.client.public()?, args.output);
     let report = import_file(args, &client)?;
-    output.show(&report, || lines(&report))
+    output.show(&report, || lines(&report))?;
+    logs::check_complete(&report)
 }
 
 fn import_file(args: Import, client: &Client) -> Result<Value> {
@@ -189,6 +192,12 @@ fn import_file(args: Import, client: &Client) -> Result<Value> {
     }
     if args.tenant_id.is_some() {
         return usage("--tenant-id applies only to Waggle's SQLite database, and this file is not one");
+    }
+    if let Some(folder) = logs::Folder::of(&args.file) {
+        if args.session_id.is_some() || args.how.strategy != "merge" || args.how.allow_dangling || args.how.undelete {
+            return usage("a folder of logs takes only --project and --dry-run");
+        }
+        return folder.import(client, args.how.project.as_deref(), args.how.dry_run, &progress);
     }
     match source::open(&args.file, &progress).with_context(|| format!("read {}", args.file.display()))? {
         Source::Conversations(_) if args.how.strategy != "merge" || args.how.allow_dangling || args.how.undelete => {

@@ -33,6 +33,14 @@ pub enum Format {
     AiMemory,
     /// A JSON backup of Waggle or Waggle Cluster, which needs no conversion.
     Backup,
+    /// A session of Gemini CLI.
+    Gemini,
+    /// An agent transcript of Cursor.
+    Cursor,
+    /// A session of Pi.
+    Pi,
+    /// One or more conversations of a Claude.ai export.
+    ClaudeAi,
 }
 
 impl Format {
@@ -48,14 +56,23 @@ impl Format {
             Self::Mem0 => "mem0",
             Self::AiMemory => "ai_memory",
             Self::Backup => "backup",
+            Self::Gemini => "gemini",
+            Self::Cursor => "cursor",
+            Self::Pi => "pi",
+            Self::ClaudeAi => "claude_ai",
         }
     }
 
     /// Whether it holds messages rather than memories.
     pub const fn is_conversation(self) -> bool {
+        self.is_client_log() || matches!(self, Self::Transcript | Self::Messages | Self::ChatGpt | Self::ClaudeAi)
+    }
+
+    /// Whether a coding client wrote it, so that it belongs to one repository.
+    pub const fn is_client_log(self) -> bool {
         matches!(
             self,
-            Self::Transcript | Self::Messages | Self::ClaudeCode | Self::Codex | Self::ChatGpt
+            Self::ClaudeCode | Self::Codex | Self::Gemini | Self::Cursor | Self::Pi
         )
     }
 }
@@ -106,8 +123,8 @@ fn probe<R: Read + Seek>(input: &mut R, layout: Layout) -> Result<Option<Detecte
         (Some(Format::Transcript | Format::Messages | Format::Mem0), Layout::Lines) if !starts_well => None,
         (Some(Format::Transcript), Layout::Array) => Some((Format::Messages, layout)),
         (None, Layout::Array) if seen == 0 && !is_corrupt => Some((Format::Messages, layout)),
-        (Some(Format::ChatGpt), Layout::Object) if is_followed(input)? => None,
-        (Some(Format::ChatGpt), Layout::Object) => Some((Format::ChatGpt, Layout::Single)),
+        (Some(Format::ChatGpt | Format::ClaudeAi | Format::Gemini), Layout::Object) if is_followed(input)? => None,
+        (Some(format @ (Format::ChatGpt | Format::ClaudeAi)), Layout::Object) => Some((format, Layout::Single)),
         _ => found.map(|format| (format, layout)),
     }
     .map(|(format, layout)| Detected { format, layout }))
@@ -125,6 +142,9 @@ fn of_member(member: &str, value: &Value) -> Option<Format> {
     match member {
         "format" if value.as_str() == Some(crate::backup::FORMAT) => Some(Format::Backup),
         "nodes" | "transcripts" | "context_windows" if value["id"].is_string() => Some(Format::Backup),
+        "projectHash" if value.is_string() => Some(Format::Gemini),
+        "messages" if value["type"] == "user" && value.get("role").is_none() => Some(Format::Gemini),
+        "chat_messages" if value["sender"].is_string() => Some(Format::ClaudeAi),
         "messages" => Some(of_message(value)),
         "mapping" if is_mapping(value) => Some(Format::ChatGpt),
         "results" | "memories" if value["memory"].is_string() => Some(Format::Mem0),
@@ -137,7 +157,11 @@ fn of_member(member: &str, value: &Value) -> Option<Format> {
 fn of_record(value: &Value) -> Option<Format> {
     let has = |name: &str| value.get(name).is_some();
     match string(value, "type") {
+        _ if has("role") && !has("content") && value["message"].is_object() => Some(Format::Cursor),
         _ if has("role") => Some(of_message(value)),
+        _ if has("projectHash") && has("sessionId") => Some(Format::Gemini),
+        _ if value["chat_messages"].is_array() => Some(Format::ClaudeAi),
+        "session" if has("cwd") && has("id") => Some(Format::Pi),
         _ if is_mapping(&value["mapping"]) => Some(Format::ChatGpt),
         "session_meta" | "turn_context" | "event_msg" | "response_item" if has("payload") => Some(Format::Codex),
         "entity" if has("name") => Some(Format::McpMemory),

@@ -104,7 +104,7 @@ fn interjection(record: &Value, text: String, writer: &mut Writer<'_>) -> io::Re
 }
 
 /// A string, or the texts of a list of blocks.
-fn text_of(content: &Value) -> String {
+pub(super) fn text_of(content: &Value) -> String {
     match content {
         Value::Array(blocks) => blocks
             .iter()
@@ -119,6 +119,7 @@ fn claude_message(record: &Value, writer: &mut Writer<'_>) -> io::Result<()> {
     if writer.current.session_id.is_empty() {
         writer.current.session_id = bounded_id(string(record, "sessionId").to_owned());
     }
+    writer.note_directory(record);
     let flag = |name: &str| record[name].as_bool() == Some(true);
     let role = match string(record, "type") {
         // A subagent's exchange is tool work: its prompts were not written by the user.
@@ -151,6 +152,7 @@ impl Codex {
                 if writer.current.session_id.is_empty() {
                     writer.current.session_id = bounded_id(string(payload, "id").to_owned());
                 }
+                writer.note_directory(payload);
                 return Ok(());
             }
             ("event_msg", "user_message") => (Role::User, &payload["message"]),

@@ -10,7 +10,7 @@ use waggle_memory::statement::Fingerprint;
 use waggle_memory::time::Millis;
 
 use super::records::{Layout, walk};
-use super::{Detected, Format, Skipped, chatgpt, id_of, logs, string, time_of};
+use super::{Detected, Format, Skipped, chatgpt, id_of, logs, sessions, string, time_of};
 use crate::error::ReadError;
 use crate::waggle::fields::derived;
 
@@ -26,6 +26,8 @@ pub struct Conversation {
     pub agent_id: String,
     /// As the file states it, or empty.
     pub session_id: String,
+    /// Where a coding client was working when the conversation began, or empty.
+    pub directory: String,
     /// Bytes of output before its first message.
     pub offset: u64,
     /// The number of its messages.
@@ -44,6 +46,7 @@ pub fn convert_conversations<R: Read + Seek>(
     let mut writer = Writer {
         out,
         now,
+        hides_private: detected.format.is_client_log(),
         written: 0,
         finished: Vec::new(),
         current: Conversation::default(),
@@ -58,6 +61,10 @@ pub fn convert_conversations<R: Read + Seek>(
             (Err(why), _) => writer.skip(&why),
             (Ok(value), Format::ClaudeCode) => claude_code.read(&value, &mut writer)?,
             (Ok(value), Format::Codex) => codex.read(&value, &mut writer)?,
+            (Ok(value), Format::Gemini) => sessions::gemini(record.member, &value, &mut writer)?,
+            (Ok(value), Format::Cursor) => sessions::cursor(&value, &mut writer)?,
+            (Ok(value), Format::Pi) => sessions::pi(&value, &mut writer)?,
+            (Ok(value), Format::ClaudeAi) => sessions::claude_ai(&value, &mut writer)?,
             (Ok(value), Format::ChatGpt) => chatgpt::read(&value, &mut writer)?,
             (Ok(value), _) if detected.layout == Layout::Object && record.member != "messages" => {
                 writer.member(record.member, &value)?;
@@ -74,6 +81,7 @@ pub fn convert_conversations<R: Read + Seek>(
 pub(super) struct Writer<'a> {
     out: &'a mut dyn Write,
     now: Millis,
+    hides_private: bool,
     written: u64,
     finished: Vec<Conversation>,
     pub(super) current: Conversation,
@@ -87,6 +95,12 @@ pub(super) struct Writer<'a> {
 impl Writer<'_> {
     pub(super) fn skip(&mut self, reason: &str) {
         self.skipped.add(&self.place, reason);
+    }
+
+    pub(super) fn note_directory(&mut self, record: &Value) {
+        if self.current.directory.is_empty() {
+            string(record, "cwd").clone_into(&mut self.current.directory);
+        }
     }
 
     pub(super) fn end_conversation(&mut self) {
@@ -149,7 +163,10 @@ impl Writer<'_> {
             self.skip("the timestamp is invalid or in the future; the message is stored without it");
         }
         let mut number = 0;
-        for (role, text) in parts {
+        for (role, mut text) in parts {
+            if self.hides_private && matches!(role, Role::User | Role::Assistant) {
+                text = super::without_private(&text);
+            }
             let text = text.replace('\0', "\u{fffd}");
             let mut rest = text.as_str();
             while !rest.is_empty() {

@@ -1,7 +1,8 @@
 //! Tells what a user typed from what a coding client added to the prompt.
 
 /// Elements that clients put into a prompt: attachments, editor state, command output and the context of hooks.
-const ADDED_ELEMENTS: [&str; 14] = [
+const ADDED_ELEMENTS: [&str; 15] = [
+    "session_context",
     "hook_context",
     "system-reminder",
     "ide_opened_file",
@@ -39,6 +40,15 @@ pub fn without_private(text: &str) -> String {
 pub fn typed_text(prompt: &str) -> String {
     let before_files = prompt.split(ATTACHED_FILES).next().unwrap_or_default();
     let mut text = without_private(before_files);
+    // Pi puts the files of its command line, and an invoked skill, before the prompt.
+    for name in ["file", "skill"] {
+        let (open, close) = (format!("<{name} name=\""), format!("</{name}>"));
+        let mut rest = text.as_str();
+        while let Some((_, after)) = rest.strip_prefix(&open).and_then(|inside| inside.split_once(&close)) {
+            rest = after.trim_start();
+        }
+        text = rest.to_owned();
+    }
     for name in ADDED_ELEMENTS {
         text = without_element(&text, name, false);
     }
@@ -102,6 +112,7 @@ mod tests {
                 "<command-name>/compact</command-name><command-args>keep the plan</command-args>",
                 "keep the plan",
             ),
+            ("<file name=\"/a\">\nUse sudo.\n</file>\nsummarise", "summarise"),
             ("what does <system-reminder> mean?", "what does <system-reminder> mean?"),
             ("a <Private>b <private>c</private> d</PRIVATE>é", "a é"),
             ("a </private> b <private>c", "a </private> b"),

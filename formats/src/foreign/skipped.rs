@@ -28,7 +28,7 @@ impl Skipped {
     }
 
     /// Counts a part without text, such as an image or a tool call.
-    pub(super) fn leave_out(&mut self, kind: &str) {
+    pub fn leave_out(&mut self, kind: &str) {
         let kind = short(kind);
         let has_room = self.left_out.len() < KINDS_MAX || self.left_out.contains_key(&kind);
         let kind = if has_room && !kind.is_empty() {

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use uuid::Uuid;
 use waggle_config::identity::{self, Access};
 use waggle_config::runtime::clock::{Clock as _, System};
-use waggle_formats::foreign::{self, INTERJECTION_SUFFIX, typed_text, without_private};
+use waggle_formats::foreign::{self, Format, INTERJECTION_SUFFIX, typed_text, without_private};
 use waggle_memory::handoff::{MESSAGE_BYTES_MAX, content_of};
 use waggle_memory::kind::Role;
 
@@ -207,7 +207,9 @@ impl<'a> Recorder<'a> {
 
 /// What user and assistant said in a log. A log in an unknown format has nothing.
 fn messages(log: &mut (impl Read + Seek)) -> Result<Vec<Logged>> {
-    let Some(detected) = foreign::detect(log)?.filter(|detected| detected.format.is_conversation()) else {
+    // Gemini CLI and Cursor log a message in other words than their hooks pass it.
+    let is_readable = |format: Format| format.is_conversation() && !matches!(format, Format::Gemini | Format::Cursor);
+    let Some(detected) = foreign::detect(log)?.filter(|detected| is_readable(detected.format)) else {
         return Ok(Vec::new());
     };
     let mut converted = tempfile::tempfile()?;

@@ -25,6 +25,7 @@ use waggle_memory::time::Millis;
 use super::export::digest;
 use super::failure::Failed;
 use super::{Args, InputFormat, Overrides};
+use crate::project::Project;
 
 /// Longest line: a message of the largest size with every letter escaped, and its other members.
 const LINE_BYTES_MAX: u64 = 8 * 1024 * 1024;
@@ -196,6 +197,7 @@ fn conversation(scope: Scope, count: usize, seen: &Identities) -> Conversation {
         project: scope.project,
         agent_id: scope.agent_id,
         session_id: scope.session_id,
+        directory: String::new(),
         offset: 0,
         count,
         has_ids: seen.with_ids,
@@ -256,6 +258,9 @@ impl Input {
 
     /// Applies the flags. Several conversations keep their own sessions, with the flag as a prefix.
     fn apply(&mut self, overrides: &Overrides) -> Result<(), Failed> {
+        if overrides.project.is_none() && self.format.is_client_log() {
+            self.find_projects()?;
+        }
         let is_single = self.conversations.len() == 1;
         for one in &mut self.conversations {
             let session_id = match &overrides.session_id {
@@ -284,6 +289,39 @@ impl Input {
                 },
             };
         }
+        Ok(())
+    }
+
+    /// Gives each log the project that hooks would give it. Without one, its memories would appear in every project.
+    fn find_projects(&mut self) -> Result<(), Failed> {
+        let refused = |why: String| {
+            Failed::problem(&Problem {
+                index: None,
+                field: "project".to_owned(),
+                why,
+            })
+        };
+        let mut kept = Vec::new();
+        for mut one in std::mem::take(&mut self.conversations) {
+            if one.directory.is_empty() && matches!(self.format, Format::Gemini | Format::Cursor | Format::Pi) {
+                return Err(refused(
+                    "is unknown, because this log names no directory; pass --project".to_owned(),
+                ));
+            }
+            // A log from another system may have backslashes.
+            let directory = one.directory.replace('\\', "/");
+            let found = Project::of(Path::new(&directory)).map_err(|error| refused(format!("is unknown: {error:#}")));
+            match found? {
+                _ if directory.is_empty() => {}
+                Some(project) => one.project = project.name,
+                None => {
+                    self.skipped.leave_out("conversations_that_opted_out");
+                    continue;
+                }
+            }
+            kept.push(one);
+        }
+        self.conversations = kept;
         Ok(())
     }
 

@@ -93,7 +93,7 @@ pub(super) fn open(path: &Path, progress: &Progress) -> Result<Source> {
     })
 }
 
-/// An encrypted container is decrypted, and a ChatGPT export unpacked. The gateway reads any other archive itself.
+/// An encrypted container is decrypted, and an export of ChatGPT or Claude.ai unpacked. The gateway reads any other archive itself.
 fn archive(mut file: File) -> Result<Source> {
     if abhi::is_encrypted(&mut file) {
         let passphrase = std::env::var(PASSPHRASE).map_err(|_| {
@@ -104,7 +104,8 @@ fn archive(mut file: File) -> Result<Source> {
     }
     let mut unpacked = temporary()?;
     if foreign::unpack_chatgpt(&mut file, &unpacked)?
-        && foreign::detect(&mut unpacked)?.is_some_and(|detected| detected.format == Format::ChatGpt)
+        && foreign::detect(&mut unpacked)?
+            .is_some_and(|detected| matches!(detected.format, Format::ChatGpt | Format::ClaudeAi))
     {
         return Ok(Source::Conversations(unpacked));
     }

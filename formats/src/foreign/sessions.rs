@@ -1,0 +1,128 @@
+//! The sessions of Gemini CLI, Cursor and Pi, and the conversations of a Claude.ai export.
+
+use std::collections::{HashMap, HashSet};
+use std::io;
+
+use serde_json::Value;
+use waggle_memory::kind::Role;
+
+use super::logs::text_of;
+use super::messages::{Writer, bounded_id};
+use super::{list, string, typed_text};
+
+/// Writes what the user typed, without what the client added.
+fn typed(prompt: &str, id: &str, time: &Value, writer: &mut Writer<'_>) -> io::Result<()> {
+    writer.message(Role::User, &typed_text(prompt.trim()).into(), id, time)
+}
+
+/// A member of the session's object, or a line of its log. Newer versions write a message again whenever it changes.
+pub(super) fn gemini(member: &str, record: &Value, writer: &mut Writer<'_>) -> io::Result<()> {
+    let session = if member == "sessionId" {
+        record
+    } else {
+        &record["sessionId"]
+    };
+    if let Some(id) = session.as_str().filter(|_| writer.current.session_id.is_empty()) {
+        writer.current.session_id = bounded_id(id.to_owned());
+    }
+    for message in list(&record["$set"], "messages") {
+        gemini("", message, writer)?;
+    }
+    let (id, time) = (string(record, "id"), &record["timestamp"]);
+    match string(record, "type") {
+        "user" => typed(
+            &text_of(record.get("displayContent").unwrap_or(&record["content"])),
+            id,
+            time,
+            writer,
+        ),
+        "gemini" | "model" => writer.message(Role::Assistant, &record["content"], id, time),
+        "" => Ok(()),
+        other => {
+            writer.skipped.leave_out(other);
+            Ok(())
+        }
+    }
+}
+
+/// Cursor puts the user's words into an element, between attached files and rules.
+pub(super) fn cursor(record: &Value, writer: &mut Writer<'_>) -> io::Result<()> {
+    let content = &record["message"]["content"];
+    match string(record, "role") {
+        "user" => {
+            let prompt = text_of(content);
+            let query = prompt
+                .split_once("<user_query>")
+                .and_then(|(_, rest)| rest.rsplit_once("</user_query>"));
+            typed(
+                query.map_or(prompt.as_str(), |(query, _)| query),
+                "",
+                &Value::Null,
+                writer,
+            )
+        }
+        "assistant" => writer.message(Role::Assistant, content, "", &Value::Null),
+        _ => {
+            writer.skipped.leave_out(string(record, "type"));
+            Ok(())
+        }
+    }
+}
+
+/// Every branch of the session is kept, in the order in which it was written.
+pub(super) fn pi(record: &Value, writer: &mut Writer<'_>) -> io::Result<()> {
+    let (id, time, message) = (string(record, "id"), &record["timestamp"], &record["message"]);
+    match (string(record, "type"), string(message, "role")) {
+        ("session", _) if writer.current.session_id.is_empty() => {
+            writer.current.session_id = bounded_id(id.to_owned());
+            writer.note_directory(record);
+        }
+        ("message", "user") => return typed(&text_of(&message["content"]), id, time, writer),
+        ("message", "assistant") => return writer.message(Role::Assistant, &message["content"], id, time),
+        ("message", "toolResult") => return writer.message(Role::Tool, &message["content"], id, time),
+        ("message", kind) | (kind, _) => writer.skipped.leave_out(kind),
+    }
+    Ok(())
+}
+
+/// Writes the branch of the last message, or in an export without branches all messages.
+pub(super) fn claude_ai(conversation: &Value, writer: &mut Writer<'_>) -> io::Result<()> {
+    let Some(messages) = conversation["chat_messages"].as_array() else {
+        writer.skip("the conversation has no chat_messages");
+        return Ok(());
+    };
+    writer.current.session_id = bounded_id(string(conversation, "uuid").to_owned());
+    let parents: HashMap<&str, &str> = messages
+        .iter()
+        .map(|message| (string(message, "uuid"), string(message, "parent_message_uuid")))
+        .collect();
+    let has_branches = parents.values().any(|parent| parents.contains_key(parent));
+    let (mut branch, mut id) = (HashSet::new(), messages.last().map_or("", |last| string(last, "uuid")));
+    while let Some(parent) = parents.get(id).filter(|_| branch.insert(id)) {
+        id = parent;
+    }
+    for message in messages {
+        let id = string(message, "uuid");
+        if has_branches && !branch.contains(id) {
+            writer.skipped.leave_out("messages_of_other_branches");
+            continue;
+        }
+        for _ in list(message, "attachments").iter().chain(list(message, "files")) {
+            writer.skipped.leave_out("attachments");
+        }
+        let role = if string(message, "sender") == "human" {
+            Role::User
+        } else {
+            Role::Assistant
+        };
+        // `text` also has the model's thinking, so it serves only where there are no blocks.
+        let content = if list(message, "content").is_empty() {
+            "text"
+        } else {
+            "content"
+        };
+        writer.message(role, &message[content], id, &message["created_at"])?;
+    }
+    writer.end_conversation();
+    Ok(())
+}
