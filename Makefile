@@ -1,6 +1,6 @@
 # The few things that people do with this repository. Each is a script in scripts/, which works without make, too.
 
-.PHONY: help run dist install test test-api test-deploy test-upgrade test-models test-qdrant test-s3 fuzz check bench bench-cluster bench-encoder bench-large bench-tenants bench-idle bench-failover bench-access bench-federation bench-transcripts bench-backup eval kills chaos model-pack
+.PHONY: help run dist install test test-api test-clients test-deploy test-upgrade test-models test-qdrant test-s3 fuzz check bench bench-cluster bench-encoder bench-large bench-tenants bench-idle bench-failover bench-access bench-federation bench-transcripts bench-backup eval kills chaos model-pack
 
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -19,6 +19,9 @@ test: ## all that must be green before a change lands
 
 test-api: ## send generated requests to every REST operation; API_SEED, API_EXAMPLES choose
 	@bash scripts/test-api.sh
+
+test-clients: ## five real coding clients against a scripted model, in a network namespace
+	@bash scripts/test-clients.sh
 
 test-deploy: ## slow tests of deploy/ and the packages, with Prometheus, Helm and nginx; DEPLOY_STEPS chooses
 	@bash scripts/test-deploy.sh

@@ -35,7 +35,7 @@ const PAYLOAD_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 #[derive(clap::Args)]
 pub(crate) struct Args {
-    /// The client whose payload is on the standard input: claude-code, codex, cursor or gemini.
+    /// The client whose payload is on the standard input: claude-code, codex, cursor, gemini, opencode or pi.
     #[arg(value_name = "CLIENT")]
     name: String,
     /// Default: the project that .waggle.toml names, else the Git remote, else the name of the repository or directory.

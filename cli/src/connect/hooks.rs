@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
-use super::jsonc;
 use super::malformed::Malformed;
 use super::places::Places;
 use super::target::Target;
+use super::{extensions, jsonc};
 
 /// The client's own limit, well above that of the hook command.
 const TIMEOUT_SECONDS: u64 = 15;
@@ -35,6 +35,8 @@ enum Dialect {
     Gemini,
     /// Handlers are listed directly, and only the start of a session takes context.
     Cursor,
+    /// A file of ours with this source, which sends the payloads of Claude Code.
+    Extension(&'static str),
 }
 
 /// The hooks of one client.
@@ -50,7 +52,7 @@ pub(crate) struct Hooks {
     pub(crate) afterwards: &'static str,
 }
 
-static ALL: [Hooks; 4] = [
+static ALL: [Hooks; 6] = [
     Hooks {
         client: "claude-code",
         names: ["SessionStart", "UserPromptSubmit", "Stop", "PreCompact"],
@@ -83,6 +85,26 @@ static ALL: [Hooks; 4] = [
         user_file: |places| places.or_home("GEMINI_CLI_HOME", "").join(".gemini/settings.json"),
         project_file: ".gemini/settings.json",
         afterwards: "start a new session to run the hooks",
+    },
+    Hooks {
+        client: "opencode",
+        names: ["SessionStart", "UserPromptSubmit", "Stop", "PreCompact"],
+        dialect: Dialect::Extension(extensions::OPENCODE),
+        user_file: |places| super::clients::opencode::dir(places).join("plugins/waggle.ts"),
+        project_file: ".opencode/plugins/waggle.ts",
+        afterwards: "restart OpenCode to load the plugin",
+    },
+    Hooks {
+        client: "pi",
+        names: ["SessionStart", "UserPromptSubmit", "Stop", "PreCompact"],
+        dialect: Dialect::Extension(extensions::PI),
+        user_file: |places| {
+            places
+                .or_home("PI_CODING_AGENT_DIR", ".pi/agent")
+                .join("extensions/waggle.ts")
+        },
+        project_file: ".pi/extensions/waggle.ts",
+        afterwards: "start a new session, or run `/reload`",
     },
 ];
 
@@ -145,6 +167,9 @@ impl Hooks {
 
     /// Our commands in a file, in the order of the events.
     pub(crate) fn installed(&self, text: &str) -> Result<Vec<String>, Malformed> {
+        if let Dialect::Extension(_) = self.dialect {
+            return Ok(Vec::from_iter(extensions::command_in(text)?));
+        }
         let mut commands = Vec::new();
         for name in self.names {
             for item in items(text, name)? {
@@ -159,7 +184,12 @@ impl Hooks {
     }
 
     pub(crate) fn is_installed(&self, text: &str, command: &str) -> Result<bool, Malformed> {
-        Ok(self.installed(text)? == [command; 4])
+        match self.dialect {
+            Dialect::Extension(source) => {
+                Ok(!self.installed(text)?.is_empty() && text == extensions::render(source, command))
+            }
+            Dialect::Claude | Dialect::Gemini | Dialect::Cursor => Ok(self.installed(text)? == [command; 4]),
+        }
     }
 
     /// The text with our hooks after the user's own.
@@ -167,16 +197,17 @@ impl Hooks {
         if self.is_installed(text, command)? {
             return Ok(text.to_owned());
         }
-        let mut text = self.remove(text)?;
-        if self.dialect == Dialect::Cursor && jsonc::get(&text, &["version"])?.is_none() {
-            text = jsonc::set(&text, &["version"], &json!(1))?;
-        }
         let grouped = |timeout: u64| json!({"hooks": [{"type": "command", "command": command, "timeout": timeout}]});
         let item = match self.dialect {
             Dialect::Claude => grouped(TIMEOUT_SECONDS),
             Dialect::Gemini => grouped(TIMEOUT_SECONDS * 1000),
             Dialect::Cursor => json!({"command": command, "timeout": TIMEOUT_SECONDS}),
+            Dialect::Extension(source) => return Ok(extensions::render(source, command)),
         };
+        let mut text = self.remove(text)?;
+        if self.dialect == Dialect::Cursor && jsonc::get(&text, &["version"])?.is_none() {
+            text = jsonc::set(&text, &["version"], &json!(1))?;
+        }
         for name in self.names {
             text = jsonc::push(&text, &["hooks", name], &item)?;
         }
@@ -190,6 +221,9 @@ impl Hooks {
         let Some(command) = commands.first() else {
             return Ok(Some(text.to_owned()));
         };
+        if let Dialect::Extension(_) = self.dialect {
+            return Ok(None);
+        }
         let is_origin = |before: &str| {
             self.installed(before).is_ok_and(|found| found.is_empty())
                 && self.install(before, command).is_ok_and(|made| made == text)
@@ -260,7 +294,10 @@ mod tests {
 
     #[test]
     fn hooks_are_added_once_and_removed_without_touching_others() {
-        for hooks in &ALL {
+        for hooks in ALL
+            .iter()
+            .filter(|hooks| !matches!(hooks.dialect, Dialect::Extension(_)))
+        {
             let command = |url: &str| format!("/bin/waggle agent-hook {} --url {url} || true", hooks.client);
             let mine = json!({"version": 1, "hooks": {hooks.names[0]: [{"command": "mine"}]}});
             let before = format!("// note\n{mine:#}\n");
@@ -278,6 +315,20 @@ mod tests {
 
             let made = hooks.install("", &command("a")).expect("JSON");
             assert_eq!(hooks.uninstall(&made, &[]).expect("JSON"), None);
+        }
+    }
+
+    #[test]
+    fn an_extension_is_replaced_whole_and_another_one_never() {
+        for hooks in ["pi", "opencode"].map(|client| Hooks::find(client).expect("hooks")) {
+            let command = "'/it\"s\n/waggle' agent-hook pi || true";
+            let made = hooks
+                .install(&hooks.install("", "older").expect("ours"), command)
+                .expect("ours");
+            assert_eq!(hooks.installed(&made).expect("ours"), [command]);
+            assert!(hooks.is_installed(&made, command).expect("ours") && !made.contains("./hook.ts"));
+            assert_eq!(hooks.uninstall(&made, &[]).expect("ours"), None);
+            assert!(hooks.install("export default () => {};", command).is_err());
         }
     }
 

@@ -11,6 +11,7 @@ pub(crate) mod plan;
 pub(crate) mod previous;
 pub(crate) mod target;
 
+mod extensions;
 pub(crate) mod file;
 pub(crate) mod places;
 pub(crate) mod rules;

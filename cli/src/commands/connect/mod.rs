@@ -64,7 +64,8 @@ struct Which {
     /// Include the memory usage rules in this directory's AGENTS.md, CLAUDE.md or GEMINI.md.
     #[arg(long, value_name = "DIR", num_args = 0..=1, default_missing_value = ".")]
     rules: Option<PathBuf>,
-    /// Include the lifecycle hooks that record and recall without tool calls (claude-code, codex, cursor, gemini).
+    /// Include the lifecycle hooks that record and recall without tool calls (claude-code, codex, cursor, gemini,
+    /// opencode, pi).
     /// `disconnect` always removes them.
     #[arg(long)]
     hooks: bool,

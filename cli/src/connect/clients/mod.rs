@@ -6,7 +6,7 @@ pub(crate) mod claude_desktop;
 mod codex;
 mod cursor;
 mod gemini;
-mod opencode;
+pub(super) mod opencode;
 mod openwaggle;
 mod pi;
 mod vscode;

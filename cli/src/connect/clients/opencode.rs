@@ -30,7 +30,7 @@ pub(crate) const CLIENT: Client = Client {
     afterwards: "start a new session; `opencode mcp list` shows it",
 };
 
-fn dir(places: &Places) -> std::path::PathBuf {
+pub(crate) fn dir(places: &Places) -> std::path::PathBuf {
     places
         .variable("OPENCODE_CONFIG_DIR")
         .unwrap_or_else(|| places.config("opencode"))

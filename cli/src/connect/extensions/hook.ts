@@ -1,0 +1,29 @@
+import { spawn } from "node:child_process";
+
+const COMMAND = "";
+/** Well above the command's own timeout. */
+const TIMEOUT_MS = 15_000;
+
+export interface Session {
+    id: string;
+    cwd: string;
+}
+
+interface Output {
+    hookSpecificOutput?: { additionalContext?: string };
+}
+
+/** Passes an event to `waggle agent-hook`, and returns the context for the model. It never fails. */
+export async function hook(event: string, session: Session, fields: Record<string, string> = {}): Promise<string> {
+    try {
+        const child = spawn("/bin/sh", ["-c", COMMAND], { stdio: ["pipe", "pipe", "ignore"], timeout: TIMEOUT_MS });
+        child.on("error", () => undefined);
+        child.stdin.on("error", () => undefined);
+        child.stdin.end(JSON.stringify({ hook_event_name: event, session_id: session.id, cwd: session.cwd, ...fields }));
+        const chunks: Buffer[] = [];
+        for await (const chunk of child.stdout) chunks.push(chunk as Buffer);
+        return (JSON.parse(Buffer.concat(chunks).toString()) as Output).hookSpecificOutput?.additionalContext ?? "";
+    } catch {
+        return "";
+    }
+}

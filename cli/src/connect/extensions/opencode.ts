@@ -1,0 +1,74 @@
+import { hook, type Session } from "./hook.ts";
+
+interface Input {
+    directory: string;
+    client: { session: { get(options: { path: { id: string } }): Promise<{ data?: { parentID?: string } }> } };
+}
+
+interface Part {
+    id: string;
+    sessionID: string;
+    messageID: string;
+    type: string;
+    text?: string;
+    synthetic?: boolean;
+}
+
+interface Conversation {
+    isSubagent: boolean;
+    isBriefed?: boolean;
+    /** The arguments of the command whose template is the next message. */
+    typed?: string;
+    response?: string;
+}
+
+export function Waggle({ directory, client }: Input): object {
+    const conversations = new Map<string, Conversation>();
+    const sessionOf = (id: string): Session => ({ id, cwd: directory });
+    let delivery: Promise<unknown> = Promise.resolve();
+
+    async function conversationOf(id: string): Promise<Conversation> {
+        const known = conversations.get(id);
+        if (known) return known;
+        const { data } = await client.session.get({ path: { id } });
+        const conversation = { isSubagent: Boolean(data?.parentID) };
+        conversations.set(id, conversation);
+        return conversation;
+    }
+
+    return {
+        async "command.execute.before"(input: { sessionID: string; arguments: string }): Promise<void> {
+            (await conversationOf(input.sessionID)).typed = input.arguments;
+        },
+        async "chat.message"({ sessionID }: { sessionID: string }, { parts }: { parts: Part[] }): Promise<void> {
+            const [conversation, last] = [await conversationOf(sessionID), parts.at(-1)];
+            if (conversation.isSubagent || !last) return;
+            await delivery;
+            const own = parts.filter((part) => part.type === "text" && !part.synthetic).map((part) => part.text);
+            const prompt = conversation.typed ?? own.join("\n");
+            const briefing = conversation.isBriefed ? "" : await hook("SessionStart", sessionOf(sessionID));
+            conversations.set(sessionID, { isSubagent: false, isBriefed: true });
+            const recalled = await hook("UserPromptSubmit", sessionOf(sessionID), { prompt });
+            const text = [briefing, recalled].filter(Boolean).join("\n");
+            if (text) parts.push({ id: `${last.id}w`, sessionID, messageID: last.messageID, type: "text", text, synthetic: true });
+        },
+        async "experimental.text.complete"({ sessionID }: { sessionID: string }, { text }: { text: string }): Promise<void> {
+            (await conversationOf(sessionID)).response = text;
+        },
+        async event({ event }: { event: { type: string; properties: { sessionID?: string } } }): Promise<void> {
+            const id = event.properties.sessionID ?? "";
+            const conversation = conversations.get(id);
+            if (!conversation || conversation.isSubagent) return;
+            // The last text was the summary, and the briefing has left the context.
+            if (event.type === "session.compacted") conversations.set(id, { isSubagent: false });
+            if (event.type === "session.idle" && conversation.response) {
+                delivery = hook("Stop", sessionOf(id), { last_assistant_message: conversation.response });
+                conversation.response = undefined;
+                await delivery;
+            }
+        },
+        async dispose(): Promise<void> {
+            await delivery;
+        },
+    };
+}

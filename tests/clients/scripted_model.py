@@ -1,0 +1,64 @@
+"""A model that answers every request with one sentence, in the streaming form of the API that was called."""
+
+import json
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from threading import Thread
+from typing import Any
+
+ANSWER = "Understood."
+Event = dict[str, Any]
+
+
+def anthropic_events() -> list[Event]:
+    tokens = {"input_tokens": 1, "output_tokens": 1}
+    return [
+        {"type": "message_start", "message": {"id": "msg_1", "role": "assistant", "model": "scripted", "content": [], "usage": tokens}},
+        {"type": "content_block_start", "index": 0, "content_block": {"type": "text", "text": ""}},
+        {"type": "content_block_delta", "index": 0, "delta": {"type": "text_delta", "text": ANSWER}},
+        {"type": "content_block_stop", "index": 0},
+        {"type": "message_delta", "delta": {"stop_reason": "end_turn"}, "usage": tokens},
+        {"type": "message_stop"},
+    ]
+
+
+def openai_events() -> list[Event]:
+    message = {"type": "message", "role": "assistant", "content": [{"type": "output_text", "text": ANSWER}]}
+    return [{"type": "response.output_item.done", "item": message}, {"type": "response.completed", "response": {"id": "resp_1"}}]
+
+
+def gemini_events() -> list[Event]:
+    return [{"candidates": [{"finishReason": "STOP", "content": {"role": "model", "parts": [{"text": ANSWER}]}}]}]
+
+
+STREAMS = {"/messages": anthropic_events, "/responses": openai_events, ":streamGenerateContent": gemini_events}
+
+
+class ScriptedModel:
+    """Listens on loopback. `received` has the body of every request for an answer."""
+
+    def __init__(self) -> None:
+        self.received: list[str] = []
+        received = self.received
+
+        class Handler(BaseHTTPRequestHandler):
+            def do_POST(self) -> None:
+                body = self.rfile.read(int(self.headers["Content-Length"] or 0)).decode()
+                route = self.path.partition("?")[0]
+                events = next((stream() for ending, stream in STREAMS.items() if route.endswith(ending)), None)
+                if events is None:
+                    self.send_error(404)
+                    return
+                received.append(body)
+                self.send_response(200)
+                self.send_header("Content-Type", "text/event-stream")
+                self.end_headers()
+                for event in events:
+                    name = f"event: {event['type']}\n" if "type" in event else ""
+                    self.wfile.write(f"{name}data: {json.dumps(event)}\n\n".encode())
+
+            def log_message(self, format: str, *args: Any) -> None:
+                """Requests are not logged."""
+
+        self.server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        self.url = f"http://127.0.0.1:{self.server.server_port}"
+        Thread(target=self.server.serve_forever, daemon=True).start()

@@ -1,0 +1,95 @@
+"""In each real client, a decision reaches the model in the next conversation, from a worktree. Run with `make test-clients`."""
+
+import json
+import os
+import socket
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+from scripted_model import ANSWER, ScriptedModel
+
+WAGGLE = os.environ["WAGGLE_BIN"]
+MODULES = Path(os.environ["CLIENT_MODULES"])
+DECISION = "We decided to use PostgreSQL for orders."
+QUESTION = "Which database do orders use?"
+
+
+def native(pattern):
+    """The program in a package for this platform, which an install script would have linked."""
+    return min(MODULES.glob(pattern), key=lambda path: len(str(path)))
+
+
+class Clients(unittest.TestCase):
+    def setUp(self):
+        self.assertEqual([name for _, name in socket.if_nameindex()], ["lo"], "a client could reach other hosts")
+        self.root = Path(self.enterContext(tempfile.TemporaryDirectory(ignore_cleanup_errors=True)))
+        self.home = self.root / "home"
+        self.home.mkdir()
+        self.env = {"HOME": str(self.home), "TMPDIR": str(self.root), "PATH": f"{os.environ['NODE_DIR']}:/usr/bin:/bin"}
+        self.model = ScriptedModel()
+        self.addCleanup(self.model.server.server_close)
+        dev = [WAGGLE, "dev", "--json", "--listen", "127.0.0.1:0", "--data", self.root / "data"]
+        server = self.enterContext(subprocess.Popen(dev, env=self.env, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL))
+        self.addCleanup(server.terminate)
+        ready = json.loads(server.stdout.readline())
+        self.env |= {"WAGGLE_KEY": ready["api_key"], "WAGGLE_URL": ready["mcp_url"]}
+
+    def call(self, *command, cwd=None):
+        cwd = cwd or self.home
+        done = subprocess.run(
+            command, cwd=cwd, env=self.env | {"PWD": str(cwd)}, stdin=subprocess.DEVNULL, capture_output=True, text=True,
+            timeout=180, check=False,
+        )
+        self.assertEqual(done.returncode, 0, f"{command}: {done.stdout}{done.stderr}")
+        return done.stdout
+
+    def configure(self, name, content):
+        file = self.home / name
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_text(content if isinstance(content, str) else json.dumps(content))
+
+    def assert_remembers(self, client, *command):
+        self.call(WAGGLE, "connect", client, "--hooks", "--key-file", self.root / "data/dev-key")
+        main, worktree = self.root / "shop", self.root / "hotfix"
+        self.call("git", "init", main)
+        self.call("git", "remote", "add", "origin", "git@git.example.org:acme/shop.git", cwd=main)
+        self.call("git", "-c", "user.name=t", "-c", "user.email=t@example.org", "commit", "--allow-empty", "-m", "start", cwd=main)
+        self.call("git", "worktree", "add", worktree, cwd=main)
+
+        self.call(*command, DECISION, cwd=main)
+        self.model.received.clear()
+        self.call(*command, QUESTION, cwd=worktree)
+        self.assertTrue(any("PostgreSQL for orders" in body and "git.example.org/acme/shop" in body for body in self.model.received))
+        turns = json.loads(self.call(WAGGLE, "export", "--project", "git.example.org/acme/shop"))["transcripts"]
+        said = sorted((turn["role"], turn["text"].strip('"\n')) for turn in turns)
+        self.assertEqual(said, [("assistant", ANSWER), ("assistant", ANSWER), ("user", DECISION), ("user", QUESTION)])
+
+    def test_claude_code(self):
+        self.env |= {"ANTHROPIC_BASE_URL": self.model.url, "ANTHROPIC_API_KEY": "dummy", "CLAUDE_CODE_DISABLE_NONESSENTIAL_TRAFFIC": "1"}
+        self.assert_remembers("claude-code", native("@anthropic-ai/claude-code-linux-*/claude"), "--print")
+
+    def test_codex(self):
+        provider = f'name = "scripted"\nbase_url = "{self.model.url}/v1"\nwire_api = "responses"\n'
+        self.configure(".codex/config.toml", f'model = "scripted"\nmodel_provider = "scripted"\n[model_providers.scripted]\n{provider}')
+        # A user would trust the hooks in `/hooks` instead.
+        self.assert_remembers("codex", MODULES / ".bin/codex", "exec", "--dangerously-bypass-hook-trust")
+
+    def test_gemini(self):
+        self.env |= {"GOOGLE_GEMINI_BASE_URL": self.model.url, "GEMINI_API_KEY": "dummy", "GEMINI_CLI_TRUST_WORKSPACE": "true"}
+        settings = {"security": {"auth": {"selectedType": "gemini-api-key"}}, "privacy": {"usageStatisticsEnabled": False}}
+        self.configure(".gemini/settings.json", settings)
+        self.assert_remembers("gemini", MODULES / ".bin/gemini", "--model", "gemini-2.5-flash", "--prompt")
+
+    def test_opencode(self):
+        self.env |= {"OPENCODE_DISABLE_MODELS_FETCH": "1", "OPENCODE_DISABLE_DEFAULT_PLUGINS": "1", "npm_config_fetch_retries": "0"}
+        provider = {"models": {"scripted": {}}, "options": {"apiKey": "dummy", "baseURL": f"{self.model.url}/v1"}}
+        self.configure(".config/opencode/opencode.json", {"model": "anthropic/scripted", "provider": {"anthropic": provider}})
+        self.assert_remembers("opencode", native("opencode-linux-*/bin/opencode"), "run")
+
+    def test_pi(self):
+        self.env |= {"PI_OFFLINE": "1"}
+        provider = {"api": "anthropic-messages", "apiKey": "dummy", "baseUrl": self.model.url, "models": [{"id": "scripted"}]}
+        self.configure(".pi/agent/models.json", {"providers": {"scripted": provider}})
+        self.assert_remembers("pi", MODULES / ".bin/pi", "--provider", "scripted", "--model", "scripted", "--print")
