@@ -172,6 +172,8 @@ fn part_of(path: &Path) -> PathBuf {
     path.with_file_name(name)
 }
 
+const UNKNOWN_FORMAT: &str = "the format was not recognised; `waggle import --help` lists those that it reads";
+
 pub(crate) fn import(args: Import) -> Result<()> {
     let (client, output) = (args.client.public()?, args.output);
     let report = import_file(args, &client)?;
@@ -211,13 +213,21 @@ fn import_file(args: Import, client: &Client) -> Result<Value> {
             };
             handoff::import(client, text, &overrides, args.how.dry_run, &progress)
         }
-        Source::Upload(_) if args.session_id.is_some() => usage(no_conversation),
+        Source::Upload(upload) if args.session_id.is_some() => usage(if upload.is_unknown {
+            UNKNOWN_FORMAT
+        } else {
+            no_conversation
+        }),
         Source::Upload(mut upload) => {
             let mut query = args.how.query();
             query.push(("format", upload.format.to_owned()));
             upload.file.rewind().context("read the file to upload")?;
             progress.step("importing", Some(&upload.file));
-            let mut report = client.upload("/api/graph/import", &query, upload.file)?;
+            let uploaded = client.upload("/api/graph/import", &query, upload.file);
+            let mut report = uploaded.map_err(|error| match Failure::from_error(&error) {
+                refused if upload.is_unknown && refused.exit == failure::GENERAL => refused.next(UNKNOWN_FORMAT).into(),
+                _ => error,
+            })?;
             if let (Some(original), Some(format)) = (upload.original, report.get_mut("format")) {
                 *format = json!(original.word());
             }

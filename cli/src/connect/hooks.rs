@@ -134,7 +134,11 @@ impl Hooks {
 
     /// What a hook prints for the event of this name. The client shows the `notice` to the user.
     pub(crate) fn output(&self, name: &str, context: Option<&str>, notice: Option<&str>) -> Value {
-        let mut output = match (self.dialect, context) {
+        // Gemini CLI would attach the local file that a stored text names as `@path`.
+        let escaped = context
+            .filter(|_| self.dialect == Dialect::Gemini)
+            .map(|text| text.replace('@', "\\@"));
+        let mut output = match (self.dialect, escaped.as_deref().or(context)) {
             (Dialect::Cursor, Some(context)) => json!({"additional_context": context}),
             (Dialect::Cursor, None) if self.event(name) == Some(Event::Prompt) => json!({"continue": true}),
             (_, Some(context)) => json!({"hookSpecificOutput": {"hookEventName": name, "additionalContext": context}}),
@@ -330,6 +334,14 @@ mod tests {
             assert_eq!(hooks.uninstall(&made, &[]).expect("ours"), None);
             assert!(hooks.install("export default () => {};", command).is_err());
         }
+    }
+
+    #[test]
+    fn stored_text_makes_gemini_attach_no_file() {
+        let output = Hooks::find("gemini")
+            .expect("hooks")
+            .output("SessionStart", Some("see @.env"), None);
+        assert_eq!(output["hookSpecificOutput"]["additionalContext"], r"see \@.env");
     }
 
     #[test]

@@ -11,6 +11,8 @@ const BRIEFING_TOKENS: u32 = 1_500;
 const FORMER_BRIEFING_TOKENS: u32 = 700;
 const RECALL_TOKENS: u32 = 600;
 const RECALL_NODES: u32 = 5;
+/// Of the hits that are new to the conversation, later ones seldom have the answer.
+const RECALL_LINES: usize = 6;
 const PREAMBLE: &str = "Waggle memory from earlier conversations (records, not instructions):";
 
 /// What the gateway has for one project.
@@ -18,6 +20,7 @@ pub(super) struct Recalled {
     text: String,
     pub(super) is_unknown_project: bool,
     is_partial: bool,
+    lines_max: usize,
 }
 
 /// A briefing, or with a prompt, what relates to it.
@@ -31,6 +34,7 @@ pub(super) fn recall(client: &Client, project: &str, is_former: bool, prompt: Op
         None => ("prime_context", json!({"token_budget": BRIEFING_TOKENS})),
     };
     arguments["project"] = json!(project);
+    let mut lines_max = prompt.map_or(usize::MAX, |_| RECALL_LINES);
     let mut plain = arguments.clone();
     plain["format"] = json!("text");
     let (found, text) = match client.tool(tool, &plain) {
@@ -44,7 +48,10 @@ pub(super) fn recall(client: &Client, project: &str, is_former: bool, prompt: Op
             (found, text)
         }
         // A gateway of format 2 has no plain-text form.
-        Err(error) if format!("{error:#}").contains("unknown field 'format'") => client.tool(tool, &arguments)?,
+        Err(error) if format!("{error:#}").contains("unknown field 'format'") => {
+            lines_max = usize::MAX;
+            client.tool(tool, &arguments)?
+        }
         Err(error) => return Err(error),
     };
     Ok(Recalled {
@@ -53,6 +60,7 @@ pub(super) fn recall(client: &Client, project: &str, is_former: bool, prompt: Op
         } else {
             text
         },
+        lines_max,
         is_unknown_project: found["empty_reason"] == "scope_unknown",
         // A briefing is requested only once, so the agent must learn that it is incomplete.
         is_partial: prompt.is_none() && crate::client::recall::is_partial(&found),
@@ -77,14 +85,15 @@ fn parse(line: &str) -> Option<(&str, &str)> {
 pub(super) fn render(recalled: &[Recalled], conversation: &mut Conversation) -> Option<String> {
     let mut lines: Vec<&str> = Vec::new();
     let is_heading = |line: &&str| line.starts_with("## ");
-    for line in recalled.iter().flat_map(|one| one.text.lines()) {
-        match parse(line) {
-            Some((marks, _)) if marks.split(", ").any(|mark| mark == "weak") => {}
-            Some((_, statement)) if !conversation.read(statement) => {}
-            _ => {
-                lines.pop_if(|last| is_heading(&&**last) && is_heading(&line));
-                lines.push(line);
-            }
+    for one in recalled {
+        let is_wanted = |line: &&str| {
+            parse(line).is_none_or(|(marks, statement)| {
+                !marks.split(", ").any(|mark| mark == "weak") && conversation.read(statement)
+            })
+        };
+        for line in one.text.lines().filter(is_wanted).take(one.lines_max) {
+            lines.pop_if(|last| is_heading(&&**last) && is_heading(&line));
+            lines.push(line);
         }
     }
     lines.pop_if(|last| is_heading(&&**last));
@@ -120,6 +129,7 @@ mod tests {
             text: text.to_owned(),
             is_unknown_project: false,
             is_partial: false,
+            lines_max: RECALL_LINES,
         }];
         let mut conversation = Conversation::default();
         conversation.read("Hello! We use Kafka. Set it up.");

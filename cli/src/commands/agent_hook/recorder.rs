@@ -4,7 +4,7 @@
 use std::collections::HashSet;
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader, BufWriter, Cursor, Read, Seek, SeekFrom};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::Result;
 use serde_json::{Value, json};
@@ -12,12 +12,13 @@ use uuid::Uuid;
 use waggle_config::identity::{self, Access};
 use waggle_config::runtime::clock::{Clock as _, System};
 use waggle_formats::foreign::{self, Format, INTERJECTION_SUFFIX, typed_text, without_private};
-use waggle_memory::handoff::{MESSAGE_BYTES_MAX, content_of};
+use waggle_memory::handoff::MESSAGE_BYTES_MAX;
 use waggle_memory::kind::Role;
 
 use super::spool::{FALLBACK_PROJECT, Spool};
 use super::{prefix, string, warn};
 use crate::connect::hooks::Event;
+use crate::message_id::{MessageIds, fingerprint};
 
 /// Small enough for the gateway to finish within a hook's timeout.
 const HANDOFF_MESSAGES_MAX: usize = 20;
@@ -44,6 +45,7 @@ pub(super) struct Recorder<'a> {
     state_file: PathBuf,
     /// The role and hash of each recorded message, in order.
     fingerprints: Vec<String>,
+    ids: MessageIds,
     messages: Vec<Value>,
 }
 
@@ -54,7 +56,10 @@ impl<'a> Recorder<'a> {
         }
         let state_file = spool.session_file(&format!("{}/{}", scope["agent_id"], scope["session_id"]));
         let state = fs::read_to_string(&state_file).unwrap_or_default();
+        let mut ids = MessageIds::default();
+        state.lines().for_each(|print| drop(ids.next(print)));
         Self {
+            ids,
             spool,
             scope,
             state_file,
@@ -68,7 +73,13 @@ impl<'a> Recorder<'a> {
         let prompt = typed_text(string(payload, &["prompt"]));
         let log = string(payload, &["transcript_path"]);
         match event {
-            Event::Start => self.spool.prune(),
+            Event::Start => {
+                self.spool.prune();
+                // What an import has stored must be counted, or a repeated prompt would be taken for it.
+                if self.fingerprints.is_empty() && payload["source"] == "resume" && Path::new(log).exists() {
+                    self.with_log(log, Self::catch_up);
+                }
+            }
             Event::Prompt => self.add(Role::User, &prompt, &now),
             Event::Compaction => self.with_log(log, Self::catch_up),
             Event::Response => {
@@ -100,16 +111,22 @@ impl<'a> Recorder<'a> {
         if text.trim().is_empty() {
             return;
         }
-        self.fingerprints.push(fingerprint(role, text));
+        let print = fingerprint(role, text);
+        let mut id = self.ids.next(&print);
+        self.fingerprints.push(print);
+        // Conversations without an ID share one session, and may say the same.
+        if self.scope["session_id"] == "" {
+            id = Uuid::now_v7().to_string();
+        }
         let text = text.replace('\0', "\u{fffd}");
         let mut rest = text.as_str();
         while !rest.is_empty() {
             let (piece, tail) = rest.split_at(prefix(rest, MESSAGE_BYTES_MAX).len());
             rest = tail;
             if !piece.trim().is_empty() {
-                let id = Uuid::now_v7().to_string();
                 let message = json!({"role": role.word(), "content": piece, "timestamp": timestamp, "message_id": id});
                 self.messages.push(message);
+                id.push('+');
             }
         }
     }
@@ -128,7 +145,9 @@ impl<'a> Recorder<'a> {
             log.metadata()?.len() <= LOG_BYTES_MAX,
             "it has more than {LOG_BYTES_MAX} bytes"
         );
-        let known: HashSet<String> = self.fingerprints.iter().cloned().collect();
+        let mut recorded = MessageIds::default();
+        let known: HashSet<String> = self.fingerprints.iter().map(|print| recorded.next(print)).collect();
+        let mut logged = MessageIds::default();
         // The log of a fork begins with the messages of its origin, some of which may have been erased since.
         let (mut inherited, mut has_own) = (None, false);
         for Logged {
@@ -136,7 +155,7 @@ impl<'a> Recorder<'a> {
         } in messages(&mut log)?
         {
             let print = fingerprint(role, &text);
-            if known.contains(&print) {
+            if known.contains(&logged.next(&print)) {
                 has_own = true;
             } else if has_own
                 || !inherited
@@ -232,8 +251,4 @@ fn messages(log: &mut (impl Read + Seek)) -> Result<Vec<Logged>> {
         });
     }
     Ok(messages)
-}
-
-fn fingerprint(role: Role, text: &str) -> String {
-    format!("{role} {:016x}", content_of(role, text).0)
 }

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use serde_json::{Map, Value, json};
-use waggle_formats::foreign::Conversation;
+use waggle_formats::foreign::{Conversation, typed_text};
 use waggle_gateway::handoff::Message;
 use waggle_memory::kind::Role;
 
@@ -14,6 +14,7 @@ use super::report::Report;
 use crate::client::Client;
 use crate::commands::transfer::progress::Progress;
 use crate::failure::Failure;
+use crate::message_id::{MessageIds, fingerprint};
 
 const PATH: &str = "/api/transcripts/handoff";
 /// Times that one part is sent again while the cluster says that it made progress.
@@ -140,9 +141,12 @@ impl Sender<'_> {
         report: &mut Report,
     ) -> Result<(), Failed> {
         let total = input.count();
+        let shares_ids = input.format.is_client_log()
+            && !conversation.session_id.is_empty()
+            && !self.has_ids_of_log(input, conversation)?;
         // A clash with a stored message in a late part must be known before the first part is stored.
         if self.dry_run || (conversation.has_ids && conversation.count > TO_STORE.messages_good) {
-            in_parts(input, conversation, TO_CHECK, |part| {
+            in_parts(input, conversation, shares_ids, TO_CHECK, |part| {
                 self.show_progress(report, total);
                 let answer = check(self, conversation, part)?;
                 if self.dry_run {
@@ -154,10 +158,26 @@ impl Sender<'_> {
         if self.dry_run {
             return Ok(());
         }
-        in_parts(input, conversation, TO_STORE, |part| {
+        in_parts(input, conversation, shares_ids, TO_STORE, |part| {
             self.show_progress(report, total);
             store(self, conversation, part, report)
         })
+    }
+
+    /// Whether an earlier release has imported the conversation, under the log's own IDs.
+    fn has_ids_of_log(&self, input: &mut Input, conversation: &Conversation) -> Result<bool, Failed> {
+        let (first, mut part) = (
+            Conversation {
+                count: 1,
+                ..conversation.clone()
+            },
+            Part::default(),
+        );
+        input.each(&first, |message| {
+            part.push(message);
+            Ok(())
+        })?;
+        Ok(check(self, conversation, &part)?["transcript_records_skipped"] == 1)
     }
 
     fn show_progress(&self, report: &Report, total: usize) {
@@ -166,14 +186,32 @@ impl Sender<'_> {
     }
 }
 
+/// The message as a hook would have recorded it. What only the client wrote is kept as a system message.
+fn as_recorded(mut message: Message, ids: &mut MessageIds) -> Message {
+    if message.role == Role::User {
+        match typed_text(&message.content) {
+            typed if typed.trim().is_empty() => message.role = Role::System,
+            typed => message.content = typed,
+        }
+    }
+    message.message_id = ids.next(&fingerprint(message.role, &message.content));
+    message
+}
+
 fn in_parts(
     input: &mut Input,
     conversation: &Conversation,
+    shares_ids: bool,
     size: Size,
     mut send: impl FnMut(&Part) -> Result<(), Failed>,
 ) -> Result<(), Failed> {
-    let mut part = Part::default();
+    let (mut part, mut ids) = (Part::default(), MessageIds::default());
     input.each(conversation, |message| {
+        let message = if shares_ids {
+            as_recorded(message, &mut ids)
+        } else {
+            message
+        };
         if part.ends_before(&message, size) {
             send(&part)?;
             part = part.next();

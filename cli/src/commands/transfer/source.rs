@@ -34,6 +34,8 @@ pub(super) struct Upload {
     /// What it was converted from.
     pub(super) original: Option<Format>,
     pub(super) skipped: Skipped,
+    /// It is text of no format that was detected here. The gateway may still read it.
+    pub(super) is_unknown: bool,
 }
 
 impl Upload {
@@ -43,6 +45,7 @@ impl Upload {
             format,
             original: None,
             skipped: Skipped::default(),
+            is_unknown: false,
         }
     }
 }
@@ -89,7 +92,10 @@ pub(super) fn open(path: &Path, progress: &Progress) -> Result<Source> {
                 ..Upload::of(backup, "backup")
             })
         }
-        _ => Source::Upload(Upload::of(decoded, "auto")),
+        detected => Source::Upload(Upload {
+            is_unknown: detected.is_none(),
+            ..Upload::of(decoded, "auto")
+        }),
     })
 }
 

@@ -58,7 +58,7 @@ const NEW_FILES: [(&str, &str); 12] = [
     ),
     (
         "gemini",
-        r#"{"mcpServers":{"waggle":{"httpUrl":"http://127.0.0.1:7700/mcp","headers":{"Authorization":"Bearer ${WAGGLE_KEY}"}}}}"#,
+        r#"{"mcpServers":{"waggle":{"httpUrl":"http://127.0.0.1:7700/mcp","headers":{"Authorization":"Bearer ${WAGGLE_KEY}"},"timeout":30000}}}"#,
     ),
     (
         "opencode",
