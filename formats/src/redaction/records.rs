@@ -75,12 +75,16 @@ impl Pass<'_> {
         let mut record = match value {
             Value::Turn(turn) => Record::Turn(turn, None),
             Value::Link(link) => Record::Link(link),
-            Value::Memory(memory) => Record::Memory(Box::new(MemoryRecord {
-                memory: *memory,
-                evidence: Vec::new(),
-                versions: Vec::new(),
-                usage: Usage::default(),
-            })),
+            Value::Memory(mut memory) => {
+                // Claims repeat the content in a normalised form, which the same rules at its own site never saw.
+                memory.statement.claims.clear();
+                Record::Memory(Box::new(MemoryRecord {
+                    memory: *memory,
+                    evidence: Vec::new(),
+                    versions: Vec::new(),
+                    usage: Usage::default(),
+                }))
+            }
             Value::Evidence(_, mut evidence) => return self.text(namespace, "evidence", &mut evidence.text).map(drop),
             Value::Attributes(attributes) => {
                 let aliases = attributes.aliases.into_iter().map(|alias| alias.text);

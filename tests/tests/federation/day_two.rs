@@ -148,6 +148,33 @@ async fn an_erased_memory_does_not_return_as_its_merged_twin() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_peer_with_the_same_redaction_rules_refuses_nothing() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let ([a, b], [one, two]) = pair(folder.path()).await?;
+    for dev in [&one, &two] {
+        apply_policy(dev, "[redaction]\nmask = [\"credentials\"]\n").await?;
+    }
+    for (project, value) in [("masked", "hunter2hunter2"), ("variable", "myValue")] {
+        let message = format!("We decided to use this for the nightly export, the staging password: {value}.");
+        a.tool(
+            "observe_conversation",
+            json!({"project": project, "user_message": message, "assistant_response": "Noted."}),
+        )
+        .await?;
+    }
+    a.delivered_to("b").await?;
+    let (sent, received) = (
+        a.tool("get_stats", json!({})).await?,
+        b.tool("get_stats", json!({})).await?,
+    );
+    assert!(
+        sent["total_nodes"].as_u64() >= Some(2) && sent["total_nodes"] == received["total_nodes"],
+        "{sent} {received}"
+    );
+    one.stop().and(two.stop())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_correction_crosses_after_a_refusal_and_after_many_edits() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let ([a, b], [one, two]) = pair(folder.path()).await?;

@@ -9,7 +9,7 @@
 // 28c7306ff9147605 get_node
 // 25c1b4dbb811a01c get_node_history
 // 6da1e767bc3c18a1 get_stats
-// 21210cd1d6016b5a import_file
+// bb421a4228d18143 import_file
 // 9b89de51a2cd7c52 list_approvals
 // 82b081c8a62db1c7 list_audit_events
 // 4b3c8c04af9418fa list_conflicts
@@ -19,7 +19,7 @@
 // 5106b5ce1dbcc857 list_sites
 // d3a89892610b75e4 list_tenants
 // 38221998be3cac3b list_turns
-// 91fb3be8e14f78b2 memory_capabilities
+// ffc9ad2bffb588c9 memory_capabilities
 // e7a65cb1ab0ef90b memory_replay
 // 70572a631d4b3de7 query_graph
 // cbf27528e262029a read_audit_chain
@@ -1758,6 +1758,7 @@ export interface operations {
                 format?: "auto" | "backup" | "vault";
                 project?: string | null;
                 strategy?: "merge" | "skip-existing" | "overwrite" | "branch";
+                undelete?: boolean;
             };
             header?: never;
             path?: never;
@@ -2074,6 +2075,7 @@ export interface operations {
         requestBody: {
             content: {
                 "application/json": {
+                    accept?: string | null;
                     cursor?: string | null;
                     include_schema?: boolean;
                     token_budget?: number;

@@ -96,6 +96,7 @@ fn talk_about_secrets_is_none() {
         "a token bucket",
         "wg_short_key",
         "key: value",
+        "the staging password : redacted:credentials",
         "deploy with [secret:api_key], not [secret:password].",
     ] {
         assert_eq!(kinds(text), [], "{text}");

@@ -159,6 +159,7 @@ pub(super) fn is_reference(value: &str) -> bool {
             "xxxx",
             "://",
             "[redacted",
+            "redacted:",
             "[secret:",
         ]
         .iter()
