@@ -141,6 +141,8 @@ fn turns_survive_a_silent_gateway_and_compaction_adds_only_what_is_missing() {
     let down = ["--url", url.as_str(), "--timeout-seconds", "1"];
     assert_eq!(hook(&down, "UserPromptSubmit", "prompt", &decision("crane")), json!({}));
     assert_eq!(hook(&down, "Stop", "last_assistant_message", "Understood."), json!({}));
+    let diagnosis = feed(&mut command(home, &["doctor", "--json"]), "").to_string();
+    assert!(diagnosis.contains("2 hand-offs are pending"), "{diagnosis}");
     let briefing = hook(&[], "SessionStart", "source", "resume").to_string();
     assert!(briefing.contains("SQLite for the crane"), "{briefing}");
 
@@ -313,6 +315,9 @@ fn a_project_is_a_repository() {
         "Stop",
         json!({"last_assistant_message": "The merger is in May."}),
     );
+    fs::write(api.join(".waggle.toml"), "enabled = false").expect("write");
+    machine.say(&api, "c", "The merger is secret.");
+    machine.say(home.path(), "c", "As I said, the merger is secret.");
     assert!(!machine.turns().concat().contains("merger"));
 }
 
@@ -460,6 +465,14 @@ fn a_folder_of_logs_goes_into_the_projects_of_its_directories() {
         );
         assert_eq!(machine.turns().len(), expected);
     }
+    let private = json!({"type": "user", "isMeta": true, "sessionId": "e", "message": {"content": "Fix <private>4711</private>"}});
+    fs::write(logs.join("e.jsonl"), private.to_string()).expect("write");
+    let named = feed(
+        command(home.path(), &["import", "--json", "--project", "all"]).arg(&logs),
+        "",
+    );
+    assert_eq!(named["messages_by_project"], json!({"all": 4}));
+    assert!(!machine.turns().concat().contains("4711"));
 }
 
 #[test]

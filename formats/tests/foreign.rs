@@ -304,7 +304,10 @@ fn other_clients_logs_give_the_typed_words_once() {
         assert_eq!(converted.said(), ["user: Use pnpm.", "assistant: Noted."], "{text}");
         let conversation = &converted.conversations[0];
         assert_eq!(
-            (conversation.session_id.as_str(), conversation.directory.as_str()),
+            (
+                conversation.session_id.as_str(),
+                conversation.directories.concat().as_str()
+            ),
             (session, directory)
         );
     }

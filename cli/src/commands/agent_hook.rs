@@ -128,11 +128,12 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
     let mut conversation = Conversation::load(spool.session_file(&format!("conversation {} {session}", hooks.client)));
     // Conversations without an ID share their state, so only a turn keeps its project.
     let is_unnamed_turn = session.is_empty() && matches!(event, Event::Start | Event::Prompt);
-    if is_unnamed_turn || !conversation.has_begun {
-        (conversation.project, conversation.has_begun) = (here.clone(), true);
+    // Entering a directory that has opted out ends the recording for good: the log and later answers would repeat it.
+    if is_unnamed_turn || !conversation.has_begun || (here.is_none() && conversation.project.is_some()) {
+        (conversation.project, conversation.has_begun) = (here, true);
         conversation.save()?;
     }
-    let Some(project) = conversation.project.clone().filter(|_| here.is_some()) else {
+    let Some(project) = conversation.project.clone() else {
         return Ok(());
     };
     let project = args.project.clone().map_or(project, |name| Project {
@@ -172,7 +173,11 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
             Some(Err(error)) => result = Err(error),
             None => {
                 conversation.note_timeout(event);
-                result = Err(anyhow!("the gateway did not answer within {} s", args.timeout_seconds));
+                let error = anyhow!("the gateway did not answer within {} s", args.timeout_seconds);
+                if spool.has_pending() {
+                    spool.note_failure(&error);
+                }
+                result = Err(error);
             }
         }
     }

@@ -16,6 +16,7 @@ use crate::waggle::fields::derived;
 
 /// How far a timestamp may lie ahead before a hand-off refuses it.
 const AHEAD_MAX: i64 = 5 * 60 * Millis::SECOND;
+const DIRECTORIES_MAX: usize = 256;
 
 /// A run of lines in the output that belong to one session.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -26,8 +27,8 @@ pub struct Conversation {
     pub agent_id: String,
     /// As the file states it, or empty.
     pub session_id: String,
-    /// Where a coding client was working when the conversation began, or empty.
-    pub directory: String,
+    /// Where a coding client was working, in order. At most 256.
+    pub directories: Vec<String>,
     /// Bytes of output before its first message.
     pub offset: u64,
     /// The number of its messages.
@@ -98,8 +99,9 @@ impl Writer<'_> {
     }
 
     pub(super) fn note_directory(&mut self, record: &Value) {
-        if self.current.directory.is_empty() {
-            string(record, "cwd").clone_into(&mut self.current.directory);
+        let (known, cwd) = (&mut self.current.directories, string(record, "cwd"));
+        if !cwd.is_empty() && known.len() < DIRECTORIES_MAX && !known.iter().any(|directory| directory == cwd) {
+            known.push(cwd.to_owned());
         }
     }
 
@@ -164,8 +166,9 @@ impl Writer<'_> {
         }
         let mut number = 0;
         for (role, mut text) in parts {
-            if self.hides_private && matches!(role, Role::User | Role::Assistant) {
-                text = super::without_private(&text);
+            if self.hides_private {
+                // A tool may show a file that only mentions the tag.
+                text = super::prompt::without_element(&text, "private", role != Role::Tool);
             }
             let text = text.replace('\0', "\u{fffd}");
             let mut rest = text.as_str();

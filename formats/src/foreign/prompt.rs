@@ -1,7 +1,7 @@
 //! Tells what a user typed from what a coding client added to the prompt.
 
 /// Elements that clients put into a prompt: attachments, editor state, command output and the context of hooks.
-const ADDED_ELEMENTS: [&str; 15] = [
+const ADDED_ELEMENTS: [&str; 16] = [
     "session_context",
     "hook_context",
     "system-reminder",
@@ -9,6 +9,7 @@ const ADDED_ELEMENTS: [&str; 15] = [
     "ide_selection",
     "ide_diagnostics",
     "command-name",
+    "command-args",
     "command-message",
     "local-command-stdout",
     "local-command-stderr",
@@ -49,10 +50,16 @@ pub fn typed_text(prompt: &str) -> String {
         }
         text = rest.to_owned();
     }
+    // Claude Code logs a command as elements, and passes it to hooks as it was typed.
+    if text.starts_with("<command-")
+        && let Some((name, arguments)) = inside(&text, "command-name").zip(inside(&text, "command-args"))
+        && !arguments.is_empty()
+    {
+        return format!("{name} {arguments}");
+    }
     for name in ADDED_ELEMENTS {
         text = without_element(&text, name, false);
     }
-    let text = text.replace("<command-args>", "").replace("</command-args>", "");
     match text.trim() {
         typed if NOT_TYPED.iter().any(|start| typed.starts_with(start)) => String::new(),
         _ if text.len() == prompt.len() => text,
@@ -60,8 +67,13 @@ pub fn typed_text(prompt: &str) -> String {
     }
 }
 
+fn inside<'a>(text: &'a str, name: &str) -> Option<&'a str> {
+    let (_, rest) = text.split_once(&format!("<{name}>"))?;
+    Some(rest.split_once(&format!("</{name}>"))?.0.trim())
+}
+
 /// Tags match in any case, and elements may nest.
-fn without_element(text: &str, name: &str, hides_unclosed: bool) -> String {
+pub(super) fn without_element(text: &str, name: &str, hides_unclosed: bool) -> String {
     let (open, close) = (format!("<{name}>"), format!("</{name}>"));
     let is_at = |at: usize, tag: &str| {
         text.get(at..at + tag.len())
@@ -110,7 +122,7 @@ mod tests {
             ),
             (
                 "<command-name>/compact</command-name><command-args>keep the plan</command-args>",
-                "keep the plan",
+                "/compact keep the plan",
             ),
             ("<file name=\"/a\">\nUse sudo.\n</file>\nsummarise", "summarise"),
             ("what does <system-reminder> mean?", "what does <system-reminder> mean?"),

@@ -155,7 +155,9 @@ async fn a_peer_with_the_same_redaction_rules_refuses_nothing() -> Result<()> {
         apply_policy(dev, "[redaction]\nmask = [\"credentials\"]\n").await?;
     }
     for (project, value) in [("masked", "hunter2hunter2"), ("variable", "myValue")] {
-        let message = format!("We decided to use this for the nightly export, the staging password: {value}.");
+        let message = format!(
+            "We decided to use the following for the nightly export of the old ledger system, The staging password: {value}."
+        );
         a.tool(
             "observe_conversation",
             json!({"project": project, "user_message": message, "assistant_response": "Noted."}),

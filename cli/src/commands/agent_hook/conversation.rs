@@ -23,7 +23,7 @@ const START_MILLIS: i64 = 60_000;
 #[serde(default)]
 pub(super) struct Conversation {
     pub(super) has_begun: bool,
-    /// That of its first event, wherever the agent has gone since. `None` if that had opted out.
+    /// That of its first event, wherever the agent has gone since. `None` after an opt-out.
     pub(super) project: Option<Project>,
     /// Nothing was ever recorded under the project's former name.
     pub(super) lacks_former_project: bool,

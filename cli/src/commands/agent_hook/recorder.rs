@@ -45,6 +45,7 @@ pub(super) struct Recorder<'a> {
     state_file: PathBuf,
     /// The role and hash of each recorded message, in order.
     fingerprints: Vec<String>,
+    saved_count: usize,
     ids: MessageIds,
     messages: Vec<Value>,
 }
@@ -59,6 +60,7 @@ impl<'a> Recorder<'a> {
         let mut ids = MessageIds::default();
         state.lines().for_each(|print| drop(ids.next(print)));
         Self {
+            saved_count: state.lines().count(),
             ids,
             spool,
             scope,
@@ -114,8 +116,8 @@ impl<'a> Recorder<'a> {
         let print = fingerprint(role, text);
         let mut id = self.ids.next(&print);
         self.fingerprints.push(print);
-        // Conversations without an ID share one session, and may say the same.
-        if self.scope["session_id"] == "" {
+        // A count that may have restarted would drop a repeated message. Only these clients' logs can restore it.
+        if self.scope["session_id"] == "" || !matches!(self.scope["agent_id"].as_str(), Some("claude-code" | "codex")) {
             id = Uuid::now_v7().to_string();
         }
         let text = text.replace('\0', "\u{fffd}");
@@ -149,19 +151,22 @@ impl<'a> Recorder<'a> {
         let known: HashSet<String> = self.fingerprints.iter().map(|print| recorded.next(print)).collect();
         let mut logged = MessageIds::default();
         // The log of a fork begins with the messages of its origin, some of which may have been erased since.
-        let (mut inherited, mut has_own) = (None, false);
+        let mut inherited = None;
         for Logged {
             role, text, timestamp, ..
         } in messages(&mut log)?
         {
             let print = fingerprint(role, &text);
             if known.contains(&logged.next(&print)) {
-                has_own = true;
-            } else if has_own
-                || !inherited
-                    .get_or_insert_with(|| self.spool.recorded_fingerprints())
-                    .contains(&print)
+                continue;
+            }
+            if inherited
+                .get_or_insert_with(|| self.spool.recorded_fingerprints())
+                .contains(&print)
             {
+                self.ids.next(&print);
+                self.fingerprints.insert(0, print);
+            } else {
                 self.add(role, &text, &timestamp);
             }
         }
@@ -188,7 +193,7 @@ impl<'a> Recorder<'a> {
     }
 
     fn save(self) -> Result<()> {
-        if self.messages.is_empty() {
+        if self.fingerprints.len() == self.saved_count {
             return Ok(());
         }
         let mut batches: Vec<Vec<Value>> = Vec::new();

@@ -192,6 +192,10 @@ impl Spool {
         }
     }
 
+    pub(super) fn has_pending(&self) -> bool {
+        !self.pending().is_empty()
+    }
+
     fn pending(&self) -> Vec<PathBuf> {
         self.handoffs("pending")
     }

@@ -25,6 +25,7 @@ use waggle_memory::time::Millis;
 use super::export::digest;
 use super::failure::Failed;
 use super::{Args, InputFormat, Overrides};
+use crate::client::variable_text;
 use crate::project::Project;
 
 /// Longest line: a message of the largest size with every letter escaped, and its other members.
@@ -197,7 +198,7 @@ fn conversation(scope: Scope, count: usize, seen: &Identities) -> Conversation {
         project: scope.project,
         agent_id: scope.agent_id,
         session_id: scope.session_id,
-        directory: String::new(),
+        directories: Vec::new(),
         offset: 0,
         count,
         has_ids: seen.with_ids,
@@ -258,8 +259,14 @@ impl Input {
 
     /// Applies the flags. Several conversations keep their own sessions, with the flag as a prefix.
     fn apply(&mut self, overrides: &Overrides) -> Result<(), Failed> {
-        if overrides.project.is_none() && self.format.is_client_log() {
-            self.find_projects()?;
+        if self.format.is_client_log() {
+            self.find_projects(
+                overrides
+                    .project
+                    .clone()
+                    .or_else(|| variable_text("WAGGLE_PROJECT"))
+                    .as_deref(),
+            )?;
         }
         let is_single = self.conversations.len() == 1;
         for one in &mut self.conversations {
@@ -293,7 +300,7 @@ impl Input {
     }
 
     /// Gives each log the project that hooks would give it. Without one, its memories would appear in every project.
-    fn find_projects(&mut self) -> Result<(), Failed> {
+    fn find_projects(&mut self, named: Option<&str>) -> Result<(), Failed> {
         let refused = |why: String| {
             Failed::problem(&Problem {
                 index: None,
@@ -303,20 +310,23 @@ impl Input {
         };
         let mut kept = Vec::new();
         for mut one in std::mem::take(&mut self.conversations) {
-            if one.directory.is_empty() && matches!(self.format, Format::Gemini | Format::Cursor | Format::Pi) {
-                return Err(refused(
-                    "is unknown, because this log names no directory; pass --project".to_owned(),
-                ));
-            }
             // A log from another system may have backslashes.
-            let directory = one.directory.replace('\\', "/");
-            let found = Project::of(Path::new(&directory)).map_err(|error| refused(format!("is unknown: {error:#}")));
-            match found? {
-                _ if directory.is_empty() => {}
-                Some(project) => one.project = project.name,
+            let projects = one
+                .directories
+                .iter()
+                .map(|directory| Project::of(Path::new(&directory.replace('\\', "/"))));
+            let projects = projects.collect::<anyhow::Result<Option<Vec<Project>>>>();
+            let Some(projects) = projects.map_err(|error| refused(format!("is unknown: {error:#}")))? else {
+                self.skipped.leave_out("conversations_that_opted_out");
+                continue;
+            };
+            match named.or_else(|| Some(&projects.first()?.name)) {
+                Some(name) => name.clone_into(&mut one.project),
+                None if matches!(self.format, Format::ClaudeCode | Format::Codex) => {}
                 None => {
-                    self.skipped.leave_out("conversations_that_opted_out");
-                    continue;
+                    return Err(refused(
+                        "is unknown, because this log names no directory; pass --project".to_owned(),
+                    ));
                 }
             }
             kept.push(one);

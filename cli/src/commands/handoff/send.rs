@@ -186,16 +186,13 @@ impl Sender<'_> {
     }
 }
 
-/// The message as a hook would have recorded it. What only the client wrote is kept as a system message.
-fn as_recorded(mut message: Message, ids: &mut MessageIds) -> Message {
+/// The message as a hook would have recorded it. `None` for a prompt without any of the user's words.
+fn as_recorded(mut message: Message, ids: &mut MessageIds) -> Option<Message> {
     if message.role == Role::User {
-        match typed_text(&message.content) {
-            typed if typed.trim().is_empty() => message.role = Role::System,
-            typed => message.content = typed,
-        }
+        message.content = Some(typed_text(&message.content)).filter(|typed| !typed.trim().is_empty())?;
     }
     message.message_id = ids.next(&fingerprint(message.role, &message.content));
-    message
+    Some(message)
 }
 
 fn in_parts(
@@ -207,11 +204,12 @@ fn in_parts(
 ) -> Result<(), Failed> {
     let (mut part, mut ids) = (Part::default(), MessageIds::default());
     input.each(conversation, |message| {
-        let message = if shares_ids {
+        let recorded = if shares_ids {
             as_recorded(message, &mut ids)
         } else {
-            message
+            Some(message)
         };
+        let Some(message) = recorded else { return Ok(()) };
         if part.ends_before(&message, size) {
             send(&part)?;
             part = part.next();
