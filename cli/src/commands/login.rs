@@ -22,7 +22,7 @@ const DEVICE_SECONDS_MAX: u64 = 1_800;
 
 #[derive(clap::Args)]
 pub(crate) struct Login {
-    /// The gateway, such as https://memory.example.org. Default: WAGGLE_URL, then that of the last sign-in.
+    /// The gateway's URL. Default: WAGGLE_URL, then that of the last sign-in.
     #[arg(long, value_name = "URL")]
     url: Option<String>,
     /// Its admin listener, for admin commands. Default: WAGGLE_ADMIN_URL.
