@@ -30,7 +30,10 @@ class Machine {
     child.stdin.end(input);
     const ended = once(child, "close").then(([code]) => ({ code: code as number, ...printed }));
     const shows = async (pattern: RegExp): Promise<RegExpExecArray> => {
-      while (!pattern.test(printed.errors) && child.exitCode === null) await sleep(20);
+      let isOpen = true;
+      while (isOpen && !pattern.test(printed.errors)) {
+        isOpen = await Promise.race([once(child.stderr, "data").then(() => true), ended.then(() => false)]);
+      }
       return pattern.exec(printed.errors) ?? assert.fail(`no ${pattern} in ${printed.errors}`);
     };
     return { ended, shows };
@@ -41,6 +44,13 @@ class Machine {
     assert.equal(code, 0, `${args.join(" ")}: ${errors}`);
     return out;
   }
+}
+
+/** Waits until the access token in a sign-in file has expired. */
+async function expiry(file: string): Promise<void> {
+  const claims = JSON.parse(readFileSync(file, "utf8")).access_token.split(".")[1];
+  const { exp } = JSON.parse(Buffer.from(claims, "base64url").toString());
+  while (Date.now() < exp * 1_000) await sleep(50);
 }
 
 const servers = new Servers();
@@ -72,7 +82,7 @@ try {
   // Hooks of several conversations find the token expired at once. The provider ends a sign-in whose refresh token is used twice.
   await laptop.waggle("connect", "claude-code", "--hooks");
   const hook = JSON.parse(readFileSync(`${laptop.env.HOME}/.claude/settings.json`, "utf8")).hooks.UserPromptSubmit[0].hooks[0];
-  await sleep(TOKEN_SECONDS * 1_000);
+  await expiry(`${saved}/${file}`);
   const before = counts.refreshed;
   const prompts = ["a", "b", "c"].map((session_id) => {
     const event = { hook_event_name: "UserPromptSubmit", session_id, prompt: "Which database does the ledger run on?" };
@@ -85,7 +95,7 @@ try {
   const bridge = JSON.parse(readFileSync(`${laptop.env.HOME}/.claude.json`, "utf8")).mcpServers.waggle;
   const client = new Client({ name: "waggle-test-login", version: "1" });
   await client.connect(new StdioClientTransport({ ...bridge, env: { ...laptop.env, ...bridge.env } }));
-  await sleep(TOKEN_SECONDS * 1_000);
+  await expiry(`${saved}/${file}`);
   const found = await client.callTool({ name: "query_graph", arguments: { query: "ledger database", project: "shop" } });
   assert.match(JSON.stringify(found.content), /PostgreSQL/);
   await client.close();
