@@ -86,7 +86,7 @@ pub(crate) struct SignIn {
     pub(crate) client_id: String,
     pub(crate) token_endpoint: String,
     pub(crate) revocation_endpoint: Option<String>,
-    /// Authorities to trust for the provider, beside the system's.
+    /// CAs to trust for the provider, beside the system's.
     pub(crate) ca_file: Option<PathBuf>,
     pub(crate) access_token: String,
     pub(crate) refresh_token: Option<String>,

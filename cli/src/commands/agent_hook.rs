@@ -128,7 +128,7 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
     let mut conversation = Conversation::load(spool.session_file(&format!("conversation {} {session}", hooks.client)));
     // Conversations without an ID share their state, so only a turn keeps its project.
     let is_unnamed_turn = session.is_empty() && matches!(event, Event::Start | Event::Prompt);
-    // Entering a directory that has opted out ends the recording for good: the log and later answers would repeat it.
+    // Entering a directory that has opted out ends the recording permanently: the log and later answers would repeat it.
     if is_unnamed_turn || !conversation.has_begun || (here.is_none() && conversation.project.is_some()) {
         (conversation.project, conversation.has_begun) = (here, true);
         conversation.save()?;

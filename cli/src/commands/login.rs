@@ -274,12 +274,12 @@ async fn device_flow(sign_in: &SignIn, provider: &Provider, scope: &str) -> Resu
             _ => return Ok(response),
         }
     }
-    Err(Failure::new(failure::TIME_OUT, format!("nobody signed in within {lifetime} s")).into())
+    Err(Failure::new(failure::TIME_OUT, format!("the sign-in timed out after {lifetime} s")).into())
 }
 
 pub(crate) fn logout() -> Result<()> {
     let Some(context) = Context::load(context::LOGIN)? else {
-        return print("Nobody is signed in.\n");
+        return print("No user is signed in.\n");
     };
     if let Ok(sign_in) = SignIn::load(&context.key_file) {
         if let Some((url, token)) = sign_in.revocation_endpoint.as_ref().zip(sign_in.refresh_token.as_ref())

@@ -20,7 +20,7 @@ pub(crate) enum Verb {
     List(List),
     /// Show a tenant's slot and shard, and whether it is pinned.
     Show(Show),
-    /// Delete a tenant for good: its keys, data, indexes and files. Its ID is not used again.
+    /// Permanently delete a tenant: its keys, data, indexes and files. Its ID is not used again.
     Delete(Delete),
 }
 
@@ -103,7 +103,7 @@ fn delete(args: &Delete) -> Result<()> {
     let (tenant, client) = (&args.tenant, args.client.admin()?);
     let mut typed = args.confirm.clone().unwrap_or_default();
     if args.confirm.is_none() && std::io::stdin().is_terminal() {
-        eprint!("This deletes all keys and data of {tenant} for good. Type its ID to continue: ");
+        eprint!("This permanently deletes all keys and data of {tenant}. Type its ID to continue: ");
         std::io::stdin().read_line(&mut typed).context("read the answer")?;
     }
     let again = format!("waggle tenant delete {tenant} --confirm {tenant}");

@@ -106,7 +106,7 @@ impl Folder {
             }
         }
         for note in &self.notes {
-            skipped.add(&note.display().to_string(), "is a note; import it by itself");
+            skipped.add(&note.display().to_string(), "is a note; import it separately");
         }
         (report["messages_by_project"], report["failed_file_count"]) = (json!(projects), json!(failed));
         skipped.report(&mut report);

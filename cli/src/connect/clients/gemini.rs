@@ -9,7 +9,7 @@ use super::{Client, common};
 use crate::connect::entry::Entry;
 use crate::connect::target::{Reference, Target};
 
-/// The gateway's own default for a call. Without it, Gemini CLI waits ten minutes for a silent gateway before its first prompt.
+/// The gateway's own default for a call. Without it, Gemini CLI waits ten minutes at startup for an unresponsive gateway.
 const TIMEOUT_MILLIS: u32 = 30_000;
 
 pub(crate) const CLIENT: Client = Client {

@@ -20,13 +20,13 @@ pub(crate) struct DeleteTenant {
 impl Operation for DeleteTenant {
     type Output = ErasureStatus;
     const TITLE: &str = "Delete a tenant";
-    const DESCRIPTION: &str = "Delete a tenant's keys and data for good. Repeat the call until `complete`.";
+    const DESCRIPTION: &str = "Permanently delete a tenant's keys and data. Repeat the call until `complete`.";
     const EFFECT: Effect = Effect::Destructive;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
         let tenant = cx.admin_tenant(&self.id)?;
         if self.confirm.as_deref() != Some(tenant.as_str()) {
-            let what = format!("this deletes all keys and data of {tenant} for good; repeat its id in `confirm`");
+            let what = format!("this permanently deletes all keys and data of {tenant}; repeat its id in `confirm`");
             return Err(Fault::new("confirm_required", what).with_field("confirm"));
         }
         // A node of an earlier release would take the request for a read of the policy.
