@@ -198,13 +198,14 @@ async fn the_copy_follows_writes_outages_erasure_and_loss() -> Result<()> {
 
     set_enabled(&dev, folder.path(), false).await?;
     wait_for_points(&qdrant, collection, 0).await?;
+    assert_eq!(recall(&site, QUESTION, None).await?[0], FACTS[0]);
 
     set_enabled(&dev, folder.path(), true).await?;
+    assert_eq!(recall(&site, QUESTION, None).await?[0], FACTS[0]);
     wait_for_points(&qdrant, collection, 2).await?;
     let deleted = admin(&dev, &["tenant", "delete", "dev", "--confirm", "dev"]).await?;
     assert_eq!(deleted["complete"], true);
     wait_for_points(&qdrant, collection, 0).await?;
-    assert_eq!(recall(&site, QUESTION, None).await?[0], FACTS[0]);
     dev.stop()?;
     Box::pin(qdrant.delete_collection(collection)).await?;
     Ok(())
