@@ -10,7 +10,7 @@ use crate::common::{stderr, stdout};
 use crate::dev::{Dev, run_with};
 use serde_json::{Value, json};
 
-fn succeed(home: &Path, arguments: &[&str]) -> Value {
+pub(crate) fn succeed(home: &Path, arguments: &[&str]) -> Value {
     let output = run_with(home, arguments, "");
     assert_eq!(output.status.code(), Some(0), "{arguments:?}: {}", stderr(&output));
     serde_json::from_str(&stdout(&output)).expect("JSON")
@@ -22,7 +22,7 @@ fn utf16(text: &str) -> Vec<u8> {
     text.encode_utf16().flat_map(u16::to_le_bytes).collect()
 }
 
-fn decision(name: &str) -> String {
+pub(crate) fn decision(name: &str) -> String {
     format!("We decided to use SQLite for the {name} service.")
 }
 

@@ -10,6 +10,8 @@ mod connect;
 mod dev;
 mod handoff;
 mod import;
+mod import_again;
+mod import_history;
 mod manual;
 mod memory;
 mod migrate;

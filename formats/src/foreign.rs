@@ -5,7 +5,9 @@
 
 mod chatgpt;
 mod detect;
+mod letta;
 mod logs;
+mod markdown_logs;
 mod memories;
 mod messages;
 mod prompt;
@@ -16,7 +18,7 @@ mod skipped;
 pub use chatgpt::unpack_chatgpt;
 pub use detect::{Detected, Format, detect};
 pub use logs::INTERJECTION_SUFFIX;
-pub use memories::convert_memories;
+pub use memories::{convert_memories, convert_memories_per_user};
 pub use messages::{Conversation, convert_conversations};
 pub use prompt::{typed_text, without_private};
 pub use skipped::Skipped;

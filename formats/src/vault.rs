@@ -2,7 +2,7 @@
 //!
 //! [`write()`] gives one file per memory and the merge base; [`Importer`] takes files and gives a [`Plan`]: what to change
 //! so that the graph says what the files say. Nothing is changed here; the caller executes the plan. Paths are
-//! decoration: the front matter of a file decides which memory it is.
+//! decoration in an export, where the front matter of a file decides which memory it is.
 //!
 //! Three sides are compared field by field: what the file said when it was written (the base), what it says now, and
 //! what the graph says now. Only a field that changed in the file alone is written; one that changed on both sides is a
@@ -13,11 +13,13 @@ mod base;
 mod body;
 mod changes;
 mod fields;
+mod freeform;
 mod front_matter;
 mod import;
 mod leftovers;
 mod new_memory;
 mod note;
+mod parts;
 mod paths;
 mod plan;
 mod relations;
@@ -26,11 +28,18 @@ mod write;
 mod yaml;
 
 pub use archive::{ArchiveError, ArchiveLimits, Packer, belongs, is_zip_of_notes, read_json, read_zip, write_zip};
+pub use freeform::NoteOptions;
 pub use import::Importer;
+pub use parts::is_rule_file;
 pub use plan::{
     Change, Conflict, ConflictReason, EvidenceClaim, MemoryRef, Plan, StoreLink, StoreMemory, StubNote, UpdateMemory,
 };
 pub use write::{Vault, VaultOptions, write};
+
+/// Whether a path has the extension of a note.
+pub fn is_note(path: &str) -> bool {
+    archive::note_stem(path).is_some()
+}
 
 /// Where the merge base stands in a vault.
 pub const BASE_PATH: &str = ".waggle/vault.json";

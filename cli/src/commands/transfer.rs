@@ -1,25 +1,24 @@
 //! `waggle export` and `waggle import`: whole graphs as files, streamed.
 
 use std::fs::File;
-use std::io::{self, IsTerminal as _, Seek as _, Write};
+use std::io::{self, IsTerminal as _, Write};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
-use serde_json::{Value, json};
 use waggle_config::limits::UPLOAD_BYTES_MAX;
 
+mod import;
 mod logs;
 pub(super) mod progress;
 pub(crate) mod remote;
+mod report;
 mod source;
 mod vault;
 
-use super::{handoff, migrate};
-use crate::client::{Client, ClientArgs};
-use crate::failure::{self, Failure};
-use crate::output::{OutputArgs, cell, print};
-use progress::Progress;
-use source::Source;
+use crate::client::ClientArgs;
+use crate::output::print;
+pub(crate) use import::{Import, import};
+use report::lines;
 
 #[derive(clap::Args)]
 pub(crate) struct Export {
@@ -83,27 +82,6 @@ impl How {
         }
         query
     }
-}
-
-#[derive(clap::Args)]
-pub(crate) struct Import {
-    /// A file that `waggle export` or the original Waggle wrote; a Markdown note or vault (folder or ZIP); an export of mem0, ai-memory or
-    /// the MCP memory server; a log of Claude Code, Codex, Gemini CLI, Cursor or Pi, or a folder of them; or
-    /// conversations of ChatGPT, Claude.ai or a chat API. The format is detected.
-    file: PathBuf,
-    #[command(flatten)]
-    how: How,
-    /// Source tenant, required if the original Waggle's database has several. Data is always imported into the API key's
-    /// tenant.
-    #[arg(long, value_name = "ID")]
-    tenant_id: Option<String>,
-    /// The session of a conversation, instead of the file's own.
-    #[arg(long)]
-    session_id: Option<String>,
-    #[command(flatten)]
-    client: ClientArgs,
-    #[command(flatten)]
-    output: OutputArgs,
 }
 
 pub(crate) fn export(args: Export) -> Result<()> {
@@ -172,133 +150,12 @@ fn part_of(path: &Path) -> PathBuf {
     path.with_file_name(name)
 }
 
-const UNKNOWN_FORMAT: &str = "the format was not recognised; `waggle import --help` lists those that it reads";
-
-pub(crate) fn import(args: Import) -> Result<()> {
-    let (client, output) = (args.client.public()?, args.output);
-    let report = import_file(args, &client)?;
-    output.show(&report, || lines(&report))?;
-    logs::check_complete(&report)
-}
-
-fn import_file(args: Import, client: &Client) -> Result<Value> {
-    let usage = |what: &str| -> Result<Value> { Err(Failure::new(failure::USAGE, what).into()) };
-    let no_conversation = "--session-id is for conversations, and this file contains memories";
-    let progress = Progress::start();
-    if migrate::is_one(&args.file) {
-        if args.session_id.is_some() {
-            return usage(no_conversation);
-        }
-        progress.step("migrating", None);
-        return migrate::migrate(&args.file, args.tenant_id.as_deref(), args.how, client);
-    }
-    if args.tenant_id.is_some() {
-        return usage("--tenant-id applies only to Waggle's SQLite database, and this file is not one");
-    }
-    if let Some(folder) = logs::Folder::of(&args.file) {
-        if args.session_id.is_some() || args.how.strategy != "merge" || args.how.allow_dangling || args.how.undelete {
-            return usage("a folder of logs takes only --project and --dry-run");
-        }
-        return folder.import(client, args.how.project.as_deref(), args.how.dry_run, &progress);
-    }
-    match source::open(&args.file, &progress).with_context(|| format!("read {}", args.file.display()))? {
-        Source::Conversations(_) if args.how.strategy != "merge" || args.how.allow_dangling || args.how.undelete => {
-            usage("--strategy and --allow-dangling are for memories, and this file contains conversations")
-        }
-        Source::Conversations(text) => {
-            let overrides = handoff::Overrides {
-                project: args.how.project,
-                agent_id: None,
-                session_id: args.session_id,
-            };
-            handoff::import(client, text, &overrides, args.how.dry_run, &progress)
-        }
-        Source::Upload(upload) if args.session_id.is_some() => usage(if upload.is_unknown {
-            UNKNOWN_FORMAT
-        } else {
-            no_conversation
-        }),
-        Source::Upload(mut upload) => {
-            let mut query = args.how.query();
-            query.push(("format", upload.format.to_owned()));
-            upload.file.rewind().context("read the file to upload")?;
-            progress.step("importing", Some(&upload.file));
-            let uploaded = client.upload("/api/graph/import", &query, upload.file);
-            let mut report = uploaded.map_err(|error| match Failure::from_error(&error) {
-                refused if upload.is_unknown && refused.exit == failure::GENERAL => refused.next(UNKNOWN_FORMAT).into(),
-                _ => error,
-            })?;
-            if let (Some(original), Some(format)) = (upload.original, report.get_mut("format")) {
-                *format = json!(original.word());
-            }
-            upload.skipped.report(&mut report);
-            Ok(report)
-        }
-    }
-}
-
-fn lines(report: &Value) -> String {
-    let is_vault = report.get("format").and_then(Value::as_str) == Some("vault");
-    let mut text = String::new();
-    for (key, value) in report.as_object().into_iter().flatten() {
-        if !matches!(key.as_str(), "conflicts" | "renamed" | "losses" | "skipped") {
-            let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-            text.push_str(&format!("{key}: {value}\n"));
-        }
-    }
-    for skipped in report.get("skipped").and_then(Value::as_array).into_iter().flatten() {
-        text.push_str(&format!(
-            "skipped: {}: {}\n",
-            cell(&skipped["place"]),
-            cell(&skipped["reason"])
-        ));
-    }
-    for loss in report.get("losses").and_then(Value::as_array).into_iter().flatten() {
-        let words = ["record", "id", "reason", "field"].map(|name| loss[name].as_str().unwrap_or_default());
-        text.push_str(&format!("loss: {}\n", words.join(" ")));
-    }
-    let conflicts = report.get("conflicts").and_then(Value::as_array);
-    for conflict in conflicts.into_iter().flatten() {
-        let field = |name: &str| conflict.get(name).and_then(Value::as_str).unwrap_or_default();
-        text.push_str(&format!(
-            "conflict: {} {} {} {}\n",
-            field(if is_vault { "path" } else { "record" }),
-            field(if is_vault { "node_id" } else { "id" }),
-            field("reason"),
-            field(if is_vault { "field" } else { "fields" })
-        ));
-    }
-    text
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn a_report_is_shown_with_its_conflicts_last() {
-        let report = json!({
-            "format": "json", "nodes_created": 2, "dry_run": false,
-            "conflicts": [{"record": "node", "id": "x", "reason": "differs", "fields": "content"}],
-        });
-        let expected = "format: json\nnodes_created: 2\ndry_run: false\nconflict: node x differs content\n";
-        assert_eq!(lines(&report), expected);
-        let report = json!({
-            "format": "vault", "nodes_updated": 0,
-            "conflicts": [{"path": "a.md", "node_id": "x", "reason": "both_changed", "field": "content"}],
-        });
-        let expected = "format: vault\nnodes_updated: 0\nconflict: a.md x both_changed content\n";
-        assert_eq!(lines(&report), expected);
-    }
-
-    #[test]
     fn a_file_has_another_name_until_it_is_complete() {
         assert_eq!(part_of(Path::new("/a/b.json")), Path::new("/a/b.json.part"));
-    }
-
-    #[test]
-    fn a_report_names_what_was_truncated() {
-        let report = json!({"losses": [{"record": "node", "id": "x", "field": "content", "reason": "truncated"}]});
-        assert_eq!(lines(&report), "loss: node x truncated content\n");
     }
 }

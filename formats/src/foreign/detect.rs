@@ -12,7 +12,7 @@ use crate::scanner::Scanner;
 /// Records without a known shape after which a file counts as unknown.
 const PROBED_MAX: usize = 200;
 
-/// The formats of JSON files.
+/// The formats of text files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
     /// A hand-off transcript, which needs no conversion.
@@ -41,6 +41,12 @@ pub enum Format {
     Pi,
     /// One or more conversations of a Claude.ai export.
     ClaudeAi,
+    /// The chat history of aider.
+    Aider,
+    /// A conversation that SpecStory saved.
+    SpecStory,
+    /// A Letta agent file, which has both messages and memories.
+    Letta,
 }
 
 impl Format {
@@ -60,19 +66,26 @@ impl Format {
             Self::Cursor => "cursor",
             Self::Pi => "pi",
             Self::ClaudeAi => "claude_ai",
+            Self::Aider => "aider",
+            Self::SpecStory => "specstory",
+            Self::Letta => "letta",
         }
     }
 
     /// Whether it holds messages rather than memories.
     pub const fn is_conversation(self) -> bool {
-        self.is_client_log() || matches!(self, Self::Transcript | Self::Messages | Self::ChatGpt | Self::ClaudeAi)
+        self.is_client_log()
+            || matches!(
+                self,
+                Self::Transcript | Self::Messages | Self::ChatGpt | Self::ClaudeAi | Self::Letta
+            )
     }
 
     /// Whether a coding client wrote it, so that it belongs to one repository.
     pub const fn is_client_log(self) -> bool {
         matches!(
             self,
-            Self::ClaudeCode | Self::Codex | Self::Gemini | Self::Cursor | Self::Pi
+            Self::ClaudeCode | Self::Codex | Self::Gemini | Self::Cursor | Self::Pi | Self::Aider | Self::SpecStory
         )
     }
 }
@@ -87,6 +100,11 @@ pub struct Detected {
 
 /// The format of a UTF-8 file; `None` if it is unknown.
 pub fn detect<R: Read + Seek>(input: &mut R) -> Result<Option<Detected>, ReadError> {
+    input.rewind()?;
+    if let Some(format) = super::markdown_logs::detect(&mut *input)? {
+        let layout = Layout::Lines;
+        return Ok(Some(Detected { format, layout }));
+    }
     input.rewind()?;
     let first = Scanner::new(&mut *input).peek().ok().flatten();
     if first == Some(b'[') {
@@ -142,6 +160,9 @@ fn of_member(member: &str, value: &Value) -> Option<Format> {
     match member {
         "format" if value.as_str() == Some(crate::backup::FORMAT) => Some(Format::Backup),
         "nodes" | "transcripts" | "context_windows" if value["id"].is_string() => Some(Format::Backup),
+        "session" if is_codex_header(value) => Some(Format::Codex),
+        "agents" if value["block_ids"].is_array() => Some(Format::Letta),
+        "core_memory" | "blocks" if value["label"].is_string() && value["value"].is_string() => Some(Format::Letta),
         "projectHash" if value.is_string() => Some(Format::Gemini),
         "messages" if value["type"] == "user" && value.get("role").is_none() => Some(Format::Gemini),
         "chat_messages" if value["sender"].is_string() => Some(Format::ClaudeAi),
@@ -159,6 +180,7 @@ fn of_record(value: &Value) -> Option<Format> {
     match string(value, "type") {
         _ if has("role") && !has("content") && value["message"].is_object() => Some(Format::Cursor),
         _ if has("role") => Some(of_message(value)),
+        "" if is_codex_header(value) || value["record_type"] == "state" => Some(Format::Codex),
         _ if has("projectHash") && has("sessionId") => Some(Format::Gemini),
         _ if value["chat_messages"].is_array() => Some(Format::ClaudeAi),
         "session" if has("cwd") && has("id") => Some(Format::Pi),
@@ -172,6 +194,11 @@ fn of_record(value: &Value) -> Option<Format> {
         _ if value["memory"].is_string() => Some(Format::Mem0),
         _ => None,
     }
+}
+
+/// How the logs of Codex began until September 2025.
+pub(super) fn is_codex_header(value: &Value) -> bool {
+    value["id"].is_string() && value["timestamp"].is_string() && value.get("instructions").is_some()
 }
 
 fn is_mapping(value: &Value) -> bool {

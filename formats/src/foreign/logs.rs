@@ -8,6 +8,7 @@ use waggle_memory::handoff::content_of;
 use waggle_memory::kind::Role;
 use waggle_memory::statement::Fingerprint;
 
+use super::detect::is_codex_header;
 use super::messages::{Writer, bounded_id, role_of};
 use super::{list, string, typed_text};
 
@@ -141,18 +142,25 @@ fn claude_message(record: &Value, writer: &mut Writer<'_>) -> io::Result<()> {
 pub(super) struct Codex {
     /// Whether it was an event, and the fingerprints of its texts.
     unmatched: VecDeque<(bool, Vec<Fingerprint>)>,
+    /// Older logs have no other time.
+    started_at: Value,
 }
 
 impl Codex {
     pub(super) fn read(&mut self, record: &Value, writer: &mut Writer<'_>) -> io::Result<()> {
-        let payload = &record["payload"];
-        let outer = string(record, "type");
+        // In older logs, the header and the items stand alone.
+        let (outer, payload) = match record.get("payload") {
+            Some(payload) => (string(record, "type"), payload),
+            None if is_codex_header(record) => ("session_meta", record),
+            None => ("response_item", record),
+        };
         let (role, content) = match (outer, string(payload, "type")) {
             ("session_meta", _) => {
                 if writer.current.session_id.is_empty() {
                     writer.current.session_id = bounded_id(string(payload, "id").to_owned());
                 }
                 writer.note_directory(payload);
+                self.started_at = payload["timestamp"].clone();
                 return Ok(());
             }
             ("event_msg", "user_message") => (Role::User, &payload["message"]),
@@ -168,7 +176,15 @@ impl Codex {
             writer.skipped.leave_out("repeated_messages");
             return Ok(());
         }
-        writer.message(role, content, "", &record["timestamp"])
+        if role == Role::System && writer.current.directories.is_empty() {
+            let context = text_of(content);
+            let labels = [("<cwd>", "</cwd>"), ("Current working directory: ", "\n")];
+            let cwd = labels
+                .iter()
+                .find_map(|(start, end)| Some(context.split_once(start)?.1.split_once(end)?.0));
+            writer.note_directory(&serde_json::json!({"cwd": cwd}));
+        }
+        writer.message(role, content, "", record.get("timestamp").unwrap_or(&self.started_at))
     }
 
     fn is_copy(&mut self, is_event: bool, role: Role, content: &Value) -> bool {

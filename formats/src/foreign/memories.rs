@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::io::{self, Read, Seek, Write};
 
 use serde_json::{Map, Value, json};
+use sha2::{Digest as _, Sha256};
 use uuid::Uuid;
 use waggle_memory::kind::Relationship;
 
@@ -40,11 +41,24 @@ pub fn convert_memories<R: Read + Seek>(
     importer: &Importer,
     out: &mut dyn Write,
 ) -> Result<Skipped, ReadError> {
+    convert_memories_per_user(input, detected, importer, None, out)
+}
+
+/// With a `project`, a memory that has a `user_id` goes to that user's own project below it, and any other into it.
+pub fn convert_memories_per_user<R: Read + Seek>(
+    input: &mut R,
+    detected: Detected,
+    importer: &Importer,
+    project: Option<&str>,
+    out: &mut dyn Write,
+) -> Result<Skipped, ReadError> {
     write!(out, "{{\"schema_version\":{SCHEMA_VERSION_MAX},\"nodes\":[")?;
     let mut writer = Writer {
         out,
         importer,
         format: detected.format,
+        project,
+        agent: String::new(),
         nodes: HashSet::new(),
         links: BTreeMap::new(),
         mentioned: BTreeSet::new(),
@@ -73,6 +87,9 @@ struct Writer<'a> {
     out: &'a mut dyn Write,
     importer: &'a Importer,
     format: Format,
+    project: Option<&'a str>,
+    /// The name of a Letta file's first agent.
+    agent: String,
     nodes: HashSet<Uuid>,
     links: BTreeMap<(Uuid, Uuid, Relationship), Link>,
     /// Entities that relations name. Those that the file does not define become stubs.
@@ -88,6 +105,7 @@ impl Writer<'_> {
 
     fn record(&mut self, member: &str, value: &Value) -> io::Result<()> {
         match (member, string(value, "type")) {
+            _ if self.format == Format::Letta => return self.letta(member, value),
             ("entities", _) | ("", "entity") => return self.entity(value),
             ("relations", _) | ("", "relation") => self.relation(value),
             ("links", _) => {
@@ -105,6 +123,29 @@ impl Writer<'_> {
 
     fn id(&self, given: &str) -> Uuid {
         Uuid::try_parse(given).unwrap_or_else(|_| derived(&format!("{}/{given}", self.format.word())))
+    }
+
+    /// Each memory block becomes a note.
+    fn letta(&mut self, member: &str, value: &Value) -> io::Result<()> {
+        if member == "agents" && self.agent.is_empty() {
+            string(value, "name").clone_into(&mut self.agent);
+        }
+        let (label, text) = (string(value, "label"), string(value, "value").trim());
+        if !matches!(member, "blocks" | "core_memory") || text.is_empty() {
+            return Ok(());
+        }
+        let name = format!("{}/{label}/{}", self.agent, string(value, "created_at"));
+        // Several agents of one file may each have a block of this label.
+        let is_taken = self.nodes.contains(&self.id(&name));
+        let id = self.id(&if is_taken { format!("{name}/{text}") } else { name });
+        let node = json!({
+            "label": label_of(if label.trim().is_empty() { text } else { label }),
+            "content": text,
+            "node_type": "note",
+            "created_at": time(&value["created_at"]),
+            "updated_at": time(&value["updated_at"]),
+        });
+        self.node(id, node)
     }
 
     /// A record of mem0 or ai-memory.
@@ -134,6 +175,18 @@ impl Writer<'_> {
             .chain(list(value, "categories"))
             .map(id_of)
             .collect();
+        let user = id_of(&value["user_id"]);
+        let project = match self.project {
+            Some(project) if !user.is_empty() => user_project(project, &user),
+            other => other.unwrap_or(string(value, "namespace")).to_owned(),
+        };
+        // mem0 leaves out the subject: "Is allergic to peanuts".
+        let is_shared = self.project.is_none() && !user.is_empty() && !content.trim().is_empty();
+        let content = &if is_shared {
+            format!("{user}: {content}")
+        } else {
+            content.to_owned()
+        };
         let title = string(value, "title").trim();
         let label = if title.is_empty() {
             label_of(content)
@@ -144,14 +197,14 @@ impl Writer<'_> {
             "label": label,
             "content": content,
             "node_type": "fact",
-            "project": string(value, "namespace"),
+            "project": project,
             "tags": tags,
             "metadata": metadata,
             "created_at": time(&value["created_at"]),
             "updated_at": time(&value["updated_at"]),
         });
         if content.trim().is_empty() {
-            self.skip("the memory has no text");
+            self.skipped.mention(&self.place, "the memory has no text");
         } else if self.nodes.contains(&id) {
             self.skip("an earlier memory has the same id");
         } else {
@@ -170,7 +223,7 @@ impl Writer<'_> {
         let entity = self.entity_node(name, string(value, "entityType").trim())?;
         for observation in list(value, "observations") {
             let Some(text) = observation.as_str().map(str::trim).filter(|text| !text.is_empty()) else {
-                self.skip("an observation has no text");
+                self.skipped.mention(&self.place, "an observation has no text");
                 continue;
             };
             // An observation such as "Has one owner" cannot be found without its subject.
@@ -215,7 +268,7 @@ impl Writer<'_> {
         };
         let (from, to) = (first(&["from", "source"]), first(&["to", "target", "destination"]));
         if from.is_empty() || to.is_empty() {
-            self.skip("the relation lacks an end");
+            self.skipped.mention(&self.place, "the relation lacks an end");
             return;
         }
         let (source, target) = (self.entity_id(&from), self.entity_id(&to));
@@ -288,7 +341,7 @@ impl Writer<'_> {
         for ((source, target, relationship), link) in std::mem::take(&mut self.links) {
             if source == target || !self.nodes.contains(&source) || !self.nodes.contains(&target) {
                 self.skipped
-                    .add(&link.place, "the link does not join two memories of the file");
+                    .mention(&link.place, "the link does not join two memories of the file");
                 continue;
             }
             let mut metadata = json!({});
@@ -316,6 +369,18 @@ impl Writer<'_> {
 /// A numeric time as text. Anything else stays, so that validation names it if it is invalid.
 fn time(value: &Value) -> Value {
     time_of(value).map_or_else(|| value.clone(), |at| json!(at.to_string()))
+}
+
+/// The project of one end user, as the SDKs name it. Names of projects ignore case and allow few characters, so other IDs
+/// are hashed.
+fn user_project(project: &str, user: &str) -> String {
+    let is_legal = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || matches!(c, '-' | '_');
+    if user.len() <= 48 && user.chars().all(is_legal) {
+        return format!("{project}/users/{user}");
+    }
+    let digest = Sha256::digest(user.as_bytes());
+    let hex: Vec<String> = digest.iter().take(16).map(|byte| format!("{byte:02x}")).collect();
+    format!("{project}/users/h.{}", hex.concat())
 }
 
 fn label_of(content: &str) -> String {

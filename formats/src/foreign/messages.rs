@@ -10,7 +10,7 @@ use waggle_memory::statement::Fingerprint;
 use waggle_memory::time::Millis;
 
 use super::records::{Layout, walk};
-use super::{Detected, Format, Skipped, chatgpt, id_of, logs, sessions, string, time_of};
+use super::{Detected, Format, Skipped, chatgpt, id_of, letta, logs, markdown_logs, sessions, string, time_of};
 use crate::error::ReadError;
 use crate::waggle::fields::derived;
 
@@ -55,28 +55,37 @@ pub fn convert_conversations<R: Read + Seek>(
         place: String::new(),
         skipped: Skipped::default(),
     };
+    if matches!(detected.format, Format::Aider | Format::SpecStory) {
+        markdown_logs::read(input, detected.format, &mut writer)?;
+    } else {
+        read_records(input, detected, &mut writer)?;
+    }
+    writer.end_conversation();
+    writer.out.flush()?;
+    Ok((writer.finished, writer.skipped))
+}
+
+fn read_records<R: Read + Seek>(input: &mut R, detected: Detected, writer: &mut Writer<'_>) -> Result<(), ReadError> {
     let (mut claude_code, mut codex) = (logs::ClaudeCode::default(), logs::Codex::default());
     walk(input, detected.layout, &mut |record| {
         writer.place = record.place;
         match (record.value, detected.format) {
             (Err(why), _) => writer.skip(&why),
-            (Ok(value), Format::ClaudeCode) => claude_code.read(&value, &mut writer)?,
-            (Ok(value), Format::Codex) => codex.read(&value, &mut writer)?,
-            (Ok(value), Format::Gemini) => sessions::gemini(record.member, &value, &mut writer)?,
-            (Ok(value), Format::Cursor) => sessions::cursor(&value, &mut writer)?,
-            (Ok(value), Format::Pi) => sessions::pi(&value, &mut writer)?,
-            (Ok(value), Format::ClaudeAi) => sessions::claude_ai(&value, &mut writer)?,
-            (Ok(value), Format::ChatGpt) => chatgpt::read(&value, &mut writer)?,
+            (Ok(value), Format::ClaudeCode) => claude_code.read(&value, writer)?,
+            (Ok(value), Format::Codex) => codex.read(&value, writer)?,
+            (Ok(value), Format::Gemini) => sessions::gemini(record.member, &value, writer)?,
+            (Ok(value), Format::Cursor) => sessions::cursor(&value, writer)?,
+            (Ok(value), Format::Pi) => sessions::pi(&value, writer)?,
+            (Ok(value), Format::ClaudeAi) => sessions::claude_ai(&value, writer)?,
+            (Ok(value), Format::Letta) => letta::read(record.member, &value, writer)?,
+            (Ok(value), Format::ChatGpt) => chatgpt::read(&value, writer)?,
             (Ok(value), _) if detected.layout == Layout::Object && record.member != "messages" => {
                 writer.member(record.member, &value)?;
             }
             (Ok(value), _) => writer.api_message(&value)?,
         }
         Ok(true)
-    })?;
-    writer.end_conversation();
-    writer.out.flush()?;
-    Ok((writer.finished, writer.skipped))
+    })
 }
 
 pub(super) struct Writer<'a> {
@@ -162,7 +171,8 @@ impl Writer<'_> {
         }
         let at = time_of(time).filter(|at| *at <= self.now.plus(AHEAD_MAX));
         if at.is_none() && !time.is_null() {
-            self.skip("the timestamp is invalid or in the future; the message is stored without it");
+            let why = "the timestamp is invalid or in the future; the message is stored without it";
+            self.skipped.mention(&self.place, why);
         }
         let mut number = 0;
         for (role, mut text) in parts {

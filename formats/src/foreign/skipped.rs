@@ -15,12 +15,20 @@ const NAME_CHARS_MAX: usize = 200;
 pub struct Skipped {
     named: Vec<(String, String)>,
     count: u64,
+    /// Those of `count` whose text is not stored.
+    unstored: u64,
     left_out: BTreeMap<String, u64>,
 }
 
 impl Skipped {
-    /// Names a record or file that was not imported in full.
+    /// Names a record or file whose text was not imported.
     pub fn add(&mut self, place: &str, reason: &str) {
+        self.unstored += 1;
+        self.mention(place, reason);
+    }
+
+    /// Names something that was left out without a loss of text, such as an attachment.
+    pub fn mention(&mut self, place: &str, reason: &str) {
         self.count += 1;
         if self.named.len() < NAMED_MAX {
             self.named.push((short(place), reason.to_owned()));
@@ -39,7 +47,7 @@ impl Skipped {
         *self.left_out.entry(kind).or_default() += 1;
     }
 
-    /// Adds `skipped`, `skipped_count` and `left_out` to a report object, where there is something to report.
+    /// Adds `skipped`, `skipped_count`, `unstored_count` and `left_out` to a report object, where there is something to report.
     pub fn report(&self, report: &mut Value) {
         let Value::Object(report) = report else { return };
         if self.count > 0 {
@@ -53,6 +61,10 @@ impl Skipped {
             let count = report.get("skipped_count").and_then(Value::as_u64).unwrap_or(0) + self.count;
             report.insert("skipped".to_owned(), Value::Array(named));
             report.insert("skipped_count".to_owned(), json!(count));
+        }
+        if self.unstored > 0 {
+            let earlier = report.get("unstored_count").and_then(Value::as_u64).unwrap_or(0);
+            report.insert("unstored_count".to_owned(), json!(earlier + self.unstored));
         }
         if !self.left_out.is_empty() {
             report.insert("left_out".to_owned(), json!(self.left_out));

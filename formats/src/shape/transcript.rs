@@ -50,6 +50,7 @@ impl From<SessionShape> for Session {
             last_used_at: shape.last_used_at.0,
             turn_count: shape.turn_count,
             memory_count: shape.memory_count,
+            curated_turns: 0,
         }
     }
 }

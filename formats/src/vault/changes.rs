@@ -83,6 +83,7 @@ impl<'a> Comparison<'a> {
                 tags: None,
                 valid_from: None,
                 valid_to: None,
+                metadata: None,
             },
             conflicts: Vec::new(),
         };

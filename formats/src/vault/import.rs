@@ -8,7 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use waggle_memory::id::{MemoryId, TenantId};
 
 use super::base::{Base, BaseFile, hash_of};
+use super::body::Layout;
 use super::changes::{Comparison, bad_field};
+use super::freeform::{Changes, Imported, NoteOptions};
 use super::leftovers;
 use super::new_memory::store_of;
 use super::note::{BadField, Note};
@@ -27,6 +29,7 @@ pub struct Importer<'a> {
     tenant: &'a TenantId,
     graph: &'a Graph,
     redactor: Redactor,
+    options: NoteOptions,
     base: Option<Base>,
     by_hash: BTreeMap<String, MemoryId>,
     notes: Vec<Note>,
@@ -41,12 +44,19 @@ impl<'a> Importer<'a> {
             tenant,
             graph,
             redactor: Redactor::default(),
+            options: NoteOptions::default(),
             base: None,
             by_hash: BTreeMap::new(),
             notes: Vec::new(),
             held_bytes: 0,
             plan: Plan::default(),
         }
+    }
+
+    /// The same import with these options.
+    #[must_use]
+    pub fn with_options(self, options: NoteOptions) -> Self {
+        Self { options, ..self }
     }
 
     /// Takes the merge base. Before any other file.
@@ -117,25 +127,44 @@ impl<'a> Importer<'a> {
         let mut targets = Targets::new(self.graph, &self.redactor);
         let mut found = Found::default();
         let mut sorted = Vec::new();
+        let mut imported = Imported::of(self.graph);
         for note in &notes {
-            match self.sort(note, &mut found.seen) {
-                Sorted::Known(id) => sorted.push((note, MemoryRef::Known(id))),
-                Sorted::New(store) => {
-                    let mut store = *store;
-                    store.key = targets.add_new(store.id, &store.label, &store.scope.project);
-                    for name in note.text("title").into_iter().chain([note.file_name()]) {
-                        targets.add_other_name(name, store.key);
-                    }
-                    sorted.push((note, MemoryRef::New(store.key)));
-                    found.conflicts.extend(leftovers::of_new_memory(note, &store));
-                    found.stores.push(store);
+            let changes = match self.sort(note, &mut found.seen) {
+                Sorted::Known(id) => {
+                    sorted.push((note, MemoryRef::Known(id), false));
+                    continue;
                 }
-                Sorted::Refused(conflicts) => found.conflicts.extend(conflicts),
+                Sorted::New(store) if note.layout == Layout::Freeform => imported.compare(note, *store, &self.options),
+                Sorted::New(store) => Changes {
+                    stores: vec![*store],
+                    ..Changes::default()
+                },
+                Sorted::Refused(conflicts) => {
+                    found.conflicts.extend(conflicts);
+                    continue;
+                }
+            };
+            let is_edited = !changes.stores.is_empty() || !changes.updates.is_empty();
+            let mut first = changes.known.map(MemoryRef::Known);
+            for mut store in changes.stores {
+                store.key = targets.add_new(store.id, &store.label, &store.scope.project);
+                first = first.or(Some(MemoryRef::New(store.key)));
+                found.conflicts.extend(leftovers::of_new_memory(note, &store));
+                found.stores.push(store);
+            }
+            let updates = changes.updates.into_iter();
+            found
+                .updates
+                .extend(updates.map(|update| Change::UpdateMemory(Box::new(update))));
+            if let Some(first) = first {
+                for name in note.text("title").into_iter().chain([note.file_name(), note.label()]) {
+                    targets.add_other_name(name, first);
+                }
+                sorted.push((note, first, is_edited));
             }
         }
-        for (note, memory) in sorted {
-            let touched = self.compare(note, memory, &mut targets, &mut found);
-            if !touched && matches!(memory, MemoryRef::Known(_)) {
+        for (note, memory, is_edited) in sorted {
+            if !self.compare(note, memory, &mut targets, &mut found) && !is_edited {
                 self.plan.unchanged += 1;
             }
         }
@@ -150,6 +179,7 @@ impl<'a> Importer<'a> {
             .extend(leftovers::of_note(note, note.id().ok().flatten()));
         let base = self.base_of(memory);
         if let MemoryRef::Known(id) = memory
+            && note.layout != Layout::Freeform
             && let Some(record) = self.graph.record(id)
         {
             let version = base.map(|base| base.version);
@@ -159,7 +189,7 @@ impl<'a> Importer<'a> {
         }
         let project = match memory {
             MemoryRef::Known(id) => self.graph.memory(id).map(|m| m.scope.project.as_str()),
-            MemoryRef::New(_) => note.text("project"),
+            MemoryRef::New(_) => self.options.project.as_deref().or(note.text("project")),
         };
         let project = project.unwrap_or_default();
         let source = Source { memory, project, base };
@@ -229,7 +259,10 @@ impl<'a> Importer<'a> {
 
     fn new_memory(&self, note: &Note, id: Option<MemoryId>) -> Sorted {
         match store_of(note, id) {
-            Ok(store) => Sorted::New(Box::new(store)),
+            Ok(mut store) => {
+                store.scope.project = self.options.project.clone().unwrap_or(store.scope.project);
+                Sorted::New(Box::new(store))
+            }
             Err((bad, reason)) => {
                 let mut conflict = bad_field(bad, note, id);
                 conflict.reason = reason.unwrap_or(conflict.reason);

@@ -40,7 +40,10 @@ pub(super) fn store_of(note: &Note, id: Option<MemoryId>) -> Result<StoreMemory,
         content.push_str("\n\n");
         content.push_str(&properties);
     }
-    check_content(&content).map_err(bad("content", &content))?;
+    // A note without an id is divided if it is too long.
+    if note.layout != Layout::Freeform || content.contains('\0') {
+        check_content(&content).map_err(bad("content", &content))?;
+    }
     let tags = match note.tags() {
         Said::Value(tags) => tags,
         _ => Vec::new(),
@@ -84,6 +87,7 @@ pub(super) fn store_of(note: &Note, id: Option<MemoryId>) -> Result<StoreMemory,
         key: 0,
         path: note.path.clone(),
         id,
+        stable_id: None,
         scope: Scope {
             project: scope_field("project")?,
             agent_id: scope_field("agent_id")?,

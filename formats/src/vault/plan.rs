@@ -69,6 +69,8 @@ pub struct StoreMemory {
     pub path: String,
     /// The id that the file states; it is kept. None: a new one.
     pub id: Option<MemoryId>,
+    /// For a note without an id: one derived from its path, by which its deletion is recognised.
+    pub stable_id: Option<MemoryId>,
     /// Where.
     pub scope: Scope,
     /// Never blank, within its limit.
@@ -144,6 +146,8 @@ pub struct UpdateMemory {
     pub valid_from: Option<Millis>,
     /// The new end.
     pub valid_to: Option<Millis>,
+    /// The new metadata.
+    pub metadata: Option<String>,
 }
 
 /// A relation that is in a file and not in the graph, or has another weight there.

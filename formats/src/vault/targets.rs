@@ -16,7 +16,7 @@ pub(super) struct Targets<'a> {
     new_ids: BTreeMap<MemoryId, usize>,
     /// By label, then project.
     by_label: BTreeMap<String, BTreeMap<String, BTreeSet<MemoryRef>>>,
-    /// New memories by file name and title, which is how Obsidian and Basic Memory link notes.
+    /// Memories by file name and title, which is how Obsidian and Basic Memory link notes.
     by_other_name: BTreeMap<String, BTreeSet<MemoryRef>>,
     pub(super) stubs: Vec<StubNote>,
     next_key: usize,
@@ -52,10 +52,10 @@ impl<'a> Targets<'a> {
         key
     }
 
-    /// Gives a new memory a name that counts where no label matches.
-    pub(super) fn add_other_name(&mut self, name: &str, key: usize) {
+    /// Gives a memory a name that counts where no label matches.
+    pub(super) fn add_other_name(&mut self, name: &str, memory: MemoryRef) {
         let named = self.by_other_name.entry(link_key(name)).or_default();
-        named.insert(MemoryRef::New(key));
+        named.insert(memory);
     }
 
     fn name(&mut self, label: &str, project: &str, memory: MemoryRef) {

@@ -195,6 +195,7 @@ pub(crate) fn from_window(
         last_used_at: time(&line, "updated_at")?.unwrap_or(first).max(first),
         turn_count: 0,
         memory_count: 0,
+        curated_turns: 0,
     }))
 }
 

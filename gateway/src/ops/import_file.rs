@@ -1,4 +1,5 @@
 use tokio::time::Instant;
+use waggle_formats::vault::NoteOptions;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::import_backup::{BackupImported, ImportOptions, Strategy};
@@ -13,6 +14,8 @@ pub(super) struct ImportFile {
     /// A vault sent as JSON needs `vault`
     #[schemars(extend("default" = "auto"))]
     format: FileKind,
+    /// The name of a vault's folder, which tells its notes from others with the same path
+    folder: OptionalText<SCOPE_PART_BYTES_MAX>,
     #[serde(flatten)]
     options: ImportOptions,
 }
@@ -65,17 +68,27 @@ impl Operation for ImportFile {
         }
         let for_backups = [
             ("strategy", options.strategy != Strategy::Merge),
-            ("project", options.project.is_some()),
             ("allow_dangling", options.allow_dangling),
             ("undelete", options.undelete),
         ];
         if let Some((field, _)) = for_backups.into_iter().find(|(_, given)| *given) {
-            let what = format!(
-                "'{field}' is for backups; a vault is compared field by field, and its files name their projects"
-            );
+            let what = format!("'{field}' is for backups; a vault is compared field by field");
             return Err(Fault::validation(field, what));
         }
-        let done = Box::pin(vault_import::run(cx.app, cx.caller, &call, source, options.dry_run)).await?;
+        let notes = NoteOptions {
+            project: options.project.map(|project| project.0),
+            folder: self.folder.0,
+            now: cx.now,
+        };
+        let done = Box::pin(vault_import::run(
+            cx.app,
+            cx.caller,
+            &call,
+            source,
+            notes,
+            options.dry_run,
+        ))
+        .await?;
         Ok(FileImported::Vault {
             format: "vault",
             report: done.report(options.dry_run),

@@ -35,7 +35,15 @@ impl Operation for ImportVault {
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
         let source = self.file.open(cx).await?;
         let _permit = cx.app.transfer.enter(cx.caller)?;
-        let done = Box::pin(vault_import::run(cx.app, cx.caller, &cx.call, source, self.dry_run)).await?;
+        let done = Box::pin(vault_import::run(
+            cx.app,
+            cx.caller,
+            &cx.call,
+            source,
+            Default::default(),
+            self.dry_run,
+        ))
+        .await?;
         self.file.release(cx, self.dry_run);
         Ok(done.report(self.dry_run).into())
     }

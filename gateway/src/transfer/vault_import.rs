@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use waggle_formats::vault::{
-    ArchiveLimits, Change, Importer, MemoryRef, Plan, StoreLink, StoreMemory, UpdateMemory, is_zip_of_notes, read_json,
-    read_zip,
+    ArchiveLimits, Change, Importer, MemoryRef, NoteOptions, Plan, StoreLink, StoreMemory, UpdateMemory,
+    is_zip_of_notes, read_json, read_zip,
 };
 use waggle_memory::id::{MemoryId, Principal, TenantId};
 use waggle_memory::kind::Kind;
@@ -38,9 +38,10 @@ pub(crate) async fn run(
     caller: &Caller,
     call: &Call,
     source: Source,
+    options: NoteOptions,
     dry_run: bool,
 ) -> Result<VaultImported, Fault> {
-    let (plan, projects) = plan(app, caller, call, source).await?;
+    let (plan, projects) = plan(app, caller, call, source, options).await?;
     Box::pin(refuse_if_held(app, caller, call, projects)).await?;
     let mut done = VaultImported {
         nodes_unchanged: plan.unchanged,
@@ -67,7 +68,13 @@ pub(crate) async fn run(
 }
 
 /// Also returns the projects that the plan writes to.
-async fn plan(app: &Arc<App>, caller: &Caller, call: &Call, source: Source) -> Result<(Plan, BTreeSet<String>), Fault> {
+async fn plan(
+    app: &Arc<App>,
+    caller: &Caller,
+    call: &Call,
+    source: Source,
+    options: NoteOptions,
+) -> Result<(Plan, BTreeSet<String>), Fault> {
     let everything = Description {
         format: Format::Vault,
         project: String::new(),
@@ -80,10 +87,10 @@ async fn plan(app: &Arc<App>, caller: &Caller, call: &Call, source: Source) -> R
         name: String::new(),
     };
     let mut incoming = open(app, caller, call, &everything, call.deadline).await?;
-    let tenant: TenantId = caller.tenant.clone();
+    let (tenant, now): (TenantId, _) = (caller.tenant.clone(), app.clock.wall());
     blocking(move || {
         let graph = collect(&mut incoming, &[])?;
-        let mut importer = Importer::new(&tenant, &graph);
+        let mut importer = Importer::new(&tenant, &graph).with_options(NoteOptions { now, ..options });
         let limits = ArchiveLimits::UPLOAD;
         let read = if source.beginning(2)? == b"PK" {
             read_zip(source.open()?, &limits, &mut importer)
@@ -127,9 +134,19 @@ impl Steps<'_> {
         self.step = xxhash_rust::xxh3::xxh3_64(format!("{} {change:?}", self.call.request_id).as_bytes());
         match change {
             Change::StoreMemory(store) => {
-                let (id, created) = match store.id {
-                    Some(id) => (id, self.store_as(id, store).await?),
+                let stored = match store.id {
+                    Some(id) => Some((id, self.store_as(id, store).await?)),
                     None => self.store(store).await?,
+                };
+                let Some((id, created)) = stored else {
+                    self.done.conflicts.push(VaultConflict {
+                        path: store.path.clone(),
+                        field: "content".to_owned(),
+                        reason: "erased",
+                        hint: "was deleted and stays deleted; store_node can store it again".to_owned(),
+                        ..VaultConflict::default()
+                    });
+                    return Ok(());
                 };
                 self.made.insert(store.key, id);
                 if created {
@@ -149,9 +166,10 @@ impl Steps<'_> {
                     kind: u32::from(Kind::Note.number()),
                     ..StoreMemoryRequest::default()
                 };
-                let (id, created) = self.store_memory(request).await?;
-                self.made.insert(stub.key, id);
-                self.done.stub_nodes_created += usize::from(created);
+                if let Some((id, created)) = self.store_memory(request).await? {
+                    self.made.insert(stub.key, id);
+                    self.done.stub_nodes_created += usize::from(created);
+                }
             }
             Change::UpdateMemory(update) => self.update(update).await?,
             Change::DeleteLink { id, .. } => {
@@ -174,7 +192,7 @@ impl Steps<'_> {
         }
     }
 
-    async fn store(&mut self, store: &StoreMemory) -> Result<(MemoryId, bool), Fault> {
+    async fn store(&mut self, store: &StoreMemory) -> Result<Option<(MemoryId, bool)>, Fault> {
         let request = StoreMemoryRequest {
             scope: Some(wire::scope(&store.scope)),
             label: store.label.clone(),
@@ -184,18 +202,21 @@ impl Steps<'_> {
             source_prompt: store.source_prompt.clone(),
             valid_from: store.valid_from.map(|at| at.0),
             valid_to: store.valid_to.map(|at| at.0),
+            metadata: store.stable_id.map(|_| store.metadata.clone()).unwrap_or_default(),
+            stable_id: store.stable_id.map(|id| id.bytes().to_vec()).unwrap_or_default(),
             ..StoreMemoryRequest::default()
         };
         self.store_memory(request).await
     }
 
-    async fn store_memory(&mut self, request: StoreMemoryRequest) -> Result<(MemoryId, bool), Fault> {
+    /// `None` for a note that was deleted here.
+    async fn store_memory(&mut self, request: StoreMemoryRequest) -> Result<Option<(MemoryId, bool)>, Fault> {
         let call = self.next_call();
         let reply = self.app.cluster.call(self.caller, &call, request).await?;
-        let stored = reply.stored.unwrap_or_default();
+        let Some(stored) = reply.stored else { return Ok(None) };
         let id = stored.memory.map(|memory| memory.id).unwrap_or_default();
         let id = wire::memory_id("id", &id).map_err(|_| Fault::internal())?;
-        Ok((id, stored.created))
+        Ok(Some((id, stored.created)))
     }
 
     /// A memory that keeps the id that its file states. Who imports answers for it.
@@ -217,6 +238,7 @@ impl Steps<'_> {
             tags: update.tags.clone().map(|tags| TagList { tags }),
             valid_from: update.valid_from.map(|at| at.0),
             valid_to: update.valid_to.map(|at| at.0),
+            metadata: update.metadata.clone(),
             ..UpdateMemoryRequest::default()
         };
         let updated = self.app.cluster.call(self.caller, &call, request).await;

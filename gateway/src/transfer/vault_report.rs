@@ -1,6 +1,6 @@
 //! What an import of a vault did, and why it ended before its end.
 
-use waggle_formats::vault::{Conflict, ConflictReason};
+use waggle_formats::vault::{Conflict, ConflictReason, is_note};
 
 use super::import::{is_late, too_long};
 use crate::fault::Fault;
@@ -20,6 +20,8 @@ output! {
         conflicts: Vec<VaultConflict>,
         conflict_count: usize,
         dry_run: bool,
+        /// Notes, and parts of notes, that could not be stored. Attachments do not count.
+        unstored_count?: usize,
         skipped_count?: usize,
         skipped?: Vec<SkippedFile>,
     }
@@ -52,6 +54,11 @@ impl VaultImported {
     }
 
     pub(super) fn conflict(&mut self, conflict: &Conflict) {
+        self.unstored_count += usize::from(match &conflict.reason {
+            ConflictReason::Skipped(_) => is_note(&conflict.path),
+            ConflictReason::Invalid(_) | ConflictReason::UnknownWord => !conflict.field.starts_with("relations"),
+            _ => false,
+        });
         if let ConflictReason::Skipped(why) = &conflict.reason {
             self.skipped_count += 1;
             let file = SkippedFile {

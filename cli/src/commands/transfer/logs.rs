@@ -7,13 +7,14 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::{Value, json};
-use waggle_formats::foreign::{self, Skipped};
+use waggle_formats::foreign::{self, Format, Skipped};
 use waggle_memory::encoding::{LineEndings, decode};
 
 use super::progress::Progress;
 use super::source::{self, Source};
 use crate::client::Client;
 use crate::commands::handoff::{self, Overrides};
+use crate::connect::places::Places;
 use crate::failure::{self, Failure};
 
 const DEPTH_MAX: usize = 32;
@@ -44,6 +45,33 @@ impl Folder {
         (!folder.logs.is_empty() && folder.logs.len() >= folder.notes.len()).then_some(folder)
     }
 
+    /// The logs that the installed clients keep for this user.
+    pub(super) fn of_clients() -> Result<Self> {
+        let places = Places::here().context("find the home directory")?;
+        let roots = [
+            places.or_home("CLAUDE_CONFIG_DIR", ".claude").join("projects"),
+            places.or_home("CODEX_HOME", ".codex").join("sessions"),
+            places.or_home("CODEX_HOME", ".codex").join("archived_sessions"),
+            places.or_home("GEMINI_CLI_HOME", "").join(".gemini/tmp"),
+            places.home(".cursor/projects"),
+            places.or_home("PI_CODING_AGENT_DIR", ".pi/agent").join("sessions"),
+        ];
+        let mut folder = Self::default();
+        for root in roots.iter().filter(|root| root.is_dir()) {
+            folder
+                .collect(root, 0)
+                .with_context(|| format!("read {}", root.display()))?;
+        }
+        if folder.logs.is_empty() {
+            let searched: Vec<String> = roots.iter().map(|root| places.short(root)).collect();
+            let what = format!("no logs were found in {}", searched.join(", "));
+            return Err(Failure::new(failure::NOT_FOUND, what).into());
+        }
+        folder.logs.sort();
+        folder.notes.clear();
+        Ok(folder)
+    }
+
     /// Links are not followed.
     fn collect(&mut self, dir: &Path, depth: usize) -> Result<()> {
         ensure!(
@@ -55,13 +83,31 @@ impl Folder {
             let (kind, path) = (entry.file_type()?, entry.path());
             let extension = path.extension().unwrap_or_default().to_ascii_lowercase();
             match extension.to_str().filter(|_| kind.is_file()) {
+                Some("jsonl" | "json" | "md") if is_log(&path) => self.logs.push(path),
                 Some("md" | "markdown") => self.notes.push(path),
-                Some("jsonl" | "json") if is_log(&path) => self.logs.push(path),
                 None if kind.is_dir() => self.collect(&path, depth + 1)?,
                 _ => {}
             }
         }
         Ok(())
+    }
+
+    /// The numbers of logs and messages by project, without a request.
+    pub(super) fn preview(&self, project: Option<&str>, progress: &Progress) -> BTreeMap<String, (usize, usize)> {
+        let mut found = BTreeMap::<String, (usize, usize)>::new();
+        for (index, log) in self.logs.iter().enumerate() {
+            progress.step(&format!("reading log {} of {}", index + 1, self.logs.len()), None);
+            let (name, messages) =
+                match open(log, project).and_then(|(text, overrides)| handoff::count(text, &overrides)) {
+                    Ok((_, 0)) => continue,
+                    Ok((name, messages)) if name.is_empty() => ("(all projects)".to_owned(), messages),
+                    Ok(counted) => counted,
+                    Err(_) => ("(unreadable, or without a directory)".to_owned(), 0),
+                };
+            let sums = found.entry(name).or_default();
+            *sums = (sums.0 + 1, sums.1 + messages);
+        }
+        found
     }
 
     /// A log that fails does not stop the others, unless they would fail too.
@@ -76,7 +122,8 @@ impl Folder {
         let (mut skipped, mut failed, mut projects) = (Skipped::default(), 0, BTreeMap::<String, u64>::new());
         let count = |report: &Value, name: &str| report[name].as_u64().unwrap_or(0);
         for (index, log) in self.logs.iter().enumerate() {
-            progress.step(&format!("importing log {} of {}", index + 1, self.logs.len()), None);
+            let verb = if dry_run { "reading" } else { "importing" };
+            progress.step(&format!("{verb} log {} of {}", index + 1, self.logs.len()), None);
             let place = log.display().to_string();
             match import_one(client, log, project, dry_run) {
                 Ok(one) => {
@@ -89,10 +136,10 @@ impl Folder {
                     {
                         *projects.entry(name.to_owned()).or_default() += count(&one, "input_message_count");
                     }
-                    if count(&one, "skipped_count") > 0 {
+                    if count(&one, "unstored_count") > 0 {
                         skipped.add(
                             &place,
-                            &format!("{} records are unreadable", count(&one, "skipped_count")),
+                            &format!("{} records are unreadable", count(&one, "unstored_count")),
                         );
                     }
                 }
@@ -106,7 +153,7 @@ impl Folder {
             }
         }
         for note in &self.notes {
-            skipped.add(&note.display().to_string(), "is a note; import it separately");
+            skipped.mention(&note.display().to_string(), "is a note; import it separately");
         }
         (report["messages_by_project"], report["failed_file_count"]) = (json!(projects), json!(failed));
         skipped.report(&mut report);
@@ -114,19 +161,31 @@ impl Folder {
     }
 }
 
-pub(super) fn check_complete(report: &Value) -> Result<()> {
-    match report["failed_file_count"].as_u64() {
-        None | Some(0) => Ok(()),
-        Some(count) => {
-            let failure = Failure::new(failure::PARTIAL, format!("{count} logs were not imported"));
-            Err(failure
-                .next("fix the causes under `skipped`, and run this again")
-                .into())
+/// Where the client was working, as far as the place of its log tells: aider and SpecStory write into the repository, and Gemini
+/// CLI names the directory in a file above its logs.
+pub(super) fn directory_of(log: &Path, text: &File) -> Result<Option<PathBuf>> {
+    let log = std::path::absolute(log)?;
+    let mut folders = log.ancestors().skip(1);
+    Ok(match foreign::detect(&mut &*text)?.map(|detected| detected.format) {
+        Some(Format::Aider | Format::SpecStory) => repository_of(&log),
+        Some(Format::Gemini) => {
+            let named = folders
+                .nth(1)
+                .and_then(|dir| fs::read_to_string(dir.join(".project_root")).ok());
+            named.map(|path| PathBuf::from(path.trim()))
         }
-    }
+        _ => None,
+    })
 }
 
-fn is_log(path: &Path) -> bool {
+/// The folder of a file, if that is in a repository.
+pub(super) fn repository_of(file: &Path) -> Option<PathBuf> {
+    let folder = std::path::absolute(file).ok()?.parent()?.to_owned();
+    let is_root = |dir: &Path| dir.join(".git").exists() || dir.join(".waggle.toml").is_file();
+    folder.ancestors().any(is_root).then(|| folder.clone())
+}
+
+pub(super) fn is_log(path: &Path) -> bool {
     let probe = |bytes_max: u64| -> Result<bool> {
         let mut bytes = Vec::new();
         File::open(path)?.take(bytes_max).read_to_end(&mut bytes)?;
@@ -141,19 +200,24 @@ fn is_log(path: &Path) -> bool {
 }
 
 fn import_one(client: &Client, log: &Path, project: Option<&str>, dry_run: bool) -> Result<Value> {
-    let quiet = Progress::default();
-    let Source::Conversations(text) = source::open(log, &quiet).context("read it")? else {
+    let (text, overrides) = open(log, project)?;
+    handoff::import(client, text, &overrides, dry_run, &Progress::default())
+}
+
+fn open(log: &Path, project: Option<&str>) -> Result<(File, Overrides)> {
+    let Source::Conversations(text) = source::open(log, None, &Progress::default()).context("read it")? else {
         bail!("it holds no conversation");
     };
     // Cursor names a conversation only by its file.
-    let is_unnamed = foreign::detect(&mut &text)?.is_some_and(|detected| detected.format == foreign::Format::Cursor);
+    let is_unnamed = foreign::detect(&mut &text)?.is_some_and(|detected| detected.format == Format::Cursor);
     let overrides = Overrides {
         project: project.map(str::to_owned),
         agent_id: None,
+        directory: directory_of(log, &text)?,
         session_id: log
             .file_stem()
             .filter(|_| is_unnamed)
             .map(|stem| stem.to_string_lossy().into_owned()),
     };
-    handoff::import(client, text, &overrides, dry_run, &quiet)
+    Ok((text, overrides))
 }

@@ -1,7 +1,7 @@
 //! Finds out what `waggle import` was given and converts it to something that the gateway accepts.
 
 use std::fs::File;
-use std::io::{self, BufWriter, Read as _, Seek as _};
+use std::io::{self, BufWriter, Read as _, Seek as _, Write as _};
 use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
@@ -23,6 +23,8 @@ const NOTE_EXTENSIONS: [&str; 2] = ["md", "markdown"];
 pub(super) enum Source {
     /// UTF-8 text for the hand-off.
     Conversations(File),
+    /// A Letta file: its messages, and its memory blocks.
+    Both(File, Upload),
     /// A file for the import route.
     Upload(Upload),
 }
@@ -50,7 +52,8 @@ impl Upload {
     }
 }
 
-pub(super) fn open(path: &Path, progress: &Progress) -> Result<Source> {
+/// `per_user` is the project below which each user of a mem0 export gets one.
+pub(super) fn open(path: &Path, per_user: Option<&str>, progress: &Progress) -> Result<Source> {
     let extension = path.extension().unwrap_or_default();
     let is_note = NOTE_EXTENSIONS
         .iter()
@@ -62,7 +65,7 @@ pub(super) fn open(path: &Path, progress: &Progress) -> Result<Source> {
             ..Upload::of(file, "vault")
         }));
     }
-    if is_note {
+    if is_note && !(path.is_file() && super::logs::is_log(path)) {
         return Ok(Source::Upload(Upload::of(vault::pack_note(path)?, "vault")));
     }
     let mut file = seekable(path)?;
@@ -76,27 +79,51 @@ pub(super) fn open(path: &Path, progress: &Progress) -> Result<Source> {
 
     let mut decoded = temporary()?;
     text::copy(&file, &decoded)?;
+    decoded = unquoted(decoded)?;
     progress.step("converting", Some(&decoded));
     Ok(match foreign::detect(&mut decoded)? {
-        Some(detected) if detected.format.is_conversation() => Source::Conversations(decoded),
+        Some(detected) if detected.format.is_conversation() && detected.format != Format::Letta => {
+            Source::Conversations(decoded)
+        }
         Some(detected) if detected.format != Format::Backup => {
             let importer = Importer {
                 author: Principal("file".to_owned()),
                 at: System::new().wall(),
             };
             let backup = temporary()?;
-            let skipped = foreign::convert_memories(&mut decoded, detected, &importer, &mut BufWriter::new(&backup))?;
-            Source::Upload(Upload {
+            let out = &mut BufWriter::new(backup.try_clone()?);
+            let skipped = foreign::convert_memories_per_user(&mut decoded, detected, &importer, per_user, out)?;
+            let upload = Upload {
                 original: Some(detected.format),
                 skipped,
                 ..Upload::of(backup, "backup")
-            })
+            };
+            match detected.format {
+                Format::Letta => Source::Both(decoded, upload),
+                _ => Source::Upload(upload),
+            }
         }
         detected => Source::Upload(Upload {
             is_unknown: detected.is_none(),
             ..Upload::of(decoded, "auto")
         }),
     })
+}
+
+/// Letta's web application saves an agent as one JSON string.
+fn unquoted(mut text: File) -> Result<File> {
+    let mut start = [0; 2];
+    text.rewind()?;
+    if text.read_exact(&mut start).is_err() || start != *b"\"{" {
+        return Ok(text);
+    }
+    text.rewind()?;
+    let Ok(inner) = serde_json::from_reader::<_, String>(io::BufReader::new(&text)) else {
+        return Ok(text);
+    };
+    let mut file = temporary()?;
+    file.write_all(inner.as_bytes())?;
+    Ok(file)
 }
 
 /// An encrypted container is decrypted, and an export of ChatGPT or Claude.ai unpacked. The gateway reads any other archive itself.

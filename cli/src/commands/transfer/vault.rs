@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use waggle_formats::foreign::Skipped;
-use waggle_formats::vault::{ArchiveError, ArchiveLimits, BASE_PATH, FILE_BYTES_MAX, Packer, belongs};
+use waggle_formats::vault::{ArchiveError, ArchiveLimits, BASE_PATH, FILE_BYTES_MAX, Packer, belongs, is_note};
 use waggle_memory::encoding::{LineEndings, decode};
 
 use super::progress::Progress;
@@ -79,7 +79,11 @@ impl Found {
         for entry in &entries {
             let path = format!("{prefix}{}", entry.file_name().to_string_lossy());
             if let Err(error) = self.entry(entry, &path, depth) {
-                self.skipped.add(&path, &error.to_string());
+                if is_note(&path) || entry.file_type()?.is_dir() {
+                    self.skipped.add(&path, &error.to_string());
+                } else {
+                    self.skipped.mention(&path, &error.to_string());
+                }
             }
             let files_max = ArchiveLimits::UPLOAD.files_max;
             ensure!(

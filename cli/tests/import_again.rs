@@ -1,0 +1,132 @@
+//! `waggle import` of notes and records that have changed since the last import.
+
+#![cfg(unix)]
+
+use std::fs;
+use std::path::Path;
+
+use serde_json::{Value, json};
+
+use crate::dev::{Dev, run_with};
+use crate::import::succeed;
+
+pub(crate) fn write(home: &Path, path: &str, text: impl AsRef<[u8]>) {
+    fs::create_dir_all(home.join(path).parent().expect("a parent")).expect("a folder");
+    fs::write(home.join(path), text).expect("write");
+}
+
+fn nodes(home: &Path, project: &str) -> Vec<Value> {
+    let listed = succeed(home, &["memory", "list", "--project", project, "--json"]);
+    listed["nodes"].as_array().expect("nodes").clone()
+}
+
+fn contents(home: &Path, project: &str) -> Vec<String> {
+    let text = |node: &Value| node["content"].as_str().expect("a content").to_owned();
+    let mut all: Vec<String> = nodes(home, project).iter().map(text).collect();
+    all.sort();
+    all
+}
+
+#[test]
+fn an_edit_replaces_a_note_and_a_deletion_lasts() {
+    let home = tempfile::tempdir().expect("a folder");
+    let (home, _server) = (home.path(), Dev::start(home.path()));
+    let import = |folder: &str| succeed(home, &["import", folder, "--project", "p", "--json"]);
+    for days in [30, 90, 30] {
+        write(home, "ops/Backups.md", format!("Keep copies for {days} days."));
+        import("ops");
+        assert_eq!(contents(home, "p"), [format!("Keep copies for {days} days.")]);
+    }
+    let id = nodes(home, "p")[0]["id"].as_str().expect("an ID").to_owned();
+    succeed(home, &["memory", "edit", &id, "Keep copies for a year.", "--json"]);
+    assert_eq!(import("ops")["nodes_unchanged"], 1);
+    write(home, "home/Backups.md", "Photos go to the attic disk.");
+    import("home");
+    assert_eq!(
+        contents(home, "p"),
+        ["Keep copies for a year.", "Photos go to the attic disk."]
+    );
+
+    succeed(home, &["memory", "delete", &id, "--json"]);
+    write(home, "ops/Backups.md", "Keep copies for 45 days.");
+    assert_eq!(import("ops")["conflicts"][0]["reason"], "erased");
+    assert_eq!(contents(home, "p"), ["Photos go to the attic disk."]);
+}
+
+#[test]
+fn rules_follow_their_file_into_its_repository() {
+    let home = tempfile::tempdir().expect("a folder");
+    let (home, _server) = (home.path(), Dev::start(home.path()));
+    write(home, "shop/.waggle.toml", "project = 'store'");
+    for rules in [
+        ["Pin versions", "Squash commits"],
+        ["Pin versions", "Sign commits"],
+        ["Pin versions", "Squash commits"],
+    ] {
+        write(
+            home,
+            "shop/CLAUDE.md",
+            format!("# Rules\r\n\r\n* {}\r\n* {}\r\n", rules[0], rules[1]),
+        );
+        succeed(home, &["import", "shop/CLAUDE.md", "--json"]);
+        assert_eq!(contents(home, "store"), rules);
+    }
+}
+
+#[test]
+fn a_long_note_is_divided_and_lost_text_fails_the_import() {
+    let home = tempfile::tempdir().expect("a folder");
+    let (home, _server) = (home.path(), Dev::start(home.path()));
+    let entries: Vec<String> = (0..1_500)
+        .map(|day| format!("Day {day} of the voyage was calm and grey."))
+        .collect();
+    write(
+        home,
+        "v/Log.md",
+        format!("{}\n\nLand at last.", entries.join(" Nothing else happened.\n\n")),
+    );
+    write(home, "v/map.png", "not text");
+    succeed(home, &["import", "v", "--project", "p", "--json"]);
+    assert!(contents(home, "p").iter().any(|part| part.ends_with("Land at last.")));
+    write(home, "v/Log.md", "A short voyage.");
+    write(home, "v/Latin.md", b"caf\xe9");
+    assert_eq!(
+        run_with(home, &["import", "v", "--project", "p"], "").status.code(),
+        Some(8)
+    );
+    assert_eq!(contents(home, "p"), ["A short voyage."]);
+}
+
+#[test]
+fn records_of_other_products_are_updated_and_kept_apart() {
+    let home = tempfile::tempdir().expect("a folder");
+    let (home, _server) = (home.path(), Dev::start(home.path()));
+    for (city, day, expected) in [
+        ("Lyon", "02", "Lyon"),
+        ("Porto", "20", "Porto"),
+        ("Lyon", "02", "Porto"),
+    ] {
+        let dates = ("2026-03-01T09:00:00Z", format!("2026-03-{day}T09:00:00Z"));
+        let record = json!({"id": "1", "memory": format!("Lives in {city}"), "user_id": "u7", "created_at": dates.0, "updated_at": dates.1});
+        write(home, "mem0.json", json!({"results": [record]}).to_string());
+        succeed(home, &["import", "mem0.json", "--project", "p", "--json"]);
+        assert_eq!(contents(home, "p"), [format!("u7: Lives in {expected}")]);
+    }
+    let records = json!([{"memory": "Keeps bees", "user_id": "u8"}, {"memory": "Keeps hens", "user_id": "U8"}]);
+    write(home, "users.json", records.to_string());
+    succeed(
+        home,
+        &["import", "users.json", "--project", "app", "--per-user", "--json"],
+    );
+    assert_eq!(contents(home, "app/users/u8"), ["Keeps bees"]);
+
+    write(
+        home,
+        "memory.jsonl",
+        json!({"type": "entity", "name": "Queue", "observations": ["Queue is durable"]}).to_string(),
+    );
+    for project in ["shop", "garden", "shop"] {
+        succeed(home, &["import", "memory.jsonl", "--project", project, "--json"]);
+        assert_eq!(contents(home, project), ["Queue", "Queue is durable"]);
+    }
+}
