@@ -2,6 +2,7 @@
 
 pub mod briefing;
 pub mod cache;
+pub mod durability;
 pub mod encoder;
 pub mod graph;
 pub mod index;

@@ -64,7 +64,7 @@ fn capital(text: &str) -> String {
 }
 
 /// The first words of a text, cut between words, on one line.
-pub(crate) fn first_words(content: &str) -> String {
+pub fn first_words(content: &str) -> String {
     let mut out = String::new();
     for word in content.split_whitespace().take(WORDS) {
         if !out.is_empty() && out.len() + 1 + word.len() > BYTES_MAX {

@@ -25,6 +25,7 @@ mod units;
 use std::fmt;
 
 use collect::{Collected, Said};
+pub use label::first_words;
 pub(crate) use links::content_words;
 pub use own_output::mask_own_output;
 pub use remainder::unextracted_sentences;
@@ -201,7 +202,7 @@ pub fn decompose(content: &str, context: &str, author: &str, observed_at: Millis
 }
 
 fn context_draft(context: &str, said: Said<'_>) -> Draft {
-    let label = label::first_words(context);
+    let label = first_words(context);
     let label = if label.is_empty() { "Context".to_owned() } else { label };
     let statement = said.statement(&label, context, Kind::Concept);
     Draft {

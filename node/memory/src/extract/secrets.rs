@@ -113,7 +113,7 @@ pub fn find_secrets(text: &str) -> Vec<Secret> {
 }
 
 /// `text` with a mark in place of each secret.
-pub(crate) fn masked(text: &str) -> String {
+pub fn masked(text: &str) -> String {
     let mut masked = text.to_owned();
     for secret in find_secrets(text).iter().rev() {
         masked.replace_range(secret.start..secret.end, &secret.kind.mark());

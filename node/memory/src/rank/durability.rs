@@ -1,4 +1,5 @@
-//! How likely a text is to matter beyond its conversation: logistic regression over its sentence embedding.
+//! How likely a text is to be more than small talk, from its sentence embedding alone. Recall has no more than that for the
+//! sentences of a turn; writes and briefings use `waggle_recall::durability`.
 //! `scripts/durability/train.py` writes the weights.
 
 use std::sync::LazyLock;

@@ -139,14 +139,21 @@ tuning! {
 
     // Briefings and writes
 
-    /// Durability from which a briefing quotes a sentence, or lists a fact that only the assistant stated.
-    briefing_durability: f32 = 0.5,
+    /// Durability from which a briefing lists what the user said.
+    briefing_durability: f32 = 0.6,
+    /// Durability from which it lists what only the assistant said.
+    assistant_briefing_durability: f32 = 0.9,
+    /// Factor on the odds of being durable: for each further conversation that repeats a statement, and for a reply that
+    /// promises to keep to it. A reply that reports a fix divides by it.
+    context_odds: f32 = 5.0,
+    /// Durability below which the user's instruction or choice belongs to one task, and is not stored as a memory.
+    task_durability: f32 = 0.1,
     /// Cosine from which a later line of a briefing marks a quote as possibly outdated.
     outdated_quote_cosine: f32 = 0.5,
     /// Cosine from which a write names a stored memory as possibly outdated.
     outdated_memory_cosine: f32 = 0.6,
-    /// Durability below which an assistant's fact or decision is narration, and is not stored.
-    narration_durability: f32 = 0.3,
+    /// Durability below which an assistant's statement is narration, and is not stored as a memory.
+    narration_durability: f32 = 0.1,
 
     /// Has no effect; kept for programs that set it.
     lexical_spread: [f32; 4] = [0.2, 0.4, 0.4, 0.2],

@@ -5,12 +5,14 @@ mod relevance;
 
 use std::collections::BTreeSet;
 
+use waggle_memory::curation::TAG;
 use waggle_memory::id::MemoryId;
 use waggle_memory::kind::{Confidence, Kind};
 use waggle_memory::link::Link;
 use waggle_memory::memory::{Memory, State, Vector};
 use waggle_memory::passage::PassageFinder;
 use waggle_memory::tables::Item;
+use waggle_memory::tables::typed::TenantRows;
 use waggle_memory::time::Millis;
 
 use crate::graph::{conflicts_at, similar_names};
@@ -23,11 +25,15 @@ pub use quotes::{Quote, quotable};
 const LINE_BYTES_MAX: usize = 200;
 /// Most lines of one section.
 const LINES_MAX: usize = 12;
-/// Newest memories in scope that are looked through for each group: some belong under an earlier title.
-const LOOKED_THROUGH_MAX: usize = 40;
+/// Newest memories in scope that are looked through for each group: most are not durable, and some belong under an
+/// earlier title.
+const LOOKED_THROUGH_MAX: usize = 100;
 /// What a brief without a question is made of, by kind and tag. Each group has its own newest, so that a flood of one
 /// hides nothing of another.
-const GROUPS: [(&[Kind], &str); 9] = [
+const GROUPS: [(&[Kind], &str); 12] = [
+    (&[Kind::Decision, Kind::Preference], TAG),
+    (&[Kind::Concept], TAG),
+    (&[Kind::Fact, Kind::Note], TAG),
     (&[Kind::Decision], ""),
     (&[], "constraint"),
     (&[], "requirement"),
@@ -95,7 +101,10 @@ pub fn compose(source: Source<'_>, request: &Request, quotes: &[(Quote, Vector)]
     let passages = PassageFinder::new(&request.query);
     for (title, belongs) in CHAPTERS {
         let is_new = |memory: &&Memory| shown.iter().all(|known| known.id != memory.id);
-        let members = memories.iter().filter(|memory| belongs(memory, request)).filter(is_new);
+        let members = memories
+            .iter()
+            .filter(|memory| belongs(memory, request, source.rows))
+            .filter(is_new);
         let members: Vec<Memory> = members.take(LINES_MAX).cloned().collect();
         sections.push((title, members.iter().map(|memory| line(memory, &passages)).collect()));
         shown.extend(members);
@@ -115,24 +124,24 @@ pub fn compose(source: Source<'_>, request: &Request, quotes: &[(Quote, Vector)]
 }
 
 /// A title, and what belongs under it. A memory goes under the first that fits.
-type Chapter = (&'static str, fn(&Memory, &Request) -> bool);
+type Chapter = (&'static str, fn(&Memory, &Request, TenantRows<'_>) -> bool);
 
 const CHAPTERS: [Chapter; 7] = [
-    ("Decisions in force", |m, _| {
+    ("Decisions in force", |m, _, _| {
         m.kind == Kind::Decision && m.confidence != Confidence::Weak
     }),
-    ("Constraints and requirements", |m, _| {
+    ("Constraints and requirements", |m, _, _| {
         has(m, "constraint") || has(m, "requirement")
     }),
-    ("Preferences", |m, _| m.kind == Kind::Preference),
-    ("Facts", |m, _| m.kind == Kind::Fact),
-    ("Open questions and to-dos", |m, _| {
+    ("Preferences", |m, _, _| m.kind == Kind::Preference),
+    ("Facts", |m, _, _| m.kind == Kind::Fact),
+    ("Open questions and to-dos", |m, _, _| {
         m.kind == Kind::Question || has(m, "todo")
     }),
-    ("Changes of the last 7 days", |m, request| {
-        m.updated_at >= request.now.plus(-RECENT)
+    ("Changes of the last 7 days", |m, request, rows| {
+        relevance::said_at(rows, m) >= request.now.plus(-RECENT)
     }),
-    ("Notes and names", |m, request| {
+    ("Notes and names", |m, request, _| {
         !request.query.trim().is_empty() || matches!(m.kind, Kind::Note | Kind::Concept)
     }),
 ];
@@ -168,7 +177,7 @@ fn candidates(source: Source<'_>, request: &Request, recall: &Recall) -> Vec<Mem
     if by_query {
         memories
     } else {
-        relevance::ranked(rows, memories, source.tuning.briefing_durability)
+        relevance::ranked(rows, memories, source.tuning)
     }
 }
 
@@ -196,7 +205,13 @@ fn open_conflicts(source: Source<'_>, request: &Request, memories: &[Memory]) ->
     let mut seen = BTreeSet::new();
     let distinct = links.into_iter().filter(|link| seen.insert(link.id));
     let with_sides = distinct.filter_map(|link| side(link.source).zip(side(link.target)).map(|(a, b)| (link, a, b)));
-    with_sides.take(LINES_MAX).collect()
+    // A remark about one task must not push a decision out of its section.
+    let is_lasting =
+        |memory: &Memory| relevance::durability(rows, memory, source.tuning) >= source.tuning.task_durability;
+    with_sides
+        .filter(|(_, a, b)| is_lasting(a) && is_lasting(b))
+        .take(LINES_MAX)
+        .collect()
 }
 
 fn why_empty(recall: &Recall, by_query: bool) -> Empty {

@@ -1,18 +1,21 @@
 //! What the user said that is durable and that no rule extracted, such as "tabs not spaces, always".
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use waggle_memory::extract::unextracted_sentences;
 use waggle_memory::federation::RecordKey;
 use waggle_memory::id::{Principal, TurnId};
 use waggle_memory::kind::Role;
 use waggle_memory::memory::{Memory, Vector};
-use waggle_memory::rank::durability::{cosine, durability};
+use waggle_memory::rank::durability::cosine;
 use waggle_memory::tables::Item;
+use waggle_memory::tables::typed::TenantRows;
 use waggle_memory::time::Millis;
+use waggle_memory::transcript::Turn;
 
 use super::{LINES_MAX, Line, Subject, one_line};
+use crate::durability::{Rating, is_fragment};
 use crate::index::Items;
 use crate::pipeline::{Request, Source, is_statement, newest};
 
@@ -22,6 +25,8 @@ const TURNS_MAX: usize = 200;
 const MESSAGE_BYTES_MAX: u64 = 2_000;
 /// Sentences embedded for one briefing.
 const SENTENCES_MAX: usize = 48;
+/// A sentence that its words alone rate lower is not worth embedding.
+const WORDS_DURABILITY_MIN: f32 = 0.1;
 
 /// A sentence that a briefing may quote.
 #[derive(Clone, Debug)]
@@ -34,6 +39,8 @@ pub struct Quote {
     pub at: Millis,
     /// By whom.
     pub author: Principal,
+    /// The factor on its odds of being durable, from its repetitions and its reply.
+    pub odds: f32,
 }
 
 /// The distinct sentences that [`super::compose`] needs vectors for, newest first. Turns of other sites are left out.
@@ -47,31 +54,54 @@ pub fn quotable(source: Source<'_>, request: &Request) -> Vec<Quote> {
         let is_local = rows.origin_site(RecordKey::Turn(id), &turn.author).is_none();
         (turn.role == Role::User && info.original_size <= MESSAGE_BYTES_MAX && is_local).then(|| rows.turn(id))?
     });
-    let quotes = turns.flat_map(|turn| {
-        let quote = |text: &str| Quote {
-            text: text.to_owned(),
-            turn: turn.id,
-            at: turn.observed_at,
-            author: turn.author.clone(),
-        };
-        let sentences = unextracted_sentences(&turn.text, turn.observed_at);
-        sentences.into_iter().map(quote).collect::<Vec<_>>()
-    });
-    let mut seen = BTreeSet::new();
-    let distinct = quotes.filter(|quote| seen.insert(quote.text.to_lowercase()));
-    distinct.take(SENTENCES_MAX).collect()
+    let mut quotes: Vec<Quote> = Vec::new();
+    let mut seen: BTreeMap<String, (usize, BTreeSet<String>)> = BTreeMap::new();
+    let factor = source.tuning.context_odds;
+    // What mattered in a curated turn is a memory by now.
+    for turn in turns.filter(|turn| !is_curated_turn(rows, turn)) {
+        let sentences = unextracted_sentences(&turn.text, turn.observed_at).into_iter();
+        for text in
+            sentences.filter(|text| !is_fragment(text) && Rating::of(text, None).durable >= WORDS_DURABILITY_MIN)
+        {
+            let (at, sessions) = seen
+                .entry(text.to_lowercase())
+                .or_insert((quotes.len(), BTreeSet::new()));
+            let is_new_session = sessions.insert(turn.scope.session_id.clone());
+            match quotes.get_mut(*at) {
+                Some(quote) if is_new_session => quote.odds *= factor,
+                Some(_) => {}
+                None => quotes.push(Quote {
+                    text: text.to_owned(),
+                    turn: turn.id,
+                    at: turn.observed_at,
+                    author: turn.author.clone(),
+                    odds: factor.powi(super::relevance::reply_weight(rows, &turn, true)),
+                }),
+            }
+        }
+    }
+    quotes.truncate(SENTENCES_MAX);
+    quotes
+}
+
+fn is_curated_turn(rows: TenantRows<'_>, turn: &Turn) -> bool {
+    let session = rows.session(&turn.scope.project_key(), &turn.scope.session_id);
+    session.is_some_and(|session| turn.turn_index < session.curated_turns)
 }
 
 /// The most durable quotes, newest first, marked where a later quote or one of `memories` concerns the same subject.
 pub(super) fn lines(source: Source<'_>, quotes: &[(Quote, Vector)], memories: &[Memory]) -> Vec<Line> {
     let (rows, tuning) = (source.rows, source.tuning);
-    let rating = |vector: &Vector| durability(vector).filter(|p| *p >= tuning.briefing_durability);
+    let rating = |quote: &Quote, vector: &Vector| {
+        Some(Rating::of(&quote.text, Some(vector)).durable_with(quote.odds))
+            .filter(|p| *p >= tuning.briefing_durability)
+    };
     // A turn may have been erased while its sentences were embedded.
     let quotes = quotes
         .iter()
         .filter(|(quote, _)| rows.turn_without_body(quote.turn).is_some());
     let mut rated: Vec<_> = quotes
-        .filter_map(|(quote, vector)| Some((rating(vector)?, quote, vector)))
+        .filter_map(|(quote, vector)| Some((rating(quote, vector)?, quote, vector)))
         .collect();
     rated.sort_by(|a, b| b.0.total_cmp(&a.0));
     rated.truncate(LINES_MAX);
@@ -85,9 +115,7 @@ pub(super) fn lines(source: Source<'_>, quotes: &[(Quote, Vector)], memories: &[
         .iter()
         .filter(|memory| !rated.is_empty() && is_statement(memory))
     {
-        let vector = rows
-            .vector(Item::Memory(memory.id))
-            .filter(|vector| rating(vector).is_some());
+        let vector = rows.vector(Item::Memory(memory.id));
         statements.extend(vector.map(|vector| (memory.valid_from, vector)));
     }
     let line = |(_, quote, vector): (f32, &Quote, &Vector)| {

@@ -1,28 +1,108 @@
 //! Which extracted memories deserve a line of a briefing.
 
+use std::collections::BTreeSet;
+
+use waggle_memory::chronology::last_asserted;
+use waggle_memory::curation::{is_curated, is_extracted};
 use waggle_memory::kind::{Confidence, Kind, Role};
-use waggle_memory::memory::Memory;
-use waggle_memory::rank::durability::durability;
+use waggle_memory::memory::{Evidence, Memory};
+use waggle_memory::rank::Tuning;
 use waggle_memory::tables::Item;
 use waggle_memory::tables::typed::TenantRows;
+use waggle_memory::time::Millis;
+use waggle_memory::transcript::Turn;
 
-/// Evidence records examined per question.
+use crate::durability::{Rating, is_fragment};
+
+/// Evidence records examined per memory.
 const EVIDENCE_MAX: usize = 8;
+/// Turns after a statement in which its fix may be reported.
+const FOLLOWING_MAX: u32 = 3;
+/// A longer message says too many things to be about one statement.
+const REPLY_BYTES_MAX: usize = 600;
+/// By which a reply promises to keep to a rule, and reports a repair.
+const PROMISES: [&str; 5] = ["from now on", "going forward", "in future", "in the future", "remember"];
+const REPAIRS: [&str; 4] = ["fixed", "the fix", "root cause", "the bug"];
 
-/// The user's memories in their order, then the assistant's by durability, without its narration.
-pub(super) fn ranked(rows: TenantRows<'_>, memories: Vec<Memory>, durable: f32) -> Vec<Memory> {
-    let (assistants, mut ranked): (Vec<Memory>, Vec<Memory>) = memories.into_iter().partition(is_assistants);
-    let mut rated: Vec<(f32, Memory)> = Vec::new();
-    for memory in assistants {
-        let vector = rows.vector(Item::Memory(memory.id));
-        let rating = vector.as_ref().and_then(durability).unwrap_or(durable);
-        if rating >= durable || memory.kind != Kind::Fact {
-            rated.push((rating, memory));
+/// Curated memories, then the user's in their order, then the assistant's by durability.
+pub(super) fn ranked(rows: TenantRows<'_>, memories: Vec<Memory>, tuning: &Tuning) -> Vec<Memory> {
+    let rated = memories.into_iter().filter_map(|memory| {
+        let durability = durability(rows, &memory, tuning);
+        let rank = match is_assistants(&memory) {
+            _ if is_curated(&memory) => Some(3.0),
+            true => Some(durability).filter(|p| *p >= tuning.assistant_briefing_durability),
+            false => (durability >= tuning.briefing_durability).then_some(2.0),
+        };
+        Some((rank?, memory))
+    });
+    let mut rated: Vec<(f32, Memory)> = rated.collect();
+    rated.sort_by(|a, b| b.0.total_cmp(&a.0));
+    rated.into_iter().map(|(_, memory)| memory).collect()
+}
+
+/// 1 for what was stored on purpose, and for the user's questions and dated plans, which the classifier does not know.
+pub(super) fn durability(rows: TenantRows<'_>, memory: &Memory, tuning: &Tuning) -> f32 {
+    let is_open_item = memory.kind == Kind::Question || memory.due.is_some() || super::has(memory, "todo");
+    match memory.kind {
+        Kind::Entity if memory.confidence != Confidence::Explicit => return 0.0,
+        _ if !is_extracted(memory) || is_curated(memory) || (is_open_item && !is_assistants(memory)) => return 1.0,
+        _ if is_fragment(&memory.content) => return 0.0,
+        _ => {}
+    }
+    let rating = Rating::of(&memory.content, rows.vector(Item::Memory(memory.id)).as_ref());
+    // Reading turns is the expensive part, and most memories are far from the threshold.
+    if memory.evidence_count <= 1 && rating.durable_with(tuning.context_odds) < tuning.briefing_durability {
+        return rating.durable;
+    }
+    let evidence = evidence_of(rows, memory);
+    let sessions: BTreeSet<&str> = evidence.iter().map(|one| one.scope.session_id.as_str()).collect();
+    let turn = evidence
+        .first()
+        .and_then(|newest| rows.turn_without_body(newest.turn.as_ref()?.turn));
+    let by_reply = turn.map_or(0, |(turn, _)| reply_weight(rows, &turn, memory.kind == Kind::Fact));
+    rating.durable_with(
+        tuning
+            .context_odds
+            .powi(sessions.len().saturating_sub(1) as i32 + by_reply),
+    )
+}
+
+/// 1 if the reply promises to keep to what the user said, -1 if a statement that may describe a fault is followed by a fix.
+pub(super) fn reply_weight(rows: TenantRows<'_>, turn: &Turn, may_be_fault: bool) -> i32 {
+    let (project, session) = (turn.scope.project_key(), &turn.scope.session_id);
+    for distance in 1..=if may_be_fault { FOLLOWING_MAX } else { 1 } {
+        let id = rows.turn_at(&project, session, turn.turn_index.saturating_add(distance));
+        let Some(reply) = id
+            .and_then(|id| rows.turn(id))
+            .filter(|reply| reply.role == Role::Assistant)
+        else {
+            continue;
+        };
+        let start = reply
+            .text
+            .split_at(reply.text.floor_char_boundary(REPLY_BYTES_MAX))
+            .0
+            .to_lowercase();
+        if distance == 1 && turn.role == Role::User && PROMISES.iter().any(|cue| start.contains(cue)) {
+            return 1;
+        }
+        if may_be_fault && REPAIRS.iter().any(|cue| start.contains(cue)) {
+            return -1;
         }
     }
-    rated.sort_by(|a, b| b.0.total_cmp(&a.0));
-    ranked.extend(rated.into_iter().map(|(_, memory)| memory));
-    ranked
+    0
+}
+
+fn evidence_of(rows: TenantRows<'_>, memory: &Memory) -> Vec<Evidence> {
+    rows.evidence_of(memory, EVIDENCE_MAX)
+        .into_iter()
+        .map(|(_, evidence)| evidence)
+        .collect()
+}
+
+/// When it was last said or edited, however late it was imported.
+pub(super) fn said_at(rows: TenantRows<'_>, memory: &Memory) -> Millis {
+    last_asserted(memory, &evidence_of(rows, memory))
 }
 
 /// Whether a memory was extracted from the assistant's words alone.

@@ -1,0 +1,92 @@
+//! Which of the statements that the rules found become memories. The others are still in their turns.
+
+use waggle_memory::command::{NewLink, NewMemory};
+use waggle_memory::deleted::is_deleted;
+use waggle_memory::extract::DraftLink;
+use waggle_memory::kind::Kind;
+use waggle_memory::memory::VectorDraft;
+use waggle_memory::rank::Tuning;
+use waggle_memory::scope::Scope;
+use waggle_memory::time::Millis;
+use waggle_recall::durability::{Rating, is_fragment};
+
+use crate::call::Call;
+use crate::error::CallError;
+use crate::plan;
+
+/// The memories that are kept, with their repeats marked, and the links among them.
+pub(super) async fn select(
+    call: &Call,
+    scope: &Scope,
+    (memories, links): (Vec<NewMemory>, Vec<DraftLink>),
+    observed_at: Millis,
+) -> Result<(Vec<NewMemory>, Vec<NewLink>), CallError> {
+    let mut is_kept: Vec<bool> = memories
+        .iter()
+        .map(|new| is_worth_keeping(new, &call.engine.tuning))
+        .collect();
+    let by_assistant = memories
+        .iter()
+        .enumerate()
+        .filter(|(at, new)| is_kept[*at] && is_assistants(new));
+    let statements: Vec<_> = by_assistant.map(|(at, new)| (at, new.statement.clone())).collect();
+    if !statements.is_empty() {
+        let (reader, project_key) = (call.for_deletion_check(&scope.project), scope.project_key());
+        let deleted = reader.read_few(move |_, rows| {
+            let deleted = statements
+                .iter()
+                .filter(|(_, statement)| is_deleted(rows, &project_key, statement));
+            Ok(deleted.map(|(at, _)| *at).collect::<Vec<_>>())
+        });
+        for at in deleted.await? {
+            is_kept[at] = false;
+        }
+    }
+    let position = |draft: usize| {
+        let before = is_kept.iter().take(draft).filter(|is_kept| **is_kept).count();
+        u32::try_from(before).ok().filter(|_| is_kept.get(draft) == Some(&true))
+    };
+    let links = links.into_iter().filter_map(|link| {
+        let (source, target) = (position(link.source)?, position(link.target)?);
+        Some(NewLink {
+            source,
+            target,
+            ..super::observe::new_link(&link)?
+        })
+    });
+    let links = links.collect();
+    let kept = memories.into_iter().zip(&is_kept).filter(|(_, is_kept)| **is_kept);
+    let kept = kept.map(|(new, _)| new).collect();
+    Ok((
+        plan::with_repeats(call, &scope.project_key(), kept, observed_at).await?,
+        links,
+    ))
+}
+
+fn is_assistants(new: &NewMemory) -> bool {
+    new.tags.iter().any(|tag| tag == "speaker:assistant")
+}
+
+/// Only clear cases go, because this is final; briefings are stricter. What ends or changes something always stays.
+fn is_worth_keeping(new: &NewMemory, tuning: &Tuning) -> bool {
+    let statement = &new.statement;
+    let is_change = !statement.ends.is_empty() || statement.claims.iter().any(|claim| claim.change);
+    if is_change
+        || new.due.is_some()
+        || !matches!(new.kind, Kind::Fact | Kind::Decision | Kind::Concept | Kind::Preference)
+    {
+        return true;
+    }
+    let vector = match &new.vector {
+        VectorDraft::Ready(vector) => Some(vector),
+        VectorDraft::Pending | VectorDraft::None => None,
+    };
+    let rating = Rating::of(&new.content, vector);
+    match new.kind {
+        _ if is_fragment(&new.content) => false,
+        _ if is_assistants(new) => rating.durable >= tuning.narration_durability,
+        Kind::Fact => true,
+        Kind::Concept => rating.durable >= tuning.task_durability || rating.task < 0.5,
+        _ => rating.durable >= tuning.task_durability * tuning.task_durability,
+    }
+}
