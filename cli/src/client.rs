@@ -247,18 +247,26 @@ pub(crate) fn http(base: &str) -> Result<reqwest::Client> {
     http_trusting(base, ca_file_variable().as_deref())
 }
 
+/// For a service that is not a gateway: `WAGGLE_CA_FILE` does not apply, and a key is not carried through a redirect.
+pub(crate) fn http_for_third_party(base: &str) -> Result<reqwest::Client> {
+    let builder = http_builder(base).redirect(reqwest::redirect::Policy::none());
+    builder.build().context("set up HTTP")
+}
+
 fn ca_file_variable() -> Option<PathBuf> {
     variable_text("WAGGLE_CA_FILE").map(PathBuf::from)
 }
 
-fn http_trusting(base: &str, ca_file: Option<&Path>) -> Result<reqwest::Client> {
-    let mut builder = reqwest::Client::builder()
+fn http_builder(base: &str) -> reqwest::ClientBuilder {
+    let builder = reqwest::Client::builder()
         .timeout(ANSWER_TIME_MAX)
         .connect_timeout(Duration::from_secs(5));
-    if is_loopback(base) {
-        // A proxy of the environment cannot reach this machine's loopback.
-        builder = builder.no_proxy();
-    }
+    // A proxy of the environment cannot reach this machine's loopback.
+    if is_loopback(base) { builder.no_proxy() } else { builder }
+}
+
+fn http_trusting(base: &str, ca_file: Option<&Path>) -> Result<reqwest::Client> {
+    let mut builder = http_builder(base);
     if let Some(path) = ca_file {
         let mut roots = Vec::new();
         for der in read_authorities(path).context("read the CA file")? {

@@ -79,6 +79,8 @@ enum Command {
     /// Add, search, list, edit and delete memories.
     #[command(subcommand)]
     Memory(commands::memory::Verb),
+    /// Let a language model turn stored conversations into memories.
+    Curate(Box<commands::curate::Args>),
     /// Erase a memory, session, author or pattern from every node's files.
     Erase(commands::erase::Args),
     /// Delete a tenant's unused memories after a number of days.
@@ -210,6 +212,7 @@ fn main() -> ExitCode {
         Command::Tenant(verb) => commands::tenant::run(verb),
         Command::Key(verb) => commands::key::run(verb),
         Command::Memory(verb) => commands::memory::run(verb),
+        Command::Curate(args) => commands::curate::run(&args),
         Command::Erase(args) => commands::erase::run(&args),
         Command::Retention(verb) => commands::retention::run(&verb),
         Command::Quota(verb) => commands::quota::run(&verb),

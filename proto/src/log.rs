@@ -10,6 +10,7 @@ mod approval;
 mod audit;
 mod command;
 mod common;
+mod curation;
 mod erasure;
 mod federation;
 mod handoff;

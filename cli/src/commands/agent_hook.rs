@@ -20,7 +20,7 @@ use waggle_formats::foreign::typed_text;
 use waggle_formats::json_text::replace_lone_surrogates;
 use waggle_memory::encoding::{LineEndings, decode};
 
-use crate::client::{ClientArgs, finish_refresh};
+use crate::client::{ClientArgs, finish_refresh, variable_text};
 use crate::connect::hooks::{Event, Hooks};
 use crate::output::{print, print_error};
 use crate::project::Project;
@@ -31,6 +31,8 @@ use spool::Spool;
 
 /// With the default timeout, this stays below the 15 s after which a client stops a hook.
 const REFRESH_TIME_MAX: Duration = Duration::from_secs(10);
+/// While this is set, hooks neither record nor recall.
+pub(super) const DISABLING_VARIABLE: &str = "WAGGLE_NO_HOOKS";
 const PAYLOAD_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 #[derive(clap::Args)]
@@ -71,6 +73,7 @@ fn respond(args: &Args) -> Result<Value> {
     let name = string(&payload, &["hook_event_name"]);
     // A subagent's prompts are the model's words, and its report reaches the user through the model.
     let event = hooks.event(name).filter(|_| string(&payload, &["agent_id"]).is_empty());
+    let event = event.filter(|_| variable_text(DISABLING_VARIABLE).is_none());
     let mut reply = Reply::default();
     if let Some(event) = event
         && let Err(error) = handle(args, hooks, event, &payload, &mut reply)

@@ -94,6 +94,8 @@ pub(super) struct Overrides {
     pub(super) project: Option<String>,
     pub(super) agent_id: Option<String>,
     pub(super) session_id: Option<String>,
+    /// Where the client was working, for a log that does not say so.
+    pub(super) directory: Option<PathBuf>,
 }
 
 /// Stores the conversations of a UTF-8 file for `waggle import`, without exporting anything.
@@ -116,6 +118,12 @@ pub(super) fn import(
     let mut report = report.finish();
     report["dry_run"] = Value::Bool(dry_run);
     Ok(report)
+}
+
+/// The project of a log, and the number of its messages.
+pub(super) fn count(text: File, overrides: &Overrides) -> anyhow::Result<(String, usize)> {
+    let input = input::parse(text, InputFormat::Auto, overrides).map_err(Failed::into_failure)?;
+    Ok((input.scope().project.clone(), input.count()))
 }
 
 /// Runs the command.

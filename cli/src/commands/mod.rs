@@ -9,6 +9,7 @@ pub(crate) mod cert;
 pub(crate) mod cluster;
 pub(crate) mod config;
 pub(crate) mod connect;
+pub(crate) mod curate;
 pub(crate) mod demo;
 pub(crate) mod doctor;
 pub(crate) mod erase;

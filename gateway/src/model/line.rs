@@ -1,5 +1,6 @@
 //! Memories and turns as lines of the plain-text form: `#handle date [marks] text`.
 
+use waggle_memory::curation::TAG;
 use waggle_memory::handle::Handle;
 use waggle_memory::kind::{Confidence, Kind, Role};
 use waggle_proto::wire;
@@ -22,10 +23,9 @@ impl Lines<'_> {
     pub(crate) fn memory(&self, hit: &wire::NodeHit, memory: &wire::Memory, text: &str) -> String {
         let has_tag = |tag: &str| memory.tags.iter().any(|own| own == tag);
         let was_said = memory.confidence != u32::from(Confidence::Explicit.number());
-        let by_assistant = was_said && has_tag("speaker:assistant") && !has_tag("speaker:user");
-        let is_personal = memory.kind == u32::from(Kind::Preference.number()) || is_first_person(text);
-        let mut marks = self.origin(&memory.origin_site, &memory.author, is_personal && !by_assistant);
-        marks.extend(by_assistant.then(|| "assistant".to_owned()));
+        let mut marks = self.origin(&memory.origin_site, speaker(memory), is_personal(memory, text));
+        marks.extend((was_said && has_tag(TAG)).then(|| TAG.to_owned()));
+        marks.extend(is_assistants(memory).then(|| "assistant".to_owned()));
         let is_updated = memory.conflicts.iter().any(|conflict| conflict.updated_by_other);
         let state = match memory.state.as_str() {
             "closed" => Some("outdated"),
@@ -72,6 +72,21 @@ impl Lines<'_> {
         line(id, hit.observed_at, &marks, &hit.text)
     }
 
+    /// Whose words a line of a briefing is, if it is about another person than the reader.
+    pub(crate) fn colleague<'m>(
+        &self,
+        memory: Option<&'m wire::Memory>,
+        quote: Option<&'m wire::TurnHit>,
+    ) -> Option<&'m str> {
+        let of_memory = memory
+            .filter(|memory| is_personal(memory, &memory.content))
+            .map(speaker);
+        let of_quote = quote
+            .filter(|quote| is_first_person(&quote.text))
+            .map(|quote| quote.author.as_str());
+        of_memory.or(of_quote).filter(|author| *author != self.reader)
+    }
+
     fn origin(&self, site: &str, author: &str, is_personal: bool) -> Vec<String> {
         let by = if !site.is_empty() {
             Some(format!("by {author} at {site}"))
@@ -80,6 +95,28 @@ impl Lines<'_> {
         };
         self.weak.then(|| "weak".to_owned()).into_iter().chain(by).collect()
     }
+}
+
+fn speaker(memory: &wire::Memory) -> &str {
+    if memory.speaker.is_empty() {
+        &memory.author
+    } else {
+        &memory.speaker
+    }
+}
+
+fn is_assistants(memory: &wire::Memory) -> bool {
+    let has_tag = |tag: &str| memory.tags.iter().any(|own| own == tag);
+    memory.confidence != u32::from(Confidence::Explicit.number())
+        && has_tag("speaker:assistant")
+        && !has_tag("speaker:user")
+}
+
+/// A curator writes "the user" for "I".
+fn is_personal(memory: &wire::Memory, text: &str) -> bool {
+    let is_curated_self = !memory.speaker.is_empty() && text.to_lowercase().contains("the user");
+    is_curated_self
+        || (!is_assistants(memory) && (memory.kind == u32::from(Kind::Preference.number()) || is_first_person(text)))
 }
 
 fn is_first_person(text: &str) -> bool {

@@ -13,6 +13,7 @@ pub(crate) mod admin;
 mod approvals;
 mod canonicalize_node;
 mod clear;
+mod curation;
 mod decompose_and_store;
 mod dedup_candidates;
 mod delete_edge;

@@ -53,6 +53,8 @@ output! {
     pub(super) struct SectionLine {
         node_id?: String,
         text?: String,
+        /// Who said it, if it is about another person than the caller.
+        said_by?: String,
         #[serde(flatten)]
         origin: RemoteOrigin,
     }
@@ -92,7 +94,7 @@ impl Operation for PrimeContext {
         let passages = PassageFinder::new(&self.query.0);
         let notes = [output.warnings.as_slice(), std::slice::from_ref(&output.hint)].concat();
         let items = match self.format {
-            RecallFormat::Json => items(&found, &passages),
+            RecallFormat::Json => items(&found, &passages, &cx.caller.principal),
             RecallFormat::Text => lines(&found, &cx.caller.principal),
         };
         let mut reply = Reply::with_items(output, cx.unseen(items));
@@ -123,14 +125,25 @@ fn summary(found: &wire::PrimeReply) -> String {
 }
 
 /// Every section's best line, then conflicts, further lines, memories and turns.
-fn items(found: &wire::PrimeReply, passages: &PassageFinder) -> Vec<Item> {
+fn items(found: &wire::PrimeReply, passages: &PassageFinder, reader: &str) -> Vec<Item> {
     let memories = || found.nodes.iter().filter_map(|hit| Some((hit, hit.memory.as_ref()?)));
     let mut lines = Vec::new();
     for (number, section) in found.sections.iter().enumerate() {
         for (rank, line) in section.items.iter().enumerate() {
             let memory = memories().find(|(_, memory)| memory.id == line.memory_id);
             let origin = memory.map(|(_, memory)| RemoteOrigin::new(&memory.origin_site, &memory.author));
+            let quote = found
+                .quotes
+                .iter()
+                .find(|quote| memory.is_none() && quote.text == line.text);
+            let local = memory
+                .map(|(_, memory)| memory)
+                .filter(|memory| memory.origin_site.is_empty());
             let value = SectionLine {
+                said_by: Lines { reader, weak: false }
+                    .colleague(local, quote)
+                    .unwrap_or_default()
+                    .to_owned(),
                 node_id: id(&line.memory_id),
                 text: line.text.clone(),
                 origin: origin.unwrap_or_default(),

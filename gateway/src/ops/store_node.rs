@@ -69,6 +69,7 @@ impl Operation for StoreNode {
         let request = wire::StoreMemoryRequest {
             transcript: self.transcript.map(|text| text.0),
             supersedes: supersedes.into_iter().map(Id::to_vec).collect(),
+            stable_id: Vec::new(),
             span_start: self.span_start,
             span_end: self.span_end,
             context: None,

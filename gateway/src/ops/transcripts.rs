@@ -339,7 +339,7 @@ impl Operation for SweepTranscripts {
 impl Operation for DeleteTranscript {
     type Output = DeletedTranscript;
     const TITLE: &str = "Delete a turn";
-    const DESCRIPTION: &str = "Delete one turn and the evidence that quotes it. Memories stay.";
+    const DESCRIPTION: &str = "Delete one turn and the evidence that quotes it. Memories stay, except curated ones.";
     const EFFECT: Effect = Effect::Destructive;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {

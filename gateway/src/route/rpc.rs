@@ -121,6 +121,7 @@ tenant_rpcs! {
         share_rates(ShareRatesRequest) -> ShareRatesReply;
     }
     TranscriptServiceClient {
+        curation(CurationRequest) -> CurationReply;
         handoff(HandoffRequest) -> HandoffReply;
         manage_transcripts(TranscriptsRequest) -> TranscriptsReply;
     }

@@ -23,6 +23,7 @@ use waggle_proto::wire::meta_service_server::MetaServiceServer;
 use waggle_proto::wire::transcript_service_server::{TranscriptService, TranscriptServiceServer};
 use waggle_proto::wire::transfer_service_server::TransferServiceServer;
 use waggle_proto::wire::*;
+use waggle_proto::wire::{CurationReply, CurationRequest};
 
 pub const T0: i64 = 1_780_000_000_000;
 
@@ -175,6 +176,10 @@ type Answer<T> = Result<Response<T>, Status>;
 
 #[tonic::async_trait]
 impl TranscriptService for Shared {
+    async fn curation(&self, _: Request<CurationRequest>) -> Answer<CurationReply> {
+        Ok(Response::new(Default::default()))
+    }
+
     async fn manage_transcripts(&self, _: Request<TranscriptsRequest>) -> Answer<TranscriptsReply> {
         Ok(Response::new(Default::default()))
     }

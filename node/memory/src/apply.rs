@@ -8,6 +8,7 @@ mod canonicalize;
 mod changes;
 mod clear;
 mod conflicts;
+mod curation;
 mod delete;
 mod duplicates;
 mod erasure;
@@ -133,6 +134,8 @@ fn execute(tables: &mut dyn Tables, stamp: Stamp, entry: &Entry, effects: &mut E
     match &entry.command {
         Command::Remember(c) => on(&c.tenant, &|tx| remember::apply_remember(tx, c)),
         Command::RememberLinked(c) => linked::apply_linked(tables, stamp, entry, c, effects),
+        Command::Curate(c) => on(&c.remember.tenant, &|tx| curation::apply_curate(tx, c)),
+        Command::UndoCuration(c) => on(&c.tenant, &|tx| curation::apply_undo(tx, c)),
         Command::UpdateMemory(c) => on(&c.tenant, &|tx| update::apply_update(tx, c)),
         Command::DeleteMemory {
             tenant,

@@ -185,6 +185,18 @@ pub fn contents(command: &Command) -> Vec<(&'static str, String)> {
             all.extend(c.supersedes.iter().map(|(id, _)| ("supersedes", id.to_string())));
             all.extend(c.turn_links.iter().map(|link| ("memory", link.memory.to_string())));
         }
+        Command::Curate(c) => {
+            remember(&mut all, &c.remember);
+            for link in &c.links {
+                let name = if link.relationship.is_conflict() {
+                    "supersedes"
+                } else {
+                    "memory"
+                };
+                all.push((name, link.target.to_string()));
+            }
+            all.extend(c.retired.iter().map(|id| ("retire", id.to_string())));
+        }
         Command::UpdateMemory(c) => {
             let cleared = |text: String| if text.is_empty() { "(none)".to_owned() } else { text };
             all.extend([
@@ -227,7 +239,15 @@ pub fn contents(command: &Command) -> Vec<(&'static str, String)> {
 
 /// The free text among the [`contents`] of a held write, without IDs, times and numbers.
 pub fn texts(command: &Command) -> Vec<(&'static str, String)> {
-    const OTHERS: [&str; 6] = ["memory", "supersedes", "conflict", "winner", "valid_from", "valid_to"];
+    const OTHERS: [&str; 7] = [
+        "memory",
+        "retire",
+        "supersedes",
+        "conflict",
+        "winner",
+        "valid_from",
+        "valid_to",
+    ];
     let mut all = contents(command);
     all.retain(|(name, _)| command.guards().redaction == guards::Redaction::Request && !OTHERS.contains(name));
     all

@@ -10,7 +10,7 @@ pub(crate) const EVIDENCE_MAX: usize = 64;
 const LIVE: i64 = 60 * Millis::SECOND;
 
 /// When a memory was last asserted: by a turn, by an edit, or by a direct write, which counts from its stated start.
-pub(crate) fn last_asserted<'a>(memory: &Memory, evidence: impl IntoIterator<Item = &'a Evidence>) -> Millis {
+pub fn last_asserted<'a>(memory: &Memory, evidence: impl IntoIterator<Item = &'a Evidence>) -> Millis {
     let asserted = |evidence: &Evidence| match evidence.turn {
         None if memory.valid_from_stated => memory.valid_from.min(evidence.observed_at),
         _ => evidence.observed_at,

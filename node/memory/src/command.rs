@@ -4,6 +4,7 @@
 use crate::approval::Decide;
 use crate::audit::{Audit, Chain};
 use crate::clear::Clear;
+use crate::curation::{Curate, UndoCuration};
 use crate::erasure::Erasure;
 use crate::federation::{Federate, Sites};
 use crate::format::FormatVersion;
@@ -151,6 +152,10 @@ pub enum Command {
     RememberLinked(Box<RememberLinked>),
     /// Meta: removes a tenant with its keys, and replaces its policy by [`Policy::deleted`]. Needs format 3.
     DeleteTenant(TenantId),
+    /// What a curator made of stored turns. Needs format 3.
+    Curate(Box<Curate>),
+    /// One step of taking that back. Needs format 3.
+    UndoCuration(Box<UndoCuration>),
 }
 
 impl Command {
@@ -159,6 +164,8 @@ impl Command {
         match self {
             Self::Remember(c) => Some(&c.tenant),
             Self::RememberLinked(c) => Some(&c.remember.tenant),
+            Self::Curate(c) => Some(&c.remember.tenant),
+            Self::UndoCuration(c) => Some(&c.tenant),
             Self::UpdateMemory(c) => Some(&c.tenant),
             Self::DeleteMemory { tenant, .. } | Self::DeleteLink { tenant, .. } => Some(tenant),
             Self::StoreLink(c) => Some(&c.tenant),
@@ -202,6 +209,7 @@ impl Command {
         match self {
             Self::Remember(remember) => Some(remember),
             Self::RememberLinked(linked) => Some(&linked.remember),
+            Self::Curate(curate) => Some(&curate.remember),
             _ => None,
         }
     }

@@ -107,7 +107,9 @@ impl Command {
             | Self::Canonicalize(_)
             | Self::Clear(_)
             | Self::NoteUse(_) => FormatVersion::FIRST,
-            Self::RememberLinked(_) | Self::DeleteTenant(_) => FormatVersion::THIRD,
+            Self::RememberLinked(_) | Self::DeleteTenant(_) | Self::Curate(_) | Self::UndoCuration(_) => {
+                FormatVersion::THIRD
+            }
             Self::InstallPolicy(_, policy) if policy.is_deleted() => FormatVersion::THIRD,
             Self::ChangeTurns(turns) if matches!(turns.change, TurnChange::ArchiveExpired(_)) => FormatVersion::THIRD,
             Self::Erasure(erasure) if has_target_of_format_3(&erasure.step) => FormatVersion::THIRD,

@@ -102,6 +102,9 @@ impl Command {
                 ..row(Project(&c.scope.project), Request, Refused, Limited, Recorded)
             },
             Self::RememberMessages(c) => row(Project(&c.remember.scope.project), NoText, Refused, Limited, Recorded),
+            Self::Curate(c) if c.is_empty() => row(Project(&c.remember.scope.project), NoText, Immediate, Free, Silent),
+            Self::Curate(c) => row(Project(&c.remember.scope.project), Request, Held("curate"), Limited, Recorded),
+            Self::UndoCuration(c) => row(Project(&c.project), NoText, Immediate, Free, Recorded),
             Self::UpdateMemory(c) => row(memories(&[c.id]), Request, Held("update"), Limited, Recorded),
             Self::SplitAlias(c) => row(memories(&[c.id]), NoText, Held("split"), Limited, Recorded),
             Self::Canonicalize(c) => {

@@ -116,6 +116,16 @@ impl ErasedId {
         Self::hashed("", "\0erased", &id.into().bytes())
     }
 
+    /// A memory that was deleted individually.
+    pub(crate) fn of_deletion(memory: MemoryId) -> Self {
+        Self::hashed("", "\0deleted", &memory.bytes())
+    }
+
+    /// The text of such a memory.
+    pub(crate) fn of_statement(project_key: &str, exact: Fingerprint) -> Self {
+        Self::hashed(project_key, "\0statement", &exact.0.to_be_bytes())
+    }
+
     /// What the duplicate that replaced a version of a memory added to it.
     pub(crate) fn of_merge(memory: MemoryId, version: u32) -> Self {
         Self::hashed("", "\0merge", &[&memory.bytes()[..], &version.to_be_bytes()].concat())

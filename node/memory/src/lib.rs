@@ -3,6 +3,8 @@
 //! Pure: no IO, no async, no clock, no randomness, no serde. Time, ids, vectors and extracted drafts are arguments, so
 //! the same entries give the same state on every replica.
 
+pub mod curation;
+pub mod deleted;
 pub mod encoding;
 pub mod handle;
 pub mod id;
@@ -37,7 +39,7 @@ pub mod outcome;
 pub mod tables;
 
 pub mod apply;
-mod chronology;
+pub mod chronology;
 pub mod handoff;
 pub mod invariant;
 

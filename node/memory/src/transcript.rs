@@ -75,6 +75,8 @@ pub struct Session {
     pub turn_count: u32,
     /// Memories first recorded here.
     pub memory_count: u32,
+    /// The turns before this index have been curated. Always 0 before format 3.
+    pub curated_turns: u32,
 }
 
 impl Session {

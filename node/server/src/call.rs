@@ -9,7 +9,7 @@ use waggle_memory::format::FormatVersion;
 use waggle_memory::id::{Principal, RequestId, TenantId};
 use waggle_memory::meta::ShardId;
 use waggle_memory::outcome::Outcome;
-use waggle_memory::permissions::Permissions;
+use waggle_memory::permissions::{Permissions, Right};
 use waggle_memory::tables::typed::TenantRows;
 use waggle_proto::wire::CallContext;
 use waggle_shard::{Proposal, Unavailable};
@@ -94,6 +94,15 @@ impl Call {
     pub(crate) fn for_transcript_write(mut self) -> Self {
         self.permissions = self.permissions.as_ref().map(Permissions::with_writable_transcripts);
         self
+    }
+
+    /// For reading records of deletions, which belong to no namespace. A caller that may not write to `project` keeps its view.
+    pub(crate) fn for_deletion_check(&self, project: &str) -> Self {
+        let permissions = self.permissions.clone();
+        Self {
+            permissions: permissions.filter(|rules| !rules.allows_project(Right::Write, project)),
+            ..self.clone()
+        }
     }
 
     /// The same caller for a step that is harmless to repeat: its outcome is not kept under the request id.

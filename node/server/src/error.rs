@@ -60,6 +60,10 @@ impl CallError {
         self.detail.code == "version_conflict"
     }
 
+    pub(crate) fn is_pending_approval(&self) -> bool {
+        self.detail.code == "pending_approval"
+    }
+
     /// Nothing was done, and the same node may do it in a moment: when, if so.
     pub(crate) fn may_pass(&self) -> Option<Duration> {
         let passes = self.detail.family() == Family::NotExecuted && self.detail.code == "service_unavailable";

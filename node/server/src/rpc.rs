@@ -7,11 +7,13 @@ mod canonicalize;
 mod clear;
 mod cluster;
 mod conflicts;
+mod curation;
 mod decompose;
 mod delete;
 mod diff;
 mod duplicates;
 mod erasure;
+mod extracted;
 mod feed;
 mod handles;
 mod handoff;
@@ -168,6 +170,7 @@ calls! {
     TranscriptService for TranscriptCalls:
     handoff(HandoffRequest) -> HandoffReply = handoff;
     manage_transcripts(TranscriptsRequest) -> TranscriptsReply = transcripts;
+    curation(waggle_proto::wire::CurationRequest) -> waggle_proto::wire::CurationReply = curation;
 }
 
 calls! {

@@ -50,6 +50,7 @@ const WORDS: &[&str] = &[
     "request_id",
     "retention_days",
     "scope",
+    "session",
     "session_id",
     "shard",
     "slot",

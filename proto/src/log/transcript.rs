@@ -56,6 +56,7 @@ impl Persisted for Session {
             last_used_at: self.last_used_at.0,
             turn_count: self.turn_count,
             memory_count: self.memory_count,
+            curated_turns: self.curated_turns,
         }
     }
 
@@ -69,6 +70,7 @@ impl Persisted for Session {
             last_used_at: Millis(m.last_used_at),
             turn_count: m.turn_count,
             memory_count: m.memory_count,
+            curated_turns: m.curated_turns,
         })
     }
 }

@@ -92,6 +92,7 @@ pub fn scope_of(scope: Option<wire::Scope>) -> Result<Scope, BadField> {
 /// vector's presence and the days of use are the caller's to fill in.
 pub fn memory(memory: &Memory, evidence: &[Evidence], at: Millis) -> wire::Memory {
     wire::Memory {
+        speaker: String::new(),
         id: memory.id.bytes().to_vec(),
         namespace: memory.namespace.clone(),
         scope: Some(scope(&memory.scope)),

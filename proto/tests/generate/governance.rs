@@ -5,9 +5,11 @@
 use waggle_memory::approval::Decide;
 use waggle_memory::audit::{Activity, Audit, AuditRow, Chain, Head, Signature, Step};
 use waggle_memory::command::{Command, Entry, RememberLinked, RequeueVectors};
+use waggle_memory::curation::{Curate, CuratedLink, UndoCuration};
 use waggle_memory::erasure::{self, Erasure, Target};
 use waggle_memory::federation::{Action, FederationRow};
 use waggle_memory::id::EvidenceId;
+use waggle_memory::kind::Relationship;
 use waggle_memory::meta::{ApiKey, KeyId};
 use waggle_memory::outcome::{Outcome, Rejection};
 use waggle_memory::permissions::Permissions;
@@ -121,6 +123,31 @@ pub const NAMED_COMMANDS: &[(&str, Generator<Command>)] = &[
                 Target::Merges(draw.memory_id(), draw.list(Draw::u32)),
                 Target::EarlierDeletions,
             ]),
+        }))
+    }),
+    ("curate", |draw| {
+        let Command::Remember(remember) = draw.command(REMEMBER) else {
+            unreachable!("the first command is Remember")
+        };
+        Command::Curate(Box::new(Curate {
+            remember: *remember,
+            turns: draw.list(Draw::turn_id),
+            progress: Some((draw.u32(), draw.u32())),
+            links: draw.list(|draw| CuratedLink {
+                id: draw.link_id(),
+                source: draw.memory_id(),
+                target: draw.memory_id(),
+                relationship: Relationship::Updates,
+            }),
+            retired: draw.list(Draw::memory_id),
+        }))
+    }),
+    ("undo_curation", |draw| {
+        Command::UndoCuration(Box::new(UndoCuration {
+            tenant: draw.tenant(),
+            project: draw.text(),
+            memories: draw.list(Draw::memory_id),
+            sessions: draw.list(Draw::text),
         }))
     }),
     ("set_sites_rotated", |draw| {

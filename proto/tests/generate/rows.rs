@@ -271,6 +271,7 @@ impl Draw {
             last_used_at: self.time(),
             turn_count: self.u32(),
             memory_count: self.u32(),
+            curated_turns: 0,
         }
     }
 

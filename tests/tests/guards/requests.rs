@@ -29,12 +29,13 @@ fn effect_of(operation: &str) -> Result<Option<Effect>> {
         | "decompose_and_store"
         | "put_transcript"
         | "put_transcripts"
+        | "curate"
         | "split_alias" => Effect::Adds,
         "store_edge" | "update_edge" | "resolve_conflict" | "canonicalize_node" => Effect::Relates,
         "import_graph_backup" | "import_markdown_vault" | "import_file" | "handoff" => Effect::Imports,
         "delete_node" | "delete_edge" | "delete_transcript" | "clear_session" | "clear_project" => Effect::Removes,
         // Each of these has tests of its own; `clear_all` would empty the other paths' projects.
-        "upload" | "sweep_transcripts" | "decide_approval" | "clear_all" => return Ok(None),
+        "upload" | "undo_curation" | "sweep_transcripts" | "decide_approval" | "clear_all" => return Ok(None),
         other => bail!("classify the new write path {other}"),
     }))
 }
@@ -180,7 +181,7 @@ fn fill(name: &str, schema: &Value, values: &Map<String, Value>) -> Option<Value
     }
 }
 
-/// The bodies that are files, and so have no schema in the document.
+/// The bodies that are files, and so have no schema in the document, or whose fields depend on each other.
 fn file_body(id: &str) -> Option<Value> {
     let node = json!({
         "id": "0190b6a0-0000-7000-8000-00000000000".to_owned() + if id == "import_file" { "1" } else { "2" },
@@ -197,6 +198,10 @@ fn file_body(id: &str) -> Option<Value> {
         "import_file" => Some(backup),
         "import_graph_backup" => Some(json!({"content": backup.to_string()})),
         "import_markdown_vault" => Some(json!({"content": json!({"queue.md": note}).to_string()})),
+        "curate" => {
+            let add = json!({"content": text("content"), "kind": "fact", "turn_index": 0, "quote": "Good morning"});
+            Some(json!({"project": id, "session_id": "s", "from": 0, "to": 1, "add": [add]}))
+        }
         "handoff" => {
             Some(json!({"project": id, "session_id": "h", "messages": [{"role": "user", "content": text("message")}]}))
         }

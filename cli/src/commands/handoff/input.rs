@@ -61,6 +61,7 @@ pub(super) fn read(args: &Args) -> Result<Input, Failed> {
         project: args.project.clone(),
         agent_id: args.agent_id.clone(),
         session_id: args.session_id.clone(),
+        directory: None,
     };
     let mut spooled = spool::spool(args)?;
     let checksum = digest(&mut spooled).map_err(unreadable)?;
@@ -260,6 +261,10 @@ impl Input {
     /// Applies the flags. Several conversations keep their own sessions, with the flag as a prefix.
     fn apply(&mut self, overrides: &Overrides) -> Result<(), Failed> {
         if self.format.is_client_log() {
+            for one in self.conversations.iter_mut().filter(|one| one.directories.is_empty()) {
+                one.directories
+                    .extend(overrides.directory.iter().map(|dir| dir.display().to_string()));
+            }
             self.find_projects(
                 overrides
                     .project

@@ -8,7 +8,7 @@ use super::{audit, quotas, requests};
 use crate::approval::{Approval, Approvals, Decide, HOLD, SECTION, Status, quoted_memory};
 use crate::audit::Activity;
 use crate::clear::ClearTarget;
-use crate::command::Entry;
+use crate::command::{Command, Entry};
 use crate::format::FormatVersion;
 use crate::guards;
 use crate::id::{Principal, TenantId};
@@ -179,7 +179,7 @@ pub(super) fn clear(tx: &mut Transaction<'_>, target: &ClearTarget) {
     });
 }
 
-/// Withdraws the selected held writes, and those that change a memory which is gone. Selected approvals lose their note.
+/// Withdraws the selected held writes, and those that quote a memory or turn which is gone. Selected approvals lose their note.
 pub(super) fn withdraw(tx: &mut Transaction<'_>, is_selected: &dyn Fn(TenantRows<'_>, &Approval) -> bool) {
     let rows = tx.rows();
     let mut ledger = Ledger::open(rows, tx.now);
@@ -187,8 +187,10 @@ pub(super) fn withdraw(tx: &mut Transaction<'_>, is_selected: &dyn Fn(TenantRows
         return;
     }
     let is_orphan = |id: u64| {
-        let memory = rows.held(id).and_then(|held| quoted_memory(&held.command));
-        memory.is_some_and(|memory| rows.resolved(memory).is_none())
+        rows.held(id).is_some_and(|held| match &held.command {
+            Command::Curate(curate) => curate.turns.iter().any(|turn| rows.turn_without_body(*turn).is_none()),
+            command => quoted_memory(command).is_some_and(|memory| rows.resolved(memory).is_none()),
+        })
     };
     let mut withdrawn = Vec::new();
     for approval in &mut ledger.row.all {

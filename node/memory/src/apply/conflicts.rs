@@ -125,7 +125,7 @@ fn close(tx: &mut Transaction<'_>, memory: &Memory, end: &StatedEnd, other: &Mem
     id
 }
 
-fn last_asserted(tx: &Transaction<'_>, memory: &Memory) -> Millis {
+pub(super) fn last_asserted(tx: &Transaction<'_>, memory: &Memory) -> Millis {
     let evidence = tx.rows().evidence_of(memory, chronology::EVIDENCE_MAX);
     chronology::last_asserted(memory, evidence.iter().map(|(_, evidence)| evidence))
 }

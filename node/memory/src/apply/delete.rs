@@ -3,9 +3,11 @@
 
 use std::collections::BTreeSet;
 
+use super::clear::mark;
 use super::transaction::Transaction;
 use crate::change::ChangeKind;
-use crate::id::{MemoryId, TurnId};
+use crate::format::FormatVersion;
+use crate::id::{ErasedId, MemoryId, TurnId};
 use crate::memory::{Erased, Memory, Tombstone};
 use crate::outcome::{Outcome, Rejection};
 use crate::tables::{Item, Row, TenantKey};
@@ -38,6 +40,13 @@ pub(super) fn apply_delete(
         });
     }
     let tombstone = erase(tx, &memory);
+    if tx.format >= FormatVersion::THIRD {
+        mark(tx, ErasedId::of_deletion(id));
+        mark(
+            tx,
+            ErasedId::of_statement(&memory.scope.project_key(), memory.statement.exact),
+        );
+    }
     Ok(Outcome::Deleted {
         id,
         deleted: true,

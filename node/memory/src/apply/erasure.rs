@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::clear::{erase_turn, mark};
 use super::delete::{erase, unname};
 use super::transaction::Transaction;
+use crate::curation::is_only_curated;
 use crate::erasure::expiry::is_still_prunable;
 use crate::erasure::retention::{Retention, Run, RunStatus, check_range};
 use crate::erasure::{Step, Target};
@@ -211,7 +212,7 @@ pub(super) fn expire_turn(tx: &mut Transaction<'_>, id: TurnId) {
     }
 }
 
-/// Removes a turn and the evidence that quotes it. Memories stay.
+/// Removes a turn and the evidence that quotes it. Memories stay, unless a curator made them from it.
 fn remove_turn(tx: &mut Transaction<'_>, turn: &Turn) {
     for memory in &turn.memories {
         remove_evidence(tx, *memory, |evidence| turn_of(evidence) == Some(turn.id));
@@ -240,6 +241,11 @@ fn remove_evidence(tx: &mut Transaction<'_>, id: MemoryId, is_selected: impl Fn(
     let all = tx.rows().evidence(memory.id, usize::MAX);
     let (removed, kept): (Vec<_>, Vec<_>) = all.into_iter().partition(|(_, evidence)| is_selected(evidence));
     if removed.is_empty() {
+        return;
+    }
+    // It is a paraphrase of the turn, not a statement of its own.
+    if kept.is_empty() && tx.format >= FormatVersion::THIRD && is_only_curated(&memory) {
+        erase(tx, &memory);
         return;
     }
     for (number, evidence) in &removed {

@@ -10,6 +10,7 @@ use crate::handoff::{Message, NewMessage, RememberMessages, StoreMessages};
 use crate::id::{ErasedId, MessageId, PairId, TurnId};
 use crate::kind::Origin;
 use crate::outcome::{Outcome, Rejection};
+use crate::scope::Scope;
 use crate::statement::Fingerprint;
 use crate::tables::{Row, TenantKey};
 use crate::transcript::Turn;
@@ -114,7 +115,7 @@ pub(super) fn apply_remember(tx: &mut Transaction<'_>, command: &RememberMessage
         });
     }
     remember::check_counts(remember)?;
-    let turns = match stored_turns(tx, command, &project_key) {
+    let turns = match stored_turns(tx, &command.turns, &remember.scope) {
         // Cleared since they were stored: the others are read without them.
         Err(_) if command.turns.iter().any(|turn| tx.rows().is_erased(*turn)) => return Ok(Outcome::AlreadyExtracted),
         turns => turns?,
@@ -143,17 +144,16 @@ pub(super) fn apply_remember(tx: &mut Transaction<'_>, command: &RememberMessage
 }
 
 /// The turns of a command: all there, each once, all in its session.
-fn stored_turns(tx: &Transaction<'_>, command: &RememberMessages, project_key: &str) -> Result<Vec<Turn>, Rejection> {
+pub(super) fn stored_turns(tx: &Transaction<'_>, ids: &[TurnId], scope: &Scope) -> Result<Vec<Turn>, Rejection> {
     let mut seen = BTreeSet::new();
-    let mut turns = Vec::with_capacity(command.turns.len());
-    for id in &command.turns {
+    let mut turns = Vec::with_capacity(ids.len());
+    for id in ids {
         let found = tx.rows().turn(*id).filter(|_| seen.insert(*id));
         let turn = found.ok_or_else(|| Rejection::NotFound {
             what: "turn",
             id: id.to_string(),
         })?;
-        let scope = &command.remember.scope;
-        if turn.scope.project_key() != project_key || turn.scope.session_id != scope.session_id {
+        if turn.scope.project_key() != scope.project_key() || turn.scope.session_id != scope.session_id {
             return Err(Rejection::Invalid {
                 field: "turn",
                 why: format!("{id} is of another session"),

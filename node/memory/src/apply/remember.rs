@@ -253,6 +253,17 @@ fn store_memory(
     if let Some(found) = duplicates::find(tx, project_key, new) {
         return duplicates::merge(tx, found, new, evidence);
     }
+    insert(tx, command, new, project_key, evidence)
+}
+
+/// Stores a memory that has no duplicate.
+pub(super) fn insert(
+    tx: &mut Transaction<'_>,
+    command: &Remember,
+    new: &NewMemory,
+    project_key: &str,
+    evidence: Evidence,
+) -> StoredMemory {
     let namespace = tx.project_mut(project_key).namespace.clone();
     let mut memory = Memory {
         id: new.id,
@@ -293,7 +304,7 @@ fn store_memory(
     }
 }
 
-fn evidence_of(tx: &Transaction<'_>, command: &Remember, new: &NewMemory, turns: &[Turn]) -> Evidence {
+pub(super) fn evidence_of(tx: &Transaction<'_>, command: &Remember, new: &NewMemory, turns: &[Turn]) -> Evidence {
     let turn = new.evidence.span.as_ref().and_then(|span| {
         let turn = turns.get(usize::try_from(span.turn).ok()?)?;
         Some(TurnSpan {
@@ -315,7 +326,12 @@ fn evidence_of(tx: &Transaction<'_>, command: &Remember, new: &NewMemory, turns:
 }
 
 /// Lets a turn name the memories that rest on it.
-fn note_memories_at_turns(tx: &mut Transaction<'_>, command: &Remember, turns: &[Turn], memories: &[StoredMemory]) {
+pub(super) fn note_memories_at_turns(
+    tx: &mut Transaction<'_>,
+    command: &Remember,
+    turns: &[Turn],
+    memories: &[StoredMemory],
+) {
     for (position, turn) in turns.iter().enumerate() {
         let mut ids: Vec<MemoryId> = turn.memories.clone();
         for (new, stored) in command.memories.iter().zip(memories) {

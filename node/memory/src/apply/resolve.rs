@@ -73,7 +73,7 @@ fn check_end(tx: &Transaction<'_>, command: &ResolveConflict, link: &Link) -> Re
 }
 
 /// Undoes an earlier resolution of this link.
-fn reverse(tx: &mut Transaction<'_>, link: &Link, before: &Resolution) {
+pub(super) fn reverse(tx: &mut Transaction<'_>, link: &Link, before: &Resolution) {
     let (Some(winner), Some(valid_to)) = (before.winner, before.loser_valid_to_before) else {
         return;
     };

@@ -3,12 +3,11 @@
 use std::sync::Arc;
 
 use waggle_config::limits::MESSAGE_BYTES_MAX;
-use waggle_memory::command::{Command, NewLink, NewMemory, NewTurn, Remember};
+use waggle_memory::command::{Command, NewLink, NewTurn, Remember};
 use waggle_memory::extract::{ExtractInput, Extraction, Speaker, extract};
-use waggle_memory::kind::{Kind, Origin, Role};
+use waggle_memory::kind::{Origin, Role};
 use waggle_memory::memory::VectorDraft;
 use waggle_memory::outcome::{Outcome, Remembered};
-use waggle_memory::rank::durability::durability;
 use waggle_memory::time::Millis;
 use waggle_proto::wire::{self, ObserveReply, ObserveRequest};
 
@@ -92,30 +91,12 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ObserveRequest) -> Res
     };
     let over_limit = extraction.over_limit;
     let secrets_left_out = extraction.redactions;
-    let mut memories: Vec<NewMemory> = Vec::new();
-    // For each draft, its position in `memories`.
-    let mut positions: Vec<Option<usize>> = Vec::new();
-    for draft in extraction.drafts {
-        let vector = vectors.next().unwrap_or(VectorDraft::Pending);
-        let is_narration = draft.speaker == Speaker::Assistant
-            && matches!(draft.kind, Kind::Fact | Kind::Decision)
-            && matches!(&vector, VectorDraft::Ready(vector) if durability(vector).is_some_and(|p| p < engine.tuning.narration_durability));
-        positions.push((!is_narration).then_some(memories.len()));
-        if !is_narration {
-            let text = text_of(draft.speaker);
-            memories.push(plan::drafted(draft, turn_of, text, observed_at, vector));
-        }
-    }
-    let links = extraction
-        .links
-        .into_iter()
-        .filter_map(|mut link| {
-            link.source = (*positions.get(link.source)?)?;
-            link.target = (*positions.get(link.target)?)?;
-            new_link(&link)
-        })
-        .collect();
-    let memories = plan::with_repeats(&call, &scope.project_key(), memories, observed_at).await?;
+    let drafted = extraction.drafts.into_iter().map(|draft| {
+        let (text, vector) = (text_of(draft.speaker), vectors.next().unwrap_or(VectorDraft::Pending));
+        plan::drafted(draft, turn_of, text, observed_at, vector)
+    });
+    let found = (drafted.collect(), extraction.links);
+    let (memories, links) = super::extracted::select(&call, &scope, found, observed_at).await?;
 
     let pair = plan::new_pair_id();
     let command = Remember {

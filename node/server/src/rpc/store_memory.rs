@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use waggle_config::limits::{METADATA_BYTES_MAX, SOURCE_PROMPT_BYTES_MAX};
 use waggle_memory::command::Remember;
+use waggle_memory::deleted::{is_deleted, unused_id};
 use waggle_memory::kind::{Kind, Origin};
 use waggle_memory::memory::VectorDraft;
 use waggle_memory::outcome::{Outcome, StoredMemory};
@@ -53,6 +54,18 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: StoreMemoryRequest) ->
         valid_to: request.valid_to.map(Millis),
     };
     let mut memory = plan::given(given, &call.principal.0, now, vector);
+    if !request.stable_id.is_empty() {
+        let stable = wire::memory_id("stable_id", &request.stable_id)?;
+        let (project_key, statement, fresh) = (scope.project_key(), memory.statement.clone(), memory.id);
+        let reader = call.for_deletion_check(&scope.project);
+        let unused = reader.read(move |_, rows| {
+            Ok(unused_id(rows, stable, fresh).filter(|_| !is_deleted(rows, &project_key, &statement)))
+        });
+        let Some(id) = unused.await? else {
+            return Ok(StoreMemoryReply::default());
+        };
+        memory.id = id;
+    }
     let span = (request.span_start, request.span_end);
     let turns = super::transcripts::attach(&mut memory, request.transcript, span, now)?;
     let near = near_to(&call, &scope.project_key(), &memory.content, compared).await?;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use waggle_memory::curation::is_curated;
 use waggle_memory::federation::RecordKey;
 use waggle_memory::id::{LinkId, MemoryId};
 use waggle_memory::kind::Relationship;
@@ -40,6 +41,10 @@ pub(super) fn brief_with(rows: TenantRows<'_>, memory: &Memory, at: Millis, conf
     view.origin_site = rows
         .origin_site(RecordKey::Memory(memory.id), &memory.author)
         .unwrap_or_default();
+    if is_curated(memory) {
+        let quoted = rows.evidence_of(memory, EVIDENCE_SHOWN_MAX).pop();
+        view.speaker = quoted.map(|(_, evidence)| evidence.author.0).unwrap_or_default();
+    }
     view.conflicts = conflicts.iter().map(|link| mark(memory.id, link)).collect();
     view
 }

@@ -24,6 +24,11 @@ pub(super) fn activities(command: &Command, outcome: &Outcome) -> Vec<Activity> 
         | Outcome::MessagesStored { written: 0, .. }
         | Outcome::Deleted { deleted: false, .. }
         | Outcome::LinkDeleted { deleted: false, .. } => return Vec::new(),
+        Outcome::Remembered(stored) if matches!(command, Command::Curate(_)) => {
+            let created = stored.memories.iter().map(|memory| memory.id);
+            let applied = of_command(command).map(|activity| activity.on(created));
+            (applied, stored.conflicts.as_slice())
+        }
         Outcome::Remembered(stored) => (Some(remembered(stored)), stored.conflicts.as_slice()),
         Outcome::Updated { conflicts, .. } => (of_command(command), conflicts.as_slice()),
         _ => (of_outcome(outcome).or_else(|| of_command(command)), [].as_slice()),
@@ -94,6 +99,12 @@ fn of_command(command: &Command) -> Option<Activity> {
     Some(match command {
         Command::UpdateMemory(update) => Activity::new("graph.node.updated", "update", "node").on([update.id]),
         Command::DeleteMemory { id, .. } => Activity::new("graph.node.deleted", "delete", "node").on([id]),
+        Command::Curate(curate) => Activity::new("curation.applied", "create", "node")
+            .on(&curate.retired)
+            .count("nodes", curate.remember.memories.len() as u64)
+            .count("edges", curate.links.len() as u64)
+            .count("retired", curate.retired.len() as u64),
+        Command::UndoCuration(undo) => Activity::new("curation.undone", "delete", "node").on(&undo.memories),
         Command::SplitAlias(_) => Activity::new("graph.node.split", "update", "node"),
         Command::UpdateLink(update) => Activity::new("graph.relationship.updated", "update", "edge").on([update.id]),
         Command::DeleteLink { id, .. } => Activity::new("graph.relationship.deleted", "delete", "edge").on([id]),

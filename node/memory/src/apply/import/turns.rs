@@ -29,6 +29,7 @@ pub(super) fn open_session(tx: &mut Transaction<'_>, import: &mut Import, sessio
             project: session.project.trim().to_owned(),
             turn_count: 0,
             memory_count: 0,
+            curated_turns: 0,
             ..session.clone()
         };
         insert_session(tx, &key, new);

@@ -6,6 +6,7 @@
 use prost::Message;
 use waggle_formats::redaction::{Error, Pass};
 use waggle_memory::id::{LinkId, MemoryId};
+use waggle_proto::wire::curation_request::{Action as Curation, Add};
 use waggle_proto::wire::pending_write::Kind;
 use waggle_proto::wire::transcripts_request::{Action, NewTurn, Put};
 use waggle_proto::wire::{self, CallContext};
@@ -114,6 +115,7 @@ impl Redactable for wire::StoreMemoryRequest {
             valid_from: _,
             valid_to: _,
             supersedes: _,
+            stable_id: _,
         } = self;
         pass.text(namespace, "label", label)?;
         pass.text(namespace, "content", content)?;
@@ -256,6 +258,35 @@ impl Redactable for wire::TranscriptsRequest {
                 link.start = link.start.map(|offset| edits.start(offset));
                 link.end = link.end.map(|offset| edits.end(offset));
             }
+        }
+        Ok(())
+    }
+}
+
+impl Redactable for wire::CurationRequest {
+    fn destination(&self) -> Result<Destination, CallError> {
+        Ok(match &self.action {
+            Some(Curation::Apply(apply)) => in_scope(self.context.as_ref(), apply.scope.as_ref()),
+            Some(Curation::Pending(_) | Curation::Read(_) | Curation::Undo(_)) | None => None,
+        })
+    }
+
+    fn redact(&mut self, pass: &mut Pass<'_>, namespace: &str) -> Result<(), Error> {
+        let Some(Curation::Apply(apply)) = &mut self.action else {
+            return Ok(());
+        };
+        for add in &mut apply.add {
+            let Add {
+                content,
+                quote,
+                kind: _,
+                tag: _,
+                turn_index: _,
+                supersedes: _,
+            } = add;
+            pass.text(namespace, "content", content)?;
+            // A quote that changes no longer matches its turn, which was stored before the rule.
+            pass.text(namespace, "quote", quote)?;
         }
         Ok(())
     }

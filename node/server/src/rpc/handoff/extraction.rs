@@ -1,7 +1,7 @@
 //! From stored messages to memories: exactly what observe_conversation does with two messages, with spans that point to
 //! the real ones.
 
-use waggle_memory::command::{Command, NewLink, NewMemory, Remember};
+use waggle_memory::command::{Command, NewMemory, Remember};
 use waggle_memory::extract::{Extraction, Speaker};
 use waggle_memory::handoff::{Joined, RememberMessages};
 use waggle_memory::id::TurnId;
@@ -141,9 +141,9 @@ async fn remember(call: &Call, scope: &Scope, blocks: Blocks, read: &mut Read) -
     let observed_at = blocks.observed_at();
     let extraction = observe::extracted(call, blocks.user.text(), blocks.assistant.text(), observed_at).await?;
     let (over_limit, redactions) = (extraction.over_limit, extraction.redactions);
-    let links: Vec<NewLink> = extraction.links.iter().filter_map(observe::new_link).collect();
-    let memories = planned(call, &blocks, extraction).await;
-    let memories = plan::with_repeats(call, &scope.project_key(), memories, observed_at).await?;
+    let links = extraction.links.clone();
+    let found = (planned(call, &blocks, extraction).await, links);
+    let (memories, links) = crate::rpc::extracted::select(call, scope, found, observed_at).await?;
     let pair = blocks.turns.first().map_or_else(plan::new_pair_id, |turn| turn.pair);
     let command = RememberMessages {
         turns: blocks.turns.iter().map(|turn| turn.id).collect(),

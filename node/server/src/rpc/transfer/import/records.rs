@@ -208,6 +208,9 @@ impl Reader {
         if !self.is_trusted || record.memory.rules_version == 0 {
             read_again(&mut record);
         }
+        if self.strategy == ImportStrategy::Merge {
+            number_later_edit(rows, &mut record.memory);
+        }
         if self.guards_newer
             && let Some(there) = rows.memory(record.memory.id)
             && overwrites_newer(&there, &record.memory)
@@ -222,6 +225,19 @@ impl Reader {
         }
         let parts = record.split(RECORD_BYTES_MAX).into_iter();
         Ok(parts.map(|part| Record::Memory(Box::new(part))).collect())
+    }
+}
+
+/// Other products date their edits and do not number them. An edit that is later than the stored text gets the next version.
+fn number_later_edit(rows: TenantRows<'_>, file: &mut Memory) {
+    if file.version == 1
+        && file.updated_at > file.recorded_at
+        && let Some(there) = rows.memory(file.id)
+        && file.updated_at > there.updated_at
+        && file.content != there.content
+    {
+        file.version = there.version.saturating_add(1);
+        file.text_version = file.version;
     }
 }
 

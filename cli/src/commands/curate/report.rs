@@ -1,0 +1,182 @@
+//! What a round did: for people, for programs, and for Prometheus.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::path::Path;
+
+use anyhow::{Context as _, Result};
+use serde::Serialize;
+
+use super::operations::Proposed;
+use super::run::Session;
+use crate::failure::{self, Failure};
+use crate::output::table;
+
+/// Operations and failures that a report lists. All are counted.
+const LISTED_MAX: usize = 1_000;
+
+#[derive(Default, Serialize)]
+pub(super) struct Report {
+    dry_run: bool,
+    conversations_curated: u64,
+    conversations_failed: u64,
+    /// The failed ones too.
+    conversations_left: u64,
+    memories_added: u64,
+    links_added: u64,
+    memories_retired: u64,
+    operations_skipped: u64,
+    pub(super) held_writes: u64,
+    pub(super) input_tokens: u64,
+    pub(super) output_tokens: u64,
+    #[serde(rename = "over_budget")]
+    pub(super) is_over_budget: bool,
+    /// Those that were skipped, and in a dry run all.
+    operations: Vec<Entry>,
+}
+
+#[derive(Serialize)]
+struct Entry {
+    project: String,
+    session_id: String,
+    operation: &'static str,
+    description: String,
+    skipped: Option<String>,
+}
+
+impl Report {
+    pub(super) fn new(dry_run: bool, conversations: usize) -> Self {
+        Self {
+            dry_run,
+            conversations_left: conversations as u64,
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.conversations_curated + self.conversations_failed + self.input_tokens == 0
+    }
+
+    pub(super) fn finish_conversation(&mut self) {
+        self.conversations_curated += 1;
+        self.conversations_left -= 1;
+    }
+
+    pub(super) fn fail(&mut self, session: &Session, error: &anyhow::Error) {
+        self.conversations_failed += 1;
+        self.list(session, "conversation", String::new(), Some(format!("{error:#}")));
+    }
+
+    pub(super) fn count(&mut self, session: &Session, proposed: Vec<Proposed>) {
+        for one in proposed {
+            *match one.list {
+                _ if one.skipped.is_some() => &mut self.operations_skipped,
+                "add" => &mut self.memories_added,
+                "links" => &mut self.links_added,
+                _ => &mut self.memories_retired,
+            } += 1;
+            if self.dry_run || one.skipped.is_some() {
+                self.list(session, one.list.trim_end_matches('s'), one.description, one.skipped);
+            }
+        }
+    }
+
+    fn list(&mut self, session: &Session, operation: &'static str, description: String, skipped: Option<String>) {
+        if self.operations.len() < LISTED_MAX {
+            self.operations.push(Entry {
+                project: session.project.clone(),
+                session_id: session.session_id.clone(),
+                operation,
+                description,
+                skipped,
+            });
+        }
+    }
+
+    pub(super) fn to_text(&self) -> String {
+        let row = |entry: &Entry| {
+            let reason = entry
+                .skipped
+                .as_ref()
+                .map(|why| format!("skipped: {why} "))
+                .unwrap_or_default();
+            vec![
+                entry.project.clone(),
+                entry.session_id.clone(),
+                entry.operation.to_owned(),
+                reason + &entry.description,
+            ]
+        };
+        let rows: Vec<Vec<String>> = self.operations.iter().map(row).collect();
+        let mut text = String::new();
+        if !rows.is_empty() {
+            text = table(&["PROJECT", "SESSION", "OPERATION", "DETAILS"], &rows);
+        }
+        let _ = writeln!(
+            text,
+            "{} {} conversations: {} memories added, {} links, {} retired, {} operations skipped. Tokens: {} in, {} out.",
+            if self.dry_run { "Dry run of" } else { "Curated" },
+            self.conversations_curated,
+            self.memories_added,
+            self.links_added,
+            self.memories_retired,
+            self.operations_skipped,
+            self.input_tokens,
+            self.output_tokens
+        );
+        if self.held_writes > 0 {
+            let _ = writeln!(text, "{} writes wait for approval.", self.held_writes);
+        }
+        text
+    }
+
+    pub(super) fn check_complete(&self) -> Result<()> {
+        let next = match self.conversations_left {
+            0 => return Ok(()),
+            _ if self.is_over_budget => "the token budget is used up; run this again, or raise --token-budget",
+            _ => "fix the causes that the report names, and run this again",
+        };
+        let what = format!("{} conversations are not curated", self.conversations_left);
+        Err(Failure::new(failure::PARTIAL, what).next(next).into())
+    }
+}
+
+/// The metrics of this process, by series.
+#[derive(Default)]
+pub(super) struct Totals(BTreeMap<&'static str, u64>);
+
+impl Totals {
+    pub(super) fn add(&mut self, report: &Report) {
+        for (series, count) in [
+            (
+                r#"conversations_total{outcome="curated"}"#,
+                report.conversations_curated,
+            ),
+            (r#"conversations_total{outcome="failed"}"#, report.conversations_failed),
+            (r#"operations_total{outcome="added"}"#, report.memories_added),
+            (r#"operations_total{outcome="linked"}"#, report.links_added),
+            (r#"operations_total{outcome="retired"}"#, report.memories_retired),
+            (r#"operations_total{outcome="skipped"}"#, report.operations_skipped),
+            (r#"tokens_total{direction="input"}"#, report.input_tokens),
+            (r#"tokens_total{direction="output"}"#, report.output_tokens),
+        ] {
+            let total = self.0.entry(series).or_default();
+            *total = total.saturating_add(count);
+        }
+        self.0.insert("conversations_left", report.conversations_left);
+        self.0.insert("over_budget", report.is_over_budget.into());
+    }
+
+    /// Renames the file into place, so that a scrape never reads half of it.
+    pub(super) fn write(&self, path: &Path) -> Result<()> {
+        let lines: Vec<String> = self
+            .0
+            .iter()
+            .map(|(series, value)| format!("waggle_curator_{series} {value}\n"))
+            .collect();
+        let part = path.with_extension(format!("{}.part", std::process::id()));
+        std::fs::write(&part, lines.concat())
+            .and_then(|()| std::fs::rename(&part, path))
+            .with_context(|| format!("write {}", path.display()))
+    }
+}

@@ -1,0 +1,54 @@
+//! The calls of `waggle curate`. The model runs in that client; nothing that it sends is trusted here.
+
+mod apply;
+mod read;
+mod undo;
+
+use std::sync::Arc;
+
+use waggle_memory::federation::RecordKey;
+use waggle_memory::format::FormatVersion;
+use waggle_memory::kind::Role;
+use waggle_memory::scope::Scope;
+use waggle_memory::tables::typed::TenantRows;
+use waggle_memory::transcript::{Session, Turn};
+use waggle_proto::wire::curation_request::Action;
+use waggle_proto::wire::{CurationReply, CurationRequest};
+
+use crate::call::Call;
+use crate::engine::Engine;
+use crate::error::CallError;
+
+/// Most positions of a session that one call covers.
+const POSITIONS_MAX: u32 = 1_000;
+
+pub(super) async fn handle(engine: &Arc<Engine>, request: CurationRequest) -> Result<CurationReply, CallError> {
+    let call = Call::new(engine, request.context)?;
+    let action = request
+        .action
+        .ok_or_else(|| CallError::invalid("action", "is missing"))?;
+    engine.require_format(FormatVersion::THIRD)?;
+    call.linearize().await?;
+    match action {
+        Action::Pending(filter) => {
+            call.read(move |engine, rows| read::pending(rows, &filter, engine.now(rows)))
+                .await
+        }
+        Action::Read(request) => Box::pin(read::next_turns(&call, request)).await,
+        Action::Apply(request) => Box::pin(apply::apply(&call, request)).await,
+        Action::Undo(request) => Box::pin(undo::undo(&call, request)).await,
+    }
+}
+
+fn session_of(rows: TenantRows<'_>, scope: &Scope) -> Result<Session, CallError> {
+    let session = rows.session(&scope.project_key(), &scope.session_id);
+    session.ok_or_else(|| CallError::not_found("session", &scope.session_id))
+}
+
+/// The turn at a position, without its text, if a curator may read it. Each site curates its own conversations.
+fn header_at(rows: TenantRows<'_>, scope: &Scope, index: u32) -> Option<Turn> {
+    let id = rows.turn_at(&scope.project_key(), &scope.session_id, index)?;
+    let (turn, _) = rows.turn_without_body(id)?;
+    let is_local = rows.origin_site(RecordKey::Turn(id), &turn.author).is_none();
+    (is_local && matches!(turn.role, Role::User | Role::Assistant)).then_some(turn)
+}

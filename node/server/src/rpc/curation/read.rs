@@ -1,0 +1,215 @@
+//! What is left to curate, and what a model needs to curate it.
+
+use std::collections::BTreeSet;
+
+use waggle_memory::curation::TAG;
+use waggle_memory::deleted::deleted_spans;
+use waggle_memory::erasure::select::Cursor;
+use waggle_memory::extract::mask_own_output;
+use waggle_memory::extract::secrets::masked;
+use waggle_memory::id::MemoryId;
+use waggle_memory::kind::{Kind, Role};
+use waggle_memory::memory::{State, Vector};
+use waggle_memory::scope::{Scope, name_key};
+use waggle_memory::tables::Item;
+use waggle_memory::tables::typed::TenantRows;
+use waggle_memory::time::Millis;
+use waggle_memory::transcript::Turn;
+use waggle_proto::wire::curation_request::{Pending, Read};
+use waggle_proto::wire::{self, CurationReply, curation_reply};
+use waggle_recall::index::{Filter, Items};
+
+use super::{POSITIONS_MAX, header_at, session_of};
+use crate::call::Call;
+use crate::engine::Engine;
+use crate::error::CallError;
+
+const SESSIONS_PER_PAGE: usize = 1_000;
+/// One reply has at most this many turns, and ends with the turn that passes this size.
+const TURNS_MAX: usize = 40;
+const TEXT_BYTES_MAX: usize = 16_000;
+/// A longer turn is mostly pasted material. What its author says about it is at the ends.
+const HEAD_BYTES: usize = 3_000;
+const TAIL_BYTES: usize = 1_000;
+const MEMORIES_MAX: usize = 80;
+/// Neighbours of each turn: among the curated memories, and among all.
+const NEIGHBOURS: [(&[&str], usize); 2] = [(&[TAG], 8), (&[], 3)];
+
+pub(super) fn pending(rows: TenantRows<'_>, filter: &Pending, now: Millis) -> Result<CurationReply, CallError> {
+    let wanted = filter.project.as_deref().map(name_key);
+    let after = match Cursor::parse(&filter.after) {
+        _ if filter.after.is_empty() => None,
+        Some(Cursor::Sessions(after)) => after,
+        _ => return Err(CallError::invalid("after", "is not the next_after of a page")),
+    };
+    let page = rows.sessions_after(after.as_ref(), SESSIONS_PER_PAGE);
+    let last = page.last().filter(|_| page.len() == SESSIONS_PER_PAGE);
+    let next = last.map(|(key, session)| Cursor::Sessions(Some((key.clone(), session.session_id.clone()))));
+    let idle_since = now.plus(-i64::from(filter.idle_seconds) * Millis::SECOND);
+    let due = page.into_iter().filter(|(key, session)| {
+        wanted.as_ref().is_none_or(|wanted| wanted == key)
+            && session.curated_turns < session.turn_count
+            && (filter.idle_seconds == 0 || session.last_used_at <= idle_since)
+    });
+    let sessions = due.map(|(key, session)| {
+        let first = rows.turn_at(&key, &session.session_id, session.curated_turns);
+        let first = first.and_then(|id| rows.turn_without_body(id));
+        curation_reply::Session {
+            from: session.curated_turns,
+            turn_count: session.turn_count,
+            observed_at: first.map_or(session.first_used_at, |(turn, _)| turn.observed_at).0,
+            project: session.project,
+            session_id: session.session_id,
+        }
+    });
+    Ok(CurationReply {
+        sessions: sessions.collect(),
+        next: next.map(|next| next.to_string()).unwrap_or_default(),
+        ..CurationReply::default()
+    })
+}
+
+pub(super) async fn next_turns(call: &Call, request: Read) -> Result<CurationReply, CallError> {
+    let scope = wire::scope_of(request.scope)?;
+    let place = scope.clone();
+    let (mut reply, earlier, turns) = call.read(move |_, rows| select(rows, &place, request.from)).await?;
+    let reader = call.for_deletion_check(&scope.project);
+    let listed = turns.clone();
+    (reply.earlier, reply.turns) = reader
+        .read(move |_, rows| {
+            let shown = |turns: &[Turn]| turns.iter().map(|turn| shown(rows, turn)).collect::<Vec<_>>();
+            Ok((shown(&earlier), shown(&listed)))
+        })
+        .await?;
+    if turns.is_empty() {
+        return Ok(reply);
+    }
+    call.engine.warm(call.shard, &call.tenant).await?;
+    let mut probes = Vec::new();
+    for (turn, shown) in turns.iter().zip(&reply.turns) {
+        let item = Item::Turn(turn.id);
+        let vector = match call.read_few(move |_, rows| Ok(rows.vector(item))).await? {
+            Some(vector) if vector.model == call.engine.embedder.model() => Some(vector),
+            _ => call.engine.embedder.for_query(shown.text.clone()).await,
+        };
+        probes.extend(vector.map(|vector| (shown.text.clone(), vector)));
+    }
+    let shard = call.shard;
+    reply.memories = call
+        .read(move |engine, rows| {
+            let mut ids: Vec<MemoryId> = turns.iter().flat_map(|turn| turn.memories.clone()).collect();
+            ids.retain(|id| rows.memory(*id).is_some_and(|memory| memory.kind != Kind::Entity));
+            ids.truncate(MEMORIES_MAX / 2);
+            ids.extend(neighbours(engine, rows, shard, &scope, &probes)?);
+            let (now, mut seen) = (engine.now(rows), BTreeSet::new());
+            let memories = ids
+                .into_iter()
+                .filter(|id| seen.insert(*id))
+                .filter_map(|id| rows.memory(id));
+            let current = memories.filter(|memory| {
+                memory.state_at(now) != State::Closed && memory.scope.project_key() == scope.project_key()
+            });
+            let views = current.take(MEMORIES_MAX).map(|memory| wire::Memory {
+                content: shortened(&masked(&memory.content)),
+                ..wire::memory(&memory, &[], now)
+            });
+            Ok(views.collect())
+        })
+        .await?;
+    Ok(reply)
+}
+
+/// The range, the exchange before it, and its turns. Of several messages of the assistant in a row, the last is the answer.
+fn select(
+    rows: TenantRows<'_>,
+    scope: &Scope,
+    from: Option<u32>,
+) -> Result<(CurationReply, Vec<Turn>, Vec<Turn>), CallError> {
+    let session = session_of(rows, scope)?;
+    let from = from.unwrap_or(session.curated_turns).min(session.turn_count);
+    let mut to = session.turn_count.min(from.saturating_add(POSITIONS_MAX));
+    let mut turns: Vec<Turn> = Vec::new();
+    for header in (from..to).filter_map(|index| header_at(rows, scope, index)) {
+        if header.role == Role::Assistant {
+            turns.pop_if(|last| last.role == Role::Assistant);
+        } else {
+            let bytes: usize = turns
+                .iter()
+                .map(|turn| turn.text.len().min(HEAD_BYTES + TAIL_BYTES))
+                .sum();
+            if turns.len() + 2 > TURNS_MAX || bytes > TEXT_BYTES_MAX {
+                to = header.turn_index;
+                break;
+            }
+        }
+        turns.extend(rows.turn(header.id));
+    }
+    let before = (from.saturating_sub(POSITIONS_MAX)..from).rev();
+    let headers = before.filter_map(|index| header_at(rows, scope, index)).take(2);
+    let mut earlier: Vec<Turn> = headers.filter_map(|header| rows.turn(header.id)).collect();
+    earlier.reverse();
+    let range = CurationReply {
+        from,
+        to,
+        ..CurationReply::default()
+    };
+    Ok((range, earlier, turns))
+}
+
+/// A turn without its secrets, our own output, and the statements that were deleted.
+fn shown(rows: TenantRows<'_>, turn: &Turn) -> curation_reply::Turn {
+    let mut bytes = mask_own_output(&turn.text).as_bytes().to_vec();
+    for (start, end) in deleted_spans(rows, turn) {
+        bytes.get_mut(start..end).unwrap_or_default().fill(b' ');
+    }
+    curation_reply::Turn {
+        turn_index: turn.turn_index,
+        role: turn.role.number().into(),
+        text: shortened(masked(&String::from_utf8_lossy(&bytes)).trim()),
+        observed_at: turn.observed_at.0,
+        memory_ids: turn.memories.iter().map(|id| id.bytes().to_vec()).collect(),
+    }
+}
+
+fn shortened(text: &str) -> String {
+    if text.len() <= HEAD_BYTES + TAIL_BYTES {
+        return text.to_owned();
+    }
+    let head = text.split_at(text.floor_char_boundary(HEAD_BYTES)).0;
+    let tail = text.split_at(text.floor_char_boundary(text.len() - TAIL_BYTES)).1;
+    format!("{head}\n[…]\n{tail}")
+}
+
+/// The memories closest to any of the turns, curated ones first.
+fn neighbours(
+    engine: &Engine,
+    rows: TenantRows<'_>,
+    shard: waggle_memory::meta::ShardId,
+    scope: &Scope,
+    probes: &[(String, Vector)],
+) -> Result<Vec<MemoryId>, CallError> {
+    let (index, project_key) = (engine.index(shard, rows.tenant())?, scope.project_key());
+    let mut ids = Vec::new();
+    for (tags, limit) in NEIGHBOURS {
+        let filter = Filter {
+            items: Items::Memories,
+            projects: Some(vec![project_key.clone()]),
+            tenant_wide: project_key.is_empty(),
+            tags: tags.iter().map(|tag| (*tag).to_owned()).collect(),
+            kinds: vec![Kind::Fact, Kind::Concept, Kind::Preference, Kind::Decision, Kind::Note],
+            ..Filter::current(engine.now(rows))
+        };
+        let near = |(text, vector): &(String, Vector)| {
+            index
+                .read()
+                .nearest_stored(text, vector, &filter, limit, &|item| rows.vector(item))
+        };
+        let mut found: Vec<(Item, f32)> = probes.iter().flat_map(near).collect();
+        found.sort_by(|a, b| b.1.total_cmp(&a.1));
+        ids.extend(found.into_iter().filter_map(|(item, _)| match item {
+            Item::Memory(id) => Some(id),
+            Item::Turn(_) => None,
+        }));
+    }
+    Ok(ids)
+}

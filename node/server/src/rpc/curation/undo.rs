@@ -1,0 +1,84 @@
+//! Takes a curator's work back, one page at a time: first the memories, then the progress of the sessions.
+
+use waggle_memory::command::Command;
+use waggle_memory::curation::{OPERATIONS_MAX, TAG, UndoCuration, is_curated, is_only_curated};
+use waggle_memory::erasure::select::Cursor;
+use waggle_memory::memory::Memory;
+use waggle_memory::scope::name_key;
+use waggle_memory::tables::typed::TenantRows;
+use waggle_proto::wire::CurationReply;
+use waggle_proto::wire::curation_request::Undo;
+
+use crate::call::Call;
+use crate::error::CallError;
+
+/// Pages that one call reads in search of something to undo.
+const PAGES_MAX: usize = 16;
+
+pub(super) async fn undo(call: &Call, request: Undo) -> Result<CurationReply, CallError> {
+    let dry_run = request.dry_run;
+    let (command, reply) = call.read(move |_, rows| select(rows, &request)).await?;
+    if !dry_run && (!command.memories.is_empty() || !command.sessions.is_empty()) {
+        call.propose_always(Command::UndoCuration(Box::new(command))).await?;
+    }
+    Ok(reply)
+}
+
+fn select(rows: TenantRows<'_>, request: &Undo) -> Result<(UndoCuration, CurationReply), CallError> {
+    let project = name_key(&request.project);
+    let is_wanted =
+        |key: &str, session: &str| key == project && request.session_id.as_ref().is_none_or(|id| id == session);
+    let mut cursor = match Cursor::parse(&request.after) {
+        _ if request.after.is_empty() => Some(Cursor::Memories(None)),
+        cursor @ Some(Cursor::Memories(_) | Cursor::Sessions(_)) => cursor,
+        _ => return Err(CallError::invalid("after", "is not the next_after of a page")),
+    };
+    let (mut memories, mut sessions) = (Vec::<Memory>::new(), Vec::new());
+    for _ in 0..PAGES_MAX {
+        cursor = match cursor {
+            _ if !memories.is_empty() || !sessions.is_empty() => break,
+            Some(Cursor::Memories(after)) => {
+                memories = rows.memories_after(after, OPERATIONS_MAX);
+                let next = memories
+                    .last()
+                    .map_or(Cursor::Sessions(None), |last| Cursor::Memories(Some(last.id)));
+                memories.retain(|memory| {
+                    is_wanted(&memory.scope.project_key(), &memory.scope.session_id) && is_touched(rows, memory)
+                });
+                Some(next)
+            }
+            Some(Cursor::Sessions(after)) => {
+                let page = rows.sessions_after(after.as_ref(), OPERATIONS_MAX);
+                let curated = page
+                    .iter()
+                    .filter(|(key, session)| session.curated_turns > 0 && is_wanted(key, &session.session_id));
+                sessions = curated.map(|(_, session)| session.session_id.clone()).collect();
+                page.last()
+                    .map(|(key, last)| Cursor::Sessions(Some((key.clone(), last.session_id.clone()))))
+            }
+            _ => break,
+        };
+    }
+    let reply = CurationReply {
+        next: cursor.map(|cursor| cursor.to_string()).unwrap_or_default(),
+        deleted: memories.iter().filter(|memory| is_only_curated(memory)).count() as u32,
+        sessions_reset: sessions.len() as u32,
+        ..CurationReply::default()
+    };
+    let command = UndoCuration {
+        tenant: rows.tenant().clone(),
+        project: request.project.clone(),
+        memories: memories.iter().map(|memory| memory.id).collect(),
+        sessions,
+    };
+    Ok((command, reply))
+}
+
+fn is_touched(rows: TenantRows<'_>, memory: &Memory) -> bool {
+    let has_link = || {
+        rows.links_from(memory.id, memory.link_count as usize)
+            .iter()
+            .any(|link| link.reason == TAG)
+    };
+    is_curated(memory) || rows.before_retirement(memory).is_some() || (memory.link_count > 0 && has_link())
+}
