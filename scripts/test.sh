@@ -90,6 +90,7 @@ if wants studio; then
         skip_step "Studio" "the build failed"
     else
         step "Studio" 1200 scripts/test-studio.sh
+        step "TypeScript package" 300 typescript/test.sh "$WAGGLE_BIN"
     fi
 fi
 finish

@@ -1,6 +1,28 @@
-"""Automatic long-term memory for Python agents, backed by Waggle Cluster."""
+"""Long-term memory for Python agents, backed by Waggle Cluster."""
 
-from .gateway import WaggleError
+from .client import AsyncClient, Client
+from .errors import (
+    AuthenticationError,
+    ConflictError,
+    InvalidRequestError,
+    NotFoundError,
+    PermissionDeniedError,
+    RateLimitError,
+    UnavailableError,
+    WaggleError,
+)
 from .memory import Memory
 
-__all__ = ["Memory", "WaggleError"]
+__all__ = [
+    "AsyncClient",
+    "AuthenticationError",
+    "Client",
+    "ConflictError",
+    "InvalidRequestError",
+    "Memory",
+    "NotFoundError",
+    "PermissionDeniedError",
+    "RateLimitError",
+    "UnavailableError",
+    "WaggleError",
+]

@@ -8,19 +8,15 @@ import urllib.parse
 import urllib.request
 from typing import Any
 
+from .errors import BY_STATUS, UnavailableError, WaggleError
+
+__all__ = ["RETRY_SECONDS_MAX", "RETRY_SECONDS_MIN", "Gateway", "WaggleError"]
+
+RETRY_SECONDS_MIN = 0.25
+RETRY_SECONDS_MAX = 30.0
 RESPONSE_BYTES_MAX = 4 * 1024 * 1024
 RETRYABLE_STATUSES = frozenset({408, 429, 502, 503, 504})
 LOOPBACK_HOSTS = frozenset({"localhost", "127.0.0.1", "::1"})
-
-
-class WaggleError(Exception):
-    """A failed request. `code` is the gateway's error code, or `unreachable`."""
-
-    def __init__(self, message: str, code: str, *, retryable: bool = False, retry_after: float = 0) -> None:
-        super().__init__(message)
-        self.code = code
-        self.retryable = retryable
-        self.retry_after = retry_after
 
 
 class Gateway:
@@ -39,8 +35,14 @@ class Gateway:
         self._opener = urllib.request.build_opener(urllib.request.ProxyHandler(proxies))
 
     def post(self, path: str, body: dict[str, Any]) -> dict[str, Any]:
-        data = json.dumps(body, ensure_ascii=False).encode(errors="replace")
+        return self.request(path, body)
+
+    def request(self, path: str, body: dict[str, Any] | None, request_id: str = "") -> dict[str, Any]:
+        """A GET without a body. A write with the `request_id` of an earlier one has no further effect."""
+        data = None if body is None else json.dumps(body, ensure_ascii=False).encode(errors="replace")
         headers = {"Content-Type": "application/json", "Accept": "application/json"}
+        if request_id:
+            headers["Idempotency-Key"] = request_id
         request = urllib.request.Request(self._base + path, data, headers)
         request.add_unredirected_header("Authorization", f"Bearer {self._key}")
         try:
@@ -51,7 +53,7 @@ class Gateway:
             with response:
                 status, content = response.status, response.read(RESPONSE_BYTES_MAX)
         except (OSError, http.client.HTTPException) as error:
-            raise WaggleError(f"cannot reach {self._base}: {error}", "unreachable", retryable=True) from error
+            raise UnavailableError(f"cannot reach {self._base}: {error}", "unreachable", retryable=True) from error
         try:
             result = json.loads(content)
         except ValueError:
@@ -77,7 +79,7 @@ def _error(status: int, body: dict[str, Any]) -> WaggleError:
     # On /mcp, the fields are inside a JSON-RPC error.
     if isinstance(error := body.get("error"), dict):
         body = {"error": error.get("message"), **(error.get("data") or {})}
-    return WaggleError(
+    return BY_STATUS.get(status, WaggleError)(
         str(body.get("error") or f"unexpected response with status {status}"),
         str(body.get("error_code") or "unexpected_response"),
         retryable=status in RETRYABLE_STATUSES,

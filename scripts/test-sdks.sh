@@ -1,0 +1,24 @@
+#!/usr/bin/env bash
+# usage: [WAGGLE_BIN=path] scripts/test-sdks.sh
+# Builds both packages, installs them outside the checkout, and runs them in LangGraph, the OpenAI Agents SDK and the AI SDK.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+source scripts/env.sh
+binary=${WAGGLE_BIN:-$(WAGGLE_PROFILE=release scripts/dist.sh)/waggle}
+PATH=$(scripts/node22.sh):$PATH
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+# The empty environment keeps tracing off, and keys of model providers out.
+with_server() { env -i PATH="$PATH" HOME="$work" scripts/with-dev.sh "$binary" -- "$@"; }
+
+cp -R python "$work/source"
+python3 -m venv "$work/python"
+"$work/python/bin/pip" install --quiet --disable-pip-version-check "$work/source[langgraph]" -r python/tests/frameworks/requirements.txt
+with_server "$work/python/bin/python" -B -m unittest discover -s "$PWD/python/tests/frameworks"
+
+(cd typescript && npm ci --silent && npm run --silent build && npm pack --silent --pack-destination "$work")
+mkdir "$work/application"
+cp typescript/tests/package.test.ts "$work/application/test.mts"
+mapfile -t frameworks < <(node -p 'Object.entries(require("./typescript/package.json").devDependencies).map((one) => one.join("@")).join("\n")')
+npm install --silent --ignore-scripts --prefix "$work/application" "$work"/*.tgz "${frameworks[@]}"
+with_server node "$work/application/test.mts"

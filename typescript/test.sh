@@ -1,0 +1,16 @@
+#!/usr/bin/env bash
+# usage: typescript/test.sh BINARY
+# Builds and lints the package, and runs its tests against a server of their own. scripts/test-studio.sh installs the linters.
+set -euo pipefail
+binary=$(realpath "${1:?usage: test.sh BINARY}")
+cd "$(dirname "$0")"
+PATH=$(../scripts/node22.sh):$PATH
+if ! cmp -s package-lock.json node_modules/.installed; then
+    npm ci --no-audit --no-fund --loglevel error
+    cp package-lock.json node_modules/.installed
+fi
+npm run --silent build
+studio=../gateway/studio
+"$studio/node_modules/.bin/eslint" --config "$studio/eslint.config.js" --ignore-pattern src/openapi.ts src tests
+"$studio/node_modules/.bin/prettier" --check --print-width 120 '{src,tests}/*.ts' '!src/openapi.ts'
+../scripts/with-dev.sh "$binary" -- node "$PWD/tests/package.test.ts"
