@@ -40,8 +40,10 @@ fn an_edit_replaces_a_note_and_a_deletion_lasts() {
     let id = nodes(home, "p")[0]["id"].as_str().expect("an ID").to_owned();
     succeed(home, &["memory", "edit", &id, "Keep copies for a year.", "--json"]);
     assert_eq!(import("ops")["nodes_unchanged"], 1);
-    write(home, "home/Backups.md", "Photos go to the attic disk.");
-    import("home");
+    write(home, "ops/Backups.md", "Keep copies for 60 days.");
+    assert_eq!(import("ops")["conflicts"][0]["reason"], "both_changed");
+    write(home, "home/ops/Backups.md", "Photos go to the attic disk.");
+    import("home/ops");
     assert_eq!(
         contents(home, "p"),
         ["Keep copies for a year.", "Photos go to the attic disk."]
@@ -51,6 +53,29 @@ fn an_edit_replaces_a_note_and_a_deletion_lasts() {
     write(home, "ops/Backups.md", "Keep copies for 45 days.");
     assert_eq!(import("ops")["conflicts"][0]["reason"], "erased");
     assert_eq!(contents(home, "p"), ["Photos go to the attic disk."]);
+}
+
+#[test]
+fn a_note_replaces_nothing_that_has_another_source() {
+    let home = tempfile::tempdir().expect("a folder");
+    let (home, _server) = (home.path(), Dev::start(home.path()));
+    let import = |path: &str, text: &str| {
+        write(home, path, text);
+        succeed(home, &["import", path, "--project", "p", "--json"]);
+    };
+    succeed(
+        home,
+        &["memory", "add", "The office is in Leeds", "--project", "p", "--json"],
+    );
+    import("v/Office.md", "The office is in Leeds");
+    import("v/Office.md", "Buy eggs");
+    import("v/AGENTS.md", "- Pin versions\n- Sign commits");
+    import("v/CLAUDE.md", "- Pin versions");
+    import("v/AGENTS.md", "- Sign commits.");
+    assert_eq!(
+        contents(home, "p"),
+        ["Buy eggs", "Pin versions", "Sign commits.", "The office is in Leeds"]
+    );
 }
 
 #[test]

@@ -16,7 +16,11 @@ TOKENS_MAX = 256
 HERE = Path(__file__).parent
 SOURCES = HERE.parent.parent / "node"
 # The files of each class: durable, talk, and instructions for one task.
-CLASSES = [["durable", "coding-durable"], ["transient", "coding-transient"], ["coding-task"]]
+CLASSES = [
+    ["durable", "coding-durable", "chat-durable"],
+    ["transient", "coding-transient", "chat-transient"],
+    ["coding-task"],
+]
 # The weight of the embedding beside the words, and the fewest examples in which a feature must occur.
 EMBEDDING_SCALE = 3.0
 FEATURE_COUNT_MIN = 4

@@ -13,7 +13,7 @@ const AIDER_START: &str = "# aider chat started at ";
 /// aider's commands whose argument is a prompt.
 const AIDER_PROMPTS: [&str; 4] = ["/ask", "/code", "/architect", "/context"];
 /// What SpecStory puts around tool calls and reasoning.
-const FOLDED: [&str; 3] = ["tool-use", "details", "think"];
+const FOLDED: [&str; 4] = ["tool-use", "details", "think", "thinking"];
 const PROBED_BYTES: u64 = 1_024;
 
 pub(super) fn detect(input: impl Read) -> io::Result<Option<Format>> {
@@ -78,6 +78,12 @@ impl Log<'_, '_> {
     }
 
     fn flush(&mut self) -> io::Result<()> {
+        if let Some((name, _)) = self.folded.take() {
+            self.writer.skipped.add(
+                &format!("<{name}>"),
+                "is not closed, so the rest of its message is left out",
+            );
+        }
         let whole = std::mem::take(&mut self.text);
         let mut text = whole.trim().trim_end_matches("\n---").trim().to_owned();
         if self.role == Role::User {
@@ -133,7 +139,6 @@ impl Log<'_, '_> {
                 "User" => Role::User,
                 _ => Role::Assistant,
             };
-            self.folded = None;
             self.note_time(details);
             return Ok(());
         }
@@ -147,7 +152,11 @@ impl Log<'_, '_> {
             }
             return Ok(());
         }
-        let opens = |name: &&str| line.trim_start().starts_with(&format!("<{name}"));
+        let tag = line
+            .trim_start()
+            .strip_prefix('<')
+            .and_then(|rest| rest.split(['>', ' ']).next());
+        let opens = |name: &&str| tag == Some(*name);
         let opened = FOLDED.into_iter().find(opens).filter(|_| self.role != Role::User);
         let Some((name, depth)) = self.folded.or(opened.map(|name| (name, 0))) else {
             return self.push(self.role, line);

@@ -1,9 +1,10 @@
 //! Notes without a `node_id`. The metadata of their memories says which note and which revision of it they came from, so that
-//! an edit replaces the old text, and an unchanged note undoes no edit that was made here.
+//! an edit replaces the old text. What anyone else has said or edited in such a memory is never replaced.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use waggle_memory::deleted::generations;
 use waggle_memory::id::MemoryId;
 use waggle_memory::memory::{Memory, State};
 use waggle_memory::scope::name_key;
@@ -11,7 +12,7 @@ use waggle_memory::time::Millis;
 
 use super::note::Note;
 use super::parts::{by_size, is_rule_file, rules};
-use super::plan::{StoreMemory, UpdateMemory};
+use super::plan::{Conflict, ConflictReason, StoreMemory, UpdateMemory};
 use crate::graph::Graph;
 use crate::waggle::fields::derived;
 
@@ -22,7 +23,7 @@ const LABEL_CHARS_MAX: usize = 80;
 pub struct NoteOptions {
     /// Where new memories go, whatever their files say.
     pub project: Option<String>,
-    /// The name of the folder, which tells notes with the same path apart.
+    /// Identifies the folder, which tells notes with the same path apart. Without it, no note replaces another.
     pub folder: String,
     /// When a rule or part ends that its note no longer has.
     pub now: Millis,
@@ -31,13 +32,32 @@ pub struct NoteOptions {
 /// The metadata, in canonical order.
 #[derive(Deserialize, Serialize)]
 struct Origin {
+    /// The memory's evidence count after the import. More means that someone else has repeated or edited it.
+    evidence: u32,
     note: String,
     part: String,
     /// Empty once the note no longer has this part.
     revision: String,
+    /// A digest of the imported text.
+    text: String,
 }
 
 impl Origin {
+    fn first_id(&self, project_key: &str) -> MemoryId {
+        MemoryId::from_uuid(derived(&format!("note/{project_key}/{}/{}", self.note, self.part)))
+    }
+
+    /// Whether the note created `memory`, instead of being merged into it, and is still its only source.
+    fn owns(&self, memory: &Memory) -> bool {
+        let first = self.first_id(&memory.scope.project_key());
+        memory.evidence_count <= self.evidence && generations(first).any(|id| id == memory.id)
+    }
+
+    fn removed(self) -> String {
+        let revision = String::new();
+        Self { revision, ..self }.to_metadata()
+    }
+
     fn to_metadata(&self) -> String {
         serde_json::to_string(self).unwrap_or_default()
     }
@@ -50,6 +70,7 @@ pub(super) struct Changes {
     pub(super) known: Option<MemoryId>,
     pub(super) stores: Vec<StoreMemory>,
     pub(super) updates: Vec<UpdateMemory>,
+    pub(super) conflicts: Vec<Conflict>,
 }
 
 /// The memories of earlier imports, by project key and note.
@@ -71,10 +92,9 @@ impl<'a> Imported<'a> {
 
     /// `whole` is the note as one memory, of any length.
     pub(super) fn compare(&mut self, note: &Note, whole: StoreMemory, options: &NoteOptions) -> Changes {
-        let key = (
-            name_key(&whole.scope.project),
-            digest(&format!("{}/{}", options.folder, note.path).to_lowercase()),
-        );
+        let place = Some(&options.folder).filter(|folder| !folder.is_empty());
+        let name = format!("{}/{}", place.unwrap_or(&whole.content), note.path);
+        let key = (name_key(&whole.scope.project), digest(&name.to_lowercase()));
         let mut earlier: BTreeMap<String, (Origin, &Memory)> = BTreeMap::new();
         for (origin, memory) in self.0.remove(&key).unwrap_or_default() {
             earlier.insert(origin.part.clone(), (origin, memory));
@@ -88,43 +108,69 @@ impl<'a> Imported<'a> {
                 store.valid_from.map(|at| at.0),
                 store.valid_to.map(|at| at.0),
             );
-            let origin = Origin {
+            let mut origin = Origin {
+                evidence: 1,
                 note: key.1.clone(),
                 revision: digest(&serde_json::json!(said).to_string()),
                 part,
+                text: digest(&store.content),
             };
-            store.metadata = origin.to_metadata();
-            let Some((before, memory)) = earlier.remove(&origin.part) else {
-                let name = format!("note/{}/{}/{}", key.0, key.1, origin.part);
-                store.stable_id = Some(MemoryId::from_uuid(derived(&name)));
-                changes.stores.push(store);
-                continue;
-            };
-            changes.known = changes.known.or((position == 0).then_some(memory.id));
-            if before.revision != origin.revision {
-                changes.updates.push(UpdateMemory {
-                    label: Some(store.label),
-                    content: Some(store.content),
-                    tags: Some(store.tags),
-                    valid_from: store.valid_from,
-                    valid_to: store.valid_to,
-                    ..update_of(memory, note, store.metadata)
-                });
+            match earlier.remove(&origin.part) {
+                Some((before, memory)) if before.revision == origin.revision => {
+                    changes.known = changes.known.or((position == 0).then_some(memory.id));
+                    continue;
+                }
+                Some((before, memory)) if before.owns(memory) || memory.content == store.content => {
+                    changes.known = changes.known.or((position == 0).then_some(memory.id));
+                    origin.evidence = if before.owns(memory) {
+                        memory.evidence_count + 1
+                    } else {
+                        0
+                    };
+                    changes.updates.push(UpdateMemory {
+                        label: Some(store.label),
+                        content: Some(store.content),
+                        tags: Some(store.tags),
+                        valid_from: store.valid_from,
+                        valid_to: store.valid_to,
+                        ..update_of(memory, note, origin.to_metadata())
+                    });
+                    continue;
+                }
+                Some((before, memory)) if is_edited(&before, memory) => {
+                    changes.conflicts.push(Conflict {
+                        node_id: Some(memory.id),
+                        path: note.path.clone(),
+                        field: "content".to_owned(),
+                        base: None,
+                        vault: Some(store.content),
+                        current: Some(memory.content.clone()),
+                        reason: ConflictReason::BothChanged,
+                    });
+                    continue;
+                }
+                Some((before, memory)) => changes.updates.push(update_of(memory, note, before.removed())),
+                None => {}
             }
+            (store.stable_id, store.metadata) = (Some(origin.first_id(&key.0)), origin.to_metadata());
+            changes.stores.push(store);
         }
         for (origin, memory) in earlier.into_values() {
-            let removed = Origin {
-                revision: String::new(),
-                ..origin
-            };
-            let is_open = memory.state_at(options.now) != State::Closed;
+            let ends = origin.owns(memory) && memory.state_at(options.now) != State::Closed;
             changes.updates.push(UpdateMemory {
-                valid_to: is_open.then(|| options.now.max(memory.valid_from.plus(1))),
-                ..update_of(memory, note, removed.to_metadata())
+                valid_to: ends.then(|| options.now.max(memory.valid_from.plus(1))),
+                ..update_of(memory, note, origin.removed())
             });
         }
         changes
     }
+}
+
+/// Whether the memory says neither what was imported, nor the same in other words.
+fn is_edited(origin: &Origin, memory: &Memory) -> bool {
+    let is_merged = generations(origin.first_id(&memory.scope.project_key())).all(|id| id != memory.id);
+    digest(&memory.content) != origin.text
+        && !(is_merged && memory.aliases.iter().any(|alias| digest(&alias.text) == origin.text))
 }
 
 fn update_of(memory: &Memory, note: &Note, metadata: String) -> UpdateMemory {

@@ -153,8 +153,9 @@ impl<'a> Importer<'a> {
                 found.stores.push(store);
             }
             let updates = changes.updates.into_iter();
+            found.conflicts.extend(changes.conflicts);
             found
-                .updates
+                .note_updates
                 .extend(updates.map(|update| Change::UpdateMemory(Box::new(update))));
             if let Some(first) = first {
                 for name in note.text("title").into_iter().chain([note.file_name(), note.label()]) {
@@ -283,6 +284,8 @@ enum Sorted {
 #[derive(Default)]
 struct Found {
     seen: BTreeSet<MemoryId>,
+    /// They go first, so that a reworded part is not merged into the one that it replaces.
+    note_updates: Vec<Change>,
     stores: Vec<StoreMemory>,
     updates: Vec<Change>,
     deletions: Vec<Change>,
@@ -292,13 +295,14 @@ struct Found {
 
 impl Found {
     fn count(&self) -> usize {
-        self.updates.len() + self.deletions.len() + self.links.len() + self.conflicts.len()
+        self.note_updates.len() + self.updates.len() + self.deletions.len() + self.links.len() + self.conflicts.len()
     }
 
     /// Memories first, so that links find both ends.
     fn into_plan(self, mut plan: Plan, targets: Targets<'_>) -> Plan {
         let unreadable = std::mem::take(&mut plan.changes);
         let changes = &mut plan.changes;
+        changes.extend(self.note_updates);
         changes.extend(
             self.stores
                 .into_iter()

@@ -26,7 +26,7 @@ pub(super) fn by_size(text: &str) -> Vec<&str> {
     parts
 }
 
-/// Each paragraph and each list item with what is nested in it. A rule starts with its heading and with the line that
+/// Each paragraph and each list item with what is nested in it. A rule starts with its headings and with the line that
 /// introduces its list, because "push to main" alone may mean the opposite.
 pub(super) fn rules(text: &str) -> Vec<String> {
     let mut reader = Rules::default();
@@ -50,8 +50,12 @@ pub(super) fn rules(text: &str) -> Vec<String> {
             .strip_prefix(' ')
             .filter(|_| line.starts_with('#'))
         {
-            reader.finish();
-            (reader.heading, reader.lead_in) = (title.trim().trim_end_matches(':').to_owned(), String::new());
+            reader.leave_sections(line.len() - title.len() - 1);
+            reader.headings.push((
+                line.len() - title.len() - 1,
+                title.trim().trim_end_matches(':').to_owned(),
+            ));
+            reader.is_section_empty = true;
         } else if let Some(item) = list_item(trimmed).filter(|_| !is_nested || !reader.is_item) {
             if !reader.is_item && reader.current.trim_end_matches('*').ends_with(':') {
                 reader.lead_in = std::mem::take(&mut reader.current);
@@ -67,14 +71,16 @@ pub(super) fn rules(text: &str) -> Vec<String> {
         }
         follows_gap = false;
     }
-    reader.finish();
+    reader.leave_sections(0);
     reader.found
 }
 
 #[derive(Default)]
 struct Rules {
     found: Vec<String>,
-    heading: String,
+    /// The open sections with their levels, outermost first.
+    headings: Vec<(usize, String)>,
+    is_section_empty: bool,
     lead_in: String,
     current: String,
     is_item: bool,
@@ -88,15 +94,23 @@ impl Rules {
         self.current.push_str(line.trim_end());
     }
 
+    /// Ends the sections of this level and deeper. A heading with nothing under it is a rule.
+    fn leave_sections(&mut self, level: usize) {
+        self.finish();
+        self.lead_in.clear();
+        if let Some((_, title)) = self.headings.pop_if(|(own, _)| self.is_section_empty && *own >= level) {
+            self.current = title;
+            self.finish();
+        }
+        self.headings.retain(|(own, _)| *own < level);
+    }
+
     fn finish(&mut self) {
         let text = std::mem::take(&mut self.current);
         self.is_item = false;
         if !text.trim().is_empty() {
-            let heading = if self.heading.is_empty() {
-                String::new()
-            } else {
-                format!("{}: ", self.heading)
-            };
+            self.is_section_empty = false;
+            let heading: String = self.headings.iter().flat_map(|(_, title)| [title, ": "]).collect();
             let gap = if self.lead_in.is_empty() { "" } else { " " };
             self.found
                 .push(format!("{heading}{}{gap}{}", self.lead_in, text.trim()));
@@ -128,6 +142,11 @@ mod tests {
             "Tests: Fix flaky ones",
         ];
         assert_eq!(rules(text), expected);
+        let nested = "## Sign commits\n## Forbidden\n### Git\n- rebase\n### Tabs";
+        assert_eq!(
+            rules(nested),
+            ["Sign commits", "Forbidden: Git: rebase", "Forbidden: Tabs"]
+        );
     }
 
     #[test]

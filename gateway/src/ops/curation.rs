@@ -228,7 +228,8 @@ impl Operation for ReadUncurated {
             origin: match memory.tags.iter().any(|tag| tag == TAG) {
                 _ if memory.confidence == u32::from(Confidence::Explicit.number()) => "explicit",
                 true => TAG,
-                false => "extracted",
+                false if memory.tags.iter().any(|tag| tag == "observed") => "extracted",
+                false => "explicit",
             },
             content: memory.content,
             valid_from: time(memory.valid_from),

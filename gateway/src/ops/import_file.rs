@@ -14,7 +14,7 @@ pub(super) struct ImportFile {
     /// A vault sent as JSON needs `vault`
     #[schemars(extend("default" = "auto"))]
     format: FileKind,
-    /// The name of a vault's folder, which tells its notes from others with the same path
+    /// Any stable name for a vault's folder. With it, an edited note replaces its earlier text
     folder: OptionalText<SCOPE_PART_BYTES_MAX>,
     #[serde(flatten)]
     options: ImportOptions,

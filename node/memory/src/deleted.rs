@@ -32,10 +32,15 @@ pub fn deleted_spans(rows: TenantRows<'_>, turn: &Turn) -> Vec<(usize, usize)> {
     deleted.map(|draft| draft.span).collect()
 }
 
+/// The IDs that the successive memories of one note get.
+pub fn generations(first: MemoryId) -> impl Iterator<Item = MemoryId> {
+    let next = |id: &MemoryId| Some(MemoryId::from_bytes(derived_uuid(Millis(0), &[&id.bytes(), b"note"])));
+    std::iter::successors(Some(first), next).take(GENERATIONS_MAX)
+}
+
 /// The first unused ID of those that follow from `stable`, else `fresh`. `None` if one of them was deleted or erased.
 pub fn unused_id(rows: TenantRows<'_>, stable: MemoryId, fresh: MemoryId) -> Option<MemoryId> {
-    let next = |id: &MemoryId| Some(MemoryId::from_bytes(derived_uuid(Millis(0), &[&id.bytes(), b"note"])));
-    for id in std::iter::successors(Some(stable), next).take(GENERATIONS_MAX) {
+    for id in generations(stable) {
         let last = rows.follow(id);
         if rows.is_erased(ErasedId::on_request(last)) || rows.is_erased(ErasedId::of_deletion(last)) {
             return None;

@@ -10,6 +10,8 @@ use waggle_memory::rank::durability::MODEL;
 /// The logits of talk and of a task against a durable sentence: with an embedding, then without one.
 type Weights = [f32; 4];
 
+const PRONOUNS: [&str; 7] = ["it", "them", "this", "that", "these", "those", "there"];
+
 struct Model {
     features: HashMap<&'static str, Weights>,
     dimensions: Vec<Weights>,
@@ -111,13 +113,16 @@ fn features(text: &str) -> BTreeSet<String> {
         .collect()
 }
 
-/// Whether a text was cut inside a bracket, a quotation or inline code, or only announces what follows.
+/// Whether a text was cut inside a bracket, a quotation or inline code, only announces what follows, or is too short to name
+/// what its last word points to.
 pub fn is_fragment(text: &str) -> bool {
     let count = |mark: char| text.matches(mark).count();
     let is_open = [('(', ')'), ('[', ']'), ('“', '”')]
         .into_iter()
         .any(|(open, close)| count(open) > count(close));
-    is_open || count('`') % 2 == 1 || text.trim_end().ends_with(':')
+    let words: Vec<&str> = text.trim_end_matches(['.', '!']).split_whitespace().take(6).collect();
+    let points_back = words.len() < 6 && words.last().is_some_and(|last| PRONOUNS.contains(last));
+    is_open || points_back || count('`') % 2 == 1 || text.trim_end().ends_with(':')
 }
 
 #[cfg(test)]
@@ -142,6 +147,7 @@ mod tests {
     #[test]
     fn a_cut_text_is_a_fragment() {
         assert!(is_fragment("The cache is small (4 MB") && is_fragment("The steps are:"));
+        assert!(is_fragment("The auditors ask for them.") && !is_fragment("Keep invoices, the auditors ask for them"));
         assert!(!is_fragment("Call `flush()` first (it is cheap)"));
     }
 }

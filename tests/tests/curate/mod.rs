@@ -1,6 +1,7 @@
 //! `waggle curate` against a real server and a scripted model.
 
 mod scripted;
+mod undo;
 
 use anyhow::{Context, Result};
 use reqwest::Method;
@@ -193,5 +194,31 @@ async fn a_command_is_not_recorded_and_a_held_write_is_asked_for_once() -> Resul
     assert!(std::fs::read_to_string(&metrics)?.contains("waggle_curator_conversations_total{outcome=\"curated\"} 1\n"));
     assert_eq!(rig.run(&arguments).await?.1["input_tokens"], 0);
     assert_eq!(rig.current().await?, [""; 0]);
+    rig.world.stop()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_later_redaction_rule_hides_text_and_costs_one_operation() -> Result<()> {
+    let rig = Rig::start().await?;
+    rig.say("a", &format!("{CHANGE}\nquestions on sessions go to ops@example.org"))
+        .await?;
+    let policy = json!({"policy": "[redaction]\nrefuse = ['email']"});
+    rig.world.admin("/api/admin/policy", policy).await?;
+    let add = |content: &str, quote: &str| json!({"kind": "fact", "content": content, "quote": quote});
+    let additions = [
+        add(
+            "Questions on sessions go to ops@example.org",
+            "questions on sessions go to",
+        ),
+        add(NEW, CHANGE),
+    ];
+    rig.will_reply(Ok(json!({"add": additions}).to_string()));
+    let (code, report) = rig.curate(&[]).await?;
+    assert_eq!(
+        (code, &report["memories_added"], &report["operations_skipped"]),
+        (0, &json!(1), &json!(1)),
+        "{report}"
+    );
+    assert!(!Value::from(rig.requests()).to_string().contains("ops@example.org"));
     rig.world.stop()
 }

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
 use waggle_config::limits::UPLOAD_BYTES_MAX;
 use waggle_formats::foreign::Format;
 use waggle_formats::vault::is_rule_file;
@@ -231,11 +232,29 @@ fn is_imported_here(report: &Value) -> bool {
     !is_elsewhere && report["nodes_unchanged"].as_u64() > report["conflict_count"].as_u64()
 }
 
-/// The name of a vault, or of the folder of a single note.
+/// A digest of where a vault or a note's folder is. Within a repository, it is the same for every clone.
 fn folder_name(path: &Path) -> Option<String> {
     let path = path.canonicalize().ok()?;
-    let folder = if path.is_dir() { &path } else { path.parent()? };
-    Some(folder.file_name()?.to_string_lossy().into_owned())
+    let is_note = path.is_file()
+        && path
+            .extension()
+            .is_some_and(|ending| !ending.eq_ignore_ascii_case("zip"));
+    let folder = if is_note { path.parent()? } else { &path };
+    let in_repository = folder
+        .ancestors()
+        .find(|dir| logs::is_repository(dir))
+        .and_then(|root| {
+            let project = Project::of(root).ok()??;
+            Some(Path::new(&project.name).join(folder.strip_prefix(root).ok()?))
+        });
+    let digest = Sha256::digest(
+        in_repository
+            .as_deref()
+            .unwrap_or(folder)
+            .as_os_str()
+            .as_encoded_bytes(),
+    );
+    Some(digest.iter().take(16).map(|byte| format!("{byte:02x}")).collect())
 }
 
 /// AGENTS.md and CLAUDE.md belong to their repository.

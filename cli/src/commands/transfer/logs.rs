@@ -152,8 +152,18 @@ impl Folder {
                 }
             }
         }
+        // Beside a client's JSON logs, notes are the client's own files.
+        let is_mixed = self
+            .logs
+            .iter()
+            .any(|log| log.extension().is_some_and(|ending| ending == "md"));
+        let skip = if is_mixed { Skipped::add } else { Skipped::mention };
         for note in &self.notes {
-            skipped.mention(&note.display().to_string(), "is a note; import it separately");
+            skip(
+                &mut skipped,
+                &note.display().to_string(),
+                "is a note; import it separately",
+            );
         }
         (report["messages_by_project"], report["failed_file_count"]) = (json!(projects), json!(failed));
         skipped.report(&mut report);
@@ -181,8 +191,11 @@ pub(super) fn directory_of(log: &Path, text: &File) -> Result<Option<PathBuf>> {
 /// The folder of a file, if that is in a repository.
 pub(super) fn repository_of(file: &Path) -> Option<PathBuf> {
     let folder = std::path::absolute(file).ok()?.parent()?.to_owned();
-    let is_root = |dir: &Path| dir.join(".git").exists() || dir.join(".waggle.toml").is_file();
-    folder.ancestors().any(is_root).then(|| folder.clone())
+    folder.ancestors().any(is_repository).then(|| folder.clone())
+}
+
+pub(super) fn is_repository(dir: &Path) -> bool {
+    dir.join(".git").exists() || dir.join(".waggle.toml").is_file()
 }
 
 pub(super) fn is_log(path: &Path) -> bool {

@@ -18,6 +18,7 @@ use crate::outcome::{Outcome, Rejection, Remembered, StoredMemory};
 use crate::scope::name_key;
 use crate::tables::{Row, TenantKey};
 use crate::time::Millis;
+use crate::topics::words_of;
 use crate::transcript::Turn;
 
 pub(super) fn apply_curate(tx: &mut Transaction<'_>, command: &Curate) -> Result<Outcome, Rejection> {
@@ -74,8 +75,8 @@ pub(super) fn apply_curate(tx: &mut Transaction<'_>, command: &Curate) -> Result
     for id in command.retired.iter().filter(is_of_turns) {
         retire(tx, *id);
     }
-    if let Some((from, to)) = command.progress {
-        session.curated_turns = to.min(session.turn_count).max(from);
+    if let Some((_, to)) = command.progress {
+        session.curated_turns = to.min(session.turn_count);
         tx.put(
             TenantKey::Session(project, scope.session_id.clone()),
             Row::Session(session),
@@ -84,14 +85,16 @@ pub(super) fn apply_curate(tx: &mut Transaction<'_>, command: &Curate) -> Result
     Ok(Outcome::Remembered(Box::new(done)))
 }
 
-/// Nothing is merged, because a merge could not be undone. An extracted duplicate is retired, and any other stands for the new
+/// Nothing is merged, because a merge could not be undone. A duplicate that was extracted from these turns is retired, and any other stands for the new
 /// memory.
 fn add(tx: &mut Transaction<'_>, command: &Curate, turns: &[Turn]) -> Vec<StoredMemory> {
     let (write, project) = (&command.remember, command.remember.scope.project_key());
     let (mut all, mut quoting) = (Vec::new(), write.clone());
     quoting.memories.clear();
     for new in &write.memories {
-        if let Some(twin) = duplicates::find(tx, &project, new) {
+        let is_of_turns =
+            |twin: &Memory| twin.evidence_count <= 1 && turns.iter().any(|turn| turn.memories.contains(&twin.id));
+        if let Some(twin) = duplicates::find(tx, &project, new).filter(|twin| is_of_turns(&twin.memory)) {
             retire(tx, twin.memory.id);
         }
         if let Some(found) = duplicates::find(tx, &project, new) {
@@ -151,7 +154,7 @@ fn add_link(
         if !is_curated(&source) || has_conflict(tx, source.id, target.id) {
             return None;
         }
-        if target.confidence == Confidence::Explicit {
+        if !is_extracted(&target) && !is_curated(&target) {
             relationship = Relationship::Contradicts;
         } else if last_asserted(tx, &target) > read_until {
             // An old conversation does not replace what was said after it.
@@ -190,6 +193,20 @@ fn add_link(
         resolve::apply_resolve(tx, &resolution).ok()?;
     }
     Some(link.id)
+}
+
+/// Before a curated memory is erased with its source, reopens those that it only reworded. An outdated one stays closed.
+pub(super) fn reopen_reworded(tx: &mut Transaction<'_>, memory: &Memory) {
+    let words = words_of(&memory.content);
+    for link in tx.rows().links_from(memory.id, Memory::LINKS_MAX as usize) {
+        let is_reworded = |old: Memory| words_of(&old.content).iter().all(|word| words.contains(word));
+        if let Some(resolution) = link.resolution.as_ref().filter(|resolution| resolution.note == NOTE)
+            && is_open(memory, tx.now)
+            && tx.rows().memory(link.target).is_some_and(is_reworded)
+        {
+            resolve::reverse(tx, &link, resolution);
+        }
+    }
 }
 
 pub(super) fn apply_undo(tx: &mut Transaction<'_>, command: &UndoCuration) -> Result<Outcome, Rejection> {

@@ -245,6 +245,7 @@ fn remove_evidence(tx: &mut Transaction<'_>, id: MemoryId, is_selected: impl Fn(
     }
     // It is a paraphrase of the turn, not a statement of its own.
     if kept.is_empty() && tx.format >= FormatVersion::THIRD && is_only_curated(&memory) {
+        super::curation::reopen_reworded(tx, &memory);
         erase(tx, &memory);
         return;
     }

@@ -284,9 +284,15 @@ impl Redactable for wire::CurationRequest {
                 turn_index: _,
                 supersedes: _,
             } = add;
-            pass.text(namespace, "content", content)?;
             // A quote that changes no longer matches its turn, which was stored before the rule.
-            pass.text(namespace, "quote", quote)?;
+            match pass
+                .text(namespace, "content", content)
+                .and_then(|_| pass.text(namespace, "quote", quote))
+            {
+                // The handler skips an empty memory, and applies the others.
+                Err(Error::Refused { .. }) => content.clear(),
+                other => drop(other?),
+            }
         }
         Ok(())
     }

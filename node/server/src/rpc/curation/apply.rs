@@ -89,12 +89,16 @@ async fn hold(call: &Call, mut command: Curate) -> Result<Outcome, CallError> {
         ..command.clone()
     };
     progress.remember.memories.clear();
-    command.progress = None;
+    // Only the curator that advances the session asks for approval.
+    let unrequested = call.without_request();
+    let advanced = unrequested.propose(Command::Curate(Box::new(progress.clone()))).await?;
+    if matches!(advanced.outcome, Outcome::AlreadyExtracted) {
+        return Ok(advanced.outcome);
+    }
+    progress.progress = command.progress.take().map(|(from, to)| (to, from));
     let held = call.propose(Command::Curate(Box::new(command))).await;
-    if held.as_ref().map_or_else(CallError::is_pending_approval, |_| true) {
-        call.without_request()
-            .propose(Command::Curate(Box::new(progress)))
-            .await?;
+    if held.as_ref().is_err_and(|error| !error.is_pending_approval()) {
+        unrequested.propose(Command::Curate(Box::new(progress))).await?;
     }
     Ok(held?.outcome)
 }
@@ -182,7 +186,10 @@ fn check(rows: TenantRows<'_>, scope: Scope, request: &Apply) -> (Curate, Vec<Sk
 
 fn new_memory(rows: TenantRows<'_>, turns: &[Turn], add: &Add) -> Result<NewMemory, &'static str> {
     let (content, quote) = (add.content.trim(), add.quote.trim());
-    if content.is_empty() || content.len() > CONTENT_BYTES_MAX || content.contains(char::is_control) {
+    if content.is_empty() {
+        return Err("its content is empty, or a redaction rule refuses it");
+    }
+    if content.len() > CONTENT_BYTES_MAX || content.contains(char::is_control) {
         return Err("its content is not one line of 1 to 1,000 bytes");
     }
     let position = turns.iter().position(|turn| turn.turn_index == add.turn_index);

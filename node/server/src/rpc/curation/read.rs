@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use waggle_formats::redaction::Pass;
 use waggle_memory::curation::TAG;
 use waggle_memory::deleted::deleted_spans;
 use waggle_memory::erasure::select::Cursor;
@@ -10,7 +11,7 @@ use waggle_memory::extract::secrets::masked;
 use waggle_memory::id::MemoryId;
 use waggle_memory::kind::{Kind, Role};
 use waggle_memory::memory::{State, Vector};
-use waggle_memory::scope::{Scope, name_key};
+use waggle_memory::scope::{Scope, name_key, namespace_of};
 use waggle_memory::tables::Item;
 use waggle_memory::tables::typed::TenantRows;
 use waggle_memory::time::Millis;
@@ -77,8 +78,13 @@ pub(super) async fn next_turns(call: &Call, request: Read) -> Result<CurationRep
     let listed = turns.clone();
     (reply.earlier, reply.turns) = reader
         .read(move |_, rows| {
-            let shown = |turns: &[Turn]| turns.iter().map(|turn| shown(rows, turn)).collect::<Vec<_>>();
-            Ok((shown(&earlier), shown(&listed)))
+            let shown = |turns: &[Turn]| {
+                turns
+                    .iter()
+                    .map(|turn| shown(rows, turn))
+                    .collect::<Result<Vec<_>, _>>()
+            };
+            Ok((shown(&earlier)?, shown(&listed)?))
         })
         .await?;
     if turns.is_empty() {
@@ -109,11 +115,13 @@ pub(super) async fn next_turns(call: &Call, request: Read) -> Result<CurationRep
             let current = memories.filter(|memory| {
                 memory.state_at(now) != State::Closed && memory.scope.project_key() == scope.project_key()
             });
-            let views = current.take(MEMORIES_MAX).map(|memory| wire::Memory {
-                content: shortened(&masked(&memory.content)),
-                ..wire::memory(&memory, &[], now)
+            let views = current.take(MEMORIES_MAX).map(|memory| {
+                Ok(wire::Memory {
+                    content: for_model(rows, &scope, &memory.content)?,
+                    ..wire::memory(&memory, &[], now)
+                })
             });
-            Ok(views.collect())
+            views.collect()
         })
         .await?;
     Ok(reply)
@@ -157,18 +165,25 @@ fn select(
 }
 
 /// A turn without its secrets, our own output, and the statements that were deleted.
-fn shown(rows: TenantRows<'_>, turn: &Turn) -> curation_reply::Turn {
+fn shown(rows: TenantRows<'_>, turn: &Turn) -> Result<curation_reply::Turn, CallError> {
     let mut bytes = mask_own_output(&turn.text).as_bytes().to_vec();
     for (start, end) in deleted_spans(rows, turn) {
         bytes.get_mut(start..end).unwrap_or_default().fill(b' ');
     }
-    curation_reply::Turn {
+    Ok(curation_reply::Turn {
         turn_index: turn.turn_index,
         role: turn.role.number().into(),
-        text: shortened(masked(&String::from_utf8_lossy(&bytes)).trim()),
+        text: for_model(rows, &turn.scope, &String::from_utf8_lossy(&bytes))?,
         observed_at: turn.observed_at.0,
         memory_ids: turn.memories.iter().map(|id| id.bytes().to_vec()).collect(),
-    }
+    })
+}
+
+/// Redaction rules apply too, because the text may be older than they are.
+fn for_model(rows: TenantRows<'_>, scope: &Scope, text: &str) -> Result<String, CallError> {
+    let mut text = masked(text).trim().to_owned();
+    Pass::for_report(&rows.policies()).text(&namespace_of(&scope.project), "text", &mut text)?;
+    Ok(shortened(&text))
 }
 
 fn shortened(text: &str) -> String {

@@ -1,8 +1,10 @@
 //! Takes a curator's work back, one page at a time: first the memories, then the progress of the sessions.
 
 use waggle_memory::command::Command;
-use waggle_memory::curation::{OPERATIONS_MAX, TAG, UndoCuration, is_curated, is_only_curated};
+use waggle_memory::curation::{NOTE, OPERATIONS_MAX, TAG, UndoCuration, is_curated, is_only_curated};
 use waggle_memory::erasure::select::Cursor;
+use waggle_memory::federation::RecordKey;
+use waggle_memory::kind::Confidence;
 use waggle_memory::memory::Memory;
 use waggle_memory::scope::name_key;
 use waggle_memory::tables::typed::TenantRows;
@@ -14,6 +16,8 @@ use crate::error::CallError;
 
 /// Pages that one call reads in search of something to undo.
 const PAGES_MAX: usize = 16;
+/// Replacements of one memory that are followed.
+const SUCCESSORS_MAX: usize = 64;
 
 pub(super) async fn undo(call: &Call, request: Undo) -> Result<CurationReply, CallError> {
     let dry_run = request.dry_run;
@@ -43,7 +47,9 @@ fn select(rows: TenantRows<'_>, request: &Undo) -> Result<(UndoCuration, Curatio
                     .last()
                     .map_or(Cursor::Sessions(None), |last| Cursor::Memories(Some(last.id)));
                 memories.retain(|memory| {
-                    is_wanted(&memory.scope.project_key(), &memory.scope.session_id) && is_touched(rows, memory)
+                    is_wanted(&memory.scope.project_key(), &memory.scope.session_id)
+                        && is_touched(rows, memory)
+                        && !stays(rows, memory, request.session_id.as_deref())
                 });
                 Some(next)
             }
@@ -81,4 +87,26 @@ fn is_touched(rows: TenantRows<'_>, memory: &Memory) -> bool {
             .any(|link| link.reason == TAG)
     };
     is_curated(memory) || rows.before_retirement(memory).is_some() || (memory.link_count > 0 && has_link())
+}
+
+/// A curated memory stays if it is another site's, if a person has chosen or linked it, or if what replaced it stays: undoing it
+/// would then lose the current value, or bring back an outdated one.
+fn stays(rows: TenantRows<'_>, memory: &Memory, session: Option<&str>) -> bool {
+    let is_adopted = |memory: &Memory| {
+        rows.links_at(memory.id, memory.link_count as usize)
+            .iter()
+            .any(|link| match &link.resolution {
+                Some(resolution) => {
+                    resolution.resolved && resolution.winner == Some(memory.id) && resolution.note != NOTE
+                }
+                None => link.confidence == Confidence::Explicit,
+            })
+    };
+    let is_foreign = |memory: &Memory| rows.origin_site(RecordKey::Memory(memory.id), &memory.author).is_some();
+    let is_elsewhere = |memory: &Memory| session.is_some_and(|id| id != memory.scope.session_id);
+    let chain = std::iter::successors(Some(memory.clone()), |memory| rows.memory(memory.superseded_by?));
+    is_only_curated(memory)
+        && chain
+            .take(SUCCESSORS_MAX)
+            .any(|one| !is_only_curated(&one) || is_elsewhere(&one) || is_foreign(&one) || is_adopted(&one))
 }
