@@ -1,6 +1,6 @@
 # The few things that people do with this repository. Each is a script in scripts/, which works without make, too.
 
-.PHONY: help run dist install test test-api test-clients test-deploy test-upgrade test-models test-qdrant test-s3 fuzz check bench bench-cluster bench-encoder bench-large bench-tenants bench-idle bench-failover bench-access bench-federation bench-transcripts bench-backup eval kills chaos model-pack
+.PHONY: help run dist install test test-api test-clients test-deploy test-runtimes test-curator test-sdks test-upgrade test-models test-qdrant test-s3 fuzz check bench bench-cluster bench-encoder bench-large bench-tenants bench-idle bench-failover bench-access bench-federation bench-transcripts bench-backup eval kills chaos model-pack
 
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -8,7 +8,7 @@ help: ## this list
 run: ## build and start a server on this machine; ARGS="--listen 127.0.0.1:7700 --data DIR" and the like go to `waggle dev`
 	@bash scripts/run.sh $(ARGS)
 
-dist: ## the binary (LTO, stripped, RocksDB linked statically), a tarball and a .deb
+dist: ## the binary (LTO, RocksDB linked statically), a tarball and a .deb
 	@dir=$$(bash scripts/dist.sh) && bash scripts/package.sh "$$dir/waggle"
 
 install: ## build it and install it with man pages and completions; PREFIX chooses where
@@ -25,6 +25,15 @@ test-clients: ## five real coding clients against a scripted model, in a network
 
 test-deploy: ## slow tests of deploy/ and the packages, with Prometheus, Helm and nginx; DEPLOY_STEPS chooses
 	@bash scripts/test-deploy.sh
+
+test-runtimes: ## the .deb, Compose and Helm in real systemd, Docker and Kubernetes; as root; RUNTIMES chooses
+	@bash scripts/test-runtimes.sh
+
+test-curator: ## `waggle curate` against llama.cpp and a tiny model; needs micromamba
+	@bash scripts/test-curator.sh
+
+test-sdks: ## the Python and TypeScript packages, installed, inside real agent frameworks
+	@bash scripts/test-sdks.sh
 
 test-upgrade: ## roll a loaded cluster from the last release to this tree
 	@bash scripts/test-upgrade.sh

@@ -2,8 +2,18 @@
 # usage: scripts/bench-cluster.sh
 # Load on three nodes and two gateways of a release build, in turns with a three-node etcd where there is one
 # (docs/reference/benchmarks.md). One JSON line for each point, then the medians, go to standard output; the table and the progress
-# to standard error. BENCH_CLIENTS, BENCH_SECONDS, BENCH_ROUNDS and BENCH_OPERATIONS choose what is measured, BENCH_DATA
-# where the data lie, ETCD which etcd.
+# to standard error. Settings, with their defaults:
+#   BENCH_CLIENTS (1 16 64 256): Concurrent clients
+#   BENCH_SECONDS, BENCH_ROUNDS (5, 3): Time per point, after up to 2 s of warm-up; rounds
+#   BENCH_OPERATIONS, BENCH_COMMANDS (All): A selection from the table in the benchmarks
+#   BENCH_KEYS, BENCH_TENANTS (1024, 64): Rows in the working set; tenants in multi-tenant points
+#   BENCH_ETCD_TLS (0): 1 also measures etcd with mutual TLS
+#   BENCH_DATA (Temporary directory): Avoid tmpfs, where syncs are free
+#   BENCH_READY: File with the JSON ready line of a running cluster to measure
+#   BENCH_LIMIT_SECONDS (7200): Overall timeout
+#   ETCD (From PATH): etcd binary; the comparison is skipped without one
+#   WAGGLE__NODE__STORE_BYTES_MAX (256MiB): The production default; waggle dev normally uses 64 MiB
+# An etcd Debian package unpacked in ~/.cache/waggle/etcd also works.
 set -euo pipefail
 source "$(dirname "$0")/env.sh"
 source "$(dirname "$0")/steps.sh"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # usage: [WAGGLE_PROFILE=release] scripts/dist.sh [cargo build options...]
-# Builds `waggle` for packages and benchmarks (LTO, stripped, static RocksDB) and prints the directory of the binaries.
+# Builds `waggle` for packages and benchmarks (LTO, static RocksDB) and prints the directory of the binaries.
 # WAGGLE_PROFILE=release uses the quicker build of `make run` instead.
 set -euo pipefail
 cd "$(dirname "$0")/.."

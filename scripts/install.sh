@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # usage: scripts/install.sh BINARY [PREFIX]
-# Installs a stripped copy of the binary with its man pages and shell completions.
+# Installs the binary with its man pages and shell completions. Its symbol table stays, for backtraces and profiles.
 # PREFIX defaults to /usr/local for root and to ~/.local for other users.
 set -euo pipefail
 binary=${1:?usage: install.sh BINARY [PREFIX]}
@@ -8,7 +8,8 @@ prefix=${2:-$([ "$(id -u)" = 0 ] && echo /usr/local || echo "$HOME/.local")}
 umask 022
 
 mkdir -p "$prefix/bin"
-install -s -m 0755 "$binary" "$prefix/bin/waggle"
+install -m 0755 "$binary" "$prefix/bin/waggle"
+strip -S "$prefix/bin/waggle"
 # The original Waggle may have installed programs of these names.
 for name in waggle-mcp transcript-extractor; do
     link=$prefix/bin/$name

@@ -17,7 +17,7 @@ const GROUPS: [(&str, &str); 7] = [
     ),
     (
         "Run a cluster",
-        "node gateway status cluster nodes shard site backup config cert model",
+        "node gateway status cluster nodes shard site backup config cert model debug",
     ),
     ("Started by clients", "mcp agent-hook"),
     ("Help", "explain features version completions"),

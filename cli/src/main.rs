@@ -158,6 +158,9 @@ enum Command {
     /// Manage the certificates for mutual TLS between processes.
     #[command(subcommand)]
     Cert(commands::cert::Verb),
+    /// Collect diagnostics for a bug report.
+    #[command(subcommand)]
+    Debug(commands::debug::Verb),
     /// Print the version.
     Version(commands::version::Args),
     /// Explain an error code.
@@ -245,6 +248,7 @@ fn main() -> ExitCode {
         Command::Model(verb) => commands::model::run(verb),
         Command::Config(verb) => commands::config::run(verb),
         Command::Cert(verb) => commands::cert::run(verb),
+        Command::Debug(verb) => commands::debug::run(&verb),
         Command::Version(args) => commands::version::run(args),
         Command::Explain(args) => commands::manual::explain(&args),
         Command::Completions(args) => commands::manual::completions(&args, Cli::command()),

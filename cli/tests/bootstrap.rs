@@ -113,6 +113,10 @@ impl Site {
 
     fn start(&self, id: u16) -> Process {
         self.ok(&format!("{} --create --timeout 60", self.bootstrap(id)));
+        self.serve(id)
+    }
+
+    fn serve(&self, id: u16) -> Process {
         let role = if id == GATEWAY { "gateway" } else { "node" };
         let child = waggle(self.dir.path())
             .args([role, "--stop-with-stdin", "--config"])
@@ -254,4 +258,54 @@ fn bootstrap_creates_nothing_unless_asked_and_refuses_a_weak_seed() {
     let refused = site.run(&site.bootstrap(GATEWAY));
     assert!(stderr(&refused).contains("shorter than 32"), "{}", stderr(&refused));
     assert!(!site.path("run-4").exists());
+}
+
+#[test]
+fn a_cluster_is_created_or_restored_only_when_all_nodes_are_empty() {
+    let site = Site::new(13_000);
+    let start_all = |flags: &str| {
+        let start = |id: u16| {
+            site.ok(&format!(
+                "{} --create-if-all-empty --timeout 80 {flags}",
+                site.bootstrap(id)
+            ));
+            site.serve(id)
+        };
+        std::thread::scope(|scope| {
+            let starting = [1, 2, 3].map(|id| scope.spawn(move || start(id)));
+            starting.map(|thread| thread.join().expect("a node"))
+        })
+    };
+    let nodes = (start_all(""), site.start(GATEWAY));
+    site.ok("cluster operator-key --config 4.toml --out operator-key");
+    let admin = format!("--url http://{} --key-file operator-key", site.address(GATEWAY, ADMIN));
+    site.ok(&format!("tenant create --tenant-id team {admin}"));
+    site.ok("backup create --config 4.toml --to backups");
+    site.until("age of the backup", || {
+        (1..=3).any(|id| {
+            site.get(id, "/metrics", TOKEN)
+                .1
+                .contains("\nwaggle_backup_last_success_timestamp_seconds ")
+        })
+    });
+    let other = site.run(&format!(
+        "backup create --config 4.toml --to backups --cluster-id {}",
+        "0".repeat(32)
+    ));
+    assert!(
+        !other.status.success() && stderr(&other).contains("0000"),
+        "{}",
+        stderr(&other)
+    );
+    drop(nodes);
+
+    fs::remove_dir_all(site.path("data-1")).expect("remove the data");
+    let alone = site.run(&format!("{} --create-if-all-empty --timeout 1", site.bootstrap(1)));
+    assert_eq!((alone.status.code(), site.path("data-1").exists()), (Some(6), false));
+
+    for lost in ["data-2", "data-3"] {
+        fs::remove_dir_all(site.path(lost)).expect("remove the data");
+    }
+    let _nodes = (start_all("--restore-from backups"), site.start(GATEWAY));
+    assert!(site.ok(&format!("tenant list {admin}")).contains("team"));
 }

@@ -18,8 +18,10 @@ x-node: &node
   <<: *waggle
   command:
     - >-
-      waggle cluster bootstrap --config /etc/waggle/node.toml --seed-file /var/lib/waggle-seed/seed
-      --nodes 1@node-1:7710,2@node-2:7710,3@node-3:7710 --create;
+      set -- --config /etc/waggle/node.toml --seed-file /var/lib/waggle-seed/seed
+      --nodes 1@node-1:7710,2@node-2:7710,3@node-3:7710;
+      waggle cluster bootstrap "$$@" --create-if-all-empty;
+      waggle cluster bootstrap "$$@" --renew-every 24h &
       exec waggle node --config /etc/waggle/node.toml
 
 services:
@@ -51,12 +53,63 @@ services:
     <<: *waggle
     command:
       - >-
-        waggle cluster bootstrap --config /etc/waggle/gateway.toml --seed-file /var/lib/waggle-seed/seed;
+        set -- --config /etc/waggle/gateway.toml --seed-file /var/lib/waggle-seed/seed;
+        waggle cluster bootstrap "$$@";
+        waggle cluster bootstrap "$$@" --renew-every 24h &
         exec waggle gateway --config /etc/waggle/gateway.toml
     environment: { WAGGLE_ADMIN_URL: "http://127.0.0.1:7701" }
     # /tmp holds uploads.
     volumes: [/tmp, seed:/var/lib/waggle-seed:ro, ./gateway.toml:/etc/waggle/gateway.toml:ro]
     ports: ["127.0.0.1:7700:7700"]
+
+  # Optional: `docker compose --profile backup up`. BACKUP_TO may be s3://BUCKET/PREFIX, with the AWS_ variables in backup.env.
+  backup:
+    <<: *waggle
+    profiles: [backup]
+    command:
+      - >-
+        set -- --config /etc/waggle/gateway.toml --seed-file /var/lib/waggle-seed/seed;
+        waggle cluster bootstrap "$$@";
+        waggle cluster bootstrap "$$@" --renew-every 24h &
+        exec waggle backup create --config /etc/waggle/gateway.toml --to "$$BACKUP_TO" --every 6h --keep 28
+        $${BACKUP_RECIPIENT:+--recipient "$$BACKUP_RECIPIENT"}
+    environment: { BACKUP_TO: "${BACKUP_TO:-/var/lib/waggle-backups}", BACKUP_RECIPIENT: "${BACKUP_RECIPIENT:-}" }
+    env_file: [{ path: backup.env, required: false }]
+    volumes: [backups:/var/lib/waggle-backups, seed:/var/lib/waggle-seed:ro, ./gateway.toml:/etc/waggle/gateway.toml:ro]
+
+  # `docker compose run --rm restore` fills the empty volume of node 1 from the newest backup, while nodes 2 and 3 wait.
+  # With BACKUP_RECIPIENT, it reads the private key from standard input.
+  restore:
+    <<: *waggle
+    profiles: [restore]
+    restart: "no"
+    depends_on: [node-2, node-3]
+    command:
+      - >-
+        exec waggle cluster bootstrap --config /etc/waggle/node.toml --seed-file /var/lib/waggle-seed/seed
+        --nodes 1@node-1:7710,2@node-2:7710,3@node-3:7710 --create-if-all-empty --restore-from "$$BACKUP_TO"
+        $${BACKUP_RECIPIENT:+--identity-file /dev/stdin}
+    environment:
+      WAGGLE__NODE__ADVERTISE: "node-1:7710"
+      BACKUP_TO: "${BACKUP_TO:-/var/lib/waggle-backups}"
+      BACKUP_RECIPIENT: "${BACKUP_RECIPIENT:-}"
+    env_file: [{ path: backup.env, required: false }]
+    volumes:
+      - /tmp
+      - node-1:/var/lib/waggle
+      - backups:/var/lib/waggle-backups:ro
+      - seed:/var/lib/waggle-seed:ro
+      - ./node.toml:/etc/waggle/node.toml:ro
+
+  # Optional: `docker compose --profile curator up`. See docs/guide/curator.md.
+  curator:
+    <<: *waggle
+    profiles: [curator]
+    entrypoint: [waggle, curate, --watch]
+    command: ["--endpoint=${CURATOR_ENDPOINT:-}", "--api=${CURATOR_API:-openai}", "--model=${CURATOR_MODEL:-}"]
+    environment: { WAGGLE_URL: "http://gateway:7700" }
+    # WAGGLE_KEY and WAGGLE_MODEL_KEY.
+    env_file: [{ path: curator.env, required: false }]
 
   # Optional: `docker compose --profile qdrant up`. See docs/operate/qdrant.md.
   qdrant:
@@ -84,4 +137,4 @@ services:
       - ../grafana/dashboards:/etc/grafana/dashboards:ro
     ports: ["127.0.0.1:3000:3000"]
 
-volumes: { seed: {}, node-1: {}, node-2: {}, node-3: {}, qdrant: {}, prometheus: {}, grafana: {} }
+volumes: { seed: {}, node-1: {}, node-2: {}, node-3: {}, backups: {}, qdrant: {}, prometheus: {}, grafana: {} }

@@ -35,15 +35,18 @@ tests:
       - alertname: WaggleShardWithoutLeader
         eval_time: 110m
         exp_alerts:
-          - exp_labels: { site: a, shard: shd_1, severity: page }
+          - exp_labels: { site: a, severity: page }
             exp_annotations:
-              summary: "shd_1 has no leader; its tenants get service_unavailable"
+              summary: "Shards without a leader: 1; their tenants get service_unavailable"
               runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#waggleshardwithoutleader
   - interval: 1m
     input_series:
       - { series: 'waggle_shard_replicas_healthy{job="waggle-node",site="a",instance="n1",shard="shd_1"}', values: 3+0x30 2+0x90 }
       - { series: 'waggle_shard_voters{job="waggle-node",site="a",instance="n1",shard="shd_1"}', values: 3+0x30 3+0x90 }
       - { series: 'waggle_raft_is_leader{job="waggle-node",site="a",instance="n1",shard="shd_1"}', values: 1+0x30 1+0x90 }
+      - { series: 'waggle_shard_replicas_healthy{job="waggle-node",site="a",instance="n2",shard="shd_5"}', values: 3+0x30 2+0x90 }
+      - { series: 'waggle_shard_voters{job="waggle-node",site="a",instance="n2",shard="shd_5"}', values: 3+0x120 }
+      - { series: 'waggle_raft_is_leader{job="waggle-node",site="a",instance="n2",shard="shd_5"}', values: 1+0x120 }
       - { series: 'waggle_shard_replicas_healthy{job="waggle-node",site="a",instance="n1",shard="shd_2"}', values: 4+0x30 4+0x90 }
       - { series: 'waggle_shard_voters{job="waggle-node",site="a",instance="n1",shard="shd_2"}', values: 5+0x30 5+0x90 }
       - { series: 'waggle_raft_is_leader{job="waggle-node",site="a",instance="n1",shard="shd_2"}', values: 1+0x30 1+0x90 }
@@ -58,9 +61,9 @@ tests:
       - alertname: WaggleQuorumAtRisk
         eval_time: 110m
         exp_alerts:
-          - exp_labels: { site: a, shard: shd_1, severity: page }
+          - exp_labels: { site: a, severity: page }
             exp_annotations:
-              summary: "shd_1 loses its quorum if one more replica fails"
+              summary: "Shards that lose their quorum if one more replica fails: 2"
               runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglequorumatrisk
   - interval: 1m
     input_series:
@@ -272,3 +275,82 @@ tests:
             exp_annotations:
               summary: "The background job retention on n1 keeps failing"
               runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglejobfailing
+  - interval: 1m
+    input_series:
+      - { series: 'up{job="waggle-node",site="a",instance="n1"}', values: 0+0x120 }
+      - { series: 'up{job="waggle-node",site="a",instance="n2"}', values: 1+0x30 0+0x90 }
+      - { series: 'up{job="waggle-node",site="b",instance="n1"}', values: 1+0x120 }
+    alert_rule_test:
+      - { alertname: WaggleOutage, eval_time: 30m }
+      - alertname: WaggleOutage
+        eval_time: 110m
+        exp_alerts:
+          - exp_labels: { site: a, job: waggle-node, severity: page }
+            exp_annotations:
+              summary: "No waggle-node responds"
+              runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#waggleoutage
+  - interval: 1m
+    input_series:
+      - { series: 'up{job="waggle-node",site="a",instance="n1"}', values: 1+0x30 }
+      - { series: 'up{job="waggle-gateway",site="a",instance="g1"}', values: 1+0x120 }
+    alert_rule_test:
+      - { alertname: WaggleTargetsMissing, eval_time: 30m }
+      - alertname: WaggleTargetsMissing
+        eval_time: 110m
+        exp_alerts:
+          - exp_labels: { job: waggle-node, severity: page }
+            exp_annotations:
+              summary: "Prometheus has no target for waggle-node"
+              runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#waggletargetsmissing
+  - interval: 1m
+    input_series:
+      - { series: 'up{job="waggle-node",site="a",instance="n1"}', values: 1+0x30 }
+      - { series: 'up{job="waggle-node",site="b",instance="n1"}', values: 1+0x120 }
+      - { series: 'up{job="waggle-gateway",site="a",instance="g1"}', values: 1+0x120 }
+    alert_rule_test:
+      - { alertname: WaggleTargetsMissing, eval_time: 30m }
+      - alertname: WaggleTargetsMissing
+        eval_time: 110m
+        exp_alerts:
+          - exp_labels: { site: a, job: waggle-node, severity: page }
+            exp_annotations:
+              summary: "Prometheus has no target for waggle-node"
+              runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#waggletargetsmissing
+  - interval: 1m
+    input_series:
+      - { series: 'waggle_shard_voters{job="waggle-node",site="a",instance="n1",shard="shd_1"}', values: 3+0x30 1+0x90 }
+      - { series: 'waggle_raft_is_leader{job="waggle-node",site="a",instance="n1",shard="shd_1"}', values: 1+0x120 }
+      - { series: 'waggle_replication_factor{job="waggle-node",site="a",instance="n1"}', values: 3+0x120 }
+    alert_rule_test:
+      - { alertname: WaggleUnderReplicated, eval_time: 30m }
+      - alertname: WaggleUnderReplicated
+        eval_time: 110m
+        exp_alerts:
+          - exp_labels: { site: a, severity: ticket }
+            exp_annotations:
+              summary: "Shards with fewer replicas than the replication factor: 1"
+              runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#waggleunderreplicated
+  - interval: 1m
+    input_series:
+      - { series: 'waggle_backup_last_success_timestamp_seconds{job="waggle-node",site="a",instance="n1"}', values: -90000+0x120 }
+    alert_rule_test:
+      - { alertname: WaggleBackupOld, eval_time: 30m }
+      - alertname: WaggleBackupOld
+        eval_time: 110m
+        exp_alerts:
+          - exp_labels: { site: a, severity: ticket }
+            exp_annotations:
+              summary: "The last backup is more than 26 hours old"
+              runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglebackupold
+  - interval: 1m
+    input_series:
+      - { series: 'waggle_api_keys_expiring{job="waggle-node",site="a",instance="n1"}', values: 0+0x30 2+0x90 }
+    alert_rule_test:
+      - { alertname: WaggleKeysExpiring, eval_time: 30m }
+      - alertname: WaggleKeysExpiring
+        eval_time: 110m
+        exp_alerts:
+          - exp_labels: { site: a, severity: ticket }
+            exp_annotations:
+              summary: "API keys that expire within 14 days: 2"
+              runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglekeysexpiring

@@ -17,16 +17,36 @@ groups:
         annotations:
           summary: "Gateway {{ $labels.instance }} is down"
           runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglegatewaydown
+      - alert: WaggleOutage
+        expr: max by (site, job) (up{job=~"waggle-(node|gateway)"}) == 0
+        for: 2m
+        labels: { severity: page }
+        annotations:
+          summary: "No {{ $labels.job }} responds"
+          runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#waggleoutage
+      - alert: WaggleTargetsMissing
+        expr: |
+          absent(up{job="waggle-node"}) or absent(up{job="waggle-gateway"})
+          or (
+            0 * count by (site, job) (max_over_time(up{job=~"waggle-(node|gateway)"}[1d]))
+            unless count by (site, job) (up{job=~"waggle-(node|gateway)"})
+            and on (job) count by (job) (up{job=~"waggle-(node|gateway)"})
+          )
+        for: 5m
+        labels: { severity: page }
+        annotations:
+          summary: "Prometheus has no target for {{ $labels.job }}"
+          runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#waggletargetsmissing
       - alert: WaggleShardWithoutLeader
-        expr: max by (site, shard) (waggle_raft_has_leader) == 0
+        expr: count by (site) (max by (site, shard) (waggle_raft_has_leader) == 0)
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.shard }} has no leader; its tenants get service_unavailable"
+          summary: "Shards without a leader: {{ $value }}; their tenants get service_unavailable"
           runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#waggleshardwithoutleader
       - alert: WaggleQuorumAtRisk
         expr: |
-          max by (site, shard) (
+          count by (site) (
             waggle_shard_replicas_healthy < waggle_shard_voters
             and waggle_shard_replicas_healthy <= floor(waggle_shard_voters / 2) + 1
             and waggle_raft_is_leader == 1
@@ -34,8 +54,19 @@ groups:
         for: 10m
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.shard }} loses its quorum if one more replica fails"
+          summary: "Shards that lose their quorum if one more replica fails: {{ $value }}"
           runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglequorumatrisk
+      - alert: WaggleUnderReplicated
+        expr: |
+          count by (site) (
+            waggle_shard_voters < on (site, instance) group_left waggle_replication_factor
+            and waggle_raft_is_leader == 1
+          )
+        for: 30m
+        labels: { severity: ticket }
+        annotations:
+          summary: "Shards with fewer replicas than the replication factor: {{ $value }}"
+          runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#waggleunderreplicated
       - alert: WaggleReplicaHalted
         expr: waggle_raft_halted == 1
         labels: { severity: page }
@@ -116,6 +147,20 @@ groups:
         annotations:
           summary: "The certificate ({{ $labels.kind }}) on {{ $labels.instance }} expires within 14 days"
           runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglecertificateends
+      - alert: WaggleBackupOld
+        expr: time() - max by (site) (waggle_backup_last_success_timestamp_seconds) > 26 * 3600
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "The last backup is more than 26 hours old"
+          runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglebackupold
+      - alert: WaggleKeysExpiring
+        expr: max by (site) (waggle_api_keys_expiring) > 0
+        for: 1h
+        labels: { severity: ticket }
+        annotations:
+          summary: "API keys that expire within 14 days: {{ $value }}"
+          runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglekeysexpiring
       - alert: WagglePeerDisconnected
         expr: max by (site, peer) (waggle_federation_connected) == 0
         for: 10m

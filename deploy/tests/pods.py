@@ -95,5 +95,6 @@ def compose_site(root: Path, number: int) -> Site:
     for name, ip in [*site.node_ips.items(), ("gateway", site.gateway_ip)]:
         role = name.split("-")[0]
         config = (DEPLOY / f"compose/{role}.toml").read_text()
-        site.start(role, ip, services[name]["command"][0], services[name]["environment"], config)
+        script = services[name]["command"][0].replace("$$", "$")
+        site.start(role, ip, script, services[name]["environment"], config)
     return site

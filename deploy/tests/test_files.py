@@ -35,6 +35,10 @@ class Files(Case):
         everything = [
             "metrics.prometheusOperator=true,metrics.dashboards=true,metrics.tokenSecret=scrape",
             "cluster.seedSecret=mine,cluster.create=false,node.storageClass=fast,node.ids={1,4,3,5,6}",
+            "backup.to=s3://b/p,backup.recipients={age1x},backup.envSecret=s3,restore.from=s3://b/p,restore.identitySecret=k",
+            "curator.enabled=true,curator.envSecret=keys,serviceAccount=mine,node.zoneLabel=topology.kubernetes.io/zone",
+            "gateway.extraVolumes[0].name=tls,gateway.extraVolumes[0].secret.secretName=tls,gateway.podAnnotations.a=b",
+            "gateway.extraVolumeMounts[0].name=tls,gateway.extraVolumeMounts[0].mountPath=/tls",
         ]
         for settings in ([], everything):
             objects = render_chart(*settings)
@@ -43,6 +47,7 @@ class Files(Case):
             run("kubernetes-validate", "--strict", self.dir / "chart.yaml")
         kinds = {one["kind"]: one for one in objects}
         self.assertNotIn("Secret", kinds)
+        self.assertIn("--recipient=age1x", str(kinds["CronJob"]))
         self.assertEqual(kinds["StatefulSet"]["spec"]["replicas"], 5)
         self.assertEqual(kinds["PrometheusRule"]["spec"], yaml.safe_load(RULES.read_text()))
         boards = next(one for one in objects if "grafana_dashboard" in one["metadata"]["labels"])
@@ -57,11 +62,11 @@ class Files(Case):
             nodes("node.ids={1,1,3}")
 
     def test_compose_files(self) -> None:
-        run("docker-compose", "-f", DEPLOY / "compose/compose.yaml", "config", "-q")
+        run("docker-compose", "-f", DEPLOY / "compose/compose.yaml", "--profile=*", "config", "-q")
         run("promtool", "check", "config", "--syntax-only", DEPLOY / "compose/prometheus.yaml")
 
     def test_systemd_units(self) -> None:
-        for role in ("node", "gateway"):
+        for role in ("node", "gateway", "curator"):
             text = (DEPLOY / f"systemd/waggle-{role}.service").read_text()
             unit = self.dir / f"waggle-{role}.service"
             unit.write_text(text.replace("ExecStart=waggle", f"ExecStart={WAGGLE}"))

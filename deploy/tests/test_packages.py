@@ -1,5 +1,7 @@
 """The tarball, the .deb and `make install` give a working binary."""
 
+from pathlib import Path
+
 from support import ROOT, WAGGLE, Case, run
 
 
@@ -39,3 +41,20 @@ class Packages(Case):
         link.write_text("the older product")
         run(ROOT / "scripts/install.sh", WAGGLE, prefix)
         self.assertEqual(link.read_text(), "the older product")
+
+    def test_the_install_script_verifies_the_checksum(self) -> None:
+        release, prefix = self.dir / "release", self.dir / "a prefix"
+        tarball = Path(run(ROOT / "scripts/package.sh", WAGGLE, release).splitlines()[0])
+        install = ["env", f"PREFIX={prefix}", f"WAGGLE_RELEASE_URL=file://{release}", ROOT / "scripts/install-release.sh"]
+        intact = tarball.read_bytes()
+        tarball.write_bytes(intact + b"\0")
+        with self.assertRaisesRegex(AssertionError, "does not match its checksum"):
+            run(*install)
+        self.assertFalse(prefix.exists())
+
+        tarball.write_bytes(intact)
+        for _ in range(2):
+            run(*install)
+        self.assert_stores_and_recalls(prefix / "bin/waggle")
+        self.assertTrue((prefix / "bin/waggle-mcp").is_symlink())
+        self.assertIn(" main\n", run("sh", "-c", 'nm "$0" | grep " main$"', prefix / "bin/waggle"))

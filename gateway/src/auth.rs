@@ -370,6 +370,10 @@ impl Auth {
             reply = self.cluster.find_key(kid) => reply?,
             reply = self.find_on_replicas(kid) => reply,
         };
+        if reply.key.is_none() && self.cluster.may_be_stray() {
+            let why = "this key is unknown to the nodes that answer, but most of gateway.nodes do not; retry later";
+            return Err(Fault::unavailable(why, Duration::from_secs(5)));
+        }
         self.keep(kid, &reply, asked_at);
         Ok(reply)
     }

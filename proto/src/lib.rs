@@ -5,4 +5,5 @@ pub mod introduction;
 pub mod log;
 pub mod metered;
 pub mod rests_on;
+pub mod seeds;
 pub mod wire;

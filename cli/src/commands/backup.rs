@@ -1,21 +1,26 @@
 //! `waggle backup`: online backups of a cluster or a tenant, and their restore into a new cluster.
 
 mod create;
+mod encryption;
 pub(super) mod location;
 mod manifest;
 mod restore;
 
 use std::time::{Duration, Instant};
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
 use waggle_memory::id::TenantId;
 use waggle_memory::time::Millis;
 
 use crate::failure::{self, Failure};
 use crate::output::{OutputArgs, cell, print_error, table};
+use crate::roles::rebuild::NewCluster;
+pub(crate) use create::interval;
+pub(crate) use encryption::IdentityArgs;
 use location::Location;
 use manifest::{Found, Manifest};
+pub(crate) use restore::restore_newest;
 
 #[derive(clap::Subcommand)]
 pub(crate) enum Verb {
@@ -27,6 +32,8 @@ pub(crate) enum Verb {
     Verify(Verify),
     /// Create a new cluster from a backup, in the empty data directory of its first node.
     Restore(restore::Args),
+    /// Create a key pair for encrypted backups, and print its public key.
+    Keygen(encryption::Keygen),
 }
 
 #[derive(clap::Args)]
@@ -42,6 +49,9 @@ pub(crate) struct List {
 pub(crate) struct Verify {
     #[command(flatten)]
     selection: Selection,
+    /// Also restore it into a temporary directory, which needs room for all its data, and start a node on it.
+    #[arg(long)]
+    restore: bool,
     #[command(flatten)]
     output: OutputArgs,
 }
@@ -56,6 +66,8 @@ struct Selection {
     /// Only this tenant.
     #[arg(long, value_name = "ID")]
     tenant: Option<TenantId>,
+    #[command(flatten)]
+    identity: IdentityArgs,
 }
 
 impl Selection {
@@ -95,6 +107,7 @@ impl Selection {
 pub(crate) fn run(verb: Verb) -> Result<()> {
     match verb {
         Verb::Create(args) => create::run(&args),
+        Verb::Keygen(args) => encryption::keygen(&args),
         Verb::List(args) => list(&args),
         Verb::Verify(args) => verify(&args),
         Verb::Restore(args) => restore::run(&args),
@@ -129,17 +142,42 @@ fn verify(args: &Verify) -> Result<()> {
     let catalog = manifest::catalog(&location)?;
     let backup = args.selection.choose(&catalog)?;
     let files = backup.parts().count();
+    // Without a key, the checksums of an encrypted backup can still be checked.
+    let keys = args.selection.identity.read()?;
+    let is_sealed = keys.is_empty() && !backup.recipients.is_empty() && !args.restore;
+    if !is_sealed {
+        keys.check(&backup.id, &backup.recipients)?;
+    }
     let (mut problems, mut progress) = (Vec::new(), Progress::new());
     for (done, part) in backup.parts().enumerate() {
-        if let Err(error) = part.read(&location, &backup.id) {
+        let read = if is_sealed {
+            part.read_stored(&location, &backup.id)
+        } else {
+            part.read(&location, &backup.id, &keys)
+        };
+        if let Err(error) = read {
             problems.push(format!("{error:#}"));
         }
         progress.show(|| format!("file {} of {files}", done + 1));
     }
-    let fields = json!({"id": backup.id, "files": files, "intact": problems.is_empty(), "problems": problems});
+    let mut fields = json!({"id": backup.id, "files": files, "intact": problems.is_empty(), "problems": problems});
+    let mut proof = if is_sealed {
+        "Only checksums were checked; pass --identity-file to decrypt it.\n".to_owned()
+    } else {
+        String::new()
+    };
+    if args.restore && problems.is_empty() {
+        let dir = tempfile::tempdir().context("create a temporary directory")?;
+        let built = restore::restore(&args.selection, &NewCluster::in_directory(dir.path().join("data")))?.fields;
+        proof = format!(
+            "Restored {} tenants with {} memories.\n",
+            built["tenants"], built["memories"]
+        );
+        fields["restored"] = json!({"tenants": built["tenants"], "memories": built["memories"]});
+    }
     args.output.show(&fields, || {
         if problems.is_empty() {
-            format!("Intact: {}\n", summary(backup))
+            format!("Intact: {}\n{proof}", summary(backup))
         } else {
             format!("{}\n", problems.join("\n"))
         }
@@ -166,6 +204,7 @@ fn describe(backup: &Manifest) -> Value {
         "finished_at": Millis(backup.finished_at).to_string(),
         "rows": backup.row_count,
         "bytes": backup.bytes(),
+        "recipients": backup.recipients,
     })
 }
 

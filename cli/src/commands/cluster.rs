@@ -49,6 +49,8 @@ pub(crate) struct OperatorKey {
     #[arg(long, value_name = "FILE", default_value = "operator-key")]
     out: PathBuf,
     #[command(flatten)]
+    cluster: roles::seeds::Expected,
+    #[command(flatten)]
     output: OutputArgs,
 }
 
@@ -116,7 +118,7 @@ pub(crate) fn run(verb: Verb) -> Result<()> {
         Verb::Bootstrap(args) => roles::provision::run(&args),
         Verb::OperatorKey(args) => {
             let config = checked::gateway(&super::config::load(&args.config))?;
-            roles::operator_key::run(&config, &args.out)?;
+            roles::operator_key::run(&config, &args.cluster, &args.out)?;
             let fields = json!({"operator_key_file": args.out});
             args.output.show(&fields, || {
                 format!(

@@ -85,6 +85,9 @@ fn screen(status: &Value) -> String {
     for reason in status["degraded"].as_array().map(Vec::as_slice).unwrap_or_default() {
         let _ = writeln!(text, "\ndegraded: {}", cell(reason));
     }
+    if let Some(reason) = status["under_replicated"].as_str() {
+        let _ = writeln!(text, "\nunder-replicated: {reason}; add or replace nodes");
+    }
     for node in answering {
         for reason in node["degraded"].as_array().map(Vec::as_slice).unwrap_or_default() {
             let _ = writeln!(text, "\n{} degraded: {}", cell(&node["node"]), cell(reason));

@@ -1,7 +1,7 @@
 //! `waggle dev`: node and gateway in one process, over the same services and messages that a cluster uses.
 
 mod policy;
-mod settings;
+pub(super) mod settings;
 mod sites;
 
 use std::net::SocketAddr;
@@ -241,6 +241,9 @@ async fn serve(args: Args, settings: settings::Settings) -> Result<()> {
     node.set_federation_verify_interval(settings.verify_interval);
     node.set_federation_listen(args.federation_listen.unwrap_or(args.listen));
     node.finalize_if_alone().await.context("upgrade the data format")?;
+    if let Err(error) = super::local_socket::serve(claimed.dir.root(), &node, &tasks) {
+        tracing::warn!("`waggle backup create` cannot reach this server: {error:#}");
+    }
     let (channel, incoming) = channel::in_memory();
     let running = RunningNode::serve_in_memory(node, incoming, &tasks);
 

@@ -7,6 +7,7 @@ pub(crate) mod node;
 pub(crate) mod operator_key;
 pub(crate) mod provision;
 pub(crate) mod rebuild;
+pub(crate) mod seeds;
 pub(crate) mod shard_reader;
 
 mod banner;
@@ -15,6 +16,7 @@ mod channel;
 mod dev_cluster;
 mod hooks;
 mod listen;
+mod local_socket;
 mod logging;
 mod metrics_listener;
 mod observe;

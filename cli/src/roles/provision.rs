@@ -3,36 +3,31 @@
 //! The CA key, the pepper and the cluster secret are derived from the seed, so processes need no shared storage. It runs
 //! before every start and can be interrupted and repeated.
 
+mod waiting;
+
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use tokio::time::{Instant, timeout};
-use tonic::transport::Channel;
 use waggle_config::certificates::{self, Role, Subject};
 use waggle_config::checked::{self, NodeAddress};
 use waggle_config::identity::{self, Access, DataDir};
-use waggle_config::limits::RPC_BYTES_MAX;
 use waggle_config::peer_tls::PeerTls;
 use waggle_config::runtime::clock::{Clock, System};
+use waggle_config::runtime::tasks::Tasks;
 use waggle_config::{GatewayConfig, NodeConfig, keys};
-use waggle_gateway::join_token::{self, Token};
-use waggle_memory::meta::{ClusterId, NodeId};
-use waggle_memory::time::Millis;
-use waggle_node::{Dial as _, TlsDial};
-use waggle_proto::wire::meta_service_client::MetaServiceClient;
-use waggle_proto::wire::{CreateJoinTokenRequest, GetPlacementRequest};
+use waggle_node::TlsDial;
 
-use super::{dev, init, prepare};
+use super::rebuild::NewCluster;
+use super::{dev, init, prepare, shutdown};
 use crate::commands;
+use crate::commands::backup::{IdentityArgs, interval, restore_newest};
 use crate::failure::{self, Failure};
 use crate::output::print_error;
+use waiting::{Creates, Peers};
 
 const SEED_BYTES_MIN: usize = 32;
-const CALL_TIME_MAX: Duration = Duration::from_secs(5);
-const RETRY_AFTER: Duration = Duration::from_millis(500);
-const PROGRESS_EVERY: Duration = Duration::from_secs(10);
 
 // Changing one of these changes the secrets of every bootstrapped cluster.
 const CA_KEY: &str = "waggle bootstrap 1 certificate authority";
@@ -50,9 +45,21 @@ pub(crate) struct Args {
     /// For a node: all nodes as ID@HOST:PORT, separated by commas. A node finds its ID by node.advertise.
     #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = node_address)]
     nodes: Vec<NodeAddress>,
-    /// Let the first of --nodes create the cluster if it has no data and no other node responds.
+    /// Let the first of --nodes create the cluster once all of them run this command and have no data. Safe on every start.
     #[arg(long)]
+    create_if_all_empty: bool,
+    /// Let the first of --nodes create the cluster if it has no data and no other node responds. For the first start only: after
+    /// the loss of a disk, it would create a second cluster.
+    #[arg(long, conflicts_with = "create_if_all_empty")]
     create: bool,
+    /// With --create-if-all-empty, restore the newest backup in this directory or s3://BUCKET/PREFIX. It needs the same seed.
+    #[arg(long, value_name = "LOCATION", requires = "create_if_all_empty")]
+    restore_from: Option<String>,
+    #[command(flatten)]
+    identity: IdentityArgs,
+    /// Only renew the certificate, at this interval, such as 24h. It runs beside the node or gateway.
+    #[arg(long, value_name = "INTERVAL", value_parser = interval)]
+    renew_every: Option<Duration>,
     /// Data shards of a new cluster.
     #[arg(long, value_name = "NUMBER", default_value_t = 16, value_parser = clap::value_parser!(u32).range(1..=1024))]
     shards: u32,
@@ -101,11 +108,34 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     dev::keep_files_private();
     let raw = commands::config::load(&args.config);
     let clock: Arc<dyn Clock> = Arc::new(System::new());
-    if raw.role() == Some(keys::Role::Gateway) {
-        gateway(&checked::gateway(&raw)?, &Seed::read(&args.seed_file)?, &*clock)
-    } else {
-        node(args, &checked::node(&raw)?, &Seed::read(&args.seed_file)?, clock)
-    }
+    let prepare = || {
+        if raw.role() == Some(keys::Role::Gateway) {
+            gateway(&checked::gateway(&raw)?, &Seed::read(&args.seed_file)?, &*clock)
+        } else {
+            node(
+                args,
+                &checked::node(&raw)?,
+                &Seed::read(&args.seed_file)?,
+                Arc::clone(&clock),
+            )
+        }
+    };
+    let Some(every) = args.renew_every else {
+        return prepare();
+    };
+    dev::runtime()?.block_on(async {
+        let tasks = Tasks::new();
+        shutdown::on_signals(&tasks)?;
+        while tasks
+            .stopping()
+            .run_until_cancelled(tokio::time::sleep(every))
+            .await
+            .is_some()
+        {
+            prepare()?;
+        }
+        Ok(())
+    })
 }
 
 fn gateway(config: &GatewayConfig, seed: &Seed, clock: &dyn Clock) -> Result<()> {
@@ -129,7 +159,7 @@ fn node(args: &Args, config: &NodeConfig, seed: &Seed, clock: Arc<dyn Clock>) ->
     let subject = Subject { role: Role::Node, id };
     certificates::create_from_seed(config.tls(), &seed.derive(CA_KEY), subject, clock.wall())?;
     let dir = DataDir::new(config.data_dir());
-    if dir.started().exists() {
+    if dir.started().exists() || args.renew_every.is_some() {
         print_error(&format!("node {id} is already in a cluster; renewed its certificate"));
         return Ok(());
     }
@@ -138,17 +168,38 @@ fn node(args: &Args, config: &NodeConfig, seed: &Seed, clock: Arc<dyn Clock>) ->
     let peers = Peers {
         own: id,
         nodes: &args.nodes,
-        dial: TlsDial::new(tls, config.dial()),
+        dial: TlsDial::new(tls.clone(), config.dial()),
         clock: &*clock,
         has_data: dir.incarnation().exists(),
     };
     let is_first = args.nodes.first().is_some_and(|first| first.node == id);
-    let may_create = args.create && is_first && !dir.joined().exists();
-    let within = Duration::from_secs(args.timeout);
-    let token = dev::runtime()?.block_on(Box::pin(peers.wait_for_token(may_create, within)))?;
+    let creates = match (args.create, args.create_if_all_empty) {
+        _ if !is_first || dir.joined().exists() => Creates::Never,
+        (true, _) => Creates::IfNoneResponds,
+        (_, true) => Creates::IfAllEmpty,
+        _ => Creates::Never,
+    };
+    let token = dev::runtime()?.block_on(Box::pin(async {
+        let waiting = peers.wait_for_token(creates, Duration::from_secs(args.timeout));
+        // A node that has begun to join knows of a cluster, so it is not empty.
+        tokio::select! {
+            token = waiting => token,
+            Err(error) = waiting::announce_empty(config.listen(), &tls), if args.create_if_all_empty && !is_first && !peers.has_data => Err(error),
+        }
+    }))?;
     if let Some(token) = token {
         identity::write(token_file, token.text().as_bytes(), Access::Owner)?;
         print_error(&format!("node {id} will join cluster {}", token.cluster));
+    } else if let Some(location) = &args.restore_from {
+        let secrets = tempfile::tempdir().context("create a temporary directory")?;
+        let [pepper, secret] = ["pepper", "cluster-secret"].map(|name| secrets.path().join(name));
+        seed.write_secrets(&pepper, &secret)?;
+        let built = restore_newest(
+            location,
+            &args.identity,
+            &NewCluster::of_node(&args.config, pepper, secret),
+        )?;
+        print_error(&format!("node {id} restored {} memories", built.fields["memories"]));
     } else {
         seed.write_secrets(&dir.pepper(), &dir.cluster_secret())?;
         let made = init::run(config, subject, args.shards, args.replication, Arc::clone(&clock))?;
@@ -176,99 +227,6 @@ fn own_id(nodes: &[NodeAddress], advertise: &str) -> Result<u64> {
 
 fn misconfigured(what: String, next: &str) -> anyhow::Error {
     Failure::new(failure::CONFIGURATION, what).next(next).into()
-}
-
-/// The other nodes, as seen by one that has never started.
-struct Peers<'a> {
-    own: u64,
-    nodes: &'a [NodeAddress],
-    dial: TlsDial,
-    clock: &'a dyn Clock,
-    /// An earlier attempt to join may have registered this directory.
-    has_data: bool,
-}
-
-impl Peers<'_> {
-    /// Gets a join token from the meta leader. `None`: no node responded, and this one may create the cluster.
-    async fn wait_for_token(&self, may_create: bool, within: Duration) -> Result<Option<Token>> {
-        let began = Instant::now();
-        let mut reported = began;
-        let mut cluster_exists = false;
-        let mut problem = "--nodes lists no other node, and --create is not given".to_owned();
-        loop {
-            for peer in self.nodes.iter().filter(|peer| peer.node != self.own) {
-                let channel = self.dial.channel(NodeId(peer.node), &peer.address)?;
-                let mut meta = MetaServiceClient::new(channel).max_decoding_message_size(RPC_BYTES_MAX);
-                let placement = match timeout(CALL_TIME_MAX, meta.get_placement(GetPlacementRequest {})).await {
-                    Ok(Ok(placement)) => placement.into_inner(),
-                    Ok(Err(status)) => {
-                        // A node that refuses the call is a running node.
-                        cluster_exists |= status.code() == tonic::Code::PermissionDenied;
-                        problem = format!("{}: {}", peer.address, status.message());
-                        continue;
-                    }
-                    Err(_) => {
-                        problem = format!("{} did not respond", peer.address);
-                        continue;
-                    }
-                };
-                cluster_exists = true;
-                if !self.has_data && placement.nodes.iter().any(|node| node.id == self.own) {
-                    return Err(misconfigured(
-                        format!(
-                            "the cluster already has a node {}, but this data directory is empty",
-                            self.own
-                        ),
-                        "mount the right volume, or give this node a new ID and run `waggle nodes replace`",
-                    ));
-                }
-                match self.request_token(&mut meta).await {
-                    Ok(token) => return Ok(Some(token)),
-                    Err(error) => problem = format!("{}: {error:#}", peer.address),
-                }
-            }
-            if may_create && !cluster_exists {
-                return Ok(None);
-            }
-            if began.elapsed() >= within {
-                let what = format!("found no cluster to join in {} s: {problem}", within.as_secs());
-                return Err(Failure::new(failure::UNAVAILABLE, what)
-                    .next("check that the other nodes run with the same seed; a new cluster needs --create")
-                    .into());
-            }
-            if reported.elapsed() >= PROGRESS_EVERY {
-                print_error(&format!("waiting for the cluster: {problem}"));
-                reported = Instant::now();
-            }
-            tokio::time::sleep(RETRY_AFTER).await;
-        }
-    }
-
-    async fn request_token(&self, meta: &mut MetaServiceClient<Channel>) -> Result<Token> {
-        let (id, secret) = join_token::draw()?;
-        let request = CreateJoinTokenRequest {
-            principal: "system".to_owned(),
-            id: id.0.clone(),
-            secret_hash: join_token::hash(&secret),
-            expires_at: self.clock.wall().plus(Millis::DAY).0,
-        };
-        let reply = timeout(CALL_TIME_MAX, meta.create_join_token(request))
-            .await
-            .context("request a join token")?
-            .map_err(|status| anyhow::anyhow!("request a join token: {}", status.message()))?
-            .into_inner();
-        let cluster = <[u8; 16]>::try_from(reply.cluster_id.as_slice()).context("read the cluster ID")?;
-        Ok(Token {
-            cluster: ClusterId(cluster),
-            id,
-            secret,
-            contacts: reply
-                .nodes
-                .into_iter()
-                .map(|node| (NodeId(node.id), node.address))
-                .collect(),
-        })
-    }
 }
 
 #[cfg(test)]

@@ -1,32 +1,35 @@
 //! Like `waggle cluster init`, but the new cluster starts with the rows of an earlier one. Restore and recovery share it.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, anyhow, bail};
-use serde_json::json;
+use serde_json::{Value, json};
 use waggle_config::certificates::Role;
-use waggle_config::checked;
+use waggle_config::checked::{self, LogFormat};
 use waggle_config::identity::{self, Access};
 use waggle_config::limits::DRAIN_TIME_MAX;
 use waggle_config::peer_tls::PeerTls;
 use waggle_config::runtime::clock::{Clock, System};
 use waggle_gateway::secret_marks;
-use waggle_memory::meta::NodeId;
-use waggle_node::{ClusterOrigin, NoPeers, Node, Rebuild, Shape, Start};
+use waggle_memory::meta::{NodeId, NodeInfo};
+use waggle_node::{ClusterOrigin, NoPeers, Node, NodeOptions, Rebuild, Shape, Start, StoreOptions};
 
 use super::node::{self, Place};
-use super::prepare::{self, WhenNew};
+use super::prepare::{self, Claimed, FIRST_NODE, WhenNew};
 use super::{dev, logging};
 use crate::commands;
 use crate::failure::{self, Failure};
 use crate::output::OutputArgs;
 
-#[derive(clap::Args)]
+#[derive(clap::Args, Default)]
 pub(crate) struct NewCluster {
     /// The configuration file of the new cluster's first node. Its data directory must be empty.
-    #[arg(long, value_name = "FILE")]
-    config: PathBuf,
+    #[arg(long, value_name = "FILE", required_unless_present = "data")]
+    config: Option<PathBuf>,
+    /// Instead of --config, an empty data directory for `waggle dev`.
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["config", "replication"])]
+    data: Option<PathBuf>,
     /// The old cluster's pepper, which its API keys need.
     #[arg(long, value_name = "FILE", required_unless_present = "new_secrets")]
     pepper_file: Option<PathBuf>,
@@ -45,6 +48,87 @@ pub(crate) struct NewCluster {
 }
 
 impl NewCluster {
+    /// For the first node of a bootstrapped cluster.
+    pub(super) fn of_node(config: &Path, pepper_file: PathBuf, cluster_secret_file: PathBuf) -> Self {
+        Self {
+            config: Some(config.to_owned()),
+            pepper_file: Some(pepper_file),
+            cluster_secret_file: Some(cluster_secret_file),
+            ..Self::default()
+        }
+    }
+
+    /// For a trial, which needs no working keys.
+    pub(crate) fn in_directory(dir: PathBuf) -> Self {
+        Self {
+            data: Some(dir),
+            new_secrets: true,
+            ..Self::default()
+        }
+    }
+
+    /// Claims the empty data directory of the first node.
+    fn claim(&self, clock: &Arc<dyn Clock>) -> Result<(Claimed, NodeOptions)> {
+        let config = self
+            .config
+            .as_deref()
+            .map(|path| checked::node(&commands::config::load(path)))
+            .transpose()?;
+        let (root, id) = match &config {
+            Some(config) => {
+                let tls = PeerTls::load(config.tls().clone(), Role::Node, Arc::clone(clock))?;
+                (config.data_dir(), NodeId(tls.subject().id))
+            }
+            None => (self.data.as_deref().context("pass --config or --data")?, FIRST_NODE),
+        };
+        logging::start(
+            "warn",
+            config.as_ref().map_or(LogFormat::Auto, |config| config.log().format()),
+        )?;
+        let claimed = prepare::claim(root, WhenNew::Create(id))?;
+        let root = claimed.dir.root().display();
+        if !claimed.is_new || claimed.dir.store().exists() {
+            return Err(
+                Failure::new(failure::CONFLICT, format!("{root} already holds a node's data"))
+                    .next("move it away, or set node.data_dir to an empty directory")
+                    .into(),
+            );
+        }
+        if claimed.identity.node != id {
+            bail!(
+                "{root} was created for {}, but the certificate is for {id}",
+                claimed.identity.node
+            );
+        }
+        let place = |address: &str, zone: &str, weight| Place {
+            address: address.to_owned(),
+            zone: zone.to_owned(),
+            weight,
+            origin: ClusterOrigin::Known,
+            dial: Arc::new(NoPeers),
+        };
+        let options = if let Some(config) = &config {
+            let place = place(config.advertise(), config.zone(), config.weight());
+            node::options(
+                &claimed,
+                node::store(config, false),
+                place,
+                config.raft(),
+                config.recall(),
+            )?
+        } else {
+            let (settings, place) = (dev::settings::prepare(None)?, place("", "", NodeInfo::WEIGHT));
+            node::options(
+                &claimed,
+                StoreOptions::development,
+                place,
+                &settings.raft,
+                &settings.recall,
+            )?
+        };
+        Ok((claimed, options))
+    }
+
     /// The pepper and the cluster secret, checked against those of the old cluster.
     fn secrets(&self, old_marks: &[u8]) -> Result<[String; 2]> {
         let files = self.pepper_file.as_ref().zip(self.cluster_secret_file.as_ref());
@@ -67,47 +151,20 @@ impl NewCluster {
         Ok(secrets)
     }
 
-    /// Creates the cluster and prints the result. `old` describes the source, and `fill` supplies its rows.
-    pub(crate) fn build(
-        &self,
-        old: Shape,
-        output: OutputArgs,
-        fill: impl FnOnce(&mut Rebuild) -> Result<()>,
-    ) -> Result<()> {
-        let config = checked::node(&commands::config::load(&self.config))?;
+    /// Creates the cluster. `old` describes the source, and `fill` supplies its rows.
+    pub(crate) fn build(&self, old: Shape, fill: impl FnOnce(&mut Rebuild) -> Result<()>) -> Result<Built> {
         let clock: Arc<dyn Clock> = Arc::new(System::new());
-        let tls = PeerTls::load(config.tls().clone(), Role::Node, Arc::clone(&clock))?;
         let [pepper, secret] = self.secrets(&old.secret_marks)?;
         dev::keep_files_private();
-        logging::start("warn", config.log().format())?;
         let runtime = dev::runtime()?;
-        let id = NodeId(tls.subject().id);
-        let claimed = prepare::claim(config.data_dir(), WhenNew::Create(id))?;
-        let dir = &claimed.dir;
-        if !claimed.is_new || dir.store().exists() {
-            let what = format!("{} already holds a node's data", dir.root().display());
-            return Err(Failure::new(failure::CONFLICT, what)
-                .next("move it away, or set node.data_dir to an empty directory")
-                .into());
-        }
-        if claimed.identity.node != id {
-            bail!(
-                "{} was created for {}, but the certificate is for {id}",
-                dir.root().display(),
-                claimed.identity.node
-            );
-        }
-        let place = Place {
-            address: config.advertise().to_owned(),
-            zone: config.zone().to_owned(),
-            weight: config.weight(),
-            origin: ClusterOrigin::Known,
-            dial: Arc::new(NoPeers),
-        };
-        let store = node::store(&config, false);
-        let mut options = node::options(&claimed, store, place, config.raft(), config.recall())?;
+        let (claimed, mut options) = self.claim(&clock)?;
+        let (dir, id) = (&claimed.dir, claimed.identity.node);
         let shards = self.shards.unwrap_or(old.shards);
-        let replication = self.replication.unwrap_or(old.replication);
+        let replication = if self.data.is_some() {
+            1
+        } else {
+            self.replication.unwrap_or(old.replication)
+        };
         let shape = Shape {
             shards,
             replication,
@@ -147,29 +204,45 @@ impl NewCluster {
             "pepper_file": dir.pepper(),
             "cluster_secret_file": dir.cluster_secret(),
         });
-        output.show(&fields, || {
-            let deleted = match counts.deleted_tenants {
-                0 => String::new(),
-                count => format!(" {count} tenants were deleted later and are left out."),
-            };
-            let peers = match counts.paused_peers {
-                0 => "",
-                _ => "Federation is paused. Once the old cluster is gone, run `waggle site resume PEER`.\n",
-            };
-            format!(
-                "Created cluster {} on node {} with {shards} data shards: {} tenants, {} memories.\n\
-                 Later erasures removed {} memories and revoked {} keys.{deleted}\n\
-                 A new operator key is in {}, beside the pepper and the cluster secret.\n{peers}\n\
-                 Next: run `waggle node --config {}`, restart the gateways, and join more nodes from empty directories.\n",
-                claimed.identity.cluster,
-                id.0,
-                counts.tenants,
-                counts.memories,
-                counts.erased_memories,
-                counts.revoked_keys,
-                dir.operator_key().display(),
-                self.config.display(),
-            )
-        })
+        let deleted = match counts.deleted_tenants {
+            0 => String::new(),
+            count => format!(" {count} tenants were deleted later and are left out."),
+        };
+        let peers = match counts.paused_peers {
+            0 => "",
+            _ => "Federation is paused. Once the old cluster is gone, run `waggle site resume PEER`.\n",
+        };
+        let next = match &self.config {
+            Some(config) => format!(
+                "run `waggle node --config {}`, restart the gateways, and join more nodes from empty directories",
+                config.display()
+            ),
+            None => format!("run `waggle dev --data {}`", dir.root().display()),
+        };
+        let text = format!(
+            "Created cluster {} on node {} with {shards} data shards: {} tenants, {} memories.\n\
+             Later erasures removed {} memories and revoked {} keys.{deleted}\n\
+             A new operator key is in {}, beside the pepper and the cluster secret.\n{peers}\nNext: {next}.\n",
+            claimed.identity.cluster,
+            id.0,
+            counts.tenants,
+            counts.memories,
+            counts.erased_memories,
+            counts.revoked_keys,
+            dir.operator_key().display(),
+        );
+        Ok(Built { fields, text })
+    }
+}
+
+/// The report on a new cluster.
+pub(crate) struct Built {
+    pub(crate) fields: Value,
+    text: String,
+}
+
+impl Built {
+    pub(crate) fn show(self, output: OutputArgs) -> Result<()> {
+        output.show(&self.fields, || self.text)
     }
 }

@@ -1,83 +1,143 @@
 //! Reads the shards of a running cluster for a backup, with a gateway's certificate. All methods block.
 
-use std::collections::HashMap;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, HashMap};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, anyhow, bail};
+use anyhow::{Context as _, Result, bail};
 use tokio::runtime::Runtime;
 use tokio::time::{Instant, sleep, timeout};
+use tonic::service::interceptor::InterceptedService;
 use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 use waggle_config::GatewayConfig;
-use waggle_config::certificates::Role;
-use waggle_config::peer_tls::PeerTls;
-use waggle_config::runtime::clock::{Clock, System};
 use waggle_memory::meta::{NodeId, Placement, ShardId};
-use waggle_node::Dial as _;
-use waggle_node::TlsDial;
+use waggle_node::NoPeers;
+use waggle_proto::introduction::Introduction;
 use waggle_proto::wire::backup_service_client::BackupServiceClient;
-use waggle_proto::wire::meta_service_client::MetaServiceClient;
-use waggle_proto::wire::{self, BackupPage, BeginBackupRequest, GetPlacementRequest, ReadShardRequest};
+use waggle_proto::wire::{self, BackupPage, BeginBackupRequest, FinishBackupRequest, ReadShardRequest};
 
-use super::dev;
+use super::prepare::FIRST_NODE;
+use super::seeds::{Expected, Found};
+use super::{dev, local_socket};
 use crate::failure::{self, Failure};
+
+/// Its calls are refused by a node of another cluster.
+type Client = BackupServiceClient<InterceptedService<Channel, Introduction>>;
 
 /// Longest wait for one node's response.
 const ATTEMPT_TIME_MAX: Duration = Duration::from_secs(10);
 /// Longest search for the leader of a shard.
 const SEARCH_TIME_MAX: Duration = Duration::from_secs(30);
 const SEARCH_PAUSE: Duration = Duration::from_millis(200);
+const ROUNDS_WITHOUT_SILENT_NODES: u32 = 25;
+const NOTICE_TIME_MAX: Duration = Duration::from_secs(2);
 /// Longest wait for the next page.
 const PAGE_TIME_MAX: Duration = Duration::from_secs(300);
 /// A page holds at least one row, and a row has up to half of this.
 const PAGE_BYTES_MAX: usize = 32 << 20;
 
+/// What is backed up.
+pub(crate) enum Source<'a> {
+    Cluster(&'a GatewayConfig),
+    /// The data directory of a running `waggle dev`.
+    Dev(&'a Path),
+}
+
 pub(crate) struct ShardReader {
-    channels: HashMap<NodeId, Channel>,
-    placement: Placement,
+    found: Found,
+    /// How often each node has let a call time out. Those nodes are asked last.
+    timeouts: RefCell<HashMap<NodeId, u32>>,
     tenant: String,
     runtime: Runtime,
 }
 
 impl ShardReader {
     /// Finds the nodes and fixes the placement. `tenant` is empty for the whole cluster.
-    pub(crate) fn begin(config: &GatewayConfig, tenant: &str) -> Result<Self> {
-        let clock: Arc<dyn Clock> = Arc::new(System::new());
-        let tls = PeerTls::load(config.tls().clone(), Role::Gateway, clock)?;
-        let dial = TlsDial::new(tls, &[]);
+    pub(crate) fn begin(source: &Source<'_>, expected: &Expected, tenant: &str) -> Result<Self> {
         let runtime = dev::runtime()?;
-        let (channels, placement) = runtime.block_on(async {
-            let mut channels = HashMap::new();
-            for seed in config.nodes() {
-                let node = NodeId(seed.node);
-                channels.insert(node, dial.channel(node, &seed.address)?);
+        let found = runtime.block_on(async {
+            match source {
+                Source::Cluster(config) => Found::of_gateway(config, expected).await,
+                Source::Dev(dir) => {
+                    let channels = BTreeMap::from([(FIRST_NODE, local_socket::connect(dir).await?)]);
+                    Found::among(channels, Arc::new(NoPeers), expected).await
+                }
             }
-            let known = ask(channels.values().cloned().collect(), |channel| async move {
-                MetaServiceClient::new(channel)
-                    .get_placement(GetPlacementRequest {})
-                    .await
-            });
-            let known = known.await.context("reach a node of gateway.nodes")?;
-            let known = connect_all(&dial, &mut channels, known)?;
-            let current = ask(holders(&channels, &known, ShardId::META), |channel| {
-                let tenant = tenant.to_owned();
-                async move { client(channel).begin_backup(BeginBackupRequest { tenant }).await }
-            });
-            let current = current.await.context("reach the leader of the meta shard")?;
-            let placement = connect_all(&dial, &mut channels, current)?;
-            anyhow::Ok((channels, placement))
         })?;
-        Ok(Self {
-            channels,
-            placement,
+        let mut reader = Self {
+            found,
+            timeouts: RefCell::default(),
             tenant: tenant.to_owned(),
             runtime,
-        })
+        };
+        let current = reader.ask(ShardId::META, async |mut client| {
+            let tenant = tenant.to_owned();
+            client.begin_backup(BeginBackupRequest { tenant }).await
+        });
+        let current = reader
+            .runtime
+            .block_on(current)
+            .context("reach the leader of the meta shard")?;
+        reader.runtime.block_on(async { reader.found.learn(current) })?;
+        Ok(reader)
     }
 
     pub(crate) const fn placement(&self) -> &Placement {
-        &self.placement
+        &self.found.placement
+    }
+
+    /// Tells the nodes that answer promptly that a backup is complete.
+    pub(crate) fn finish(&self, started_at: i64) {
+        let told = self.found.channels.values().map(async |channel| {
+            timeout(
+                NOTICE_TIME_MAX,
+                self.client(channel).finish_backup(FinishBackupRequest { started_at }),
+            )
+            .await
+        });
+        self.runtime.block_on(futures::future::join_all(told));
+    }
+
+    fn client(&self, channel: &Channel) -> Client {
+        let introduction = Introduction::of(self.placement().cluster);
+        BackupServiceClient::with_interceptor(channel.clone(), introduction).max_decoding_message_size(PAGE_BYTES_MAX)
+    }
+
+    /// Asks nodes in turn until one of them answers the call: all of them, because replicas may move while a backup runs.
+    async fn ask<R>(&self, shard: ShardId, call: impl AsyncFn(Client) -> Result<Response<R>, Status>) -> Result<R> {
+        let deadline = Instant::now() + SEARCH_TIME_MAX;
+        let mut last = "no node is known".to_owned();
+        for round in (0_u32..).take_while(|_| Instant::now() < deadline) {
+            let timeouts = |node: &NodeId| self.timeouts.borrow().get(node).copied().unwrap_or(0);
+            let lacks_replica = |node: &NodeId| self.placement().replicas_on(*node).all(|(held, _)| held != shard);
+            let mut nodes = Vec::from_iter(&self.found.channels);
+            nodes.sort_by_key(|(node, _)| (timeouts(node), !self.found.answered.contains(node), lacks_replica(node)));
+            // An election among the others is over sooner than another timeout.
+            nodes.retain(|(node, _)| timeouts(node) == 0 || round >= ROUNDS_WITHOUT_SILENT_NODES);
+            for (node, channel) in nodes {
+                last = match timeout(ATTEMPT_TIME_MAX, Box::pin(call(self.client(channel)))).await {
+                    Ok(Ok(response)) => return Ok(response.into_inner()),
+                    Ok(Err(status)) => match status.code() {
+                        Code::NotFound => return Err(Failure::new(failure::NOT_FOUND, status.message()).into()),
+                        Code::InvalidArgument => bail!("{}", status.message()),
+                        Code::Unimplemented => "the node runs a release without backups; upgrade it".to_owned(),
+                        _ => status.message().to_owned(),
+                    },
+                    Err(_) => {
+                        *self.timeouts.borrow_mut().entry(*node).or_default() += 1;
+                        format!("no response within {} s", ATTEMPT_TIME_MAX.as_secs())
+                    }
+                };
+            }
+            sleep(SEARCH_PAUSE).await;
+        }
+        let what = format!("no node can serve the backup: {last}");
+        Err(Failure::new(failure::UNAVAILABLE, what)
+            .next("check `waggle status`; every shard needs a leader")
+            .into())
     }
 
     /// Passes every page of one snapshot of a shard to `take`. After an error the pages so far are incomplete.
@@ -89,14 +149,11 @@ impl ShardReader {
     ) -> Result<()> {
         let request = ReadShardRequest {
             shard: shard.0,
-            placement: Some(wire::placement(&self.placement)),
+            placement: Some(wire::placement(self.placement())),
             tenant: self.tenant.clone(),
             erasures_only,
         };
-        let opening = ask(holders(&self.channels, &self.placement, shard), |channel| {
-            let request = request.clone();
-            async move { client(channel).read_shard(request).await }
-        });
+        let opening = self.ask(shard, async |mut client| client.read_shard(request.clone()).await);
         let mut pages = self
             .runtime
             .block_on(opening)
@@ -128,55 +185,4 @@ impl ShardReader {
 pub(crate) struct Interrupted {
     shard: ShardId,
     why: String,
-}
-
-fn client(channel: Channel) -> BackupServiceClient<Channel> {
-    BackupServiceClient::new(channel).max_decoding_message_size(PAGE_BYTES_MAX)
-}
-
-/// Adds a channel for each node of a placement. Seeds keep their configured addresses.
-fn connect_all(dial: &TlsDial, channels: &mut HashMap<NodeId, Channel>, told: wire::Placement) -> Result<Placement> {
-    let placement = wire::placement_of(told).map_err(|bad| anyhow!("read the placement: {bad}"))?;
-    for node in &placement.nodes {
-        // A node without a usable address is like one that is down.
-        if let Ok(channel) = dial.channel(node.id, &node.address) {
-            channels.entry(node.id).or_insert(channel);
-        }
-    }
-    Ok(placement)
-}
-
-/// All nodes, those with a replica of the shard first. Replicas may move while a backup runs.
-fn holders(channels: &HashMap<NodeId, Channel>, placement: &Placement, shard: ShardId) -> Vec<Channel> {
-    let mut nodes: Vec<(&NodeId, &Channel)> = channels.iter().collect();
-    nodes.sort_by_key(|(node, _)| (placement.replicas_on(**node).all(|(held, _)| held != shard), **node));
-    nodes.into_iter().map(|(_, channel)| channel.clone()).collect()
-}
-
-/// Asks nodes in turn until one of them answers the call.
-async fn ask<R, F>(channels: Vec<Channel>, call: impl Fn(Channel) -> F) -> Result<R>
-where
-    F: Future<Output = Result<Response<R>, Status>>,
-{
-    let deadline = Instant::now() + SEARCH_TIME_MAX;
-    let mut last = "no node is known".to_owned();
-    while Instant::now() < deadline {
-        for channel in &channels {
-            last = match timeout(ATTEMPT_TIME_MAX, Box::pin(call(channel.clone()))).await {
-                Ok(Ok(response)) => return Ok(response.into_inner()),
-                Ok(Err(status)) => match status.code() {
-                    Code::NotFound => return Err(Failure::new(failure::NOT_FOUND, status.message()).into()),
-                    Code::InvalidArgument => bail!("{}", status.message()),
-                    Code::Unimplemented => "the node runs a release without backups; upgrade it".to_owned(),
-                    _ => status.message().to_owned(),
-                },
-                Err(_) => format!("no response within {} s", ATTEMPT_TIME_MAX.as_secs()),
-            };
-        }
-        sleep(SEARCH_PAUSE).await;
-    }
-    let what = format!("no node can serve the backup: {last}");
-    Err(Failure::new(failure::UNAVAILABLE, what)
-        .next("check `waggle status`; every shard needs a leader")
-        .into())
 }

@@ -6,14 +6,16 @@ image:
   pullSecrets: []
 
 cluster:
-  # Lets the first node create the cluster if it has no data and no other node responds. Set it to false once the
-  # cluster exists.
+  # Lets the first node create the cluster once all nodes have said that they have no data.
   create: true
   # These two apply only when the cluster is created.
   shards: 16
   replication: 3
   # An existing Secret with at least 32 random characters under the key "seed". Default: the chart generates one.
   seedSecret: ""
+
+# An existing ServiceAccount for all pods, such as one with a workload identity for S3.
+serviceAccount: ""
 
 node:
   # The node ID of each pod, by ordinal. Append to add a node. Never reuse an ID.
@@ -26,6 +28,13 @@ node:
     requests: { cpu: "1", memory: 1536Mi }
   nodeSelector: {}
   tolerations: []
+  # The pod label that gives node.zone. Kubernetes 1.35 copies topology.kubernetes.io/zone from the machine.
+  zoneLabel: ""
+  affinity: {}
+  podAnnotations: {}
+  # For files that the configuration names, such as HTTPS certificates or a model.
+  extraVolumes: []
+  extraVolumeMounts: []
 
 gateway:
   replicas: 2
@@ -37,6 +46,40 @@ gateway:
     requests: { cpu: 250m, memory: 256Mi }
   nodeSelector: {}
   tolerations: []
+  affinity: {}
+  podAnnotations: {}
+  extraVolumes: []
+  extraVolumeMounts: []
+
+backup:
+  # s3://BUCKET/PREFIX, or a directory in extraVolumeMounts. Default: no backups.
+  to: ""
+  schedule: "0 */6 * * *"
+  keep: 28
+  # Public keys from `waggle backup keygen`. Default: no encryption.
+  recipients: []
+  # An existing Secret with the AWS_ variables. A restore uses it too.
+  envSecret: ""
+  env: {}
+  resources:
+    requests: { cpu: 100m, memory: 128Mi }
+  extraVolumes: []
+  extraVolumeMounts: []
+
+restore:
+  # Build a new cluster from the newest backup here. It needs the old seed, and does nothing if a node has data.
+  from: ""
+  # An existing Secret whose key "identity" is the private key of an encrypted backup.
+  identitySecret: ""
+
+curator:
+  enabled: false
+  # Options of `waggle curate --watch`, such as [--endpoint=http://ollama:11434/v1, --model=qwen3]
+  args: []
+  # An existing Secret with WAGGLE_KEY and, if the model needs one, WAGGLE_MODEL_KEY.
+  envSecret: ""
+  resources:
+    requests: { cpu: 50m, memory: 64Mi }
 
 metrics:
   # An existing Secret whose key "token" is the bearer token for /metrics. Default: no token.

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 use waggle_config::format;
 use waggle_memory::format::FormatVersion;
-use waggle_memory::meta::{NodeId, ShardId};
+use waggle_memory::meta::{NodeId, ReplicaState, ShardId};
 use waggle_proto::wire;
 
 use super::answer::json_response;
@@ -131,6 +131,22 @@ fn unreached(
         more => format!(" and {more} more"),
     };
     (!unheld.is_empty()).then(|| format!("no node that answers has a replica of {names}{more}"))
+}
+
+/// A cluster with fewer nodes than its replication factor works, and loses data with one disk.
+fn under_replicated(placement: &wire::Placement) -> Option<String> {
+    let has_data = |replica: &&wire::Replica| replica.state != u32::from(ReplicaState::Joining.number());
+    let counts = placement
+        .shards
+        .iter()
+        .map(|shard| shard.replicas.iter().filter(has_data).count());
+    let short: Vec<usize> = counts.filter(|count| *count < placement.replication as usize).collect();
+    let fewest = short.iter().min()?;
+    Some(format!(
+        "{} shards have as few as {fewest} of {} replicas",
+        short.len(),
+        placement.replication
+    ))
 }
 
 type Check = (&'static str, bool, &'static str);
@@ -270,6 +286,7 @@ async fn status(State(app): State<Arc<App>>) -> Response<Body> {
         },
         "placement_version": placement.as_ref().map(|placement| placement.version),
         "degraded": unreached.as_slice(),
+        "under_replicated": placement.as_deref().and_then(under_replicated),
         "nodes": nodes,
     });
     json_response(StatusCode::OK, &body)

@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 
 use tokio::time::Instant;
 use waggle_memory::meta::ClusterId;
+use waggle_proto::seeds::{may_be_stray, most_told, votes};
 use waggle_proto::wire;
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
 
@@ -30,6 +31,41 @@ impl Cluster {
             let _asking = self.choosing.lock().await;
             self.vote(deadline).await;
         }
+    }
+
+    /// Whether the cluster that answers may not be the one that the seeds stand for.
+    pub(crate) fn may_be_stray(&self) -> bool {
+        let placement = self
+            .known_placement()
+            .filter(|_| !self.is_confirmed.load(Ordering::Relaxed));
+        placement.is_some_and(|placement| may_be_stray(&placement, &self.nodes.seeds()))
+    }
+
+    /// Tells the nodes where others have moved. If a majority moves at once, they cannot reach each other to record it.
+    pub(super) async fn relay_addresses(&self) {
+        let Some(placement) = self.known_placement().filter(|placement| placement.nodes.len() > 1) else {
+            return;
+        };
+        let statuses = self.statuses(REPLICA_PATIENCE).await;
+        let moved = statuses.into_iter().filter_map(|(node, status)| {
+            let known = placement.nodes.iter().find(|known| known.id == node.0)?;
+            let address = status?.address;
+            (!address.is_empty() && address != known.address).then(|| wire::note_addresses_request::Moved {
+                node: node.0,
+                from: known.address.clone(),
+                to: address,
+            })
+        });
+        let request = wire::NoteAddressesRequest { moved: moved.collect() };
+        let nodes = self.nodes.all().into_iter().filter(|_| !request.moved.is_empty());
+        let told = nodes.map(|(_, channel)| {
+            let request = request.clone();
+            async move {
+                let mut client = MetaServiceClient::new(channel);
+                tokio::time::timeout(REPLICA_PATIENCE, client.note_addresses(request)).await
+            }
+        });
+        futures::future::join_all(told).await;
     }
 
     /// Takes the cluster that most of the nodes belong to which answer.
@@ -70,39 +106,7 @@ impl Cluster {
     }
 }
 
-fn votes(told: &[wire::Placement], of: &wire::Placement) -> usize {
-    let same = told.iter().filter(|other| other.cluster_id == of.cluster_id);
-    same.count()
-}
-
-/// The newest placement of the cluster that most tell of; between two of them the one with more nodes.
-fn most_told(told: &[wire::Placement]) -> Option<&wire::Placement> {
-    told.iter()
-        .max_by_key(|placement| (votes(told, placement), placement.nodes.len(), placement.version))
-}
-
 /// None: it does not say.
 pub(super) fn cluster_of(placement: &wire::Placement) -> Option<ClusterId> {
     placement.cluster_id.as_slice().try_into().ok().map(ClusterId)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_node_that_was_made_anew_is_outvoted() {
-        let placement = |cluster: u8, nodes: usize, version| wire::Placement {
-            cluster_id: vec![cluster; 16],
-            version,
-            nodes: vec![wire::NodeInfo::default(); nodes],
-            ..wire::Placement::default()
-        };
-        let chosen = |told: &[wire::Placement]| most_told(told).map(|told| (told.cluster_id[0], told.version));
-        let (anew, old, older) = (placement(2, 1, 900), placement(1, 3, 8), placement(1, 3, 7));
-        assert_eq!(chosen(&[anew.clone(), older.clone(), old.clone()]), Some((1, 8)));
-        assert_eq!(chosen(&[anew.clone(), old]), Some((1, 8)), "it has more nodes");
-        assert_eq!(chosen(&[anew]), Some((2, 900)));
-        assert_eq!(chosen(&[]), None);
-    }
 }

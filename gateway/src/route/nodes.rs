@@ -65,6 +65,15 @@ impl Nodes {
         InterceptedService::new(way.channel.clone(), self.introduction.clone())
     }
 
+    /// The nodes that the configuration names.
+    pub(super) fn seeds(&self) -> Vec<u64> {
+        let ways = self.ways.read();
+        ways.iter()
+            .filter(|(_, way)| way.address.is_none())
+            .map(|(node, _)| node.0)
+            .collect()
+    }
+
     /// For questions that nodes of any cluster answer.
     pub(super) fn all_unintroduced(&self) -> Vec<Channel> {
         self.ways.read().values().map(|way| way.channel.clone()).collect()

@@ -51,7 +51,7 @@ impl Cluster {
             let mut statuses = Vec::new();
             for answer in futures::future::join_all(asked).await {
                 if let Look::Tells(Some(status)) = answer {
-                    statuses.push(status);
+                    statuses.push(*status);
                 }
             }
             Quorum::of(placement.as_deref(), &statuses)
@@ -102,7 +102,7 @@ impl Cluster {
             match answer {
                 Look::Silent => {}
                 // A node that does not tell is taken at its best.
-                Look::Tells(status) if status.as_ref().is_none_or(&is_it) => return Some(true),
+                Look::Tells(status) if status.as_deref().is_none_or(&is_it) => return Some(true),
                 Look::Tells(_) => found = Some(false),
             }
         }
@@ -125,14 +125,14 @@ async fn remembered<T: Copy>(known: &Mutex<Option<(Instant, T)>>, ask: impl Futu
 
 enum Look {
     Silent,
-    Tells(Option<wire::NodeStatusReply>),
+    Tells(Option<Box<wire::NodeStatusReply>>),
 }
 
 async fn look(channel: NodeChannel) -> Look {
     let mut client = MetaServiceClient::new(channel);
     let request = timed(wire::NodeStatusRequest {}, PATIENCE);
     match tokio::time::timeout(PATIENCE, client.node_status(request)).await {
-        Ok(Ok(status)) => Look::Tells(Some(status.into_inner())),
+        Ok(Ok(status)) => Look::Tells(Some(Box::new(status.into_inner()))),
         Ok(Err(status)) if status.code() == tonic::Code::Unimplemented => Look::Tells(None),
         Ok(Err(_)) | Err(_) => Look::Silent,
     }

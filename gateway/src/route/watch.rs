@@ -36,7 +36,7 @@ impl Cluster {
             };
             tokio::select! {
                 () = shutdown.cancelled() => return,
-                () = following => {}
+                ((), ()) = async { tokio::join!(following, self.relay_addresses()) } => {}
             }
             tokio::select! {
                 () = shutdown.cancelled() => return,

@@ -1,5 +1,6 @@
 //! Copies rows out of a cluster, running or not, and builds a new cluster from them.
 
+mod last;
 mod rebuild;
 mod recover;
 
@@ -11,6 +12,7 @@ use waggle_memory::moving::Unit;
 use waggle_memory::tables::{Key, Row};
 use waggle_store::{Fault, ShardView};
 
+pub(crate) use last::LastBackup;
 pub use rebuild::{Rebuild, RebuildError, Rebuilt, Shape};
 pub use recover::{ShardSalvage, Survivors};
 

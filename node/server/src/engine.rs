@@ -95,6 +95,9 @@ impl Default for EngineOptions {
 /// Shared by all calls.
 pub(crate) struct Engine {
     pub(crate) node: NodeId,
+    /// What this node advertises.
+    pub(crate) address: String,
+    pub(crate) last_backup: crate::backup::LastBackup,
     pub(crate) shards: Shards,
     pub(crate) storage: Arc<RaftStore>,
     pub(crate) database: Arc<Database>,

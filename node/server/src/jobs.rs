@@ -2,6 +2,7 @@
 //! backoff and cancellation, restarts a job after a panic, and reports how each one is doing.
 
 mod expiry;
+mod key_expiry;
 mod late_vectors;
 mod qdrant;
 pub(crate) mod reembed;
@@ -24,6 +25,7 @@ use waggle_shard::ShardHandle;
 
 use crate::engine::Engine;
 pub(crate) use expiry::{Files, RequestIds};
+pub(crate) use key_expiry::KeyExpiry;
 pub(crate) use late_vectors::LateVectors;
 pub(crate) use qdrant::QdrantSync;
 pub use runner::JobStatus;

@@ -107,6 +107,8 @@ pub(crate) async fn start(options: NodeOptions, clock: Arc<dyn Clock>) -> Result
     let processors = std::thread::available_parallelism().map_or(1, usize::from);
     let engine = Arc::new(Engine {
         node,
+        address: options.address.clone(),
+        last_backup: crate::backup::LastBackup::load(&options.cluster_dir),
         shards,
         storage,
         database,

@@ -398,6 +398,10 @@ pub(crate) fn set_gauges(engine: &Engine) {
     metrics::gauge!("waggle_index_tenants").set(gauge(u64::try_from(status.index_tenants).unwrap_or(0)));
     metrics::gauge!("waggle_format_version_active").set(f64::from(status.format.0));
     metrics::gauge!("waggle_format_version_supported_max").set(f64::from(status.formats.highest.0));
+    metrics::gauge!("waggle_replication_factor").set(f64::from(engine.placement.load().replication));
+    if let Some(at) = engine.last_backup.get() {
+        metrics::gauge!("waggle_backup_last_success_timestamp_seconds").set(at.0 as f64 / 1e3);
+    }
     let leaders = status.shards.iter().filter(|shard| shard.has_leader).count();
     metrics::gauge!("waggle_shard_unavailable").set(gauge(u64::try_from(status.shards.len() - leaders).unwrap_or(0)));
     for shard in status.shards.iter().filter(|shard| shard.is_leader) {

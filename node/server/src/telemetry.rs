@@ -43,6 +43,14 @@ const COUNTERS: &[(&str, &str)] = &[
 ];
 
 const GAUGES: &[(&str, &str)] = &[
+    (
+        "waggle_api_keys_expiring",
+        "API keys that expire within 14 days and have no successor, on the meta leader.",
+    ),
+    (
+        "waggle_backup_last_success_timestamp_seconds",
+        "When the last complete backup of the cluster began.",
+    ),
     ("waggle_embedding_awaited", "Stored texts that have no embedding yet."),
     ("waggle_embedding_queue_length", "Texts queued for the encoder."),
     ("waggle_index_tenants", "Tenants with a loaded recall index."),
@@ -67,6 +75,7 @@ const GAUGES: &[(&str, &str)] = &[
     ),
     ("waggle_raft_is_leader", "1 if this replica is the leader."),
     ("waggle_raft_term", "Raft term of this replica."),
+    ("waggle_replication_factor", "Replicas that each shard should have."),
     (
         "waggle_shard_replicas_healthy",
         "Reachable, caught-up replicas, as seen by the leader.",

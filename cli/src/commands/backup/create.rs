@@ -3,18 +3,20 @@
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use anyhow::Result;
-use waggle_config::checked;
+use anyhow::{Context as _, Result};
 use waggle_config::runtime::clock::{Clock as _, System};
+use waggle_config::{GatewayConfig, checked};
 use waggle_memory::id::TenantId;
 use waggle_memory::meta::ShardId;
 
+use super::encryption::Recipient;
 use super::location::Location;
 use super::manifest::{self, Found, Manifest, Part};
-use super::{Progress, describe, summary};
+use super::{Progress, describe, encryption, summary};
 use crate::commands;
 use crate::output::{OutputArgs, print_error};
-use crate::roles::shard_reader::{Interrupted, ShardReader};
+use crate::roles::seeds::Expected;
+use crate::roles::shard_reader::{Interrupted, ShardReader, Source};
 
 /// A part is written once it has this many bytes before compression.
 const PART_BYTES: usize = 8 << 20;
@@ -27,8 +29,16 @@ pub(crate) struct Args {
     #[arg(long, value_name = "LOCATION")]
     to: String,
     /// The configuration file of a gateway, for its certificate and node addresses.
-    #[arg(long, value_name = "FILE")]
-    config: PathBuf,
+    #[arg(long, value_name = "FILE", required_unless_present = "data")]
+    config: Option<PathBuf>,
+    /// Instead of --config, the data directory of a running `waggle dev`.
+    #[arg(long, value_name = "DIR", conflicts_with = "config")]
+    data: Option<PathBuf>,
+    #[command(flatten)]
+    cluster: Expected,
+    /// Encrypt to this public key of age. May be repeated.
+    #[arg(long = "recipient", value_name = "KEY", value_parser = encryption::recipient)]
+    recipients: Vec<Recipient>,
     /// Back up only this tenant, with its keys and policy.
     #[arg(long, value_name = "ID")]
     tenant: Option<TenantId>,
@@ -45,7 +55,7 @@ pub(crate) struct Args {
     output: OutputArgs,
 }
 
-fn interval(text: &str) -> Result<Duration, String> {
+pub(crate) fn interval(text: &str) -> Result<Duration, String> {
     let parsed = text.parse::<jiff::SignedDuration>().ok();
     parsed
         .and_then(|parsed| Duration::try_from(parsed).ok())
@@ -61,7 +71,7 @@ pub(super) fn run(args: &Args) -> Result<()> {
         return once(args, &location);
     };
     // A schedule outlasts an outage of the cluster, but a wrong configuration should fail at once.
-    checked::gateway(&commands::config::load(&args.config))?;
+    gateway_config(args)?;
     loop {
         let began = Instant::now();
         if let Err(error) = once(args, &location) {
@@ -70,6 +80,11 @@ pub(super) fn run(args: &Args) -> Result<()> {
         #[expect(clippy::disallowed_methods, reason = "a schedule waits for a time")]
         std::thread::sleep(every.saturating_sub(began.elapsed()));
     }
+}
+
+fn gateway_config(args: &Args) -> Result<Option<GatewayConfig>> {
+    let raw = args.config.as_deref().map(commands::config::load);
+    Ok(raw.as_ref().map(checked::gateway).transpose()?)
 }
 
 fn once(args: &Args, location: &Location) -> Result<()> {
@@ -98,8 +113,17 @@ fn once(args: &Args, location: &Location) -> Result<()> {
 }
 
 fn write(args: &Args, location: &Location, id: &str, started_at: i64) -> Result<Manifest> {
-    let config = checked::gateway(&commands::config::load(&args.config))?;
-    let reader = ShardReader::begin(&config, args.tenant.as_ref().map_or("", TenantId::as_str))?;
+    let config = gateway_config(args)?;
+    let source = config
+        .as_ref()
+        .map(Source::Cluster)
+        .or(args.data.as_deref().map(Source::Dev));
+    let source = source.context("pass --config or --data")?;
+    let reader = ShardReader::begin(
+        &source,
+        &args.cluster,
+        args.tenant.as_ref().map_or("", TenantId::as_str),
+    )?;
     let placement = reader.placement();
     let all = placement.shards.iter().map(|known| known.shard);
     let data: Vec<ShardId> = all.filter(|shard| *shard != ShardId::META).collect();
@@ -110,7 +134,10 @@ fn write(args: &Args, location: &Location, id: &str, started_at: i64) -> Result<
     // Last, so that it knows every tenant and policy that the data refers to.
     shards.push(ShardId::META);
 
-    let (mut rows, mut erasures) = (Series::new(location, id, "rows"), Series::new(location, id, "erasures"));
+    let (mut rows, mut erasures) = (
+        Series::new(args, location, id, "rows"),
+        Series::new(args, location, id, "erasures"),
+    );
     let (mut row_count, mut progress) = (0, Progress::new());
     for (done, shard) in shards.iter().enumerate() {
         reader.read(*shard, args.erasures_only, &mut |page| {
@@ -121,7 +148,12 @@ fn write(args: &Args, location: &Location, id: &str, started_at: i64) -> Result<
         })?;
     }
     let manifest = Manifest {
-        version: manifest::VERSION,
+        version: if args.recipients.is_empty() {
+            manifest::VERSION
+        } else {
+            manifest::ENCRYPTED_VERSION
+        },
+        recipients: args.recipients.iter().map(Recipient::to_string).collect(),
         id: id.to_owned(),
         cluster_id: placement.cluster.to_string(),
         tenant: args.tenant.as_ref().map(TenantId::to_string),
@@ -137,11 +169,15 @@ fn write(args: &Args, location: &Location, id: &str, started_at: i64) -> Result<
         finished_at: System::new().wall().0,
     };
     manifest.write(location)?;
+    if args.tenant.is_none() && !args.erasures_only {
+        reader.finish(started_at);
+    }
     Ok(manifest)
 }
 
 /// Collects pages into numbered parts.
 struct Series<'a> {
+    recipients: &'a [Recipient],
     location: &'a Location,
     id: &'a str,
     name: &'static str,
@@ -150,8 +186,9 @@ struct Series<'a> {
 }
 
 impl<'a> Series<'a> {
-    const fn new(location: &'a Location, id: &'a str, name: &'static str) -> Self {
+    fn new(args: &'a Args, location: &'a Location, id: &'a str, name: &'static str) -> Self {
         Self {
+            recipients: &args.recipients,
             location,
             id,
             name,
@@ -170,8 +207,13 @@ impl<'a> Series<'a> {
 
     fn flush(&mut self) -> Result<()> {
         let file = format!("{}-{:06}.zst", self.name, self.parts.len() + 1);
-        self.parts
-            .push(Part::write(self.location, self.id, file, &self.pending)?);
+        self.parts.push(Part::write(
+            self.location,
+            self.id,
+            file,
+            &self.pending,
+            self.recipients,
+        )?);
         self.pending.clear();
         Ok(())
     }

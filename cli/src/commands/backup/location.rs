@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use object_store::aws::AmazonS3Builder;
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
-use object_store::{ClientOptions, ListResult, ObjectStore, ObjectStoreExt as _, PutPayload, RetryConfig};
+use object_store::{Certificate, ClientOptions, ListResult, ObjectStore, ObjectStoreExt as _, PutPayload, RetryConfig};
 use tokio::runtime::Runtime;
 
 use crate::failure::{self, Failure};
@@ -112,24 +112,40 @@ impl Location {
     }
 }
 
-/// Static credentials are required. Without them the client would ask the cloud's metadata service.
+/// Without static credentials, the client asks the cloud's identity services, which needs `WAGGLE_S3_WORKLOAD_IDENTITY`.
 fn s3(bucket: &str, variable: &dyn Fn(&str) -> Option<String>) -> Result<AmazonS3Builder> {
-    let Some((id, secret)) = variable("AWS_ACCESS_KEY_ID").zip(variable("AWS_SECRET_ACCESS_KEY")) else {
-        let what = "an S3 location needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the environment";
-        return Err(Failure::new(failure::CONFIGURATION, what).into());
+    let is_on = |name: &str| variable(name).is_some_and(|value| value == "1" || value.eq_ignore_ascii_case("true"));
+    let mut builder = match variable("AWS_ACCESS_KEY_ID").zip(variable("AWS_SECRET_ACCESS_KEY")) {
+        Some((id, secret)) => AmazonS3Builder::new()
+            .with_access_key_id(id)
+            .with_secret_access_key(secret),
+        None if is_on("WAGGLE_S3_WORKLOAD_IDENTITY") => AmazonS3Builder::from_env(),
+        None => {
+            let what = "an S3 location needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the environment";
+            let next = "or set WAGGLE_S3_WORKLOAD_IDENTITY=true to use the role of this pod or machine";
+            return Err(Failure::new(failure::CONFIGURATION, what).next(next).into());
+        }
     };
     let endpoint = variable("AWS_ENDPOINT_URL");
-    let options = ClientOptions::new()
+    let mut options = ClientOptions::new()
         .with_timeout(REQUEST_TIME_MAX)
         .with_allow_http(endpoint.as_ref().is_some_and(|url| url.starts_with("http://")));
+    if let Some(path) = variable("AWS_CA_BUNDLE") {
+        let pem = std::fs::read(&path).with_context(|| format!("read {path} (AWS_CA_BUNDLE)"))?;
+        let roots = Certificate::from_pem_bundle(&pem).with_context(|| format!("read {path} (AWS_CA_BUNDLE)"))?;
+        ensure!(!roots.is_empty(), "{path} (AWS_CA_BUNDLE) has no certificate");
+        options = roots.into_iter().fold(options, ClientOptions::with_root_certificate);
+    }
+    let is_virtual_hosted = is_on("AWS_VIRTUAL_HOSTED_STYLE_REQUEST");
     let retry = RetryConfig {
         max_retries: RETRIES_MAX,
         ..RetryConfig::default()
     };
-    let mut builder = AmazonS3Builder::new()
+    builder = builder
         .with_bucket_name(bucket)
-        .with_access_key_id(id)
-        .with_secret_access_key(secret)
+        .with_virtual_hosted_style_request(is_virtual_hosted)
+        // Some servers lack it, and files are deleted one by one anyway.
+        .with_disable_bulk_delete(true)
         .with_client_options(options)
         .with_retry(retry);
     if let Some(endpoint) = endpoint {
@@ -137,9 +153,16 @@ fn s3(bucket: &str, variable: &dyn Fn(&str) -> Option<String>) -> Result<AmazonS
             let what = "AWS_ENDPOINT_URL is not an http:// or https:// URL";
             return Err(Failure::new(failure::CONFIGURATION, what).into());
         }
-        builder = builder.with_endpoint(endpoint);
+        let prefix = format!("://{bucket}.");
+        let lacks_bucket = is_virtual_hosted && !endpoint.contains(&prefix);
+        let endpoint = if lacks_bucket {
+            endpoint.replacen("://", &prefix, 1)
+        } else {
+            endpoint
+        };
+        builder = builder.with_config(AmazonS3ConfigKey::S3Endpoint, endpoint);
     }
-    if let Some(region) = variable("AWS_REGION") {
+    if let Some(region) = variable("AWS_REGION").or_else(|| variable("AWS_DEFAULT_REGION")) {
         builder = builder.with_region(region);
     }
     if let Some(token) = variable("AWS_SESSION_TOKEN") {
@@ -151,6 +174,21 @@ fn s3(bucket: &str, variable: &dyn Fn(&str) -> Option<String>) -> Result<AmazonS
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_virtual_hosted_bucket_is_part_of_the_host() {
+        let variable = |name: &str| match name {
+            "AWS_ENDPOINT_URL" => Some("http://localhost:9".to_owned()),
+            "AWS_ACCESS_KEY_ID" | "AWS_SECRET_ACCESS_KEY" | "AWS_VIRTUAL_HOSTED_STYLE_REQUEST" => {
+                Some("true".to_owned())
+            }
+            _ => None,
+        };
+        let endpoint = s3("copies", &variable)
+            .unwrap()
+            .get_config_value(&AmazonS3ConfigKey::S3Endpoint);
+        assert_eq!(endpoint.as_deref(), Some("http://copies.localhost:9"));
+    }
 
     #[test]
     fn no_s3_client_is_made_without_both_static_credentials() {

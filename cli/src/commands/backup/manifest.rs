@@ -4,9 +4,14 @@ use anyhow::{Context as _, Result, anyhow, ensure};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
+use super::encryption::Recipient;
+use super::encryption::{Identities, encrypt};
 use super::location::Location;
 
 pub(super) const VERSION: u32 = 1;
+/// Of an encrypted backup, which a release that knows only the first must refuse.
+pub(super) const ENCRYPTED_VERSION: u32 = 2;
+const ENCRYPTED_SUFFIX: &str = ".age";
 const FILE: &str = "manifest.json";
 const MANIFEST_BYTES_MAX: u64 = 256 << 20;
 /// The limit for a part, compressed or not. A part ends with the page that fills it, and a row has at most 16 MiB.
@@ -32,6 +37,9 @@ pub(super) struct Manifest {
     pub(super) row_count: u64,
     pub(super) rows: Vec<Part>,
     pub(super) erasures: Vec<Part>,
+    /// The public keys that its parts are encrypted to.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) recipients: Vec<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -80,7 +88,7 @@ impl Manifest {
             .context("corrupt: its checksum does not match")?;
         let fields: serde_json::Value = serde_json::from_str(body)?;
         ensure!(
-            fields["version"] == VERSION,
+            fields["version"] == VERSION || fields["version"] == ENCRYPTED_VERSION,
             "backup version {} needs a newer release",
             fields["version"]
         );
@@ -89,8 +97,18 @@ impl Manifest {
 }
 
 impl Part {
-    pub(super) fn write(location: &Location, id: &str, file: String, plain: &[u8]) -> Result<Self> {
-        let compressed = zstd::bulk::compress(plain, ZSTD_LEVEL).context("compress a part")?;
+    pub(super) fn write(
+        location: &Location,
+        id: &str,
+        mut file: String,
+        plain: &[u8],
+        recipients: &[Recipient],
+    ) -> Result<Self> {
+        let mut compressed = zstd::bulk::compress(plain, ZSTD_LEVEL).context("compress a part")?;
+        if !recipients.is_empty() {
+            compressed = encrypt(recipients, &compressed).context("encrypt a part")?;
+            file.push_str(ENCRYPTED_SUFFIX);
+        }
         let part = Self {
             file,
             bytes: compressed.len() as u64,
@@ -102,7 +120,17 @@ impl Part {
     }
 
     /// The checked and decompressed content.
-    pub(super) fn read(&self, location: &Location, id: &str) -> Result<Vec<u8>> {
+    pub(super) fn read(&self, location: &Location, id: &str, keys: &Identities) -> Result<Vec<u8>> {
+        let (name, mut compressed) = (format!("{id}/{}", self.file), self.read_stored(location, id)?);
+        if self.file.ends_with(ENCRYPTED_SUFFIX) {
+            compressed = keys.decrypt(&compressed).with_context(|| format!("decrypt {name}"))?;
+        }
+        zstd::bulk::decompress(&compressed, self.plain_bytes.min(PART_BYTES_MAX))
+            .with_context(|| format!("decompress {name}"))
+    }
+
+    /// The file, if its checksum matches.
+    pub(super) fn read_stored(&self, location: &Location, id: &str) -> Result<Vec<u8>> {
         let name = format!("{id}/{}", self.file);
         let compressed = location.get(id, &self.file, PART_BYTES_MAX as u64)?;
         let compressed = compressed.ok_or_else(|| anyhow!("{name} is missing"))?;
@@ -110,8 +138,7 @@ impl Part {
             sha256(&compressed) == self.sha256,
             "{name} is corrupt: its checksum does not match"
         );
-        zstd::bulk::decompress(&compressed, self.plain_bytes.min(PART_BYTES_MAX))
-            .with_context(|| format!("decompress {name}"))
+        Ok(compressed)
     }
 }
 

@@ -7,12 +7,13 @@ use waggle_memory::format::FormatVersion;
 use waggle_memory::time::Millis;
 use waggle_node::Shape;
 
+use super::encryption::IdentityArgs;
 use super::location::Location;
 use super::manifest::{self, Found, Manifest, Part};
 use super::{Progress, Selection, summary};
 use crate::failure::{self, Failure};
 use crate::output::{OutputArgs, print_error};
-use crate::roles::rebuild::NewCluster;
+use crate::roles::rebuild::{Built, NewCluster};
 
 /// Well below the 90 days after which a cluster may forget an ended key.
 const ERASURES_PERIOD: i64 = 30 * Millis::DAY;
@@ -28,11 +29,30 @@ pub(crate) struct Args {
 }
 
 pub(super) fn run(args: &Args) -> Result<()> {
-    let location = Location::open(&args.selection.from, false)?;
+    restore(&args.selection, &args.cluster)?.show(args.output)
+}
+
+/// Restores the newest backup of a whole cluster, for `waggle cluster bootstrap`.
+pub(crate) fn restore_newest(from: &str, identity: &IdentityArgs, cluster: &NewCluster) -> Result<Built> {
+    let selection = Selection {
+        id: None,
+        from: from.to_owned(),
+        tenant: None,
+        identity: identity.clone(),
+    };
+    restore(&selection, cluster)
+}
+
+pub(super) fn restore(selection: &Selection, cluster: &NewCluster) -> Result<Built> {
+    let location = Location::open(&selection.from, false)?;
     let catalog = manifest::catalog(&location)?;
-    let backup = args.selection.choose(&catalog)?;
+    let backup = selection.choose(&catalog)?;
     ensure!(!backup.erasures_only, "backup {} holds only erasures", backup.id);
     let later = later_erasures(&catalog, backup)?;
+    let keys = selection.identity.read()?;
+    for needed in later.iter().filter(|other| !other.erasures.is_empty()).chain([&backup]) {
+        keys.check(&needed.id, &needed.recipients)?;
+    }
     let whole = later
         .iter()
         .filter(|other| other.tenant.is_none() || other.tenant == backup.tenant);
@@ -47,10 +67,10 @@ pub(super) fn run(args: &Args) -> Result<()> {
         replication: backup.replication,
         format: FormatVersion(backup.format),
         secret_marks: backup.secret_marks.clone(),
-        tenant: args.selection.tenant.clone(),
+        tenant: selection.tenant.clone(),
     };
-    let read = |of: &Manifest, part: &Part| part.read(&location, &of.id).map_err(|error| refused(&error));
-    args.cluster.build(old, args.output, |rebuild| {
+    let read = |of: &Manifest, part: &Part| part.read(&location, &of.id, &keys).map_err(|error| refused(&error));
+    cluster.build(old, |rebuild| {
         let mut progress = Progress::new();
         for (done, part) in backup.rows.iter().enumerate() {
             let loaded = rebuild.load(&read(backup, part)?);

@@ -56,13 +56,14 @@ pub(super) fn run(args: &Args) -> Result<()> {
         secret_marks: placement.secret_marks.clone(),
         tenant: None,
     };
-    args.cluster.build(old, args.output, |rebuild| {
+    let built = args.cluster.build(old, |rebuild| {
         let mut progress = Progress::new();
         survivors.copy_to(rebuild, &mut |so_far| {
             progress.show(|| format!("{} rows", so_far.counts().rows));
         })?;
         Ok(())
-    })
+    });
+    built?.show(args.output)
 }
 
 fn confirm() -> Result<()> {

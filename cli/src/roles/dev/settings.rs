@@ -14,16 +14,16 @@ const PREFIXES: [&str; 4] = [
     "WAGGLE__EMBEDDING__",
 ];
 
-pub(super) struct Settings {
-    pub(super) verify_interval: std::time::Duration,
-    pub(super) raft: RaftConfig,
-    pub(super) recall: RecallConfig,
+pub(in crate::roles) struct Settings {
+    pub(in crate::roles) verify_interval: std::time::Duration,
+    pub(in crate::roles) raft: RaftConfig,
+    pub(in crate::roles) recall: RecallConfig,
     /// That of `recall`, with the name under which `--model` is installed.
-    pub(super) embedding: EmbeddingConfig,
+    pub(in crate::roles) embedding: EmbeddingConfig,
 }
 
 /// Reads the variables of [`PREFIXES`] and `--model`, and pulls the latter if it is not installed. Blocks.
-pub(super) fn prepare(flag: Option<&str>) -> Result<Settings> {
+pub(in crate::roles) fn prepare(flag: Option<&str>) -> Result<Settings> {
     let variables = std::env::vars_os()
         .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
         .filter(|(name, _)| PREFIXES.iter().any(|prefix| name.starts_with(prefix)));

@@ -6,6 +6,7 @@ use tonic::{Request, Response, Status};
 use waggle_memory::meta::Slot;
 use waggle_proto::wire::meta_service_server::MetaService;
 use waggle_proto::wire::*;
+use waggle_proto::wire::{NoteAddressesReply, NoteAddressesRequest};
 
 use super::*;
 
@@ -176,6 +177,10 @@ impl MetaService for Shared {
 
     async fn rotate_key(&self, _: Request<RotateKeyRequest>) -> Answer<RotateKeyReply> {
         Err(Status::unimplemented("rotation is tested against real nodes"))
+    }
+
+    async fn note_addresses(&self, _: Request<NoteAddressesRequest>) -> Answer<NoteAddressesReply> {
+        Ok(Response::new(NoteAddressesReply {}))
     }
 
     async fn node_status(&self, _: Request<NodeStatusRequest>) -> Answer<NodeStatusReply> {

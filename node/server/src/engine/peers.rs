@@ -55,6 +55,8 @@ pub(crate) struct Peers {
     dial: Arc<dyn Dial>,
     known: OnceLock<Arc<Known>>,
     channels: Mutex<HashMap<NodeId, (String, Channel)>>,
+    /// An outdated address of a node, and its new one.
+    moves: Arc<Mutex<HashMap<NodeId, (String, String)>>>,
 }
 
 impl Peers {
@@ -64,6 +66,7 @@ impl Peers {
             dial,
             known: OnceLock::new(),
             channels: Mutex::new(HashMap::new()),
+            moves: Arc::default(),
         }
     }
 
@@ -74,6 +77,7 @@ impl Peers {
             dial: Arc::clone(&self.dial),
             known: self.known.clone(),
             channels: Mutex::default(),
+            moves: Arc::clone(&self.moves),
         }
     }
 
@@ -92,7 +96,17 @@ impl Peers {
         self.channel_at(node, address)
     }
 
+    pub(crate) fn note_move(&self, node: NodeId, from: String, to: String) {
+        self.moves.lock().insert(node, (from, to));
+    }
+
     pub(crate) fn channel_at(&self, node: NodeId, address: &str) -> Result<Channel, DialError> {
+        let mut moves = self.moves.lock();
+        // Once the placement has caught up, a return to the old address must not be redirected.
+        let moved = moves.remove(&node).filter(|(from, _)| from == address);
+        moves.extend(moved.clone().map(|moved| (node, moved)));
+        drop(moves);
+        let address = moved.as_ref().map_or(address, |(_, to)| to);
         let mut channels = self.channels.lock();
         if let Some((known, channel)) = channels.get(&node)
             && known == address

@@ -9,7 +9,10 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use std::time::Duration;
+
 use parking_lot::Mutex;
+use tokio::time::Instant;
 use waggle_memory::id::TenantId;
 use waggle_memory::memory::Vector;
 use waggle_memory::meta::ShardId;
@@ -24,6 +27,8 @@ use crate::error::CallError;
 use client::Client;
 use mirror::Mirror;
 
+/// How long a tenant does without Qdrant after a failed search.
+const PAUSE: Duration = Duration::from_secs(10);
 const UNAVAILABLE: &str = "qdrant_unavailable: Qdrant does not respond; this node compared the vectors itself";
 const NOT_READY: &str =
     "qdrant_not_ready: Qdrant's copy is not known to be complete; this node compared the vectors itself";
@@ -33,8 +38,10 @@ const NOT_READY: &str =
 pub(crate) struct Qdrant {
     pub(crate) client: OnceLock<Client>,
     pub(crate) mirrors: Mutex<BTreeMap<Home, Arc<Mutex<Mirror>>>>,
-    /// Set by a failed request and cleared by the background task, so that recall does not wait for each timeout.
+    /// Set and cleared by the background task, so that recall does not wait for each timeout.
     pub(crate) is_down: AtomicBool,
+    /// When a search of a tenant failed. It may be slow for that tenant alone.
+    pub(crate) failed_at: Mutex<BTreeMap<Home, Instant>>,
 }
 
 impl Qdrant {
@@ -115,7 +122,8 @@ pub(crate) async fn candidates(
 }
 
 async fn search(qdrant: &Qdrant, client: &Client, home: &Home, vector: &Vector) -> Result<Candidates, &'static str> {
-    if qdrant.is_down.load(Ordering::Relaxed) {
+    qdrant.failed_at.lock().retain(|_, at| at.elapsed() < PAUSE);
+    if qdrant.is_down.load(Ordering::Relaxed) || qdrant.failed_at.lock().contains_key(home) {
         return Err(UNAVAILABLE);
     }
     let mirror = qdrant.mirror(home).ok_or(NOT_READY)?;
@@ -124,7 +132,8 @@ async fn search(qdrant: &Qdrant, client: &Client, home: &Home, vector: &Vector) 
     let (marker, candidates) = match client.tenant(&home.tenant).search(vector).await {
         Ok(found) => found,
         Err(error) => {
-            qdrant.report_down(&error);
+            tracing::warn!(error, tenant = %home.tenant, "a search in Qdrant failed; this tenant does without it for now");
+            qdrant.failed_at.lock().insert(home.clone(), Instant::now());
             return Err(UNAVAILABLE);
         }
     };

@@ -98,6 +98,7 @@ async fn round(engine: &Arc<Engine>, client: &Client) -> Result<(), String> {
         }
     }
     if result.is_ok() && qdrant.is_down.swap(false, Ordering::Relaxed) {
+        qdrant.failed_at.lock().clear();
         tracing::info!("Qdrant is available again");
     }
     result

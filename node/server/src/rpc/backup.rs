@@ -17,6 +17,7 @@ use waggle_memory::id::TenantId;
 use waggle_memory::meta::{Placement, ShardId};
 use waggle_memory::moving::missing_units;
 use waggle_memory::tables::{Key, Row, ShardKey, typed};
+use waggle_memory::time::Millis;
 use waggle_proto::wire::backup_service_server::BackupService;
 use waggle_proto::wire::{self, BackupPage, BeginBackupRequest, ReadShardRequest};
 use waggle_store::{Fault, put_backup_row};
@@ -51,6 +52,19 @@ impl BackupService for BackupCalls {
         let caller = request.extensions().get::<Subject>().map(|subject| subject.id);
         let by = caller.map_or_else(|| SYSTEM.to_owned(), |id| format!("gateway:{id}"));
         Ok(Response::new(begin(&self.engine, &by, request.into_inner()).await?))
+    }
+
+    async fn finish_backup(
+        &self,
+        request: Request<wire::FinishBackupRequest>,
+    ) -> Result<Response<wire::FinishBackupReply>, Status> {
+        let at = Millis(request.into_inner().started_at).min(self.engine.clock.wall());
+        let noted = self
+            .engine
+            .blocking(move |engine| Ok(engine.last_backup.set(at)))
+            .await?;
+        noted.map_err(|error| Status::internal(error.to_string()))?;
+        Ok(Response::new(wire::FinishBackupReply {}))
     }
 
     async fn read_shard(&self, request: Request<ReadShardRequest>) -> Result<Response<Self::ReadShardStream>, Status> {

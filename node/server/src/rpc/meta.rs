@@ -382,6 +382,19 @@ impl MetaService for MetaCalls {
         }))
     }
 
+    async fn note_addresses(
+        &self,
+        request: Request<wire::NoteAddressesRequest>,
+    ) -> Result<Response<wire::NoteAddressesReply>, Status> {
+        let placement = self.engine.placement.load();
+        for moved in request.into_inner().moved {
+            if let Some(node) = placement.nodes.iter().find(|node| node.id.0 == moved.node) {
+                self.engine.peers.note_move(node.id, moved.from, moved.to);
+            }
+        }
+        Ok(Response::new(wire::NoteAddressesReply {}))
+    }
+
     async fn node_status(&self, _: Request<NodeStatusRequest>) -> Result<Response<NodeStatusReply>, Status> {
         // Not in line with reads: a busy node would look like a dead one.
         let (engine, jobs) = (Arc::clone(&self.engine), self.jobs.all());
@@ -404,6 +417,7 @@ impl MetaService for MetaCalls {
             awaiting_vectors: status.awaiting_vectors,
             too_small: crate::engine::fitness::is_too_small(&self.engine),
             wall_ms: self.engine.clock.wall().0,
+            address: self.engine.address.clone(),
         }))
     }
 }

@@ -1,0 +1,56 @@
+# Publishes the tarball, the .deb and the image, for x86-64 and ARM, when a tag such as v1.2.3 is pushed.
+name: release
+on:
+  push:
+    tags: ["v*"]
+permissions: {}
+env:
+  IMAGE: ghcr.io/${{ github.repository }}
+
+jobs:
+  build:
+    strategy:
+      matrix:
+        include:
+          - { runner: ubuntu-24.04, arch: amd64 }
+          - { runner: ubuntu-24.04-arm, arch: arm64 }
+    runs-on: ${{ matrix.runner }}
+    permissions: { contents: read, packages: write }
+    steps:
+      - uses: actions/checkout@v4
+        with: { persist-credentials: false }
+      - name: Build the packages in Debian, whose glibc is the oldest that they support
+        run: |
+          docker build -f deploy/Containerfile --target build -t build .
+          docker run --rm -v "$RUNNER_TEMP/packages:/packages" build /src/scripts/package.sh /waggle /packages
+      - name: Build and push the image
+        env:
+          TAG: ${{ env.IMAGE }}:${{ github.ref_name }}-${{ matrix.arch }}
+          TOKEN: ${{ github.token }}
+        run: |
+          docker build -f deploy/Containerfile -t "$TAG" .
+          test "$(docker run --rm "$TAG" --version | cut -d ' ' -f 2)" = "${GITHUB_REF_NAME#v}"
+          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$TOKEN"
+          docker push "$TAG"
+      - uses: actions/upload-artifact@v4
+        with:
+          name: ${{ matrix.arch }}
+          path: ${{ runner.temp }}/packages/waggle*
+
+  publish:
+    needs: build
+    runs-on: ubuntu-24.04
+    permissions: { contents: write, packages: write }
+    env:
+      GH_TOKEN: ${{ github.token }}
+    steps:
+      - uses: actions/checkout@v4
+        with: { persist-credentials: false }
+      - uses: actions/download-artifact@v4
+        with: { path: packages, merge-multiple: true }
+      - name: Join the images under the version, and create the release
+        run: |
+          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$GH_TOKEN"
+          docker buildx imagetools create --tag "$IMAGE:${GITHUB_REF_NAME#v}" "$IMAGE:$GITHUB_REF_NAME"-{amd64,arm64}
+          (cd packages && sha256sum waggle* > SHA256SUMS)
+          gh release create "$GITHUB_REF_NAME" --verify-tag --notes-file CHANGELOG.md packages/* scripts/install-release.sh
