@@ -27,6 +27,7 @@ trap finish EXIT
 
 echo "copying the machine" >&2
 cp -a "$cache/machine" "$root"
+echo machine > "$root/etc/hostname"
 mkdir -p "$root/test/libraries"
 cp -RL deploy "$root/test/"
 cp -l "$cache/base.tar" "$root/test/"
@@ -40,6 +41,7 @@ mkdir -p "$cgroup"
     exec unshare --mount --pid --net --ipc --uts --cgroup --kill-child deploy/tests/runtimes/boot.sh "$root"
 ) < /dev/null > "$work/boot.log" 2>&1 &
 machine=$!
+disown
 for _ in $(seq 240); do
     init=$(pgrep --parent "$machine" --exact systemd) && [ -S "/proc/$init/root/run/systemd/private" ] && break
     sleep 0.25

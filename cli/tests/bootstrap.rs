@@ -293,7 +293,7 @@ fn a_cluster_is_created_or_restored_only_when_all_nodes_are_empty() {
         "0".repeat(32)
     ));
     assert!(
-        !other.status.success() && stderr(&other).contains("0000"),
+        !other.status.success() && stderr(&other).contains("--cluster-id"),
         "{}",
         stderr(&other)
     );
@@ -306,6 +306,19 @@ fn a_cluster_is_created_or_restored_only_when_all_nodes_are_empty() {
     for lost in ["data-2", "data-3"] {
         fs::remove_dir_all(site.path(lost)).expect("remove the data");
     }
-    let _nodes = (start_all("--restore-from backups"), site.start(GATEWAY));
+    let nodes = (start_all("--restore-from backups"), site.start(GATEWAY));
     assert!(site.ok(&format!("tenant list {admin}")).contains("team"));
+
+    site.ok("backup create --config 4.toml --to backups");
+    drop(nodes);
+    fs::remove_dir_all(site.path("data-1")).expect("remove the data");
+    let only = format!("--nodes 1@{} --create-if-all-empty", site.address(1, SERVICE));
+    let unclear = site.run(&format!(
+        "cluster bootstrap --config 1.toml --seed-file seed {only} --restore-from backups"
+    ));
+    assert!(
+        stderr(&unclear).contains("several clusters") && !site.path("data-1").exists(),
+        "{}",
+        stderr(&unclear)
+    );
 }

@@ -62,7 +62,8 @@ services:
     volumes: [/tmp, seed:/var/lib/waggle-seed:ro, ./gateway.toml:/etc/waggle/gateway.toml:ro]
     ports: ["127.0.0.1:7700:7700"]
 
-  # Optional: `docker compose --profile backup up`. BACKUP_TO may be s3://BUCKET/PREFIX, with the AWS_ variables in backup.env.
+  # Optional: `docker compose --profile backup up`. backup.env may set BACKUP_RECIPIENT, a public key, and
+  # BACKUP_TO=s3://BUCKET/PREFIX with the AWS_ variables.
   backup:
     <<: *waggle
     profiles: [backup]
@@ -71,14 +72,13 @@ services:
         set -- --config /etc/waggle/gateway.toml --seed-file /var/lib/waggle-seed/seed;
         waggle cluster bootstrap "$$@";
         waggle cluster bootstrap "$$@" --renew-every 24h &
-        exec waggle backup create --config /etc/waggle/gateway.toml --to "$$BACKUP_TO" --every 6h --keep 28
-        $${BACKUP_RECIPIENT:+--recipient "$$BACKUP_RECIPIENT"}
-    environment: { BACKUP_TO: "${BACKUP_TO:-/var/lib/waggle-backups}", BACKUP_RECIPIENT: "${BACKUP_RECIPIENT:-}" }
+        exec waggle backup create --config /etc/waggle/gateway.toml --to "$${BACKUP_TO:-/var/lib/waggle-backups}"
+        --every 6h --keep 28 $${BACKUP_RECIPIENT:+--recipient "$$BACKUP_RECIPIENT"}
     env_file: [{ path: backup.env, required: false }]
     volumes: [backups:/var/lib/waggle-backups, seed:/var/lib/waggle-seed:ro, ./gateway.toml:/etc/waggle/gateway.toml:ro]
 
   # `docker compose run --rm restore` fills the empty volume of node 1 from the newest backup, while nodes 2 and 3 wait.
-  # With BACKUP_RECIPIENT, it reads the private key from standard input.
+  # With BACKUP_RECIPIENT, it reads the private key from standard input. `-e BACKUP_ID=ID` names another backup.
   restore:
     <<: *waggle
     profiles: [restore]
@@ -86,13 +86,12 @@ services:
     depends_on: [node-2, node-3]
     command:
       - >-
+        if [ -e data/identity/started ]; then echo "node 1 has data; remove the volumes of all nodes first" >&2; exit 1; fi;
         exec waggle cluster bootstrap --config /etc/waggle/node.toml --seed-file /var/lib/waggle-seed/seed
-        --nodes 1@node-1:7710,2@node-2:7710,3@node-3:7710 --create-if-all-empty --restore-from "$$BACKUP_TO"
-        $${BACKUP_RECIPIENT:+--identity-file /dev/stdin}
-    environment:
-      WAGGLE__NODE__ADVERTISE: "node-1:7710"
-      BACKUP_TO: "${BACKUP_TO:-/var/lib/waggle-backups}"
-      BACKUP_RECIPIENT: "${BACKUP_RECIPIENT:-}"
+        --nodes 1@node-1:7710,2@node-2:7710,3@node-3:7710 --create-if-all-empty
+        --restore-from "$${BACKUP_TO:-/var/lib/waggle-backups}"
+        $${BACKUP_ID:+--restore-id "$$BACKUP_ID"} $${BACKUP_RECIPIENT:+--identity-file /dev/stdin}
+    environment: { WAGGLE__NODE__ADVERTISE: "node-1:7710" }
     env_file: [{ path: backup.env, required: false }]
     volumes:
       - /tmp

@@ -36,7 +36,8 @@ class ClientTest(unittest.TestCase):
 
     def test_a_user_reaches_nothing_of_another(self):
         alice = self.client.for_user("alice")
-        alice.record(ADDRESS, "Noted.", session_id="s")
+        for reply in ("Noted.", "A regenerated reply."):
+            alice.record(ADDRESS, reply, session_id="s", turn_id="1")
         id_ = alice.add("The parcel goes to Quince Lane")["id"]
         self.assertIn("14 Quince", alice.context("What is my delivery address?"))
         for name in ("bob", "Alice", "alice ", "alice/../alice", "alice\n"):
@@ -47,6 +48,7 @@ class ClientTest(unittest.TestCase):
         self.assertEqual(self.client.search("parcel"), [])
         for missing in ("", None):
             self.assertRaises(ValueError, self.client.for_user, missing)
+            self.assertRaises(ValueError, Memory, URL, KEY, project="p", user_id=missing)
         self.assertEqual(self.client.for_user("Bob").project, f"{self.project}/users/h.cd9fb1e148ccd8442e5aa74904cc73bf")
 
     def test_a_write_whose_response_was_lost_happens_once(self):
@@ -66,11 +68,13 @@ class ClientTest(unittest.TestCase):
         for tool in ("Redis for sessions", "Kafka for events"):
             asyncio.run(memory.on_assistant_turn(f"We decided to use {tool}.", "Noted."))
         asyncio.run(memory.aclose())
-        program = f"""import asyncio, sys, waggle_agent
-memory = waggle_agent.Memory(project=sys.argv[1], user_id="u", timeout=60)
-asyncio.run(memory.on_assistant_turn({ADDRESS!r}, "Noted."))"""
+        program = f"""import asyncio, multiprocessing, sys, waggle_agent
+def say(text):
+    asyncio.run(waggle_agent.Memory(project=sys.argv[1], user_id="u", timeout=60).on_assistant_turn(text, "Noted."))
+multiprocessing.get_context("fork").Process(target=say, args=["We decided to use Consul for discovery."]).start()
+say({ADDRESS!r})"""
         env = os.environ | {"WAGGLE_URL": URL, "WAGGLE_KEY": KEY}
         subprocess.run([sys.executable, "-c", program, self.project], env=env, check=True)
         client = AsyncClient(URL, KEY, project=self.project).for_user("u")
-        for word in ("Redis", "Kafka", "Quince"):
+        for word in ("Redis", "Kafka", "Quince", "Consul"):
             self.assertIn(word, asyncio.run(client.context(word)))

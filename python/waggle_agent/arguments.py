@@ -1,5 +1,6 @@
 """Turns a caller's values into those of a request."""
 
+import enum
 import hashlib
 import re
 import uuid
@@ -11,14 +12,20 @@ LABEL_CHARS_MAX = 80
 TOKEN_BUDGETS = range(200, 20_001)
 
 
-def project_of(project: str, user_id: str | None) -> str:
+class Default(enum.Enum):
+    """Not None, so that a missing ID is an error instead of a memory that all such users share."""
+
+    NO_USER = enum.auto()
+
+
+def project_of(project: str, user_id: str | Default) -> str:
     """Project names ignore case and allow few characters, so other user IDs are hashed, as `waggle import` does it."""
-    if user_id is None:
+    if user_id is Default.NO_USER:
         return project
     if not isinstance(user_id, str) or not user_id or not project.strip():
         raise ValueError("user_id must be a non-empty string, and needs a project")
     if not re.fullmatch(r"[a-z0-9_-]{1,48}", user_id):
-        user_id = "h." + hashlib.sha256(user_id.encode()).hexdigest()[:32]
+        user_id = f"h.{_digest(user_id)}"
     return f"{project.strip()}/users/{user_id}"
 
 
@@ -37,12 +44,16 @@ def check_budget(token_budget: int) -> None:
 
 def messages_of(user_message: str, assistant_response: str, turn_id: str | None = None) -> list[dict[str, str]]:
     """A turn as hand-off messages: none for a blank text, several for one that is too long."""
-    turn = uuid.uuid5(uuid.NAMESPACE_OID, turn_id) if turn_id else uuid.uuid4()
+    turn = turn_id or str(uuid.uuid4())
     step = MESSAGE_BYTES_MAX // 4  # A character has at most four bytes.
     now = datetime.now(UTC).isoformat()
     return [
-        {"role": role, "content": piece, "timestamp": now, "message_id": f"{turn}-{role}-{start}"}
+        {"role": role, "content": piece, "timestamp": now, "message_id": _digest(ascii((turn, role, start, piece)))}
         for role, text in (("user", user_message), ("assistant", assistant_response))
         for start in range(0, len(text), step)
         if (piece := text[start : start + step].replace("\0", "\ufffd")).strip()
     ]
+
+
+def _digest(text: str) -> str:
+    return hashlib.sha256(text.encode()).hexdigest()[:32]

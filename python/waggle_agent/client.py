@@ -8,7 +8,7 @@ import uuid
 from collections.abc import Callable, Coroutine, Sequence
 from typing import Any, Concatenate, ParamSpec, Self, TypeVar
 
-from .arguments import check_budget, label_of, messages_of, project_of, query_of
+from .arguments import Default, check_budget, label_of, messages_of, project_of, query_of
 from .errors import NotFoundError, WaggleError
 from .gateway import RETRY_SECONDS_MAX, RETRY_SECONDS_MIN, Gateway
 
@@ -26,7 +26,7 @@ class Client:
         key: str | None = None,
         *,
         project: str = "",
-        user_id: str | None = None,
+        user_id: str | Default = Default.NO_USER,
         agent_id: str = "",
         timeout: float = 10.0,
         retries: int = 3,
@@ -38,8 +38,6 @@ class Client:
 
     def for_user(self, user_id: str) -> Self:
         """A client that stores and finds only this user's memories, and those without a project."""
-        if user_id is None:
-            raise ValueError("user_id is missing")
         other = copy.copy(self)
         other._user_id, other.project = user_id, project_of(self._base, user_id)
         return other
@@ -60,7 +58,7 @@ class Client:
         except ValueError:
             raise NotFoundError(f"{memory_id!r} is not the ID of a memory", "not_found") from None
         memory = self._call(path, None)
-        if self._user_id is not None and memory.get("project", "").casefold() != self.project.casefold():
+        if self._user_id is not Default.NO_USER and memory.get("project", "").casefold() != self.project.casefold():
             raise NotFoundError(f"no memory {memory_id!r}", "not_found")
         return memory
 
@@ -95,13 +93,13 @@ class Client:
         return "" if "empty_reason" in found else str(found.get("text", ""))
 
     def record(self, user_message: str, assistant_response: str, *, session_id: str, turn_id: str | None = None) -> None:
-        """Stores a turn of a conversation and extracts its memories. A repeated `turn_id` stores nothing."""
+        """Stores a turn of a conversation and extracts its memories. A text is stored once per `turn_id`."""
         if messages := messages_of(user_message, assistant_response, turn_id):
             scope = {"project": self.project, "agent_id": self._agent_id, "session_id": session_id}
             self._call("/api/transcripts/handoff", {**scope, "messages": messages})
 
     def _own(self, memory_id: str) -> str:
-        return memory_id if self._user_id is None else str(self.get(memory_id)["id"])
+        return memory_id if self._user_id is Default.NO_USER else str(self.get(memory_id)["id"])
 
     def _tool(self, name: str, arguments: Json) -> Json:
         return self._call(f"/api/tools/{name}", arguments)

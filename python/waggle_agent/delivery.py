@@ -1,8 +1,8 @@
 """Sends turns in order from a thread, which outlives any event loop."""
 
-import atexit
 import collections
 import logging
+import multiprocessing.util
 import threading
 from typing import Any
 
@@ -29,8 +29,9 @@ class Delivery:
                 self._drop(1, "the queue is full")
                 return False
             if not self._turns:
-                threading.Thread(target=self._run, name="waggle-agent", daemon=True).start()
-                atexit.register(self.close)
+                # Unlike atexit, this also runs at the end of a worker process.
+                at_exit = multiprocessing.util.Finalize(None, self.close, exitpriority=0)
+                threading.Thread(target=self._run, args=[at_exit], name="waggle-agent", daemon=True).start()
             self._turns.append(turn)
             return True
 
@@ -48,7 +49,7 @@ class Delivery:
                 self._turns.clear()
                 self._changed.notify_all()
 
-    def _run(self) -> None:
+    def _run(self, at_exit: "multiprocessing.util.Finalize[None]") -> None:
         while True:
             with self._changed:
                 if not self._turns:
@@ -62,7 +63,7 @@ class Delivery:
                     self._drop(1, failure)
                 self._turns.popleft()
                 if not self._turns:
-                    atexit.unregister(self.close)
+                    at_exit.cancel()
                     self._changed.notify_all()
                     return
 

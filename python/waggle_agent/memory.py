@@ -7,7 +7,7 @@ import uuid
 from collections.abc import Awaitable, Callable
 from typing import Any, Self
 
-from .arguments import check_budget, messages_of, project_of, query_of
+from .arguments import Default, check_budget, messages_of, project_of, query_of
 from .delivery import Delivery
 from .errors import WaggleError
 from .gateway import Gateway
@@ -27,7 +27,7 @@ class Memory:
         key: str | None = None,
         *,
         project: str = "",
-        user_id: str | None = None,
+        user_id: str | Default = Default.NO_USER,
         agent_id: str = "",
         session_id: str | None = None,
         queue_size: int = 256,

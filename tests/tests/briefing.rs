@@ -130,3 +130,20 @@ async fn a_colleagues_preference_names_its_speaker() -> Result<()> {
     assert!(own.contains("Dutch") && !own.contains("said_by"), "{own}");
     world.stop()
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn of_a_prompt_that_starts_work_only_the_rule_stays() -> Result<()> {
+    let world = World::start_in(&[EMBED_ON_WRITE])?;
+    let prompt =
+        "The timetable view needs a filter for night sailings. Never edit generated files. Why is the list empty?";
+    let messages = [("user", prompt), ("tool", "3 files"), ("assistant", "Done.")];
+    let messages = messages.map(|(role, content)| json!({"role": role, "content": content}));
+    let log = json!({"project": "p", "session_id": "s", "messages": messages});
+    world.hand_over(&world.dev.api_key, &log).await?;
+    let text = briefing(&Site::of(&world.dev.ready)?, "p").await?;
+    assert!(
+        text.contains("generated files") && !text.contains("timetable") && !text.contains("empty"),
+        "{text}"
+    );
+    world.stop()
+}

@@ -20,7 +20,7 @@ pub(crate) use create::interval;
 pub(crate) use encryption::IdentityArgs;
 use location::Location;
 use manifest::{Found, Manifest};
-pub(crate) use restore::restore_newest;
+pub(crate) use restore::restore_unattended;
 
 #[derive(clap::Subcommand)]
 pub(crate) enum Verb {
@@ -168,6 +168,10 @@ fn verify(args: &Verify) -> Result<()> {
     };
     if args.restore && problems.is_empty() {
         let dir = tempfile::tempdir().context("create a temporary directory")?;
+        print_error(&format!(
+            "if this is interrupted, delete the unencrypted copy in {}",
+            dir.path().display()
+        ));
         let built = restore::restore(&args.selection, &NewCluster::in_directory(dir.path().join("data")))?.fields;
         proof = format!(
             "Restored {} tenants with {} memories.\n",

@@ -8,6 +8,7 @@ use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
 use waggle_config::explain;
 use waggle_config::keys::Role;
+use waggle_memory::encoding::{LineEndings, decode};
 use waggle_memory::extract::secrets::masked;
 use zip::write::SimpleFileOptions;
 
@@ -115,7 +116,10 @@ async fn scrape(url: &str) -> Result<String> {
 
 /// Only known keys, so neither comments nor a misplaced secret get in. Secrets themselves are in other files.
 fn settings(path: &Path) -> Result<String> {
-    File::open(path).with_context(|| format!("read {}", path.display()))?;
+    let bytes = std::fs::read(path).with_context(|| format!("read {}", path.display()))?;
+    // The parser's own error would quote the file.
+    let is_valid = decode(&bytes, LineEndings::Keep).is_ok_and(|text| text.parse::<toml_edit::DocumentMut>().is_ok());
+    anyhow::ensure!(is_valid, "it is not valid TOML; run `waggle config check`");
     let raw = super::config::load(path);
     let rows = explain::rows(&raw, raw.role().unwrap_or(Role::Node)).into_iter();
     let values = rows.map(|row| {
@@ -129,7 +133,7 @@ fn settings(path: &Path) -> Result<String> {
 
 fn without_secrets(value: &str) -> String {
     match reqwest::Url::parse(value.trim_matches('"')) {
-        Ok(url) if url.has_host() => format!("{}{}", url.origin().ascii_serialization(), url.path()),
+        Ok(url) if url.has_host() => url.origin().ascii_serialization(),
         _ => masked(value),
     }
 }

@@ -22,7 +22,7 @@ use waggle_node::TlsDial;
 use super::rebuild::NewCluster;
 use super::{dev, init, prepare, shutdown};
 use crate::commands;
-use crate::commands::backup::{IdentityArgs, interval, restore_newest};
+use crate::commands::backup::{IdentityArgs, interval, restore_unattended};
 use crate::failure::{self, Failure};
 use crate::output::print_error;
 use waiting::{Creates, Peers};
@@ -55,6 +55,9 @@ pub(crate) struct Args {
     /// With --create-if-all-empty, restore the newest backup in this directory or s3://BUCKET/PREFIX. It needs the same seed.
     #[arg(long, value_name = "LOCATION", requires = "create_if_all_empty")]
     restore_from: Option<String>,
+    /// The backup to restore. Required if the location has backups of several clusters.
+    #[arg(long, value_name = "ID", requires = "restore_from")]
+    restore_id: Option<String>,
     #[command(flatten)]
     identity: IdentityArgs,
     /// Only renew the certificate, at this interval, such as 24h. It runs beside the node or gateway.
@@ -161,6 +164,9 @@ fn node(args: &Args, config: &NodeConfig, seed: &Seed, clock: Arc<dyn Clock>) ->
     let dir = DataDir::new(config.data_dir());
     if dir.started().exists() || args.renew_every.is_some() {
         print_error(&format!("node {id} is already in a cluster; renewed its certificate"));
+        if args.restore_from.is_some() {
+            print_error("nothing was restored, because this node has data");
+        }
         return Ok(());
     }
 
@@ -194,8 +200,9 @@ fn node(args: &Args, config: &NodeConfig, seed: &Seed, clock: Arc<dyn Clock>) ->
         let secrets = tempfile::tempdir().context("create a temporary directory")?;
         let [pepper, secret] = ["pepper", "cluster-secret"].map(|name| secrets.path().join(name));
         seed.write_secrets(&pepper, &secret)?;
-        let built = restore_newest(
+        let built = restore_unattended(
             location,
+            args.restore_id.clone(),
             &args.identity,
             &NewCluster::of_node(&args.config, pepper, secret),
         )?;

@@ -61,9 +61,14 @@ impl Found {
             Vec::from_iter(channels.keys().map(|node| node.0)),
         );
         loop {
-            let (nodes, mut told, last) = ask_all(&channels, expected).await;
+            let Answers {
+                nodes,
+                mut told,
+                others,
+                last,
+            } = ask_all(&channels, expected).await;
             let Some(chosen) = most_told(&told).cloned() else {
-                if Instant::now() < deadline {
+                if Instant::now() < deadline && others < channels.len() {
                     sleep(SEARCH_PAUSE).await;
                     continue;
                 }
@@ -111,11 +116,17 @@ fn read(told: wire::Placement) -> Result<Placement> {
     wire::placement_of(told).map_err(|bad| anyhow!("read the placement: {bad}"))
 }
 
-/// The nodes that answer, their placements, and the last problem. A majority does not wait for the rest.
-async fn ask_all(
-    channels: &BTreeMap<NodeId, Channel>,
-    expected: &Expected,
-) -> (Vec<NodeId>, Vec<wire::Placement>, String) {
+struct Answers {
+    nodes: Vec<NodeId>,
+    /// The placement of each of `nodes`.
+    told: Vec<wire::Placement>,
+    /// Nodes of another cluster than the expected one.
+    others: usize,
+    last: String,
+}
+
+/// A majority does not wait for the rest.
+async fn ask_all(channels: &BTreeMap<NodeId, Channel>, expected: &Expected) -> Answers {
     let ask = async |(node, channel): (&NodeId, &Channel)| {
         let mut meta = MetaServiceClient::new(channel.clone());
         (
@@ -125,13 +136,20 @@ async fn ask_all(
     };
     let mut asked: FuturesUnordered<_> = channels.iter().map(ask).collect();
     let (mut nodes, mut told, mut last) = (Vec::new(), Vec::new(), "it is empty".to_owned());
+    let mut others = 0;
     while let Some((node, answer)) = asked.next().await {
         match answer.map(|answer| answer.map(tonic::Response::into_inner)) {
             Ok(Ok(placement)) if expected.allows(&placement) => {
                 nodes.push(node);
                 told.push(placement);
             }
-            Ok(Ok(placement)) => last = format!("{node} is in cluster {}", hex::encode(placement.cluster_id)),
+            Ok(Ok(placement)) => {
+                others += 1;
+                last = format!(
+                    "{node} is in cluster {}, not in that of --cluster-id",
+                    hex::encode(placement.cluster_id)
+                );
+            }
             Ok(Err(status)) => last = format!("{node}: {}", status.message()),
             Err(_) => last = format!("{node} did not respond"),
         }
@@ -142,7 +160,12 @@ async fn ask_all(
             break;
         }
     }
-    (nodes, told, last)
+    Answers {
+        nodes,
+        told,
+        others,
+        last,
+    }
 }
 
 impl Expected {

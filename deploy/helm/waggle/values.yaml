@@ -69,6 +69,8 @@ backup:
 restore:
   # Build a new cluster from the newest backup here. It needs the old seed, and does nothing if a node has data.
   from: ""
+  # From `waggle backup list`. Required if the location has backups of several clusters.
+  id: ""
   # An existing Secret whose key "identity" is the private key of an encrypted backup.
   identitySecret: ""
 

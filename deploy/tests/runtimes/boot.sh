@@ -23,5 +23,4 @@ pivot_root . host
 hash -r
 umount --lazy /host
 mount --make-rshared /
-hostname machine
 exec env -i container=test /usr/bin/setpriv --bounding-set=-sys_module,-sys_rawio,-sys_time /lib/systemd/systemd

@@ -94,7 +94,8 @@ class Systemd(unittest.TestCase):
 class Compose(unittest.TestCase):
     def test_a_lost_volume_forms_no_second_cluster_and_a_backup_restores(self):
         public = sh("waggle backup keygen --out /test/compose.key").strip()
-        compose = f"BACKUP_RECIPIENT={public} docker-compose -f {DEPLOY}/compose/compose.yaml"
+        (DEPLOY / "compose/backup.env").write_text(f"BACKUP_RECIPIENT={public}\n")
+        compose = f"docker-compose -f {DEPLOY}/compose/compose.yaml"
         # The image is built already.
         sh(f"sed -i '/ build: /d; s/pull_policy: build/pull_policy: never/' {DEPLOY}/compose/compose.yaml")
         self.addCleanup(sh, f"{compose} --profile '*' down --volumes --timeout 5")

@@ -32,10 +32,30 @@ pub(super) fn run(args: &Args) -> Result<()> {
     restore(&args.selection, &args.cluster)?.show(args.output)
 }
 
-/// Restores the newest backup of a whole cluster, for `waggle cluster bootstrap`.
-pub(crate) fn restore_newest(from: &str, identity: &IdentityArgs, cluster: &NewCluster) -> Result<Built> {
+/// For `waggle cluster bootstrap`. With backups of several clusters it needs `id`: the newest may be of an empty one, which was
+/// started by mistake after the loss.
+pub(crate) fn restore_unattended(
+    from: &str,
+    id: Option<String>,
+    identity: &IdentityArgs,
+    cluster: &NewCluster,
+) -> Result<Built> {
+    let (catalog, mut clusters) = (manifest::catalog(&Location::open(from, false)?)?, BTreeSet::new());
+    let newest_of_each = catalog.iter().filter_map(|(_, found)| match found {
+        Found::Complete(backup) if !backup.erasures_only && backup.tenant.is_none() => {
+            clusters.insert(&backup.cluster_id).then(|| summary(backup))
+        }
+        _ => None,
+    });
+    let choices: Vec<String> = newest_of_each.collect();
+    if id.is_none() && choices.len() > 1 {
+        let what = format!("{from} has backups of several clusters: {}", choices.join("; "));
+        return Err(Failure::new(failure::CONFIGURATION, what)
+            .next("choose one with --restore-id")
+            .into());
+    }
     let selection = Selection {
-        id: None,
+        id,
         from: from.to_owned(),
         tenant: None,
         identity: identity.clone(),

@@ -49,10 +49,13 @@ spec:
         {{- with $restore.from }}
         - {{ printf "--restore-from=%s" . | quote }}
         {{- end }}
+        {{- with $restore.id }}
+        - {{ printf "--restore-id=%s" . | quote }}
+        {{- end }}
         {{- if $restore.identitySecret }}
         - --identity-file=/etc/waggle-restore/identity
         {{- end }}
-      {{- if and $restore.from $root.Values.backup.envSecret }}
+      {{- if and $restore.from ($root.Values.backup).envSecret }}
       envFrom: [{ secretRef: { name: {{ $root.Values.backup.envSecret }} } }]
       {{- end }}
       resources: {{ toJson $values.resources }}
@@ -97,7 +100,7 @@ spec:
   volumes:
     {{- include "waggle.volumes" . | nindent 4 }}
     {{- with $restore.identitySecret }}
-    - { name: restore, secret: { secretName: {{ . }}, defaultMode: 288 } }
+    - { name: restore, secret: { secretName: {{ . }}, defaultMode: 288, optional: true } }
     {{- end }}
     {{- with $root.Values.metrics.tokenSecret }}
     - { name: metrics, secret: { secretName: {{ . }}, defaultMode: 288 } }

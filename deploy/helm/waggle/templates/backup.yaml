@@ -6,7 +6,7 @@ metadata:
   name: {{ include "waggle.name" . }}-backup
   labels: {{- include "waggle.selector" $role | nindent 4 }}
 spec:
-  schedule: {{ .Values.backup.schedule | quote }}
+  schedule: {{ .Values.backup.schedule | default "0 */6 * * *" | quote }}
   concurrencyPolicy: Forbid
   jobTemplate:
     spec:
@@ -30,7 +30,7 @@ spec:
                 - create
                 - --config=/etc/waggle/gateway.toml
                 - {{ printf "--to=%s" .Values.backup.to | quote }}
-                - --keep={{ int .Values.backup.keep }}
+                - --keep={{ .Values.backup.keep | default 28 | int }}
                 {{- range .Values.backup.recipients }}
                 - {{ printf "--recipient=%s" . | quote }}
                 {{- end }}

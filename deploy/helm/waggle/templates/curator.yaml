@@ -17,7 +17,7 @@ spec:
       containers:
         - name: curator
           {{- include "waggle.image" . | nindent 10 }}
-          args: {{ concat (list "curate" "--watch") .Values.curator.args | toJson }}
+          args: {{ concat (list "curate" "--watch") (.Values.curator.args | default list) | toJson }}
           env: [{ name: WAGGLE_URL, value: "http://{{ include "waggle.name" . }}-gateway:7700" }]
           envFrom: [{ secretRef: { name: {{ required "curator.envSecret must name a Secret with WAGGLE_KEY" .Values.curator.envSecret }} } }]
           resources: {{ toJson .Values.curator.resources }}

@@ -174,6 +174,7 @@ impl Step<'_> {
         let Some(stays) = stays else {
             // One without evidence, as imports may bring it, belongs to the session that it names.
             if !evidence.is_empty() || of_session(&memory.scope) {
+                super::curation::reopen_reworded(tx, memory);
                 self.erase(tx, memory);
             }
             return;

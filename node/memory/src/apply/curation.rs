@@ -10,6 +10,7 @@ use crate::command::ResolveConflict;
 use crate::curation::{
     Curate, CuratedLink, NOTE, OPERATIONS_MAX, TAG, UndoCuration, is_curated, is_extracted, is_only_curated,
 };
+use crate::format::FormatVersion;
 use crate::id::{LinkId, MemoryId};
 use crate::kind::{Confidence, Relationship};
 use crate::link::{Link, Resolution};
@@ -197,6 +198,9 @@ fn add_link(
 
 /// Before a curated memory is erased with its source, reopens those that it only reworded. An outdated one stays closed.
 pub(super) fn reopen_reworded(tx: &mut Transaction<'_>, memory: &Memory) {
+    if tx.format < FormatVersion::THIRD || !is_only_curated(memory) {
+        return;
+    }
     let words = words_of(&memory.content);
     for link in tx.rows().links_from(memory.id, Memory::LINKS_MAX as usize) {
         let is_reworded = |old: Memory| words_of(&old.content).iter().all(|word| words.contains(word));

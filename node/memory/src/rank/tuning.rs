@@ -140,7 +140,7 @@ tuning! {
     // Briefings and writes
 
     /// Durability from which a briefing lists what the user said.
-    briefing_durability: f32 = 0.5,
+    briefing_durability: f32 = 0.45,
     /// Durability from which it lists what only the assistant said.
     assistant_briefing_durability: f32 = 0.9,
     /// Factor on the odds of being durable: for each further conversation that repeats a statement, and for a reply that

@@ -14,6 +14,7 @@ use waggle_memory::tables::typed::TenantRows;
 use waggle_memory::time::Millis;
 use waggle_memory::transcript::Turn;
 
+use super::relevance::{reply_weight, work_weight};
 use super::{LINES_MAX, Line, Subject, one_line};
 use crate::durability::{Rating, is_fragment};
 use crate::index::Items;
@@ -26,7 +27,7 @@ const MESSAGE_BYTES_MAX: u64 = 2_000;
 /// Sentences embedded for one briefing.
 const SENTENCES_MAX: usize = 48;
 /// A sentence that its words alone rate lower is not worth embedding.
-const WORDS_DURABILITY_MIN: f32 = 0.1;
+const WORDS_DURABILITY_MIN: f32 = 0.03;
 
 /// A sentence that a briefing may quote.
 #[derive(Clone, Debug)]
@@ -75,7 +76,7 @@ pub fn quotable(source: Source<'_>, request: &Request) -> Vec<Quote> {
                     turn: turn.id,
                     at: turn.observed_at,
                     author: turn.author.clone(),
-                    odds: factor.powi(super::relevance::reply_weight(rows, &turn, true)),
+                    odds: factor.powi(reply_weight(rows, &turn, true) + work_weight(rows, &turn, text)),
                 }),
             }
         }

@@ -23,6 +23,23 @@ const REPLY_BYTES_MAX: usize = 600;
 /// By which a reply promises to keep to a rule, and reports a repair.
 const PROMISES: [&str; 5] = ["from now on", "going forward", "in future", "in the future", "remember"];
 const REPAIRS: [&str; 4] = ["fixed", "the fix", "root cause", "the bug"];
+/// By which a sentence claims to hold beyond the task at hand.
+const STANDING: [&str; 12] = [
+    "always",
+    "never",
+    "must",
+    "unless",
+    "whenever",
+    "every",
+    "prefer",
+    "we",
+    "our",
+    "do not",
+    "from now on",
+    "by default",
+];
+/// Without such a word, what is said while an agent works is nearly always about that work.
+const WORK_WEIGHT: i32 = -4;
 
 /// Curated memories, then the user's in their order, then the assistant's by durability.
 pub(super) fn ranked(rows: TenantRows<'_>, memories: Vec<Memory>, tuning: &Tuning) -> Vec<Memory> {
@@ -59,12 +76,41 @@ pub(super) fn durability(rows: TenantRows<'_>, memory: &Memory, tuning: &Tuning)
     let turn = evidence
         .first()
         .and_then(|newest| rows.turn_without_body(newest.turn.as_ref()?.turn));
-    let by_reply = turn.map_or(0, |(turn, _)| reply_weight(rows, &turn, memory.kind == Kind::Fact));
+    let by_reply = turn.map_or(0, |(turn, info)| {
+        let is_report = turn.role == Role::Assistant && info.original_size > REPLY_BYTES_MAX as u64;
+        let by_work = match memory.kind {
+            _ if is_report => WORK_WEIGHT,
+            Kind::Decision => 0,
+            _ => work_weight(rows, &turn, &memory.content),
+        };
+        by_work + reply_weight(rows, &turn, memory.kind == Kind::Fact)
+    });
     rating.durable_with(
         tuning
             .context_odds
             .powi(sessions.len().saturating_sub(1) as i32 + by_reply),
     )
+}
+
+/// Whether the agent used a tool right after this turn.
+fn starts_work(rows: TenantRows<'_>, turn: &Turn) -> bool {
+    let (project, session) = (turn.scope.project_key(), &turn.scope.session_id);
+    let following = (1..=FOLLOWING_MAX)
+        .filter_map(|distance| rows.turn_at(&project, session, turn.turn_index.saturating_add(distance)))
+        .filter_map(|id| Some(rows.turn_without_body(id)?.0.role));
+    following
+        .take_while(|role| *role != Role::User)
+        .any(|role| role == Role::Tool)
+}
+
+pub(super) fn work_weight(rows: TenantRows<'_>, turn: &Turn, text: &str) -> i32 {
+    let words = format!(" {} ", text.to_lowercase().replace(|c: char| !c.is_alphanumeric(), " "));
+    let is_standing = turn.role == Role::User && STANDING.iter().any(|cue| words.contains(&format!(" {cue} ")));
+    if !is_standing && starts_work(rows, turn) {
+        WORK_WEIGHT
+    } else {
+        0
+    }
 }
 
 /// 1 if the reply promises to keep to what the user said, -1 if a statement that may describe a fault is followed by a fix.
@@ -111,7 +157,7 @@ fn is_assistants(memory: &Memory) -> bool {
     memory.confidence != Confidence::Explicit && has("speaker:assistant") && !has("speaker:user")
 }
 
-/// Whether a memory is an extracted question that the assistant answered in the same exchange.
+/// Whether a memory is an extracted question that the assistant answered in the same exchange, or began to work on.
 pub(super) fn is_answered(rows: TenantRows<'_>, memory: &Memory) -> bool {
     if memory.kind != Kind::Question || memory.confidence == Confidence::Explicit {
         return false;
@@ -120,9 +166,13 @@ pub(super) fn is_answered(rows: TenantRows<'_>, memory: &Memory) -> bool {
     let spans = evidence.iter().filter_map(|(_, evidence)| evidence.turn.as_ref());
     spans.filter_map(|span| rows.turn(span.turn)).any(|asked| {
         let next = asked.turn_index.saturating_add(1);
-        rows.turn_at(&asked.scope.project_key(), &asked.scope.session_id, next)
-            .and_then(|id| rows.turn(id))
-            .is_some_and(|reply| reply.pair == asked.pair && reply.role == Role::Assistant && is_answer(&reply.text))
+        starts_work(rows, &asked)
+            || rows
+                .turn_at(&asked.scope.project_key(), &asked.scope.session_id, next)
+                .and_then(|id| rows.turn(id))
+                .is_some_and(|reply| {
+                    reply.pair == asked.pair && reply.role == Role::Assistant && is_answer(&reply.text)
+                })
     })
 }
 
