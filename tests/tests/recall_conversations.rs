@@ -51,6 +51,37 @@ async fn a_superseded_turn_brings_its_successor() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_change_that_only_the_reply_names_comes_with_the_old_answer() -> Result<()> {
+    let world = World::start_in(&[EMBED_ON_WRITE])?;
+    let client = Client::of(&world.dev)?;
+    let exchanges = [
+        (
+            "which format do the product thumbnails use",
+            "Product thumbnails are encoded as JPEG images.",
+        ),
+        (
+            "where are product thumbnails stored",
+            "Product thumbnails are in the media bucket.",
+        ),
+        ("how big are product thumbnails", "Product thumbnails have 200 pixels."),
+        ("who uploads product photos", "The catalogue team uploads them."),
+        (
+            "pages load slowly on phones. avif from today",
+            "Switched the image encoder to AVIF.",
+        ),
+    ];
+    for (day, (user, assistant)) in (1..).zip(exchanges) {
+        let turn =
+            json!({"user_message": user, "assistant_response": assistant, "observed_at": format!("2024-02-0{day}")});
+        call(&client, "observe_conversation", turn).await?;
+    }
+    let query = json!({"query": "Which image format do product thumbnails use?", "max_nodes": 3, "format": "text"});
+    let found = call(&client, "query_graph", query).await?.to_string();
+    ensure!(found.contains("JPEG") && found.contains("AVIF"), "{found}");
+    world.stop()
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_period_or_the_number_of_a_code_is_enough_to_ask() -> Result<()> {
     let world = World::start_in(&[EMBED_ON_WRITE])?;
     let client = Client::of(&world.dev)?;

@@ -3,6 +3,7 @@ import { render } from "preact";
 import { useCallback, useEffect, useMemo, useState } from "preact/hooks";
 import { PAGE_BUDGET, tool } from "./api/client.ts";
 import { SignIn } from "./auth/SignIn.tsx";
+import { Memories } from "./browse/Memories.tsx";
 import { Explore } from "./explore/Explore.tsx";
 import { loadApprovals } from "./inbox/Approvals.tsx";
 import { Inbox } from "./inbox/Inbox.tsx";
@@ -31,7 +32,7 @@ const loadProjects = async () => (await tool("list_context_scopes", { token_budg
 function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof identify>>; signOut: () => void }) {
     const route = useRoute();
     const project = route.project ?? "";
-    const page = route.page === "inbox" || route.page === "transfer" ? route.page : "";
+    const page = ["memories", "inbox", "transfer"].find((id) => id === route.page) ?? "";
     const canWrite = identity.scopes.includes("graph:write");
     const [revision, setRevision] = useState(0);
     const [toast, setToast] = useState("");
@@ -62,6 +63,7 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
             <Shell
                 pages={[
                     { id: "", title: "Explore" },
+                    { id: "memories", title: "Memories" },
                     { id: "inbox", title: "Inbox", count: waiting },
                     { id: "transfer", title: "Import and export" },
                 ]}
@@ -89,6 +91,7 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
                 }
             >
                 {page === "" && <Explore route={route} />}
+                {page === "memories" && <Memories key={project} />}
                 {page === "inbox" && <Inbox key={project} approvals={approvals} />}
                 {page === "transfer" && <Transfer />}
             </Shell>

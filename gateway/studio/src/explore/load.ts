@@ -64,6 +64,15 @@ export async function loadOverview(project: string): Promise<View> {
     return { ...merge({ memories: memories.slice(0, OVERVIEW_MAX), links }), total: stats.total_nodes };
 }
 
+/** The first memories of these types, which the overview of a large project may lack. */
+export async function loadOfTypes(project: string, types: MemoryType[], include_invalidated: boolean): Promise<Graph> {
+    const query = { project, node_type: types.join(), include_invalidated, limit: OVERVIEW_ALL_MAX };
+    const pages = await fetchPages(2, (cursor) =>
+        request<GraphPage>("GET", "api/graph/nodes", { query: { ...query, cursor } }),
+    );
+    return { memories: pages.flatMap((page) => page.nodes), links: [], truncated: !!pages.at(-1)?.next_cursor };
+}
+
 export interface Search {
     query: string;
     project: string;

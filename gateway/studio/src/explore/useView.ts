@@ -3,7 +3,7 @@ import { merge } from "../graph/model.ts";
 import { useLoad } from "../ui/async.ts";
 import { useWorkspace } from "../workspace.ts";
 import type { Filters } from "./filters.tsx";
-import { loadNeighbourhood, loadOverview, RequestCache, search, withValidFrom } from "./load.ts";
+import { loadNeighbourhood, loadOfTypes, loadOverview, RequestCache, search, withValidFrom } from "./load.ts";
 
 const SLIDER_DEBOUNCE_MS = 200;
 
@@ -37,6 +37,9 @@ export function useView(query: string, { types, closed }: Filters, asOf: number 
                 : cache.get("overview", () => loadOverview(project)),
             ...expanded.map((id) => cache.get(id, () => loadNeighbourhood(id))),
         ]);
+        if (base.total && types.length) {
+            neighbourhoods.push(await cache.get([types, closed], () => loadOfTypes(project, types, closed)));
+        }
         const view = { ...base, ...merge(base, ...neighbourhoods), subject };
         return as_of ? { ...view, memories: await withValidFrom(view.memories, cache) } : view;
     }, [cache, subject, project, query, types, closed, time, expanded]);

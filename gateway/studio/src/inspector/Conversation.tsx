@@ -5,6 +5,8 @@ import { fetchPages, useLoad } from "../ui/async.ts";
 import { Dialog } from "../ui/Dialog.tsx";
 import { capitalize, formatTime } from "../ui/format.ts";
 import { ErrorNotice, Spinner } from "../ui/states.tsx";
+import { useWorkspace } from "../workspace.ts";
+import { DeleteTurns } from "./DeleteTurns.tsx";
 import { Highlighted } from "./Highlighted.tsx";
 
 const PAGES_MAX = 10;
@@ -18,6 +20,7 @@ interface Props {
 /** A turn among the other turns of its session. */
 export function Conversation({ turn, spans, onClose }: Props) {
     const { transcript_id, project, session_id } = turn;
+    const { canWrite } = useWorkspace();
     const load = useCallback(async () => {
         if (!session_id) return [];
         return fetchPages(PAGES_MAX, (cursor) =>
@@ -59,6 +62,7 @@ export function Conversation({ turn, spans, onClose }: Props) {
                         );
                     })}
             </ol>
+            {canWrite && <DeleteTurns turn={turn} onDone={onClose} />}
         </Dialog>
     );
 }

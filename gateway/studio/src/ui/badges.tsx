@@ -12,6 +12,7 @@ export function MemoryBadges({ memory }: { memory: Memory }) {
             <TypeBadge type={memory.node_type} />
             {memory.state && memory.state !== "current" && <span class="badge">{memory.state}</span>}
             {memory.confidence === "weak" && <span class="badge">weak</span>}
+            {memory.confidence === "inferred" && memory.tags?.includes("curated") && <span class="badge">curated</span>}
             {memory.origin_site && <span class="badge">from {memory.origin_site}</span>}
             {memory.project && <span class="project">{memory.project}</span>}
         </span>

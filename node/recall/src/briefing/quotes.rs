@@ -23,7 +23,7 @@ use crate::pipeline::{Request, Source, is_statement, newest};
 /// Newest turns in scope that are examined.
 const TURNS_MAX: usize = 200;
 /// A longer message is mostly pasted material.
-const MESSAGE_BYTES_MAX: u64 = 2_000;
+pub(super) const MESSAGE_BYTES_MAX: u64 = 2_000;
 /// Sentences embedded for one briefing.
 const SENTENCES_MAX: usize = 48;
 /// A sentence that its words alone rate lower is not worth embedding.

@@ -40,6 +40,7 @@ const STANDING: [&str; 12] = [
 ];
 /// Without such a word, what is said while an agent works is nearly always about that work.
 const WORK_WEIGHT: i32 = -4;
+const WORK_DISTANCE_MAX: u32 = 6;
 
 /// Curated memories, then the user's in their order, then the assistant's by durability.
 pub(super) fn ranked(rows: TenantRows<'_>, memories: Vec<Memory>, tuning: &Tuning) -> Vec<Memory> {
@@ -78,9 +79,11 @@ pub(super) fn durability(rows: TenantRows<'_>, memory: &Memory, tuning: &Tuning)
         .and_then(|newest| rows.turn_without_body(newest.turn.as_ref()?.turn));
     let by_reply = turn.map_or(0, |(turn, info)| {
         let is_report = turn.role == Role::Assistant && info.original_size > REPLY_BYTES_MAX as u64;
+        let is_pasted = info.original_size > super::quotes::MESSAGE_BYTES_MAX;
         let by_work = match memory.kind {
             _ if is_report => WORK_WEIGHT,
-            Kind::Decision => 0,
+            Kind::Decision if turn.role == Role::User && !is_pasted => 0,
+            _ if is_pasted && !is_standing(&memory.content) => WORK_WEIGHT,
             _ => work_weight(rows, &turn, &memory.content),
         };
         by_work + reply_weight(rows, &turn, memory.kind == Kind::Fact)
@@ -92,21 +95,22 @@ pub(super) fn durability(rows: TenantRows<'_>, memory: &Memory, tuning: &Tuning)
     )
 }
 
-/// Whether the agent used a tool right after this turn.
-fn starts_work(rows: TenantRows<'_>, turn: &Turn) -> bool {
+/// Whether the agent used a tool shortly before or after this turn.
+fn is_during_work(rows: TenantRows<'_>, turn: &Turn) -> bool {
     let (project, session) = (turn.scope.project_key(), &turn.scope.session_id);
-    let following = (1..=FOLLOWING_MAX)
-        .filter_map(|distance| rows.turn_at(&project, session, turn.turn_index.saturating_add(distance)))
-        .filter_map(|id| Some(rows.turn_without_body(id)?.0.role));
-    following
-        .take_while(|role| *role != Role::User)
-        .any(|role| role == Role::Tool)
+    (turn.turn_index.saturating_sub(WORK_DISTANCE_MAX)..=turn.turn_index.saturating_add(WORK_DISTANCE_MAX))
+        .filter_map(|index| rows.turn_without_body(rows.turn_at(&project, session, index)?))
+        .any(|(other, _)| other.role == Role::Tool)
+}
+
+fn is_standing(text: &str) -> bool {
+    let words = format!(" {} ", text.to_lowercase().replace(|c: char| !c.is_alphanumeric(), " "));
+    STANDING.iter().any(|cue| words.contains(&format!(" {cue} ")))
 }
 
 pub(super) fn work_weight(rows: TenantRows<'_>, turn: &Turn, text: &str) -> i32 {
-    let words = format!(" {} ", text.to_lowercase().replace(|c: char| !c.is_alphanumeric(), " "));
-    let is_standing = turn.role == Role::User && STANDING.iter().any(|cue| words.contains(&format!(" {cue} ")));
-    if !is_standing && starts_work(rows, turn) {
+    let is_rule = turn.role == Role::User && is_standing(text);
+    if !is_rule && is_during_work(rows, turn) {
         WORK_WEIGHT
     } else {
         0
@@ -157,7 +161,7 @@ fn is_assistants(memory: &Memory) -> bool {
     memory.confidence != Confidence::Explicit && has("speaker:assistant") && !has("speaker:user")
 }
 
-/// Whether a memory is an extracted question that the assistant answered in the same exchange, or began to work on.
+/// Whether a memory is an extracted question that the assistant answered in the same exchange, or that came up during its work.
 pub(super) fn is_answered(rows: TenantRows<'_>, memory: &Memory) -> bool {
     if memory.kind != Kind::Question || memory.confidence == Confidence::Explicit {
         return false;
@@ -166,7 +170,7 @@ pub(super) fn is_answered(rows: TenantRows<'_>, memory: &Memory) -> bool {
     let spans = evidence.iter().filter_map(|(_, evidence)| evidence.turn.as_ref());
     spans.filter_map(|span| rows.turn(span.turn)).any(|asked| {
         let next = asked.turn_index.saturating_add(1);
-        starts_work(rows, &asked)
+        is_during_work(rows, &asked)
             || rows
                 .turn_at(&asked.scope.project_key(), &asked.scope.session_id, next)
                 .and_then(|id| rows.turn(id))

@@ -8,6 +8,7 @@ mod excerpt;
 mod exchange;
 mod follow_up;
 mod order;
+mod reported_change;
 mod request;
 mod rerank;
 mod result;

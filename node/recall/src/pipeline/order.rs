@@ -12,7 +12,7 @@ use waggle_memory::time::Millis;
 use waggle_memory::time_words::TimeOrder;
 
 use super::request::Context;
-use super::{follow_up, updates};
+use super::{follow_up, reported_change, updates};
 use crate::index::{Hit, Items};
 
 /// Hits that words about time may reorder.
@@ -33,6 +33,7 @@ pub(super) fn in_time(cx: &Context<'_>, hits: &mut Vec<Hit>) -> Vec<Item> {
     if !request.looks_back() {
         outdated = updates::put_first(cx, hits);
         outdated.extend(follow_up::add(cx, hits));
+        reported_change::add(cx, hits);
     }
     if request.items != Items::Turns {
         add_successors(cx, hits);
