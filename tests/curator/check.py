@@ -39,11 +39,11 @@ def check(binary, env, endpoint):
 
     for api in ("openai", "anthropic"):
         run("memory", "add", EXPLICIT, "--project", api)
-        for number, text in enumerate(MESSAGES):
-            turns = [{"role": "user", "content": text}, {"role": "assistant", "content": "Understood."}]
-            log = Path(env["HOME"], "messages.json")
-            log.write_text(json.dumps(turns))
-            run("import", log, "--project", api, "--session-id", str(number))
+        replies = [{"role": "assistant", "content": "Understood."}] * len(MESSAGES)
+        turns = zip([{"role": "user", "content": text} for text in MESSAGES], replies, strict=True)
+        log = Path(env["HOME"], "messages.json")
+        log.write_text(json.dumps([message for turn in turns for message in turn]))
+        run("import", log, "--project", api, "--session-id", "one")
         before = current(api)
         options = ["--endpoint", endpoint, "--api", api, "--model", "smollm2", "--max-reply-tokens", "150"]
         report = run("curate", "--project", api, *options)
