@@ -8,7 +8,14 @@ import uuid
 from collections.abc import Callable, Coroutine, Sequence
 from typing import Any, Concatenate, ParamSpec, Self, TypeVar
 
-from .arguments import Default, check_budget, label_of, messages_of, project_of, query_of
+from .arguments import (
+    Default,
+    check_budget,
+    label_of,
+    messages_of,
+    project_of,
+    query_of,
+)
 from .errors import NotFoundError, WaggleError
 from .gateway import RETRY_SECONDS_MAX, RETRY_SECONDS_MIN, Gateway
 

@@ -88,7 +88,7 @@ for (const [name, chat] of Object.entries(chats)) {
     });
 }
 
-await test("an outage is never silent", async (t) => {
+await test("an outage is always reported", async (t) => {
     const [client, real, errors] = [new Client({ ...connection, retries: 0 }), fetch, [] as unknown[]];
     t.mock.method(globalThis, "fetch", (url: string, options: RequestInit) =>
         url.startsWith(baseURL) ? real(url, options) : Promise.reject(new Error("down")),

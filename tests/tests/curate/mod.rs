@@ -118,6 +118,7 @@ async fn a_bad_reply_harms_nothing() -> Result<()> {
         (0, &json!(1), &json!(5)),
         "{report}"
     );
+    assert_eq!(report["input_tokens"], 70);
     let last = rig.requests().pop().context("a request")?;
     assert_eq!((&last["path"], &last["key"]), (&json!("/v1/messages"), &json!("dummy")));
     let after = rig.current().await?;

@@ -58,7 +58,8 @@ fn respond(script: &Mutex<Script>, uri: &Uri, headers: &HeaderMap, body: &Value)
         );
     }
     let body = if uri.path() == "/v1/messages" {
-        json!({"content": [{"type": "text", "text": text}], "usage": {"input_tokens": 70, "output_tokens": 7}})
+        let usage = json!({"input_tokens": 1, "cache_read_input_tokens": 69, "output_tokens": 7});
+        json!({"content": [{"type": "text", "text": text}], "usage": usage})
     } else {
         json!({"choices": [{"message": {"content": text}}], "usage": {"prompt_tokens": 90, "completion_tokens": 9}})
     };

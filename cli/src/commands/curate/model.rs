@@ -114,9 +114,13 @@ impl<'a> Model<'a> {
             }
         };
         let counted = |names: [&str; 2]| names.iter().find_map(|name| body["usage"][name].as_u64());
+        // The Messages API counts these apart from `input_tokens`.
+        let cached =
+            ["cache_read_input_tokens", "cache_creation_input_tokens"].map(|name| body["usage"][name].as_u64());
         Ok(Reply {
             is_truncated: body["stop_reason"] == "max_tokens" || body["choices"][0]["finish_reason"] == "length",
             input_tokens: counted(["prompt_tokens", "input_tokens"])
+                .map(|uncached| cached.into_iter().flatten().fold(uncached, u64::saturating_add))
                 .unwrap_or(estimate(INSTRUCTIONS) + estimate(input)),
             output_tokens: counted(["completion_tokens", "output_tokens"]).unwrap_or(estimate(&text)),
             text,
