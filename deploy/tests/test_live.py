@@ -67,7 +67,7 @@ class Live(Case):
         until("dormant shards", lambda: len(query('waggle_raft_dormant_replicas{site="helm"} >= 2')) == 3)
         helm.pods[2].kill()
         until("alerts for a dead node", lambda: firing('site="helm"') >= {"WaggleNodeDown", "WaggleQuorumAtRisk"})
-        until("all three shards at risk", lambda: len(query('ALERTS{alertname="WaggleQuorumAtRisk",site="helm"}')) == 3)
+        until("one alert for all shards", lambda: len(query('ALERTS{alertname="WaggleQuorumAtRisk",site="helm"}')) == 1)
         until("a reconnected peer", lambda: "WagglePeerDisconnected" not in firing('site="helm"'))
         compose.stop()
         until("an alert for the lost peer", lambda: "WagglePeerDisconnected" in firing('site="helm",peer="compose"'))
