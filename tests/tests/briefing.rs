@@ -32,7 +32,10 @@ async fn rules_stay_and_talk_about_one_task_does_not() -> Result<()> {
             "The tariff page shows the wrong total.",
             "Fixed: `sum_fares()` skipped the last leg.",
         ),
-        ("We decided to use ClickHouse for analytics.", "Noted."),
+        (
+            "We decided to use ClickHouse for analytics (the managed one).",
+            "Noted.",
+        ),
     ];
     let mut messages = Vec::new();
     for (user, assistant) in exchanges {
