@@ -78,6 +78,9 @@ async fn a_change_that_only_the_reply_names_comes_with_the_old_answer() -> Resul
     let query = json!({"query": "Which image format do product thumbnails use?", "max_nodes": 3, "format": "text"});
     let found = call(&client, "query_graph", query).await?.to_string();
     ensure!(found.contains("JPEG") && found.contains("AVIF"), "{found}");
+    let facts = json!({"query": "Which image format do product thumbnails use?", "node_types": ["fact"]});
+    let found = call(&client, "query_graph", facts).await?;
+    ensure!(found["replay_hits"] == json!([]), "{found}");
     world.stop()
 }
 

@@ -18,7 +18,10 @@ const HITS_MAX: usize = 20;
 const REPLY_BYTES_MAX: u64 = 240;
 
 pub(super) fn add(cx: &Context<'_>, hits: &mut Vec<Hit>) -> Option<()> {
-    if cx.request.items == Items::Memories || cx.terms.is_empty() {
+    // The reply is not found through the index, which applies these.
+    let filter = &cx.filter;
+    let leaves_out_turns = filter.items == Items::Memories || !filter.kinds.is_empty() || !filter.tags.is_empty();
+    if leaves_out_turns || filter.session.is_some() || filter.agent_key.is_some() || cx.terms.is_empty() {
         return None;
     }
     let following = hits.iter().take(HITS_MAX).skip(LEADING_MAX);
