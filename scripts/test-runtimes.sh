@@ -43,7 +43,7 @@ mkdir -p "$cgroup"
 machine=$!
 disown
 for _ in $(seq 240); do
-    init=$(pgrep --parent "$machine" --exact systemd) && [ -S "/proc/$init/root/run/systemd/private" ] && break
+    init=$(pgrep --parent "$machine" --exact systemd) && nsenter --target "$init" --mount test -S /run/systemd/private && break
     sleep 0.25
 done
 [ -n "$init" ] || { cat "$work/boot.log" >&2; exit 1; }
