@@ -45,6 +45,16 @@ fn feed(command: &mut Command, payload: &str) -> Value {
     serde_json::from_str(&stdout(&output)).expect("JSON")
 }
 
+/// What `waggle doctor` says about hooks. Its exit code also depends on how full the disk is.
+fn hooks_diagnosis(home: &Path) -> String {
+    let output = command(home, &["doctor", "--json"]).output().expect("run");
+    let report: Value = serde_json::from_str(&stdout(&output)).expect("JSON");
+    let mut checks = report["checks"].as_array().expect("a list").iter();
+    let hooks = checks.find(|check| check["id"] == "hooks").expect("a check of hooks");
+    assert_eq!(hooks["status"], "warn", "{report}");
+    hooks["detail"].to_string()
+}
+
 /// Runs what a configuration file registers for an event, in a shell as the client does.
 fn fire(home: &Path, file: &str, event: &str, mut payload: Value) -> Value {
     let config: Value = serde_json::from_slice(&fs::read(home.join(file)).expect("the file")).expect("JSON");
@@ -145,7 +155,7 @@ fn turns_survive_a_silent_gateway_and_compaction_adds_only_what_is_missing() {
     let down = ["--url", url.as_str(), "--timeout-seconds", "1"];
     assert_eq!(hook(&down, "UserPromptSubmit", "prompt", &decision("crane")), json!({}));
     assert_eq!(hook(&down, "Stop", "last_assistant_message", "Understood."), json!({}));
-    let diagnosis = feed(&mut command(home, &["doctor", "--json"]), "").to_string();
+    let diagnosis = hooks_diagnosis(home);
     assert!(diagnosis.contains("2 hand-offs are pending"), "{diagnosis}");
     let briefing = hook(&[], "SessionStart", "source", "resume").to_string();
     assert!(briefing.contains("SQLite for the crane"), "{briefing}");

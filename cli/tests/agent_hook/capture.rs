@@ -165,7 +165,10 @@ fn an_undeliverable_message_blocks_no_other_and_is_reported() {
         briefing["hookSpecificOutput"].to_string().contains("ferry"),
         "{briefing}"
     );
-    for report in [briefing["systemMessage"].to_string(), run("doctor --json").to_string()] {
+    for report in [
+        briefing["systemMessage"].to_string(),
+        super::hooks_diagnosis(home.path()),
+    ] {
         assert!(
             ["2 hand-offs are pending", "quota", "2 rejected"]
                 .iter()
