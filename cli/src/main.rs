@@ -9,7 +9,6 @@ mod context;
 mod documented;
 mod failure;
 mod help;
-mod message_id;
 mod oauth;
 mod output;
 mod project;

@@ -9,6 +9,7 @@ mod letta;
 mod logs;
 mod markdown_logs;
 mod memories;
+mod message_id;
 mod messages;
 mod prompt;
 mod records;
@@ -17,8 +18,10 @@ mod skipped;
 
 pub use chatgpt::unpack_chatgpt;
 pub use detect::{Detected, Format, detect};
+pub use letta::unquoted;
 pub use logs::INTERJECTION_SUFFIX;
 pub use memories::{convert_memories, convert_memories_per_user};
+pub use message_id::{MessageIds, fingerprint};
 pub use messages::{Conversation, convert_conversations};
 pub use prompt::{typed_text, without_private};
 pub use skipped::Skipped;

@@ -66,6 +66,11 @@ class Clients(unittest.TestCase):
         said = sorted((turn["role"], turn["text"].strip('"\n')) for turn in turns)
         self.assertEqual(said, [("assistant", ANSWER), ("assistant", ANSWER), ("user", DECISION), ("user", QUESTION)])
 
+        if client != "opencode":
+            self.call(WAGGLE, "import", "--find-logs", "--yes", "--project", "git.example.org/acme/shop")
+            turns = json.loads(self.call(WAGGLE, "export"))["transcripts"]
+            self.assertEqual(sorted((turn["role"], turn["text"]) for turn in turns if turn["role"] in ("user", "assistant")), said)
+
     def test_claude_code(self):
         self.env |= {"ANTHROPIC_BASE_URL": self.model.url, "ANTHROPIC_API_KEY": "dummy", "CLAUDE_CODE_DISABLE_NONESSENTIAL_TRAFFIC": "1"}
         self.assert_remembers("claude-code", native("@anthropic-ai/claude-code-linux-*/claude"), "--print")

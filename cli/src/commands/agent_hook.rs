@@ -128,7 +128,11 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
         string(payload, &["conversation_id", "session_id"]),
         SCOPE_PART_BYTES_MAX,
     );
+    if event == Event::Start {
+        spool.prune();
+    }
     let mut conversation = Conversation::load(spool.session_file(&format!("conversation {} {session}", hooks.client)));
+    conversation.is_seen_from_start |= !conversation.has_begun && recorder::sees_start(hooks.client, event, payload);
     // Conversations without an ID share their state, so only a turn keeps its project.
     let is_unnamed_turn = session.is_empty() && matches!(event, Event::Start | Event::Prompt);
     // Entering a directory that has opted out ends the recording permanently: the log and later answers would repeat it.
@@ -146,8 +150,12 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
 
     let prompt = typed_text(string(payload, &["prompt"]));
     let scope = json!({"project": project.name, "agent_id": hooks.client, "session_id": session});
+    // The logs of these two can restore a count that was lost.
+    let shares_ids =
+        !session.is_empty() && (conversation.is_seen_from_start || matches!(hooks.client, "claude-code" | "codex"));
     // A full disk or spool must not prevent recall or delivery.
-    if let Err(error) = Recorder::new(&spool, scope, project.former_name.as_deref()).record(event, payload) {
+    if let Err(error) = Recorder::new(&spool, scope, project.former_name.as_deref(), shares_ids).record(event, payload)
+    {
         warn(&error);
         spool.note_failure(&error);
     }

@@ -132,3 +132,109 @@ fn hooks_and_imports_store_a_message_once_and_never_after_its_erasure() {
     ]);
     assert_eq!(run(&["import", &log_of("c")])["transcript_records_written"], 2);
 }
+
+#[test]
+fn the_log_of_a_fork_adds_only_its_own_messages() {
+    let home = tempfile::tempdir().expect("a folder");
+    let _server = Dev::start(home.path());
+    let at = |second: u32| format!("2026-03-01T10:00:{second:02}Z");
+    let claude = |role: &str, text: &str, second| json!({"type": role, "sessionId": "s", "uuid": text, "timestamp": at(second), "message": {"content": text}});
+    let pi = |role: &str, text: &str, second| json!({"type": "message", "id": text, "parentId": null, "timestamp": at(second), "message": {"role": role, "content": text}});
+    let branched = |mut record: Value| {
+        record["forkedFrom"] = json!({"sessionId": "origin"});
+        record
+    };
+    let copied = || vec![claude("user", "Old?", 1), claude("assistant", "Old.", 2)];
+    let own = || vec![claude("user", "New?", 30), claude("assistant", "New.", 31)];
+    let queued = json!({"type": "queue-operation", "operation": "enqueue", "sessionId": "s", "timestamp": at(29), "content": "New?"});
+    let queued_again = queued.clone();
+    let hook = json!({"type": "attachment", "sessionId": "s", "attachment": {"hookName": "SessionStart:fork"}});
+    let header = json!({"type": "session", "version": 3, "id": "s", "cwd": "/gone", "timestamp": at(29), "parentSession": "origin.jsonl"});
+    let of_pi = [
+        ("user", "Old?", 1),
+        ("assistant", "Old.", 2),
+        ("user", "New?", 30),
+        ("assistant", "New.", 31),
+    ];
+    let logs = [
+        ([copied().into_iter().map(branched).collect(), own()].concat(), 2),
+        ([vec![queued], copied(), own()].concat(), 2),
+        ([copied(), vec![hook], own()].concat(), 2),
+        (
+            [
+                vec![header],
+                of_pi.map(|(role, text, second)| pi(role, text, second)).into(),
+            ]
+            .concat(),
+            2,
+        ),
+        // A clock that was set back makes no fork.
+        ([own(), copied()].concat(), 4),
+        (
+            [
+                vec![queued_again, claude("user", "New?", 30), claude("assistant", "New.", 3)],
+                copied(),
+            ]
+            .concat(),
+            4,
+        ),
+    ];
+    for (number, (records, written)) in logs.into_iter().enumerate() {
+        let (path, project) = (home.path().join("log.jsonl"), format!("p{number}"));
+        fs::write(
+            &path,
+            records.iter().map(|record| format!("{record}\n")).collect::<String>(),
+        )
+        .expect("write");
+        let report = feed(
+            command(home.path(), &["import", "--json", "--project", &project]).arg(&path),
+            "",
+        );
+        let inherited = report["left_out"]["inherited_messages"].as_u64().unwrap_or(0);
+        assert_eq!(
+            (report["transcript_records_written"].as_u64(), inherited),
+            (Some(written), 4 - written),
+            "{report}"
+        );
+        let stored = feed(&mut command(home.path(), &["export", "--project", &project]), "").to_string();
+        assert_eq!(
+            (stored.contains("New?"), stored.contains("Old?")),
+            (true, written == 4),
+            "{stored}"
+        );
+    }
+}
+
+#[test]
+fn a_prompt_that_is_repeated_after_the_state_has_expired_is_stored() {
+    let home = tempfile::tempdir().expect("a folder");
+    let (home, _server) = (home.path(), Dev::start(home.path()));
+    for source in ["startup", "resume"] {
+        for (event, field, text) in [
+            ("SessionStart", "source", source),
+            ("BeforeAgent", "prompt", "Go on."),
+            ("AfterAgent", "prompt_response", source),
+        ] {
+            let payload = json!({"hook_event_name": event, "session_id": "s", field: text});
+            feed(
+                &mut command(home, &["agent-hook", "gemini", "--project", "yard"]),
+                &payload.to_string(),
+            );
+        }
+        let aged = std::process::Command::new("find")
+            .arg(home)
+            .args([
+                "-path",
+                "*/sessions/*",
+                "-exec",
+                "touch",
+                "-t",
+                "202001010000",
+                "{}",
+                "+",
+            ])
+            .status();
+        assert!(aged.expect("run find").success());
+    }
+    assert_eq!(feed(&mut command(home, &["export"]), "")["counts"]["transcripts"], 4);
+}

@@ -54,3 +54,13 @@ fn message(message: &Value, writer: &mut Writer<'_>) -> io::Result<()> {
     };
     writer.message(role, &said.into(), "", time)
 }
+
+/// Letta's web application saves an agent as one JSON string. Returns its content, or `None` for any other text.
+pub fn unquoted(mut text: impl io::Read + io::Seek) -> Option<String> {
+    let mut start = [0; 2];
+    text.rewind()
+        .and_then(|()| text.read_exact(&mut start))
+        .and_then(|()| text.rewind())
+        .ok()?;
+    (start == *b"\"{").then(|| serde_json::from_reader(io::BufReader::new(text)).ok())?
+}

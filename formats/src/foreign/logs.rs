@@ -7,10 +7,11 @@ use serde_json::Value;
 use waggle_memory::handoff::content_of;
 use waggle_memory::kind::Role;
 use waggle_memory::statement::Fingerprint;
+use waggle_memory::time::Millis;
 
 use super::detect::is_codex_header;
 use super::messages::{Writer, bounded_id, role_of};
-use super::{list, string, typed_text};
+use super::{list, string, time_of, typed_text};
 
 /// How the texts begin that Codex itself sends in the user's name.
 const CODEX_CONTEXT: [&str; 4] = [
@@ -36,10 +37,38 @@ pub(super) struct ClaudeCode {
     queue: VecDeque<Value>,
     /// Messages that have been written from one of their two records: whether that was the attachment, and the text.
     unmatched: VecDeque<(bool, Fingerprint)>,
+    /// The first time in the log, and whether a prompt was queued at it.
+    start: Option<(Millis, bool)>,
+    has_own_prompt: bool,
+    has_own_response: bool,
 }
 
 impl ClaudeCode {
     pub(super) fn read(&mut self, record: &Value, writer: &mut Writer<'_>) -> io::Result<()> {
+        self.read_record(record, writer)?;
+        if self.is_inherited(record) {
+            writer.drop_inherited();
+        }
+        Ok(())
+    }
+
+    /// Whether this record and all before it come from a fork's origin. `/branch` says so in each, and a hook's result follows
+    /// them. Otherwise only their times tell, which precede the prompt that opens the log.
+    fn is_inherited(&mut self, record: &Value) -> bool {
+        let at = time_of(&record["timestamp"]);
+        let kind = string(record, "type");
+        self.start = self.start.or(at.map(|at| (at, kind == "queue-operation")));
+        let is_earlier = at
+            .zip(self.start)
+            .is_some_and(|(at, (start, is_queued))| is_queued && at.plus(Millis::SECOND) < start);
+        self.has_own_prompt |= kind == "user" && !is_earlier;
+        let is_response = kind == "assistant";
+        let is_copy = record["forkedFrom"].is_object() || (is_response && is_earlier && !self.has_own_prompt);
+        self.has_own_response |= is_response && !is_copy;
+        (is_copy && !self.has_own_response) || string(&record["attachment"], "hookName") == "SessionStart:fork"
+    }
+
+    fn read_record(&mut self, record: &Value, writer: &mut Writer<'_>) -> io::Result<()> {
         let attachment = &record["attachment"];
         let is_queued_prompt = string(attachment, "type") == "queued_command"
             && matches!(string(attachment, "commandMode"), "" | "prompt")

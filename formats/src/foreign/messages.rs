@@ -67,6 +67,7 @@ pub fn convert_conversations<R: Read + Seek>(
 
 fn read_records<R: Read + Seek>(input: &mut R, detected: Detected, writer: &mut Writer<'_>) -> Result<(), ReadError> {
     let (mut claude_code, mut codex) = (logs::ClaudeCode::default(), logs::Codex::default());
+    let mut pi = sessions::Pi::default();
     walk(input, detected.layout, &mut |record| {
         writer.place = record.place;
         match (record.value, detected.format) {
@@ -75,7 +76,7 @@ fn read_records<R: Read + Seek>(input: &mut R, detected: Detected, writer: &mut 
             (Ok(value), Format::Codex) => codex.read(&value, writer)?,
             (Ok(value), Format::Gemini) => sessions::gemini(record.member, &value, writer)?,
             (Ok(value), Format::Cursor) => sessions::cursor(&value, writer)?,
-            (Ok(value), Format::Pi) => sessions::pi(&value, writer)?,
+            (Ok(value), Format::Pi) => pi.read(&value, writer)?,
             (Ok(value), Format::ClaudeAi) => sessions::claude_ai(&value, writer)?,
             (Ok(value), Format::Letta) => letta::read(record.member, &value, writer)?,
             (Ok(value), Format::ChatGpt) => chatgpt::read(&value, writer)?,
@@ -112,6 +113,14 @@ impl Writer<'_> {
         if !cwd.is_empty() && known.len() < DIRECTORIES_MAX && !known.iter().any(|directory| directory == cwd) {
             known.push(cwd.to_owned());
         }
+    }
+
+    /// The messages so far were copied from the conversation that this one was forked from. Its own log has them.
+    pub(super) fn drop_inherited(&mut self) {
+        for _ in 0..std::mem::take(&mut self.current.count) {
+            self.skipped.leave_out("inherited_messages");
+        }
+        self.current.offset = self.written;
     }
 
     pub(super) fn end_conversation(&mut self) {

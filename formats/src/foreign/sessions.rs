@@ -5,10 +5,11 @@ use std::io;
 
 use serde_json::Value;
 use waggle_memory::kind::Role;
+use waggle_memory::time::Millis;
 
 use super::logs::text_of;
 use super::messages::{Writer, bounded_id};
-use super::{list, string, typed_text};
+use super::{list, string, time_of, typed_text};
 
 /// Writes what the user typed, without what the client added.
 fn typed(prompt: &str, id: &str, time: &Value, writer: &mut Writer<'_>) -> io::Result<()> {
@@ -69,8 +70,30 @@ pub(super) fn cursor(record: &Value, writer: &mut Writer<'_>) -> io::Result<()> 
     }
 }
 
+#[derive(Default)]
+pub(super) struct Pi {
+    /// Set until the first entry of a fork that is not a copy.
+    forked_at: Option<Millis>,
+}
+
+impl Pi {
+    pub(super) fn read(&mut self, record: &Value, writer: &mut Writer<'_>) -> io::Result<()> {
+        pi_entry(record, writer)?;
+        let at = time_of(&record["timestamp"]);
+        match self.forked_at.zip(at) {
+            _ if string(record, "type") == "session" => {
+                self.forked_at =
+                    at.filter(|_| record["parentSession"].is_string() || record["branchedFrom"].is_string())
+            }
+            Some((forked_at, at)) if at < forked_at => writer.drop_inherited(),
+            _ => self.forked_at = None,
+        }
+        Ok(())
+    }
+}
+
 /// Every branch of the session is kept, in the order in which it was written.
-pub(super) fn pi(record: &Value, writer: &mut Writer<'_>) -> io::Result<()> {
+fn pi_entry(record: &Value, writer: &mut Writer<'_>) -> io::Result<()> {
     let (id, time, message) = (string(record, "id"), &record["timestamp"], &record["message"]);
     match (string(record, "type"), string(message, "role")) {
         ("session", _) if writer.current.session_id.is_empty() => {

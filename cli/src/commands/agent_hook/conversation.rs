@@ -23,6 +23,8 @@ const START_MILLIS: i64 = 60_000;
 #[serde(default)]
 pub(super) struct Conversation {
     pub(super) has_begun: bool,
+    /// No message of it has escaped the hooks' count.
+    pub(super) is_seen_from_start: bool,
     /// That of its first event, wherever the agent has gone since. `None` after an opt-out.
     pub(super) project: Option<Project>,
     /// Nothing was ever recorded under the project's former name.

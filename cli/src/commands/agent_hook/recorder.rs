@@ -11,14 +11,15 @@ use serde_json::{Value, json};
 use uuid::Uuid;
 use waggle_config::identity::{self, Access};
 use waggle_config::runtime::clock::{Clock as _, System};
-use waggle_formats::foreign::{self, Format, INTERJECTION_SUFFIX, typed_text, without_private};
+use waggle_formats::foreign::{
+    self, Format, INTERJECTION_SUFFIX, MessageIds, fingerprint, typed_text, without_private,
+};
 use waggle_memory::handoff::MESSAGE_BYTES_MAX;
 use waggle_memory::kind::Role;
 
 use super::spool::{FALLBACK_PROJECT, Spool};
 use super::{prefix, string, warn};
 use crate::connect::hooks::Event;
-use crate::message_id::{MessageIds, fingerprint};
 
 /// Small enough for the gateway to finish within a hook's timeout.
 const HANDOFF_MESSAGES_MAX: usize = 20;
@@ -29,6 +30,17 @@ const TAIL_BYTES: u64 = 4 * 1024 * 1024;
 
 pub(super) fn response(payload: &Value) -> &str {
     string(payload, &["last_assistant_message", "prompt_response", "text"])
+}
+
+/// Whether the hooks of a conversation that begins with this event see all of it, or can read the rest in its log.
+pub(super) fn sees_start(client: &str, event: Event, payload: &Value) -> bool {
+    let source = string(payload, &["source"]);
+    event == Event::Start
+        && match client {
+            "gemini" => matches!(source, "startup" | "clear"),
+            "pi" => !string(payload, &["transcript_path"]).is_empty(),
+            _ => false,
+        }
 }
 
 /// A message of a client's log.
@@ -47,11 +59,13 @@ pub(super) struct Recorder<'a> {
     fingerprints: Vec<String>,
     saved_count: usize,
     ids: MessageIds,
+    /// Whether `ids` counts from the start of the conversation, as an import does.
+    shares_ids: bool,
     messages: Vec<Value>,
 }
 
 impl<'a> Recorder<'a> {
-    pub(super) fn new(spool: &'a Spool, mut scope: Value, former_project: Option<&str>) -> Self {
+    pub(super) fn new(spool: &'a Spool, mut scope: Value, former_project: Option<&str>, shares_ids: bool) -> Self {
         if let Some(name) = former_project {
             scope[FALLBACK_PROJECT] = json!(name);
         }
@@ -62,6 +76,7 @@ impl<'a> Recorder<'a> {
         Self {
             saved_count: state.lines().count(),
             ids,
+            shares_ids,
             spool,
             scope,
             state_file,
@@ -76,7 +91,6 @@ impl<'a> Recorder<'a> {
         let log = string(payload, &["transcript_path"]);
         match event {
             Event::Start => {
-                self.spool.prune();
                 // What an import has stored must be counted, or a repeated prompt would be taken for it.
                 if self.fingerprints.is_empty() && payload["source"] == "resume" && Path::new(log).exists() {
                     self.with_log(log, Self::catch_up);
@@ -100,6 +114,10 @@ impl<'a> Recorder<'a> {
                 }
             }
         }
+        // A start renews the file, so that it is never pruned before the conversation's other state.
+        if self.fingerprints.len() == self.saved_count && (event != Event::Start || self.saved_count == 0) {
+            return Ok(());
+        }
         self.save()
     }
 
@@ -116,8 +134,8 @@ impl<'a> Recorder<'a> {
         let print = fingerprint(role, text);
         let mut id = self.ids.next(&print);
         self.fingerprints.push(print);
-        // A count that may have restarted would drop a repeated message. Only these clients' logs can restore it.
-        if self.scope["session_id"] == "" || !matches!(self.scope["agent_id"].as_str(), Some("claude-code" | "codex")) {
+        // A count that may have restarted would drop a repeated message.
+        if !self.shares_ids {
             id = Uuid::now_v7().to_string();
         }
         let text = text.replace('\0', "\u{fffd}");
@@ -193,9 +211,6 @@ impl<'a> Recorder<'a> {
     }
 
     fn save(self) -> Result<()> {
-        if self.fingerprints.len() == self.saved_count {
-            return Ok(());
-        }
         let mut batches: Vec<Vec<Value>> = Vec::new();
         let mut bytes = 0;
         for message in self.messages {
@@ -237,8 +252,12 @@ fn messages(log: &mut (impl Read + Seek)) -> Result<Vec<Logged>> {
         return Ok(Vec::new());
     };
     let mut converted = tempfile::tempfile()?;
-    foreign::convert_conversations(log, detected, System::new().wall(), &mut BufWriter::new(&converted))?;
-    converted.rewind()?;
+    let (conversations, _) =
+        foreign::convert_conversations(log, detected, System::new().wall(), &mut BufWriter::new(&converted))?;
+    let Some(first) = conversations.first() else {
+        return Ok(Vec::new());
+    };
+    converted.seek(SeekFrom::Start(first.offset))?;
     let mut messages = Vec::new();
     for line in BufReader::new(converted).lines() {
         let mut message: Value = serde_json::from_str(&line?)?;

@@ -2,7 +2,7 @@ import { hook, type Session } from "./hook.ts";
 
 interface Context {
     cwd: string;
-    sessionManager: { getSessionId(): string };
+    sessionManager: { getSessionId(): string; getSessionFile(): string | undefined };
 }
 
 interface Events {
@@ -22,7 +22,9 @@ export default function waggle(pi: Pi): void {
     let pending: string[] = [];
     for (const name of ["session_start", "session_compact"] as const) {
         pi.on(name, async (_event, context) => {
-            pending = [await hook("SessionStart", sessionOf(context))];
+            // With the log, the hook counts what was said before it first ran.
+            const log = { source: "resume", transcript_path: context.sessionManager.getSessionFile() ?? "" };
+            pending = [await hook("SessionStart", sessionOf(context), log)];
         });
     }
     // Unlike the prompt, the input has no expanded template, and includes what is typed while the agent works.

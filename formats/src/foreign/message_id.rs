@@ -7,18 +7,28 @@ use waggle_memory::handoff::content_of;
 use waggle_memory::kind::Role;
 
 /// Hooks keep these in their state files.
-pub(crate) fn fingerprint(role: Role, text: &str) -> String {
+pub fn fingerprint(role: Role, text: &str) -> String {
     format!("{role} {:016x}", content_of(role, text).0)
 }
 
 /// How often each fingerprint has occurred in one conversation.
 #[derive(Default)]
-pub(crate) struct MessageIds(HashMap<String, u64>);
+pub struct MessageIds(HashMap<String, u64>);
 
 impl MessageIds {
-    pub(crate) fn next(&mut self, fingerprint: &str) -> String {
+    /// The ID of the next message with this fingerprint.
+    pub fn next(&mut self, fingerprint: &str) -> String {
         let count = self.0.entry(fingerprint.to_owned()).or_default();
         *count += 1;
         format!("{fingerprint} {count}")
+    }
+
+    /// The text and ID of a logged message, as a hook would have recorded it. `None` for a prompt without any of the user's words.
+    pub fn as_recorded(&mut self, role: Role, mut text: String) -> Option<(String, String)> {
+        if role == Role::User {
+            text = Some(super::typed_text(&text)).filter(|typed| !typed.trim().is_empty())?;
+        }
+        let id = self.next(&fingerprint(role, &text));
+        Some((text, id))
     }
 }
