@@ -57,6 +57,7 @@ pub struct RaftConfig {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecallConfig {
     rerank_model: String,
+    rerank_time_max: Duration,
     index_bytes_max: u64,
     exact_scan_max: u64,
     qdrant_url: String,
@@ -79,6 +80,7 @@ pub struct GatewayConfig {
     cluster_secret_file: PathBuf,
     hooks_file: Option<PathBuf>,
     environment: String,
+    follower_reads: FollowerReads,
     leave_time: Duration,
     idle_time: Duration,
     limits: CallLimits,
@@ -87,6 +89,18 @@ pub struct GatewayConfig {
     metrics: MetricsConfig,
     tls: TlsFiles,
     log: LogConfig,
+}
+
+/// Which tenants' recalls a gateway spreads over all replicas.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum FollowerReads {
+    /// Those whose recalls keep overlapping.
+    #[default]
+    Busy,
+    /// All.
+    Always,
+    /// None.
+    Never,
 }
 
 /// A node, and where it is reached.
@@ -145,7 +159,7 @@ getters!(NodeConfig { listen: SocketAddr, admin_listen: SocketAddr, weight: u32,
     data_dir: Path, advertise: str, zone: str, dial: [NodeAddress], raft: RaftConfig, recall: RecallConfig, tls: TlsFiles, log: LogConfig });
 getters!(RaftConfig { heartbeat_interval: Duration, election_timeout_min: Duration,
     election_timeout_max: Duration, dormant_after: Duration, snapshot_entries: u64, kept_entries: u64; });
-getters!(RecallConfig { index_bytes_max: u64, exact_scan_max: u64, encoder_deferral_budget: Duration; embedding: embedding::EmbeddingConfig });
+getters!(RecallConfig { rerank_time_max: Duration, index_bytes_max: u64, exact_scan_max: u64, encoder_deferral_budget: Duration; embedding: embedding::EmbeddingConfig });
 impl NodeConfig {
     /// The `[transcripts]` section, as a policy file.
     pub fn transcripts(&self) -> Option<&str> {
@@ -157,7 +171,7 @@ impl NodeConfig {
     }
 }
 
-getters!(GatewayConfig { listen: SocketAddr, admin_listen: SocketAddr, leave_time: Duration, idle_time: Duration;
+getters!(GatewayConfig { follower_reads: FollowerReads, listen: SocketAddr, admin_listen: SocketAddr, leave_time: Duration, idle_time: Duration;
     environment: str, public_url: str, public_hosts: [String], allowed_origins: [String], nodes: [NodeAddress], pepper_file: Path, cluster_secret_file: Path,
     limits: CallLimits, tls: TlsFiles, log: LogConfig });
 getters!(NodeConfig { ; metrics: MetricsConfig });
@@ -286,6 +300,11 @@ pub fn gateway(raw: &Raw) -> Result<GatewayConfig, Problems> {
         cluster_secret_file: reader.path("gateway.cluster_secret_file"),
         hooks_file: reader.optional_path("gateway.hooks_file"),
         environment: reader.text("gateway.environment"),
+        follower_reads: match reader.text("gateway.follower_reads").as_str() {
+            "always" => FollowerReads::Always,
+            "never" => FollowerReads::Never,
+            _ => FollowerReads::Busy,
+        },
         leave_time: reader.time("gateway.leave_time"),
         idle_time: reader.time("gateway.idle_time"),
         limits: CallLimits {
@@ -437,6 +456,7 @@ impl RecallConfig {
 fn recall(reader: &mut Reader<'_>) -> RecallConfig {
     RecallConfig {
         rerank_model: reader.text("recall.rerank_model"),
+        rerank_time_max: reader.time("recall.rerank_time_max"),
         index_bytes_max: reader.number("recall.index_bytes_max"),
         exact_scan_max: reader.number("recall.exact_scan_max"),
         qdrant_url: reader.text("recall.qdrant_url"),

@@ -1,6 +1,7 @@
 //! The way to the node that owns a tenant: tenant -> slot -> shard -> replica, with retries decided in one place, by
 //! error family. A retried call carries the same request id, so that it cannot happen twice.
 
+mod balancer;
 mod belonging;
 mod choose;
 mod detours;
@@ -34,6 +35,7 @@ use waggle_proto::wire::{self, CallContext};
 use crate::auth::Caller;
 use crate::fault::Fault;
 use crate::options::Connect;
+use balancer::Balancer;
 use choose::{Claimed, node_status, shard_of};
 use detours::Detours;
 pub(crate) use judge::broken;
@@ -79,6 +81,8 @@ pub(crate) struct Call {
     pub(crate) writes: bool,
     /// Any replica may answer, not only the leader.
     pub(crate) bounded: bool,
+    /// A linearizable recall, which a follower can serve too.
+    pub(crate) is_recall: bool,
     /// What the answer of a write rests on, once there is one.
     pub(crate) wrote: Arc<Mutex<Option<wire::ReadPoint>>>,
 }
@@ -92,6 +96,7 @@ impl Call {
             deadline,
             writes,
             bounded: false,
+            is_recall: false,
             wrote: Arc::default(),
         }
     }
@@ -117,6 +122,7 @@ pub(crate) struct Cluster {
     claimed: RwLock<HashMap<u32, Arc<Claimed>>>,
     reach: Reach,
     detours: Detours,
+    pub(crate) balancer: Balancer,
 }
 
 impl Cluster {
@@ -133,6 +139,7 @@ impl Cluster {
             claimed: RwLock::default(),
             reach: Reach::default(),
             detours: Detours::default(),
+            balancer: Balancer::default(),
         }
     }
 
@@ -167,10 +174,21 @@ impl Cluster {
         let mut last_said = String::new();
         // A replica that could not read what another one may have whole.
         let mut is_damaged = false;
+        let mut recall = call
+            .is_recall
+            .then(|| self.balancer.begin(&caller.tenant, Instant::now()));
         for attempt in 0..ATTEMPTS_MAX {
             let shard = shard_of(&placement, &caller.tenant)?;
-            let anywhere = call.bounded && (attempt == 0 || (is_damaged && attempt < REPLICAS_TRIED_MAX));
-            let found = if anywhere {
+            let balanced = recall.as_mut().filter(|_| attempt == 0).and_then(|recall| {
+                let node = recall.choose(|| self.responsive_voters(&placement, shard), Instant::now())?;
+                Some((node, self.nodes.get(node)?))
+            });
+            let is_balanced = balanced.is_some();
+            let anywhere =
+                is_balanced || call.bounded && (attempt == 0 || (is_damaged && attempt < REPLICAS_TRIED_MAX));
+            let found = if is_balanced {
+                balanced
+            } else if anywhere {
                 self.any_replica(&placement, shard)
             } else {
                 self.replica(&placement, shard, attempt)
@@ -197,7 +215,10 @@ impl Cluster {
                 request_id: call.request_id.clone(),
                 arguments_fingerprint: call.fingerprint,
                 permissions: caller.permissions.as_ref().map(Into::into),
+                any_replica: is_balanced,
             };
+            // Leaves the leader time to answer in its place.
+            let left = if is_balanced { left / 2 } else { left };
             let next = tokio::select! {
                 answer = tokio::time::timeout(left, send(channel, context, left)) => match answer {
                     Ok(Ok(rests_on)) => {
@@ -212,12 +233,17 @@ impl Cluster {
                         return Ok(());
                     }
                     Ok(Err(status)) => self.heard((node, through), &status),
+                    Err(_) if is_balanced => Next::soon(),
                     Err(_) => {
                         possibly_done = true;
                         break;
                     }
                 },
-                leader = self.leads_elsewhere(&placement, shard, node) => {
+                () = self.stops_responding(node), if is_balanced => {
+                    self.silent.write().insert(node, Instant::now());
+                    Next::soon()
+                }
+                leader = self.leads_elsewhere(&placement, shard, node), if !is_balanced => {
                     self.silent.write().insert(node, Instant::now());
                     tracing::info!(shard, asked = %node, %leader, "a node did not respond; trying the new leader or another route");
                     Next::Retry {
@@ -230,6 +256,18 @@ impl Cluster {
                     }
                 }
             };
+            // Whatever kept the chosen replica from answering, the leader decides.
+            if let Some(recall) = recall.as_mut().filter(|_| is_balanced) {
+                match next {
+                    Next::GiveUp(fault) if fault.code == "validation_failed" => return Err(fault),
+                    Next::Retry {
+                        leader: Some(leader), ..
+                    } => self.remember_leader(shard, leader),
+                    _ => {}
+                }
+                recall.exclude(Instant::now());
+                continue;
+            }
             match next {
                 // The leader may know more; what this replica cannot read, others may have.
                 Next::GiveUp(fault) | Next::GiveUpUndone(fault) if anywhere => is_damaged |= fault.status == 503,

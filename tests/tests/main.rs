@@ -17,6 +17,7 @@ mod end_to_end;
 mod erase;
 mod erase_derived;
 mod federation;
+mod follower_reads;
 mod format_1;
 mod format_2;
 mod growth;

@@ -28,7 +28,16 @@ async fn reranking_puts_the_answer_first_and_warns_when_skipped() -> Result<()> 
     ensure!(found["nodes"][0]["label"] == SAME_WORDS, "{found}");
     dev.stop()?;
 
-    let dev = Dev::start_with(&data, &["--rerank"])?;
+    let dev = Dev::start_in(&data, &["--rerank"], &[("WAGGLE__RECALL__RERANK_TIME_MAX", "1ms")])?;
+    let found = ask(&Client::of(&dev)?).await?;
+    ensure!(found["warnings"].to_string().contains("rerank_cut"), "{found}");
+    ensure!(
+        found["nodes"][0]["label"] == SAME_WORDS && found["nodes"][1]["label"] == ANSWER,
+        "{found}"
+    );
+    dev.stop()?;
+
+    let dev = Dev::start_in(&data, &["--rerank"], &[("WAGGLE__RECALL__RERANK_TIME_MAX", "30s")])?;
     let client = Client::of(&dev)?;
     let found = ask(&client).await?;
     ensure!(found["nodes"][0]["label"] == ANSWER, "{found}");

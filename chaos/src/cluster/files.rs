@@ -113,6 +113,7 @@ pub(crate) fn write_gateway(root: &Path, gateway: &GatewayFile<'_>) -> Result<()
 listen = "{listen}"
 admin_listen = "{admin}"
 environment = "chaos"
+follower_reads = "always"
 nodes = [{nodes}]
 pepper_file = "secrets/pepper"
 cluster_secret_file = "secrets/cluster-secret"

@@ -224,7 +224,11 @@ async fn serve(args: Args, settings: settings::Settings) -> Result<()> {
     } else {
         settings.recall.rerank_model()
     };
-    let reranker = super::rerank::load(options.engine.embedding.models_dir.as_deref(), rerank_model)?;
+    let reranker = super::rerank::load(
+        options.engine.embedding.models_dir.as_deref(),
+        rerank_model,
+        settings.recall.rerank_time_max(),
+    )?;
     // A cluster of one.
     options.no_other_copies = true;
     let node = Node::start(options, Arc::clone(&clock))

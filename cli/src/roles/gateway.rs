@@ -97,7 +97,8 @@ async fn serve(
         conformance: false,
     })
     .await?
-    .with_public_url(config.public_url());
+    .with_public_url(config.public_url())
+    .with_follower_reads(config.follower_reads());
     super::hooks::load_and_watch(gateway.hooks(), config.hooks_file().map(Path::to_owned), &tasks)?;
     if let Some(oidc) = config.oidc() {
         gateway.enable_oidc(oidc.clone())?;

@@ -94,7 +94,11 @@ async fn serve(args: &Args, config: NodeConfig, tls: PeerTls, clock: Arc<dyn Clo
     )?;
     options.no_other_copies = args.no_other_copies;
     let models_dir = options.engine.embedding.models_dir.as_deref();
-    let reranker = super::rerank::load(models_dir, config.recall().rerank_model())?;
+    let reranker = super::rerank::load(
+        models_dir,
+        config.recall().rerank_model(),
+        config.recall().rerank_time_max(),
+    )?;
     // Taken now, so that a start that must fail does so before the log is read; others are refused until the node answers.
     let socket = listen::bind(config.listen()).with_context(|| format!("listen at {}", config.listen()))?;
     let stop = CancellationToken::new();

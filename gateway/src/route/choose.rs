@@ -85,6 +85,31 @@ impl Cluster {
         reachable.get(at.checked_rem(reachable.len())?).cloned()
     }
 
+    /// The voters of a shard that respond, and are reached directly. None if the shard has only one.
+    pub(super) fn responsive_voters(&self, placement: &wire::Placement, shard: u32) -> Vec<NodeId> {
+        let known = placement.shards.iter().find(|known| known.shard == shard);
+        let replicas = known
+            .into_iter()
+            .filter(|known| known.replicas.len() > 1)
+            .flat_map(|known| &known.replicas);
+        let voters = replicas.filter(|replica| replica.state == u32::from(ReplicaState::Voting.number()));
+        voters
+            .map(|replica| NodeId(replica.node))
+            .filter(|node| !self.was_silent(*node) && self.detours.through(*node).is_none())
+            .collect()
+    }
+
+    /// Ends when a node no longer reports its status. One that is only slow keeps its call.
+    pub(super) async fn stops_responding(&self, node: NodeId) {
+        loop {
+            tokio::time::sleep(SUSPICIOUS_AFTER / 2).await;
+            let Some(channel) = self.nodes.get(node) else { return };
+            if node_status(channel, SUSPICIOUS_AFTER / 2).await.is_none() {
+                return;
+            }
+        }
+    }
+
     /// The node to ask about the meta shard. Without a placement any node may know it.
     pub(super) fn meta_replica(&self, attempt: usize) -> Option<(NodeId, NodeChannel)> {
         let placement = self.placement.load_full();

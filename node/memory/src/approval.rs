@@ -199,13 +199,21 @@ pub fn contents(command: &Command) -> Vec<(&'static str, String)> {
         }
         Command::UpdateMemory(c) => {
             let cleared = |text: String| if text.is_empty() { "(none)".to_owned() } else { text };
+            let reopens = c.valid_to == Some(crate::command::UpdateMemory::NO_END);
             all.extend([
                 ("content", c.content.clone().unwrap_or_default()),
                 ("label", c.label.clone().unwrap_or_default()),
                 ("memory", c.id.to_string()),
                 ("metadata", c.metadata.clone().map(cleared).unwrap_or_default()),
                 ("valid_from", time(c.valid_from)),
-                ("valid_to", time(c.valid_to)),
+                (
+                    "valid_to",
+                    if reopens {
+                        cleared(String::new())
+                    } else {
+                        time(c.valid_to)
+                    },
+                ),
                 ("note", c.note.clone()),
             ]);
             all.extend(c.tags.iter().flatten().map(|tag| ("tag", tag.clone())));

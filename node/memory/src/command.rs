@@ -466,6 +466,11 @@ pub struct UpdateMemory {
     pub note: String,
 }
 
+impl UpdateMemory {
+    /// As `valid_to`, removes the end of validity. Needs format 3.
+    pub const NO_END: Millis = Millis(i64::MAX);
+}
+
 /// A link that somebody draws.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoreLink {

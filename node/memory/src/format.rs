@@ -4,7 +4,7 @@
 
 use std::fmt;
 
-use crate::command::Command;
+use crate::command::{Command, UpdateMemory};
 use crate::erasure;
 use crate::federation::Action;
 use crate::meta::Placement;
@@ -85,6 +85,7 @@ impl Command {
     pub fn min_format(&self) -> FormatVersion {
         match self {
             Self::CreateKey(key) if key.permissions.is_some() => FormatVersion::SECOND,
+            Self::UpdateMemory(update) if update.valid_to == Some(UpdateMemory::NO_END) => FormatVersion::THIRD,
             Self::Remember(_)
             | Self::UpdateMemory(_)
             | Self::DeleteMemory { .. }

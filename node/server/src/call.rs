@@ -15,6 +15,7 @@ use waggle_proto::wire::CallContext;
 use waggle_shard::{Proposal, Unavailable};
 
 use crate::engine::Engine;
+use crate::engine::embed::CacheScope;
 use crate::engine::fitness;
 use crate::error::CallError;
 
@@ -37,6 +38,8 @@ pub(crate) struct Call {
     pub(crate) shard: ShardId,
     /// None for an unrestricted caller. Every read and proposal of the call applies them.
     pub(crate) permissions: Option<Permissions>,
+    /// A recall may be served by a follower.
+    pub(crate) any_replica: bool,
     request: Option<Request>,
 }
 
@@ -86,6 +89,7 @@ impl Call {
             principal,
             shard: owner,
             permissions,
+            any_replica: context.any_replica,
             request,
         })
     }
@@ -123,6 +127,11 @@ impl Call {
             request,
             ..self.clone()
         }
+    }
+
+    /// Whose recent embeddings this call may reuse.
+    pub(crate) fn cache_scope(&self) -> CacheScope<'_> {
+        (&self.tenant, &self.principal)
     }
 
     fn time_max(&self) -> Duration {

@@ -151,15 +151,30 @@ pub(crate) fn near(
     vector: &VectorDraft,
     now: Millis,
 ) -> Vec<Near> {
+    let found = neighbours(engine, rows, shard, project_key, text, vector, now);
+    near_among(rows, project_key, &found.unwrap_or_default())
+}
+
+/// Memories with their cosines, nearest first.
+pub(crate) type Neighbours = Vec<(Item, f32)>;
+
+/// The nearest current memories of a project, however far. `None` if there is nothing to search with.
+pub(crate) fn neighbours(
+    engine: &Engine,
+    rows: TenantRows<'_>,
+    shard: waggle_memory::meta::ShardId,
+    project_key: &str,
+    text: &str,
+    vector: &VectorDraft,
+    now: Millis,
+) -> Option<Neighbours> {
     let VectorDraft::Ready(vector) = vector else {
-        return Vec::new();
+        return None;
     };
     if vector.model != engine.embedder.model() {
-        return Vec::new();
+        return None;
     }
-    let Ok(index) = engine.index(shard, rows.tenant()) else {
-        return Vec::new();
-    };
+    let index = engine.index(shard, rows.tenant()).ok()?;
     let filter = Filter {
         items: waggle_recall::index::Items::Memories,
         projects: Some(vec![project_key.to_owned()]),
@@ -169,9 +184,14 @@ pub(crate) fn near(
     let found = index
         .read()
         .nearest_stored(text, vector, &filter, SIMILAR_MAX, &|item| rows.vector(item));
+    Some(found)
+}
+
+/// The neighbours that may be duplicates.
+pub(crate) fn near_among(rows: TenantRows<'_>, project_key: &str, found: &[(Item, f32)]) -> Vec<Near> {
     found
-        .into_iter()
-        .map(|(item, cosine)| (item, thousandths(cosine)))
+        .iter()
+        .map(|&(item, cosine)| (item, thousandths(cosine)))
         .filter(|(_, similarity)| *similarity >= CANDIDATE_THOUSANDTHS)
         .filter_map(|(item, similarity_thousandths)| match item {
             Item::Memory(id) => rows.memory(id).map(|memory| Near {

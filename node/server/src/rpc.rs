@@ -15,6 +15,7 @@ mod duplicates;
 mod erasure;
 mod extracted;
 mod feed;
+mod follower_read;
 mod handles;
 mod handoff;
 mod history;

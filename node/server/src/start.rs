@@ -71,6 +71,7 @@ pub(crate) async fn start(options: NodeOptions, clock: Arc<dyn Clock>) -> Result
         .map_err(|error| StartError::Cluster(error.to_string()))?;
     let peers = Arc::new(Peers::new(node, Arc::clone(&options.dial)));
     peers.look_up_in(Arc::clone(&known));
+    embedder.use_peers(node, &peers, Arc::clone(&known));
     let streams = Tasks::new();
 
     let storage = RaftStore::start(Arc::clone(&database), Box::new(end_process))?;

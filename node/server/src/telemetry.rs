@@ -10,6 +10,14 @@ const COUNTERS: &[(&str, &str)] = &[
         "Texts that the encoder failed to embed, by reason.",
     ),
     (
+        "waggle_embedding_offloads_total",
+        "Batches of texts that this node sent to another one to embed, by outcome.",
+    ),
+    (
+        "waggle_follower_reads_total",
+        "Recalls that reached this node as a follower: served, or why the leader had to.",
+    ),
+    (
         "waggle_job_failures_total",
         "Failed rounds of a background job, by name.",
     ),

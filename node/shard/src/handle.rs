@@ -162,6 +162,14 @@ impl ShardHandle {
         }
     }
 
+    /// Whether the tables hold the entry at `index` within `timeout`.
+    pub async fn wait_applied(&self, index: u64, timeout: Duration) -> bool {
+        let wait = self.inner.raft.wait(Some(timeout));
+        wait.applied_index_at_least(Some(index), "a follower read")
+            .await
+            .is_ok()
+    }
+
     /// The last entry that was written or proven for a call here: whatever it answers rests on nothing later.
     pub fn answered_index(&self) -> u64 {
         self.inner.answered.load(Ordering::Relaxed)

@@ -39,6 +39,13 @@ pub(super) fn apply_update(tx: &mut Transaction<'_>, command: &UpdateMemory) -> 
         new.valid_from_stated = true;
     }
     new.valid_to = command.valid_to.or(new.valid_to);
+    if command.valid_to == Some(UpdateMemory::NO_END) {
+        if old.superseded_by.is_some_and(|id| tx.rows().resolved(id).is_some()) {
+            let why = "another memory has replaced this one; resolve their conflict again, keeping both".to_owned();
+            return Err(Rejection::Invalid { field: "valid_to", why });
+        }
+        (new.valid_to, new.superseded_by) = (None, None);
+    }
     if let Some(metadata) = &command.metadata {
         new.metadata.clone_from(metadata);
     }

@@ -1,5 +1,6 @@
 //! A briefing for a new conversation or a task: current memories, most binding first. Pure, like [`crate::pipeline`].
 
+mod memo;
 mod quotes;
 mod relevance;
 

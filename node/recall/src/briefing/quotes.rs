@@ -3,7 +3,6 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use waggle_memory::extract::unextracted_sentences;
 use waggle_memory::federation::RecordKey;
 use waggle_memory::id::{Principal, TurnId};
 use waggle_memory::kind::Role;
@@ -16,7 +15,7 @@ use waggle_memory::transcript::Turn;
 
 use super::relevance::{reply_weight, work_weight};
 use super::{LINES_MAX, Line, Subject, one_line};
-use crate::durability::{Rating, is_fragment};
+use crate::durability::Rating;
 use crate::index::Items;
 use crate::pipeline::{Request, Source, is_statement, newest};
 
@@ -26,8 +25,6 @@ const TURNS_MAX: usize = 200;
 pub(super) const MESSAGE_BYTES_MAX: u64 = 2_000;
 /// Sentences embedded for one briefing.
 const SENTENCES_MAX: usize = 48;
-/// A sentence that its words alone rate lower is not worth embedding.
-const WORDS_DURABILITY_MIN: f32 = 0.03;
 
 /// A sentence that a briefing may quote.
 #[derive(Clone, Debug)]
@@ -60,10 +57,7 @@ pub fn quotable(source: Source<'_>, request: &Request) -> Vec<Quote> {
     let factor = source.tuning.context_odds;
     // What mattered in a curated turn is a memory by now.
     for turn in turns.filter(|turn| !is_curated_turn(rows, turn)) {
-        let sentences = unextracted_sentences(&turn.text, turn.observed_at).into_iter();
-        for text in
-            sentences.filter(|text| !is_fragment(text) && Rating::of(text, None).durable >= WORDS_DURABILITY_MIN)
-        {
+        for text in super::memo::quotable_sentences(rows, &turn) {
             let (at, sessions) = seen
                 .entry(text.to_lowercase())
                 .or_insert((quotes.len(), BTreeSet::new()));

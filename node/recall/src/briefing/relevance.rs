@@ -7,12 +7,11 @@ use waggle_memory::curation::{is_curated, is_extracted};
 use waggle_memory::kind::{Confidence, Kind, Role};
 use waggle_memory::memory::{Evidence, Memory};
 use waggle_memory::rank::Tuning;
-use waggle_memory::tables::Item;
 use waggle_memory::tables::typed::TenantRows;
 use waggle_memory::time::Millis;
 use waggle_memory::transcript::Turn;
 
-use crate::durability::{Rating, is_fragment};
+use crate::durability::is_fragment;
 
 /// Evidence records examined per memory.
 const EVIDENCE_MAX: usize = 8;
@@ -67,7 +66,7 @@ pub(super) fn durability(rows: TenantRows<'_>, memory: &Memory, tuning: &Tuning)
         _ if is_fragment(&memory.content) => return 0.0,
         _ => {}
     }
-    let rating = Rating::of(&memory.content, rows.vector(Item::Memory(memory.id)).as_ref());
+    let rating = super::memo::rating(rows, memory);
     // Reading turns is the expensive part, and most memories are far from the threshold.
     if memory.evidence_count <= 1 && rating.durable_with(tuning.context_odds) < tuning.briefing_durability {
         return rating.durable;

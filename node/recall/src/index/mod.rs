@@ -4,6 +4,7 @@
 //!
 //! It must not keep text, know other tenants, or read a clock. `waggle-node` feeds and asks it.
 
+mod by_time;
 mod centring;
 mod chains;
 mod columns;

@@ -1,27 +1,41 @@
 //! Embedding on the write path: in time, or later.
 
 mod endpoint;
+mod offload;
 pub(crate) mod passages;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use waggle_config::limits::ENCODER_QUEUE_MAX;
-use waggle_memory::id::TenantId;
+use waggle_memory::id::{Principal, TenantId};
 use waggle_memory::memory::{Vector, VectorDraft};
+use waggle_memory::meta::NodeId;
+use waggle_proto::wire::{EmbedReply, EmbedRequest};
 use waggle_recall::cache::Home;
 use waggle_recall::encoder::folder::ModelFolder;
 use waggle_recall::encoder::{self, DIMENSIONS, Encoder, EncoderPool, KernelChoice, Priority};
 
 use crate::engine::EngineOptions;
+use crate::engine::known::Known;
+use crate::engine::peers::Peers;
+use crate::error::CallError;
 use endpoint::Endpoint;
+use offload::Offload;
 
-/// Sentence vectors kept for briefings, and for how long.
-const QUOTES_MAX: u64 = 8_192;
-const QUOTES_TTL: Duration = Duration::from_secs(600);
+/// Vectors of recent texts, and for how long they are kept. A prompt is embedded for recall and as a turn, and a sentence for
+/// every briefing.
+const CACHED_MAX: u64 = 8_192;
+const CACHED_FOR: Duration = Duration::from_secs(600);
+/// Texts of the background work that go to one node at a time.
+const BACKGROUND_PART: usize = 12;
+
+/// Callers share no cached vectors, so that response times reveal nothing about another's text.
+pub(crate) type CacheScope<'a> = (&'a TenantId, &'a Principal);
+type Encoded = Vec<Option<encoder::Vector>>;
 
 /// The encoder as calls see it. Without a usable model everything goes on by words alone, and says so.
 #[derive(Clone)]
@@ -38,8 +52,10 @@ pub(crate) struct Embedder {
     awaiting: Arc<AtomicU64>,
     /// Tenants with turns that lack their sentence vectors, as loading an index found them.
     pub(crate) without_sentences: Arc<Mutex<BTreeSet<Home>>>,
-    /// Keyed by tenant, so that response times reveal nothing about another tenant's text.
-    quotes: moka::sync::Cache<(TenantId, blake3::Hash), Vector>,
+    cache: moka::sync::Cache<blake3::Hash, Vector>,
+    offload: Arc<OnceLock<Offload>>,
+    /// Texts that wait for the local encoder or are in it.
+    in_flight: Arc<AtomicUsize>,
 }
 
 impl Embedder {
@@ -102,11 +118,18 @@ impl Embedder {
             wait_max,
             awaiting: Arc::default(),
             without_sentences: Arc::default(),
-            quotes: moka::sync::Cache::builder()
-                .max_capacity(QUOTES_MAX)
-                .time_to_live(QUOTES_TTL)
+            cache: moka::sync::Cache::builder()
+                .max_capacity(CACHED_MAX)
+                .time_to_live(CACHED_FOR)
                 .build(),
+            offload: Arc::default(),
+            in_flight: Arc::default(),
         }
+    }
+
+    /// From now on, other nodes may take texts.
+    pub(crate) fn use_peers(&self, this: NodeId, peers: &Peers, placement: Arc<Known>) {
+        self.offload.get_or_init(|| Offload::new(this, peers, placement));
     }
 
     /// Why the model did not load, or why the last call to the endpoint failed.
@@ -150,10 +173,37 @@ impl Embedder {
 
     /// Vectors for texts about to be stored. When the encoder is so far behind that they would wait too long, none is
     /// made: the text is committed at once, and the vectors follow.
-    pub(crate) async fn for_write(&self, texts: Vec<String>) -> Vec<VectorDraft> {
+    pub(crate) async fn for_write(&self, scope: CacheScope<'_>, texts: Vec<String>) -> Vec<VectorDraft> {
         let (texts, positions) = distinct(texts);
-        let drafts = self.embed_in_time(texts).await;
+        let cached = |text: &str| self.cache.get(&cache_key(scope, text));
+        let known: Vec<_> = texts
+            .iter()
+            .map(|text| cached(text).or_else(|| cached(&format!("{text}."))))
+            .collect();
+        let missing = texts.iter().zip(&known).filter(|(_, known)| known.is_none());
+        let mut embedded = self
+            .embed_in_time(missing.map(|(text, _)| text.clone()).collect())
+            .await
+            .into_iter();
+        let complete = |(text, known): (&String, Option<Vector>)| {
+            if let Some(vector) = known {
+                return VectorDraft::Ready(vector);
+            }
+            let draft = embedded.next();
+            if let Some(VectorDraft::Ready(vector)) = &draft {
+                self.remember(cache_key(scope, text), vector);
+            }
+            draft.unwrap_or(VectorDraft::Pending)
+        };
+        let drafts: Vec<VectorDraft> = texts.iter().zip(known).map(complete).collect();
         positions.into_iter().map(|at| drafts[at].clone()).collect()
+    }
+
+    /// An endpoint may embed a query and a document differently, so its vectors are not kept.
+    fn remember(&self, key: blake3::Hash, vector: &Vector) {
+        if self.pool.is_some() {
+            self.cache.insert(key, vector.clone());
+        }
     }
 
     async fn embed_in_time(&self, texts: Vec<String>) -> Vec<VectorDraft> {
@@ -164,23 +214,65 @@ impl Embedder {
                 None => vec![VectorDraft::Pending; count],
             };
         }
-        let Some(pool) = &self.pool else {
+        if self.pool.is_none() || texts.is_empty() {
             return vec![VectorDraft::None; count];
+        }
+        match self.encode_anywhere(Priority::Write, texts).await {
+            Some(vectors) => vectors.into_iter().map(|vector| self.draft(vector)).collect(),
+            None => vec![VectorDraft::Pending; count],
+        }
+    }
+
+    /// An idle encoder takes the texts itself. A busy one prefers a peer, because a leader has other work too.
+    async fn encode_anywhere(&self, priority: Priority, texts: Vec<String>) -> Option<Encoded> {
+        let wait_max = match priority {
+            Priority::Late => offload::BACKGROUND_WAIT_MAX,
+            _ => self.wait_max.saturating_mul(2).min(offload::WRITE_WAIT_MAX),
         };
+        let below = if wait_max.is_zero() {
+            0
+        } else {
+            2 * self.in_flight.load(Ordering::Relaxed)
+        };
+        if let Some(assignment) = self.offload.get().and_then(|offload| offload.assign(&texts, below)) {
+            let request = EmbedRequest {
+                model: self.model.clone(),
+                texts: texts.clone(),
+                background: priority == Priority::Late,
+            };
+            if let Some(vectors) = Box::pin(assignment.send(request, wait_max)).await {
+                return Some(vectors);
+            }
+        }
+        self.encode_here(priority, texts).await
+    }
+
+    /// `None` if the queue is full, or a write would wait too long.
+    async fn encode_here(&self, priority: Priority, texts: Vec<String>) -> Option<Encoded> {
+        let pool = self.pool.as_ref()?;
         let tokens: usize = texts.iter().map(|text| pool.estimated_tokens(text)).sum();
-        if pool.estimated_wait(tokens) > self.wait_max {
-            return vec![VectorDraft::Pending; count];
+        if priority == Priority::Write && pool.estimated_wait(tokens) > self.wait_max {
+            return None;
         }
-        let Ok(receiver) = pool.submit(Priority::Write, texts) else {
-            return vec![VectorDraft::Pending; count];
+        let _counted = InFlight::add(&self.in_flight, texts.len());
+        let embeddings = pool.submit(priority, texts).ok()?.wait().await.ok()?;
+        Some(embeddings.into_iter().map(|embedding| embedding.vector).collect())
+    }
+
+    /// Embeds the texts of another node, and never hands them on.
+    pub(crate) async fn for_peer(&self, request: EmbedRequest) -> Result<EmbedReply, CallError> {
+        if self.pool.is_none() || request.model != self.model {
+            return Err(CallError::invalid("model", format!("this node has '{}'", self.model)));
+        }
+        if request.texts.len() > offload::TEXTS_MAX {
+            return Err(CallError::invalid("texts", format!("at most {}", offload::TEXTS_MAX)));
+        }
+        let priority = if request.background {
+            Priority::Late
+        } else {
+            Priority::Write
         };
-        match receiver.wait().await {
-            Ok(embeddings) => embeddings
-                .into_iter()
-                .map(|embedding| self.draft(embedding.vector))
-                .collect(),
-            Err(_) => vec![VectorDraft::Pending; count],
-        }
+        Ok(offload::reply(self.encode_here(priority, request.texts).await))
     }
 
     /// Vectors for texts that were stored before; waits as long as it takes, and lets everybody else go first.
@@ -195,35 +287,25 @@ impl Embedder {
             let vectors = Box::pin(endpoint.embed(&texts)).await?;
             return Some(vectors.into_iter().map(|vector| self.vector(vector)).collect());
         }
-        let receiver = self.pool.as_ref()?.submit(Priority::Late, texts).ok()?;
-        let embeddings = receiver.wait().await.ok()?;
-        Some(
-            embeddings
-                .into_iter()
-                .map(|embedding| self.vector(embedding.vector))
-                .collect(),
-        )
+        let parts = texts
+            .chunks(BACKGROUND_PART)
+            .map(|part| self.encode_anywhere(Priority::Late, part.to_vec()));
+        let parts: Option<Vec<Encoded>> = futures::future::join_all(parts).await.into_iter().collect();
+        Some(parts?.into_iter().flatten().map(|vector| self.vector(vector)).collect())
     }
 
     /// The vector of a query; None without a model, for a text it has nothing to say about, or when the encoder cannot
     /// take more: words carry the answer then.
-    pub(crate) async fn for_query(&self, text: String) -> Option<Vector> {
+    pub(crate) async fn for_query(&self, scope: CacheScope<'_>, text: String) -> Option<Vector> {
         if let Some(endpoint) = &self.endpoint {
             return self.vector(Box::pin(endpoint.embed_query(text)).await);
         }
-        let receiver = self.pool.as_ref()?.submit(Priority::Query, vec![text]).ok()?;
-        let embedding = receiver.wait().await.ok()?.into_iter().next()?;
-        self.vector(embedding.vector)
-    }
-
-    /// As [`Self::for_query`], for a sentence that the next briefing will probably quote again.
-    pub(crate) async fn for_quote(&self, tenant: &TenantId, text: &str) -> Option<Vector> {
-        let key = (tenant.clone(), blake3::hash(text.as_bytes()));
-        if let Some(vector) = self.quotes.get(&key) {
+        let key = cache_key(scope, &text);
+        if let Some(vector) = self.cache.get(&key) {
             return Some(vector);
         }
-        let vector = self.for_query(text.to_owned()).await?;
-        self.quotes.insert(key, vector.clone());
+        let vector = self.vector(self.encode_here(Priority::Query, vec![text]).await?.pop()?)?;
+        self.remember(key, &vector);
         Some(vector)
     }
 
@@ -253,6 +335,29 @@ impl Embedder {
     }
 }
 
+struct InFlight<'a>(&'a AtomicUsize, usize);
+
+impl<'a> InFlight<'a> {
+    fn add(counter: &'a AtomicUsize, texts: usize) -> Self {
+        counter.fetch_add(texts, Ordering::Relaxed);
+        Self(counter, texts)
+    }
+}
+
+impl Drop for InFlight<'_> {
+    fn drop(&mut self) {
+        self.0.fetch_sub(self.1, Ordering::Relaxed);
+    }
+}
+
+fn cache_key((tenant, principal): CacheScope<'_>, text: &str) -> blake3::Hash {
+    let mut hasher = blake3::Hasher::new();
+    for part in [tenant.as_str(), &principal.0, text] {
+        hasher.update(&part.len().to_be_bytes()).update(part.as_bytes());
+    }
+    hasher.finalize()
+}
+
 /// Each text once, and the position of every given text among those. A final full stop makes no difference: a memory is
 /// often its turn without one.
 fn distinct(texts: Vec<String>) -> (Vec<String>, Vec<usize>) {
@@ -271,6 +376,27 @@ fn distinct(texts: Vec<String>) -> (Vec<String>, Vec<usize>) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn a_recent_text_is_embedded_once_for_its_caller_alone() {
+        let embedder = Embedder::load(&EngineOptions::default());
+        let (tenant, [own, other]) = (
+            "acme".parse().unwrap(),
+            ["a", "b"].map(|name| Principal(name.to_owned())),
+        );
+        let asked = embedder
+            .for_query((&tenant, &own), "We use Vite.".to_owned())
+            .await
+            .unwrap();
+        embedder.shutdown();
+        let texts = vec!["We use Vite".to_owned(), "Noted".to_owned()];
+        let drafts = embedder.for_write((&tenant, &own), texts.clone()).await;
+        assert_eq!(drafts, [VectorDraft::Ready(asked), VectorDraft::Pending]);
+        assert_eq!(
+            embedder.for_write((&tenant, &other), texts).await[0],
+            VectorDraft::Pending
+        );
+    }
 
     #[test]
     fn equal_texts_are_embedded_once() {

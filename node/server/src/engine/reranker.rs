@@ -1,6 +1,7 @@
 //! A node's optional cross-encoder, and the limit on how many queries use it at once.
 
 use std::path::Path;
+use std::time::Duration;
 
 use tokio::sync::Semaphore;
 use waggle_recall::encoder::folder::{FolderError, ModelFolder};
@@ -8,7 +9,9 @@ use waggle_recall::encoder::{CrossEncoder, CrossEncoderError};
 
 /// A loaded reranking model, for [`crate::Node::set_reranker`].
 pub struct Reranker {
+    pub(crate) name: String,
     pub(crate) model: CrossEncoder,
+    pub(crate) time_max: Duration,
     /// One for every two cores, so that reranking leaves room for other calls. Nothing waits for a slot.
     pub(crate) slots: Semaphore,
 }
@@ -30,8 +33,16 @@ impl Reranker {
         let bytes = ModelFolder::locate(models_dir)?.read(name)?;
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         Ok(Self {
+            name: name.to_owned(),
+            time_max: Duration::MAX,
             model: CrossEncoder::from_packed(bytes)?,
             slots: Semaphore::new((cores / 2).max(1)),
         })
+    }
+
+    /// Limits the time spent on one query. Hits are scored best first.
+    #[must_use]
+    pub fn with_time_max(self, time_max: Duration) -> Self {
+        Self { time_max, ..self }
     }
 }

@@ -177,6 +177,21 @@ impl ClusterService for ClusterCalls {
         Ok(Response::new(self.scrubs.request(request.into_inner())))
     }
 
+    async fn read_index(
+        &self,
+        request: Request<wire::ReadIndexRequest>,
+    ) -> Result<Response<wire::ReadIndexReply>, Status> {
+        Ok(Response::new(
+            super::follower_read::read_index(&self.engine, request.into_inner()).await?,
+        ))
+    }
+
+    async fn embed(&self, request: Request<wire::EmbedRequest>) -> Result<Response<wire::EmbedReply>, Status> {
+        Ok(Response::new(
+            self.engine.embedder.for_peer(request.into_inner()).await?,
+        ))
+    }
+
     type ReplicateStream = Pin<Box<dyn Stream<Item = Result<ReplicaAnswer, Status>> + Send>>;
 
     async fn replicate(

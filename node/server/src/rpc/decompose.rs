@@ -92,7 +92,12 @@ async fn planned(call: &Call, extraction: Extraction, content: &str, now: Millis
         .iter()
         .map(|draft| plan::meaning_of(&draft.label, &draft.content))
         .collect();
-    let mut vectors = call.engine.embedder.for_write(texts).await.into_iter();
+    let mut vectors = call
+        .engine
+        .embedder
+        .for_write(call.cache_scope(), texts)
+        .await
+        .into_iter();
     let links = chosen(extraction.links).iter().filter_map(new_link).collect();
     let memories = extraction
         .drafts

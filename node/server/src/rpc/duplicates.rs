@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use waggle_memory::id::MemoryId;
+use waggle_memory::kind::Relationship;
 use waggle_memory::memory::{Memory, State, VectorDraft};
 use waggle_memory::read::{Gate, StatementInput, blocking_gates};
 use waggle_memory::tables::Item;
@@ -115,7 +116,7 @@ impl Search<'_> {
             // The older one first.
             let (a, b) = (memory.id.min(other.id), memory.id.max(other.id));
             // The other end may see it a thousandth nearer: the first look counts.
-            if !self.seen.insert((a, b)) {
+            if !self.seen.insert((a, b)) || is_dismissed(rows, a, b) {
                 continue;
             }
             self.best.insert((Reverse(near.similarity_thousandths), a, b));
@@ -157,6 +158,14 @@ impl Search<'_> {
         pairs.sort_by_key(|pair| !pair.blocked_by.is_empty());
         pairs
     }
+}
+
+/// A `similar_to` link of weight 0 says that the two are not duplicates.
+fn is_dismissed(rows: TenantRows<'_>, a: MemoryId, b: MemoryId) -> bool {
+    let mut links = [(a, b), (b, a)]
+        .into_iter()
+        .filter_map(|(from, to)| rows.link_of(from, Relationship::SimilarTo, to));
+    links.any(|link| link.weight_thousandths == 0)
 }
 
 fn gates(a: &Memory, b: &Memory) -> Vec<Gate> {

@@ -71,7 +71,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ObserveRequest) -> Res
             .iter()
             .map(|draft| plan::meaning_of(&draft.label, &draft.content)),
     );
-    let mut vectors = engine.embedder.for_write(texts).await.into_iter();
+    let mut vectors = engine.embedder.for_write(call.cache_scope(), texts).await.into_iter();
 
     let turns: Vec<NewTurn> = said
         .iter()
@@ -169,7 +169,7 @@ pub(super) fn new_link(link: &waggle_memory::extract::DraftLink) -> Option<NewLi
 }
 
 async fn answer(call: &Call, remembered: Remembered) -> Result<ObserveReply, CallError> {
-    let possibly_outdated = super::store_memory::supersede::possibly_outdated(call, &remembered.memories).await;
+    let possibly_outdated = super::store_memory::supersede::possibly_outdated(call, &remembered.memories, None).await;
     call.read(move |engine, rows| {
         let now = engine.now(rows);
         let first = remembered.turns.first().and_then(|id| rows.turn(*id));

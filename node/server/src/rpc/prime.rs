@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use waggle_memory::id::Principal;
 use waggle_memory::kind::Role;
 use waggle_memory::memory::Vector;
 use waggle_memory::rank::durability::MODEL;
@@ -68,8 +69,10 @@ async fn quotes(call: &Call, request: &Request, fetched: &Arc<Fetched>) -> Resul
         let index = fetched.index(engine, rows)?;
         Ok(briefing::quotable(fetched.source(engine, rows, &index), &request))
     });
+    // Quotes are stored text that the caller may read, so the whole tenant shares their vectors.
+    let everyone = Principal(String::new());
     for quote in quotable.await? {
-        let vector = embedder.for_quote(&call.tenant, &quote.text).await;
+        let vector = embedder.for_query((&call.tenant, &everyone), quote.text.clone()).await;
         embedded.extend(vector.map(|vector| (quote, vector)));
     }
     Ok(embedded)

@@ -1,5 +1,6 @@
 //! query_graph: fetches what [`waggle_recall::pipeline`] reads, and calls it.
 
+use std::cell::{Cell, OnceCell};
 use std::sync::Arc;
 
 use parking_lot::RwLock;
@@ -20,6 +21,7 @@ use crate::error::CallError;
 pub(super) const INDEX_WARMING: &str =
     "index_warming: the recall index is still loading, so results are incomplete; retry shortly";
 const PERIOD_ONLY: &str = "period_only: nothing matches the query's words, so the hits are everything from its period";
+const RERANK_CUT: &str = "rerank_cut: the time for reranking ran out, so the last hits are in their original order";
 const RERANK_SKIPPED: &str = "rerank_skipped: the node is busy, so hits are in their original order";
 
 pub(super) async fn handle(engine: &Arc<Engine>, request: QueryRequest) -> Result<QueryReply, CallError> {
@@ -50,7 +52,14 @@ async fn recall(engine: &Arc<Engine>, message: QueryRequest, rerank: bool) -> Re
             .filter(|_| rerank && !request.query.trim().is_empty());
         let has_idle_readers = engine.reads.available_permits() > 0;
         let slot = reranker.and_then(|reranker| reranker.slots.try_acquire().ok().filter(|_| has_idle_readers));
-        let model = |query: &str, text: &str| reranker.map_or(0.0, |reranker| reranker.model.score(query, text));
+        let (began, was_cut) = (OnceCell::new(), Cell::new(false));
+        let model = |query: &str, text: &str| {
+            let now = engine.clock.monotonic();
+            let spent = now.saturating_sub(*began.get_or_init(|| now));
+            let in_time = reranker.filter(|reranker| spent < reranker.time_max);
+            was_cut.set(in_time.is_none());
+            in_time.map_or(f32::NEG_INFINITY, |reranker| reranker.model.score(query, text))
+        };
         let source = Source {
             reranker: slot.as_ref().map(|_| &model as pipeline::Reranker<'_>),
             ..fetched.source(engine, rows, &index)
@@ -59,6 +68,7 @@ async fn recall(engine: &Arc<Engine>, message: QueryRequest, rerank: bool) -> Re
         let mut warnings = fetched.warnings(&request, &recall);
         let was_skipped = reranker.is_some() && slot.is_none() && recall.entries.len() > 1;
         warnings.extend(was_skipped.then(|| RERANK_SKIPPED.to_owned()));
+        warnings.extend(was_cut.get().then(|| RERANK_CUT.to_owned()));
         hits::reply(engine, fetched.shard, rows, &request, recall, warnings)
     })
     .await
@@ -79,6 +89,8 @@ pub(super) async fn fetch(call: &Call, message: QueryRequest) -> Result<(Request
     let mut request = checked(&message, engine.clock.wall())?;
     if message.bounded {
         call.at_least(message.read_after_index).await?;
+    } else if call.any_replica {
+        Box::pin(super::follower_read::prepare(call)).await?;
     } else {
         call.linearize().await?;
     }
@@ -87,9 +99,15 @@ pub(super) async fn fetch(call: &Call, message: QueryRequest) -> Result<(Request
         warnings.push("lexical_only: no embedding model is loaded, words alone decide".to_owned());
     }
     if !request.query.trim().is_empty() {
-        request.vector = engine.embedder.for_query(request.query.trim().to_owned()).await;
+        request.vector = engine
+            .embedder
+            .for_query(call.cache_scope(), request.query.trim().to_owned())
+            .await;
     }
     let failure = engine.embedder.failure().filter(|_| request.vector.is_none());
+    if failure.is_some() && call.any_replica && !engine.shard(shard)?.leads() {
+        return Err(CallError::not_leader(0));
+    }
     warnings.extend(failure.map(|cause| format!("embedding_failed: {cause}")));
     let partial_index = if message.shows_warnings {
         engine.warm_or_partial(shard, &call.tenant).await?

@@ -42,7 +42,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: StoreMemoryRequest) ->
     }
     let kind = kind_of(request.kind)?;
     let replaced = supersede::checked(&call, &scope, &request.supersedes).await?;
-    let (vector, compared) = passages::for_write(engine, &request.label, &request.content).await;
+    let (vector, compared) = passages::for_write(&call, &request.label, &request.content).await;
     let given = plan::Given {
         label: request.label,
         content: request.content,
@@ -68,7 +68,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: StoreMemoryRequest) ->
     }
     let span = (request.span_start, request.span_end);
     let turns = super::transcripts::attach(&mut memory, request.transcript, span, now)?;
-    let near = near_to(&call, &scope.project_key(), &memory.content, compared).await?;
+    let (near, neighbours) = near_to(&call, &scope.project_key(), &memory.content, compared).await?;
     let memories = plan::with_repeats(&call, &scope.project_key(), vec![memory], now).await?;
     let command = Remember {
         tenant: call.tenant.clone(),
@@ -93,7 +93,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: StoreMemoryRequest) ->
         Some(stored) => supersede::close(&call, stored.id, replaced).await?,
         None => Vec::new(),
     };
-    let possibly_outdated = supersede::possibly_outdated(&call, &remembered.memories).await;
+    let possibly_outdated = supersede::possibly_outdated(&call, &remembered.memories, neighbours).await;
     call.read_few(move |engine, rows| {
         let now = engine.now(rows);
         let stored = remembered.memories.first();
@@ -124,23 +124,26 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: StoreMemoryRequest) ->
     .await
 }
 
-/// Stored memories that are near in meaning.
+/// Stored memories that are near in meaning, and the neighbours that they were chosen from.
 pub(super) async fn near_to(
     call: &Call,
     project_key: &str,
     text: &str,
     vector: VectorDraft,
-) -> Result<Vec<Near>, CallError> {
+) -> Result<(Vec<Near>, Option<plan::Neighbours>), CallError> {
     if !matches!(vector, VectorDraft::Ready(_)) {
-        return Ok(Vec::new());
+        return Ok(Default::default());
     }
     let (project_key, text, shard) = (project_key.to_owned(), text.to_owned(), call.shard);
     if !call.is_warm_for_write().await? {
-        return Ok(Vec::new());
+        return Ok(Default::default());
     }
     call.read(move |engine, rows| {
-        let now = engine.now(rows);
-        Ok(plan::near(engine, rows, shard, &project_key, &text, &vector, now))
+        let found = plan::neighbours(engine, rows, shard, &project_key, &text, &vector, engine.now(rows));
+        Ok((
+            plan::near_among(rows, &project_key, found.as_deref().unwrap_or_default()),
+            found,
+        ))
     })
     .await
 }

@@ -124,8 +124,8 @@ async fn planned(
             observed_at: now,
         };
         statement = Some(read_statement(&input));
-        let (draft, compared) = passages::for_write(&call.engine, label, content).await;
-        near = near_to(call, &current.scope.project_key(), content, compared).await?;
+        let (draft, compared) = passages::for_write(call, label, content).await;
+        (near, _) = near_to(call, &current.scope.project_key(), content, compared).await?;
         vector = Some(draft);
     }
     let command = UpdateMemory {

@@ -115,6 +115,7 @@ impl Hosted {
             request_id: request_id.to_owned(),
             arguments_fingerprint: 1,
             permissions: None,
+            any_replica: false,
         }
     }
 

@@ -7,6 +7,7 @@ use waggle_memory::memory::{Vector, VectorDraft};
 use waggle_memory::transcript::Turn;
 use waggle_recall::encoder::passages::{passages, sentences};
 
+use crate::call::Call;
 use crate::engine::Engine;
 
 /// A node of format 1 would not index a vector with several rows.
@@ -48,18 +49,18 @@ pub(crate) fn turn_texts(engine: &Engine, role: Role, text: &str) -> Vec<String>
 
 /// The vector to store with a memory, and the one to find similar memories with. They differ when there is time for the
 /// whole text but not for its passages.
-pub(crate) async fn for_write(engine: &Engine, label: &str, content: &str) -> (VectorDraft, VectorDraft) {
-    let texts = texts(engine, label, content);
+pub(crate) async fn for_write(call: &Call, label: &str, content: &str) -> (VectorDraft, VectorDraft) {
+    let texts = texts(&call.engine, label, content);
     let whole = (texts.len() > 1).then(|| texts[..1].to_vec());
-    let stored = embed_rows(engine, texts).await;
+    let stored = embed_rows(call, texts).await;
     match (&stored, whole) {
-        (VectorDraft::Pending, Some(whole)) => (stored, embed_rows(engine, whole).await),
+        (VectorDraft::Pending, Some(whole)) => (stored, embed_rows(call, whole).await),
         _ => (stored.clone(), stored),
     }
 }
 
-async fn embed_rows(engine: &Engine, texts: Vec<String>) -> VectorDraft {
-    join_drafts(engine.embedder.for_write(texts).await)
+async fn embed_rows(call: &Call, texts: Vec<String>) -> VectorDraft {
+    join_drafts(call.engine.embedder.for_write(call.cache_scope(), texts).await)
 }
 
 /// As [`join`]; pending if any row is.

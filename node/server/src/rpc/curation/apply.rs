@@ -60,7 +60,14 @@ pub(super) async fn apply(call: &Call, request: Apply) -> Result<CurationReply, 
             .iter()
             .map(|new| plan::meaning_of(&new.label, &new.content))
             .collect();
-        for (vector, new) in call.engine.embedder.for_write(texts).await.into_iter().zip(memories) {
+        for (vector, new) in call
+            .engine
+            .embedder
+            .for_write(call.cache_scope(), texts)
+            .await
+            .into_iter()
+            .zip(memories)
+        {
             new.vector = vector;
         }
     }

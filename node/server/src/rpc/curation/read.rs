@@ -96,7 +96,12 @@ pub(super) async fn next_turns(call: &Call, request: Read) -> Result<CurationRep
         let item = Item::Turn(turn.id);
         let vector = match call.read_few(move |_, rows| Ok(rows.vector(item))).await? {
             Some(vector) if vector.model == call.engine.embedder.model() => Some(vector),
-            _ => call.engine.embedder.for_query(shown.text.clone()).await,
+            _ => {
+                call.engine
+                    .embedder
+                    .for_query(call.cache_scope(), shown.text.clone())
+                    .await
+            }
         };
         probes.extend(vector.map(|vector| (shown.text.clone(), vector)));
     }

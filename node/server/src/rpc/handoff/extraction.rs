@@ -186,7 +186,11 @@ async fn planned(call: &Call, blocks: &Blocks, extraction: Extraction) -> Vec<Ne
     let mut vectors = if texts.is_empty() {
         Vec::new().into_iter()
     } else {
-        call.engine.embedder.for_write(texts).await.into_iter()
+        call.engine
+            .embedder
+            .for_write(call.cache_scope(), texts)
+            .await
+            .into_iter()
     };
     let observed_at = blocks.observed_at();
     extraction

@@ -5,12 +5,11 @@ use waggle_memory::command::{Command, Remember, RememberLinked, ResolveConflict,
 use waggle_memory::format::FormatVersion;
 use waggle_memory::id::{LinkId, MemoryId};
 use waggle_memory::kind::Relationship;
-use waggle_memory::memory::Memory;
+use waggle_memory::memory::{Memory, State, VectorDraft};
 use waggle_memory::outcome::{Outcome, StoredMemory};
 use waggle_memory::scope::{Scope, namespace_of};
 use waggle_memory::tables::Item;
 use waggle_proto::wire::{self, PossibleDuplicate};
-use waggle_recall::index::{Filter, Items};
 use waggle_recall::pipeline::is_statement;
 
 use crate::call::Call;
@@ -20,8 +19,6 @@ use crate::plan;
 
 /// New memories of one write that are compared with the stored ones.
 const COMPARED_MAX: usize = 4;
-/// Neighbours examined for each of them.
-const NEIGHBOURS_MAX: usize = 8;
 /// Memories named in one response.
 const NAMED_MAX: usize = 3;
 
@@ -124,8 +121,13 @@ async fn link_update(call: &Call, source: MemoryId, target: MemoryId) -> Result<
 }
 
 /// Current memories of the same project that are close in meaning to those just created, closest first. The write has
-/// succeeded by now, so a failure here only leaves the hint out.
-pub(in crate::rpc) async fn possibly_outdated(call: &Call, stored: &[StoredMemory]) -> Vec<PossibleDuplicate> {
+/// succeeded by now, so a failure here only leaves the hint out. `searched` are the neighbours of a single memory, if the
+/// write has found them already.
+pub(in crate::rpc) async fn possibly_outdated(
+    call: &Call,
+    stored: &[StoredMemory],
+    mut searched: Option<plan::Neighbours>,
+) -> Vec<PossibleDuplicate> {
     let written: Vec<MemoryId> = stored.iter().map(|stored| stored.id).collect();
     let created: Vec<MemoryId> = stored
         .iter()
@@ -138,32 +140,22 @@ pub(in crate::rpc) async fn possibly_outdated(call: &Call, stored: &[StoredMemor
     }
     let shard = call.shard;
     call.read(move |engine, rows| {
-        let index = engine.index(shard, rows.tenant())?;
+        let now = engine.now(rows);
         let mut near: Vec<(Memory, f32)> = Vec::new();
         for new in created.iter().filter_map(|id| rows.memory(*id)).filter(is_statement) {
-            let stored = rows.vector(Item::Memory(new.id));
-            let Some(vector) = stored.filter(|vector| vector.model == engine.embedder.model()) else {
-                continue;
-            };
             let project_key = new.scope.project_key();
-            let filter = Filter {
-                items: Items::Memories,
-                projects: Some(vec![project_key.clone()]),
-                tenant_wide: project_key.is_empty(),
-                ..Filter::current(engine.now(rows))
-            };
-            let found = index
-                .read()
-                .nearest_stored(&new.content, &vector, &filter, NEIGHBOURS_MAX, &|item| {
-                    rows.vector(item)
-                });
-            for (item, cosine) in found {
+            let found = searched.take().or_else(|| {
+                let vector = VectorDraft::Ready(rows.vector(Item::Memory(new.id))?);
+                plan::neighbours(engine, rows, shard, &project_key, &new.content, &vector, now)
+            });
+            for (item, cosine) in found.unwrap_or_default() {
                 if let Item::Memory(id) = item
                     && cosine >= engine.tuning.outdated_memory_cosine
                     && !written.contains(&id)
                     && near.iter().all(|(known, _)| known.id != id)
                     && let Some(old) = rows.memory(id).filter(is_statement)
                     && old.superseded_by.is_none()
+                    && old.state_at(now) == State::Current
                     && old.namespace == new.namespace
                     && old.scope.project_key() == project_key
                 {

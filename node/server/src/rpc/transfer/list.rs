@@ -1,20 +1,25 @@
 //! A page of memories, links or turns, by id. What is written while somebody walks shows where its id comes later.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use parking_lot::RwLock;
 use waggle_memory::id::{LinkId, MemoryId, TurnId};
 use waggle_memory::link::Link;
 use waggle_memory::memory::Memory;
+use waggle_memory::scope::name_key;
 use waggle_memory::tables::typed::TenantRows;
 use waggle_memory::time::Millis;
 use waggle_memory::transcript::Turn;
-use waggle_proto::wire::list_request::What;
+use waggle_proto::wire::list_request::{Order, What};
 use waggle_proto::wire::{self, ListReply, ListRequest, ReadPoint, StoredTurn};
+use waggle_recall::index::{Filter, Items, StateFilter, TenantIndex};
 
 use crate::call::Call;
 use crate::engine::Engine;
 use crate::error::CallError;
 use crate::rpc::scoped::Scoped;
+use crate::rpc::store_memory::kind_of;
 use crate::rpc::views;
 
 /// Most items of one page.
@@ -24,6 +29,8 @@ const LOOKED_AT_MAX: usize = 5_000;
 const ROWS_AT_ONCE: usize = 200;
 /// Turns are long: with 1 MiB each, so many are a lot to hold at once.
 const TURNS_AT_ONCE: usize = 20;
+/// A longer session is found by walking over all turns.
+const SESSION_TURNS_MAX: usize = 20_000;
 /// About as many bytes are enough for one page.
 const PAGE_BYTES: usize = 1024 * 1024;
 
@@ -45,6 +52,10 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ListRequest) -> Result
     let what = request.what();
     call.linearize().await?;
     let shard = call.shard;
+    let is_by_time = what == What::Memories && request.order() != Order::Id;
+    if is_by_time {
+        engine.warm(shard, &call.tenant).await?;
+    }
     call.read(move |engine, rows| {
         let now = engine.now(rows);
         let page = Page {
@@ -54,6 +65,9 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ListRequest) -> Result
             now,
         };
         let mut reply = match what {
+            _ if is_by_time => {
+                page.memories_by_time(&*engine.index(shard, rows.tenant())?, after.map(u128::from_be_bytes))
+            }
             What::Memories => page.memories(after.map(MemoryId::from_bytes)),
             What::Links => page.links(after.map(LinkId::from_bytes)),
             What::Turns => page.turns(after.map(TurnId::from_bytes)),
@@ -101,6 +115,49 @@ impl Page<'_> {
         reply
     }
 
+    fn memories_by_time(&self, index: &RwLock<TenantIndex>, mut after: Option<u128>) -> ListReply {
+        let scope = self.request.scope.clone().unwrap_or_default();
+        let given = |name: String| (!name.is_empty()).then_some(name);
+        let project = given(name_key(&scope.project));
+        let filter = Filter {
+            items: Items::Memories,
+            tenant_wide: project.is_none(),
+            projects: project.map(|key| vec![key]),
+            session: given(scope.session_id),
+            kinds: self
+                .request
+                .kinds
+                .iter()
+                .filter_map(|kind| kind_of(*kind).ok())
+                .collect(),
+            state: StateFilter::At {
+                at: self.now,
+                closed: self.request.include_invalidated,
+                scheduled: true,
+            },
+            ..Filter::current(self.now)
+        };
+        let (newest_first, limit) = (self.request.order() == Order::Newest, self.request.limit as usize);
+        let found = index
+            .read()
+            .by_time((&filter, self.rows.permissions()), newest_first, after, limit + 1);
+        let (mut reply, mut bytes) = (ListReply::default(), 0);
+        for (count, (position, id)) in found.into_iter().enumerate() {
+            if self.is_full(count, bytes) {
+                reply.next = after
+                    .map(|position| position.to_be_bytes().to_vec())
+                    .unwrap_or_default();
+                break;
+            }
+            after = Some(position);
+            if let Some(memory) = self.rows.memory(id).filter(|memory| self.has(memory)) {
+                bytes += memory.content.len() + memory.source_prompt.len();
+                reply.memories.push(views::full(self.rows, &memory, self.now));
+            }
+        }
+        reply
+    }
+
     fn links(&self, mut after: Option<LinkId>) -> ListReply {
         let mut reply = ListReply::default();
         let mut bytes = 0;
@@ -129,8 +186,15 @@ impl Page<'_> {
     fn turns(&self, mut after: Option<TurnId>) -> ListReply {
         let mut reply = ListReply::default();
         let mut bytes = 0;
+        let of_session = self.turns_of_session();
         for _ in 0..LOOKED_AT_MAX / TURNS_AT_ONCE {
-            let rows = self.rows.turns_after(after, TURNS_AT_ONCE);
+            let rows = match &of_session {
+                Some(ids) => {
+                    let later = ids.iter().skip(ids.partition_point(|id| Some(*id) <= after));
+                    later.filter_map(|id| self.rows.turn(*id)).take(TURNS_AT_ONCE).collect()
+                }
+                None => self.rows.turns_after(after, TURNS_AT_ONCE),
+            };
             let is_last = rows.len() < TURNS_AT_ONCE;
             for turn in rows {
                 if self.is_full(reply.turns.len(), bytes) {
@@ -149,6 +213,26 @@ impl Page<'_> {
         }
         reply.next = after.map(|id| id.bytes().to_vec()).unwrap_or_default();
         reply
+    }
+
+    /// In id order. `None` if no session was named, or it is too long to list at once.
+    fn turns_of_session(&self) -> Option<Vec<TurnId>> {
+        let scope = self
+            .request
+            .scope
+            .as_ref()
+            .filter(|scope| !scope.session_id.is_empty())?;
+        let mut projects = BTreeSet::from([name_key(&scope.project)]);
+        if projects.contains("") {
+            let all = Some(self.rows.projects(LOOKED_AT_MAX)).filter(|all| all.len() < LOOKED_AT_MAX)?;
+            projects.extend(all.iter().map(|project| name_key(&project.name)));
+        }
+        let positions = projects
+            .iter()
+            .flat_map(|key| self.rows.turns_of_session(key, &scope.session_id, SESSION_TURNS_MAX));
+        let mut ids: Vec<TurnId> = positions.map(|(_, id)| id).take(SESSION_TURNS_MAX).collect();
+        ids.sort_unstable();
+        (ids.len() < SESSION_TURNS_MAX).then_some(ids)
     }
 
     fn is_full(&self, count: usize, bytes: usize) -> bool {
