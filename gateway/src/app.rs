@@ -156,6 +156,13 @@ impl Gateway {
         self
     }
 
+    /// Sets which tenants' recalls are spread over all replicas.
+    #[must_use]
+    pub fn with_follower_reads(self, mode: waggle_config::checked::FollowerReads) -> Self {
+        self.app.cluster.balancer.set_mode(mode);
+        self
+    }
+
     /// Installs the `[transcripts]` section of the configuration in the cluster's policy. Retries until the cluster has it.
     pub fn install_transcripts(&self, section: &str) -> impl Future<Output = ()> + Send + use<> {
         let cluster = Arc::clone(&self.app.cluster);

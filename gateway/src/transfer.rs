@@ -3,6 +3,7 @@
 //!
 //! Files are written and read on threads that may block, as streams: no export and no import is ever held as a whole.
 
+pub(crate) mod convert;
 pub(crate) mod description;
 pub(crate) mod export;
 pub(crate) mod import;
@@ -33,6 +34,8 @@ pub(crate) struct Transfer {
     pub(crate) links: Links,
     pub(crate) uploads: Uploads,
     pub(crate) signing: Signing,
+    /// A conversion holds its whole file in memory, so they take turns.
+    pub(crate) converting: std::sync::Arc<tokio::sync::Mutex<()>>,
     running: Places,
 }
 
@@ -43,6 +46,7 @@ impl Transfer {
             links: Links::new(secret),
             uploads: Uploads::open(&options.spool_dir, secret)?,
             signing: Signing::new(secret),
+            converting: std::sync::Arc::default(),
             running: Places::new(TRANSFERS_MAX, TRANSFERS_PER_TENANT_MAX),
         })
     }

@@ -263,3 +263,31 @@ async fn a_program_stores_changes_and_deletes_what_agents_see() -> Result<()> {
     ensure!(!found.text.contains("MySQL"), "{}", found.text);
     dev.stop()
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_end_date_is_removed_unless_another_memory_has_replaced_this_one() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let dev = Dev::start(&folder.path().join("data"))?;
+    let client = Client::of(&dev)?;
+    let store = async |content: &str, supersedes: Value| {
+        let memory = json!({"label": content, "content": content, "node_type": "fact", "supersedes": supersedes});
+        anyhow::Ok(client.call("store_node", memory).await?.ok()?.str("id")?.to_owned())
+    };
+    let patch =
+        async |id: &str, body: Value| rest(&client, Method::PATCH, &format!("/api/graph/nodes/{id}"), &[], body).await;
+    let old = store("The ferry leaves at dawn", json!([])).await?;
+    ensure!(patch(&old, json!({"valid_to": "now"})).await?.ok()?.body["state"] == "closed");
+    patch(&old, json!({"reopen": true, "valid_to": "now"}))
+        .await?
+        .is(400, "validation_failed")?;
+    let reopened = patch(&old, json!({"reopen": true})).await?.ok()?.body;
+    ensure!(
+        reopened["state"] == "current" && reopened["valid_to"].is_null(),
+        "{reopened}"
+    );
+    let found = client.call("query_graph", json!({"query": "ferry"})).await?.ok()?;
+    ensure!(found.structured["nodes"][0]["id"] == old);
+
+    store("Boats run only in the evening", json!([old])).await?;
+    patch(&old, json!({"reopen": true})).await?.is(400, "validation_failed")
+}

@@ -5,7 +5,7 @@
 // 790b18e534a963d4 prime_context
 // 70572a631d4b3de7 query_graph
 // 5699e06b0340ee5f store_node
-// e340a8e832779851 update_node
+// 28d37cccc3aa7398 update_node
 export interface paths {
     "/api/graph/nodes/{node_id}": {
         parameters: {
@@ -844,6 +844,7 @@ export interface operations {
                     metadata?: Record<string, never> | null;
                     node_id: string;
                     reason?: string;
+                    reopen?: boolean;
                     tags?: string[] | null;
                     valid_from?: string | null;
                     valid_to?: string | null;

@@ -11,7 +11,7 @@ mod import;
 mod logs;
 pub(super) mod progress;
 pub(crate) mod remote;
-mod report;
+pub(super) mod report;
 mod source;
 mod vault;
 

@@ -11,6 +11,7 @@ use crate::fault::Fault;
 const OPERATIONS: &[&str] = &[
     "canonicalize_node",
     "clear_session",
+    "convert_file",
     "create_key",
     "decompose_and_store",
     "dedup_candidates",
@@ -42,6 +43,7 @@ const OPERATIONS: &[&str] = &[
     "list_turns",
     "memory_capabilities",
     "memory_replay",
+    "name_authors",
     "observe_conversation",
     "prime_context",
     "put_transcript",

@@ -95,6 +95,7 @@ impl Context<'_> {
     ) -> Result<R::Response, Fault> {
         let call = Call {
             bounded: self.bounded.is_some(),
+            is_recall: self.bounded.is_none(),
             ..self.call.clone()
         };
         let (shard, index) = self.bounded.unzip();
@@ -126,8 +127,13 @@ impl Context<'_> {
 
     /// Nodes check the format too, but one of the previous release does not know the calls that need it.
     pub(super) async fn require_format_2(&self) -> Result<(), Fault> {
-        if self.send_meta(GetPlacementRequest {}).await?.format < FormatVersion::SECOND.0 {
-            let what = upgrade_required(FormatVersion::SECOND, FormatVersion::FIRST).to_string();
+        self.require_format(FormatVersion::SECOND).await
+    }
+
+    pub(super) async fn require_format(&self, needed: FormatVersion) -> Result<(), Fault> {
+        let active = FormatVersion(self.send_meta(GetPlacementRequest {}).await?.format).max(FormatVersion::FIRST);
+        if active < needed {
+            let what = upgrade_required(needed, active).to_string();
             return Err(Fault::validation("format_version", what));
         }
         Ok(())

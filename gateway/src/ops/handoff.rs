@@ -61,12 +61,6 @@ impl Operation for Handoff {
         if ignored.names_tenant() {
             return Err(crate::auth::tenant_given());
         }
-        let messages = messages.into_iter().map(|message| wire::HandoffMessage {
-            role: message.role.number().into(),
-            text: message.content,
-            timestamp: message.timestamp.map(|at| at.0),
-            message_id: message.message_id,
-        });
         let request = wire::HandoffRequest {
             context: None,
             scope: Some(wire::Scope {
@@ -74,7 +68,7 @@ impl Operation for Handoff {
                 agent_id: scope.agent_id.clone(),
                 session_id: scope.session_id.clone(),
             }),
-            messages: messages.collect(),
+            messages: messages.into_iter().map(to_wire).collect(),
             first_position: self.first_position.0.into(),
             tool_boundary_splits_blocks: self.tool_boundary_splits_blocks,
             dry_run: self.dry_run,
@@ -124,6 +118,15 @@ impl Operation for Handoff {
             reply.messages_left, reply.logical_turns_left
         );
         Err(Fault::unavailable(what, Duration::from_secs(1)).with_details(&report))
+    }
+}
+
+pub(super) fn to_wire(message: crate::handoff::Message) -> wire::HandoffMessage {
+    wire::HandoffMessage {
+        role: message.role.number().into(),
+        text: message.content,
+        timestamp: message.timestamp.map(|at| at.0),
+        message_id: message.message_id,
     }
 }
 

@@ -1,6 +1,6 @@
 //! Lists nodes, edges and turns in id order, for programs that read a graph without exporting it.
 
-use wire::list_request::What;
+use wire::list_request::{Order, What};
 
 use super::prelude::*;
 use crate::cursor::{Position, Walk};
@@ -20,7 +20,18 @@ pub(super) struct ListNodes {
     #[serde(flatten)]
     page: ListTurns,
     node_type: Option<Vec<NodeType>>,
+    /// Of memories; `newest` and `oldest` go by `created_at`
+    #[schemars(extend("default" = "id"))]
+    order: ListOrder,
     include_invalidated: bool,
+}
+
+#[derive(Clone, Copy, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+enum ListOrder {
+    Id,
+    Newest,
+    Oldest,
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -85,14 +96,18 @@ listing!(
     "List turns",
     |input| input,
     false,
-    [(What::Turns, Vec::new())]
+    [Selection {
+        what: What::Turns,
+        kinds: Vec::new(),
+        order: Order::Id
+    }]
 );
 listing!(
     ListNodes,
     "List nodes",
     |input| input.page,
     input.include_invalidated,
-    [nodes(input.node_type)]
+    [nodes(input.node_type, input.order)]
 );
 listing!(
     ListEdges,
@@ -106,18 +121,37 @@ listing!(
     "List nodes, then edges",
     |input| input.nodes.page,
     input.nodes.include_invalidated,
-    [nodes(input.nodes.node_type), edges(input.relationship)]
+    [
+        nodes(input.nodes.node_type, input.nodes.order),
+        edges(input.relationship)
+    ]
 );
 
 /// What to list, and of which kinds; empty for all.
-type Selection = (What, Vec<u32>);
+struct Selection {
+    what: What,
+    kinds: Vec<u32>,
+    order: Order,
+}
 
-fn nodes(kinds: Option<Vec<NodeType>>) -> Selection {
-    (What::Memories, kinds.into_iter().flatten().map(|kind| kind.0).collect())
+fn nodes(kinds: Option<Vec<NodeType>>, order: ListOrder) -> Selection {
+    Selection {
+        what: What::Memories,
+        kinds: kinds.into_iter().flatten().map(|kind| kind.0).collect(),
+        order: match order {
+            ListOrder::Id => Order::Id,
+            ListOrder::Newest => Order::Newest,
+            ListOrder::Oldest => Order::Oldest,
+        },
+    }
 }
 
 fn edges(kinds: Option<Vec<EdgeType>>) -> Selection {
-    (What::Links, kinds.into_iter().flatten().map(|kind| kind.0).collect())
+    Selection {
+        what: What::Links,
+        kinds: kinds.into_iter().flatten().map(|kind| kind.0).collect(),
+        order: Order::Id,
+    }
 }
 
 async fn read_page(
@@ -130,7 +164,7 @@ async fn read_page(
         Some(Position::Behind(list, id)) => (*list, id.to_vec()),
         _ => (0, Vec::new()),
     };
-    let has = |what| lists.iter().any(|(listed, _)| *listed == what);
+    let has = |what| lists.iter().any(|listed| listed.what == what);
     let mut page = GraphPage {
         nodes: has(What::Memories).then(Vec::new),
         edges: has(What::Links).then(Vec::new),
@@ -138,7 +172,7 @@ async fn read_page(
         ..GraphPage::default()
     };
     let (scope, mut limit, mut next) = (input.scope.into_wire(), input.limit.0, None);
-    for (list, (what, kinds)) in (0..).zip(lists).skip(first.into()) {
+    for (list, Selection { what, kinds, order }) in (0..).zip(lists).skip(first.into()) {
         if limit == 0 {
             next = Some(Position::Behind(list, [0; 16]));
             break;
@@ -151,6 +185,7 @@ async fn read_page(
             limit,
             kinds: kinds.clone(),
             include_invalidated,
+            order: (*order).into(),
         };
         let found = cx.send(request).await?;
         limit = limit.saturating_sub((found.memories.len() + found.links.len()) as u32);

@@ -11,8 +11,10 @@ pub(crate) mod registry;
 
 pub(crate) mod admin;
 mod approvals;
+mod authors;
 mod canonicalize_node;
 mod clear;
+mod convert_file;
 mod curation;
 mod decompose_and_store;
 mod dedup_candidates;

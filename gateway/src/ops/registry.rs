@@ -78,6 +78,8 @@ static REGISTRY: LazyLock<Vec<Entry>> = LazyLock::new(|| {
         op::<download::DownloadLink>("download_link", READ).at("GET /api/exports/{link}"),
         op::<upload::Upload>("upload", WRITE).at("POST /api/uploads").status(StatusCode::CREATED),
         op::<import_file::ImportFile>("import_file", WRITE).at("POST /api/graph/import"),
+        op::<convert_file::ConvertFile>("convert_file", WRITE).at("POST /api/conversions"),
+        op::<authors::NameAuthors>("name_authors", READ).at("GET /api/authors"),
         op::<handoff::Handoff>("handoff", WRITE).at("POST /api/transcripts/handoff"),
         op::<transcripts::PutTranscript>("put_transcript", WRITE).at("POST /api/transcripts").status(StatusCode::CREATED),
         op::<transcripts::PutTranscripts>("put_transcripts", WRITE).at("POST /api/transcripts/batch").status(StatusCode::CREATED),

@@ -1,3 +1,6 @@
+use waggle_memory::command::UpdateMemory;
+use waggle_memory::format::FormatVersion;
+
 use super::prelude::*;
 use super::store_node::{Validity, not_blank};
 
@@ -19,6 +22,9 @@ pub(super) struct UpdateNode {
     /// Opaque data for programs; replaces all of it
     #[schemars(extend("x-rest-only" = true))]
     metadata: Option<Metadata>,
+    /// Removes valid_to
+    #[schemars(extend("x-rest-only" = true))]
+    reopen: bool,
 }
 
 output! {
@@ -37,7 +43,13 @@ impl Operation for UpdateNode {
     const EFFECT: Effect = Effect::Write;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
-        let (valid_from, valid_to) = self.validity.bounds()?;
+        let (valid_from, mut valid_to) = self.validity.bounds()?;
+        if self.reopen {
+            if valid_to.replace(UpdateMemory::NO_END.0).is_some() {
+                return Err(Fault::validation("reopen", "give either reopen or valid_to"));
+            }
+            cx.require_format(FormatVersion::THIRD).await?;
+        }
         let changes = wire::UpdateMemoryRequest {
             label: self.label.map(|label| not_blank("label", label.0)).transpose()?,
             content: self

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use serde_json::{Map, Value, json};
-use waggle_formats::foreign::{Conversation, typed_text};
+use waggle_formats::foreign::{Conversation, MessageIds};
 use waggle_gateway::handoff::Message;
 use waggle_memory::kind::Role;
 
@@ -14,7 +14,6 @@ use super::report::Report;
 use crate::client::Client;
 use crate::commands::transfer::progress::Progress;
 use crate::failure::Failure;
-use crate::message_id::{MessageIds, fingerprint};
 
 const PATH: &str = "/api/transcripts/handoff";
 /// Times that one part is sent again while the cluster says that it made progress.
@@ -186,15 +185,6 @@ impl Sender<'_> {
     }
 }
 
-/// The message as a hook would have recorded it. `None` for a prompt without any of the user's words.
-fn as_recorded(mut message: Message, ids: &mut MessageIds) -> Option<Message> {
-    if message.role == Role::User {
-        message.content = Some(typed_text(&message.content)).filter(|typed| !typed.trim().is_empty())?;
-    }
-    message.message_id = ids.next(&fingerprint(message.role, &message.content));
-    Some(message)
-}
-
 fn in_parts(
     input: &mut Input,
     conversation: &Conversation,
@@ -203,13 +193,13 @@ fn in_parts(
     mut send: impl FnMut(&Part) -> Result<(), Failed>,
 ) -> Result<(), Failed> {
     let (mut part, mut ids) = (Part::default(), MessageIds::default());
-    input.each(conversation, |message| {
-        let recorded = if shares_ids {
-            as_recorded(message, &mut ids)
-        } else {
-            Some(message)
-        };
-        let Some(message) = recorded else { return Ok(()) };
+    input.each(conversation, |mut message| {
+        if shares_ids {
+            let Some(recorded) = ids.as_recorded(message.role, message.content) else {
+                return Ok(());
+            };
+            (message.content, message.message_id) = recorded;
+        }
         if part.ends_before(&message, size) {
             send(&part)?;
             part = part.next();

@@ -7,7 +7,7 @@ use crate::failure::{self, Failure};
 use crate::output::cell;
 
 /// Fails if text that should have been stored was not.
-pub(super) fn check_complete(report: &Value) -> Result<()> {
+pub(crate) fn check_complete(report: &Value) -> Result<()> {
     let losses = report["losses"].as_array().into_iter().flatten();
     let cut = losses
         .filter(|loss| loss["field"] == "content" || loss["field"] == "text")
@@ -22,7 +22,7 @@ pub(super) fn check_complete(report: &Value) -> Result<()> {
     }
 }
 
-pub(super) fn lines(report: &Value) -> String {
+pub(crate) fn lines(report: &Value) -> String {
     let is_vault = report.get("format").and_then(Value::as_str) == Some("vault");
     let mut text = String::new();
     for (key, value) in report.as_object().into_iter().flatten() {

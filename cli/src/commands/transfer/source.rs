@@ -79,7 +79,10 @@ pub(super) fn open(path: &Path, per_user: Option<&str>, progress: &Progress) -> 
 
     let mut decoded = temporary()?;
     text::copy(&file, &decoded)?;
-    decoded = unquoted(decoded)?;
+    if let Some(inner) = foreign::unquoted(&decoded) {
+        decoded = temporary()?;
+        decoded.write_all(inner.as_bytes())?;
+    }
     progress.step("converting", Some(&decoded));
     Ok(match foreign::detect(&mut decoded)? {
         Some(detected) if detected.format.is_conversation() && detected.format != Format::Letta => {
@@ -108,22 +111,6 @@ pub(super) fn open(path: &Path, per_user: Option<&str>, progress: &Progress) -> 
             ..Upload::of(decoded, "auto")
         }),
     })
-}
-
-/// Letta's web application saves an agent as one JSON string.
-fn unquoted(mut text: File) -> Result<File> {
-    let mut start = [0; 2];
-    text.rewind()?;
-    if text.read_exact(&mut start).is_err() || start != *b"\"{" {
-        return Ok(text);
-    }
-    text.rewind()?;
-    let Ok(inner) = serde_json::from_reader::<_, String>(io::BufReader::new(&text)) else {
-        return Ok(text);
-    };
-    let mut file = temporary()?;
-    file.write_all(inner.as_bytes())?;
-    Ok(file)
 }
 
 /// An encrypted container is decrypted, and an export of ChatGPT or Claude.ai unpacked. The gateway reads any other archive itself.
