@@ -114,6 +114,15 @@ impl ClientArgs {
         self.connect(Side::Admin)
     }
 
+    /// The public address, for a command whose `--url` is the admin listener's.
+    pub(crate) fn public_url(&self, given: Option<&str>) -> Result<String> {
+        let public = Self {
+            url: given.map(str::to_owned),
+            ..self.clone()
+        };
+        Ok(without_mcp(&public.base(Side::Public, public.context()?.as_ref())?).to_owned())
+    }
+
     pub(crate) fn ca_file(&self) -> Option<PathBuf> {
         // A sign-in remembers the one that `waggle login` was given.
         let of_sign_in = || match self.known().ok()?.credential? {

@@ -60,12 +60,15 @@ fn render() -> String {
 }
 
 fn describe(page: &mut String, path: &str, command: &Command, common: &Command) {
-    if command.has_subcommands() {
-        for child in command.get_subcommands().filter(|child| !child.is_hide_set()) {
-            describe(page, &format!("{path} {}", child.get_name()), child, common);
-        }
-        return;
+    if !command.is_subcommand_required_set() {
+        describe_options(page, path, command, common);
     }
+    for child in command.get_subcommands().filter(|child| !child.is_hide_set()) {
+        describe(page, &format!("{path} {}", child.get_name()), child, common);
+    }
+}
+
+fn describe_options(page: &mut String, path: &str, command: &Command, common: &Command) {
     let about = command.get_about().map(ToString::to_string).unwrap_or_default();
     writeln!(page, "\n### `{path}`\n\n{}", sentence(&about)).unwrap();
     let (shared, own): (Vec<&Arg>, Vec<&Arg>) = command

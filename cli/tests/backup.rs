@@ -1,4 +1,4 @@
-//! Encrypted backups of a running `waggle dev`, and its debug bundle.
+//! Backups of a running `waggle dev`, and its debug bundle.
 
 #![cfg(unix)]
 
@@ -90,4 +90,93 @@ fn a_debug_bundle_has_no_stored_text_and_no_key() {
     );
     let key = fs::read_to_string(home.join("data/dev-key")).expect("the key");
     assert!(!all.contains("Marmalade") && !all.contains(key.trim()));
+}
+
+#[test]
+fn a_tenant_is_restored_beside_the_present_one_or_in_its_place() {
+    let home = tempfile::tempdir().expect("a folder");
+    let (home, _server) = (home.path(), Dev::start(home.path()));
+    let add = |text: &str| {
+        succeed(home, &["memory", "add", text, "--json"])["id"]
+            .as_str()
+            .expect("an ID")
+            .to_owned()
+    };
+    let say = |session: &str, text: &str| {
+        let transcript = serde_json::json!({"session_id": session, "messages": [{"role": "tool", "content": text}]});
+        fs::write(home.join("chat.json"), transcript.to_string()).expect("write");
+        json(home, "import chat.json");
+    };
+    let texts = |flags: &str| {
+        let export = succeed(home, &format!("export{flags}").split(' ').collect::<Vec<_>>());
+        let of = |list: &str, field: &'static str| {
+            export[list]
+                .as_array()
+                .expect("a list")
+                .iter()
+                .map(move |record| record[field].as_str().expect("text"))
+        };
+        let mut texts: Vec<&str> = of("nodes", "content").chain(of("transcripts", "text")).collect();
+        texts.sort_unstable();
+        texts.join(", ")
+    };
+    let [edited, deleted, _] = ["Apples ripen late", "Barges carry gravel", "Codeword zebracorn"].map(add);
+    say("early", "Dull output");
+    json(home, "backup create --data data --to b");
+    succeed(home, &["memory", "edit", &edited, "Apples rot", "--json"]);
+    json(home, "erase --tenant-id dev --pattern zebracorn");
+    json(home, &format!("memory delete {deleted}"));
+    add("Eels migrate");
+    say("late", "Fresh output");
+    let (before, restore) = (texts(""), "backup restore-tenant --from b --tenant dev");
+    let fails = |flags: &str, exit: i32, naming: &str| {
+        let output = run_with(home, &format!("{restore}{flags}").split(' ').collect::<Vec<_>>(), "");
+        assert_eq!(
+            (output.status.code(), stderr(&output).contains(naming)),
+            (Some(exit), true),
+            "{}",
+            stderr(&output)
+        );
+    };
+    fails("", 5, "exists");
+    fails(" --replace other", 2, "--replace names");
+    fails(" --into copy", 5, "--erasures-only");
+    json(home, "backup create --data data --to b --erasures-only");
+    json(home, &format!("{restore} --into copy"));
+    let key = json(home, "key create --tenant-id copy --name reader");
+    fs::write(home.join("copy-key"), key["raw_api_key"].as_str().expect("a key")).expect("write");
+    fs::set_permissions(
+        home.join("copy-key"),
+        std::os::unix::fs::PermissionsExt::from_mode(0o600),
+    )
+    .expect("chmod");
+    assert_eq!(texts(" --key-file copy-key"), "Apples ripen late, Dull output");
+    assert_eq!(texts(""), before);
+
+    // The erased memory cannot return, so nothing is deleted until that is accepted.
+    fails(" --replace dev", 8, "1 records");
+    json(home, &format!("{restore} --replace dev --accept-missing --keep-later"));
+    assert_eq!(
+        texts(""),
+        "Apples ripen late, Barges carry gravel, Dull output, Eels migrate, Fresh output"
+    );
+    for later in [1, 0] {
+        let report = json(home, &format!("{restore} --replace dev --accept-missing"));
+        assert_eq!(
+            [&report["later_nodes_deleted"], &report["later_transcripts_deleted"]],
+            [later, later],
+            "{report}"
+        );
+        assert_eq!(texts(""), "Apples ripen late, Barges carry gravel, Dull output");
+    }
+    let keys = json(home, "key list");
+    let mut temporary = keys["api_keys"]
+        .as_array()
+        .expect("a list")
+        .iter()
+        .filter(|key| key["name"] == "restore");
+    assert!(
+        temporary.clone().count() == 5 && temporary.all(|key| key["revoked_at"].is_string()),
+        "{keys}"
+    );
 }

@@ -5,10 +5,12 @@ mod encryption;
 pub(super) mod location;
 mod manifest;
 mod restore;
+mod restore_tenant;
+mod scratch;
 
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result};
+use anyhow::Result;
 use serde_json::{Value, json};
 use waggle_memory::id::TenantId;
 use waggle_memory::time::Millis;
@@ -32,6 +34,8 @@ pub(crate) enum Verb {
     Verify(Verify),
     /// Create a new cluster from a backup, in the empty data directory of its first node.
     Restore(restore::Args),
+    /// Restore one tenant into a running cluster, beside the present one or in its place. Needs an operator key.
+    RestoreTenant(restore_tenant::Args),
     /// Create a key pair for encrypted backups, and print its public key.
     Keygen(encryption::Keygen),
 }
@@ -111,6 +115,7 @@ pub(crate) fn run(verb: Verb) -> Result<()> {
         Verb::List(args) => list(&args),
         Verb::Verify(args) => verify(&args),
         Verb::Restore(args) => restore::run(&args),
+        Verb::RestoreTenant(args) => restore_tenant::run(&args),
     }
 }
 
@@ -167,12 +172,13 @@ fn verify(args: &Verify) -> Result<()> {
         String::new()
     };
     if args.restore && problems.is_empty() {
-        let dir = tempfile::tempdir().context("create a temporary directory")?;
-        print_error(&format!(
-            "if this is interrupted, delete the unencrypted copy in {}",
-            dir.path().display()
-        ));
-        let built = restore::restore(&args.selection, &NewCluster::in_directory(dir.path().join("data")))?.fields;
+        let dir = scratch::directory()?;
+        let built = restore::restore(
+            &args.selection,
+            &NewCluster::in_directory(dir.path().join("data")),
+            None,
+        )?
+        .fields;
         proof = format!(
             "Restored {} tenants with {} memories.\n",
             built["tenants"], built["memories"]

@@ -29,7 +29,7 @@ pub(crate) struct Args {
 }
 
 pub(super) fn run(args: &Args) -> Result<()> {
-    restore(&args.selection, &args.cluster)?.show(args.output)
+    restore(&args.selection, &args.cluster, None)?.show(args.output)
 }
 
 /// For `waggle cluster bootstrap`. With backups of several clusters it needs `id`: the newest may be of an empty one, which was
@@ -60,28 +60,34 @@ pub(crate) fn restore_unattended(
         tenant: None,
         identity: identity.clone(),
     };
-    restore(&selection, cluster)
+    restore(&selection, cluster, None)
 }
 
-pub(super) fn restore(selection: &Selection, cluster: &NewCluster) -> Result<Built> {
+/// `returns_to` is the ID of a cluster that gets its own tenant back. That tenant knows what was erased since, and unlike a later
+/// backup can tell it from what was only deleted.
+pub(super) fn restore(selection: &Selection, cluster: &NewCluster, returns_to: Option<&str>) -> Result<Built> {
     let location = Location::open(&selection.from, false)?;
     let catalog = manifest::catalog(&location)?;
     let backup = selection.choose(&catalog)?;
     ensure!(!backup.erasures_only, "backup {} holds only erasures", backup.id);
-    let later = later_erasures(&catalog, backup)?;
+    let is_returning = returns_to == Some(backup.cluster_id.as_str());
+    let later = if is_returning {
+        Vec::new()
+    } else {
+        later_erasures(&catalog, backup)?
+    };
     let keys = selection.identity.read()?;
     for needed in later.iter().filter(|other| !other.erasures.is_empty()).chain([&backup]) {
         keys.check(&needed.id, &needed.recipients)?;
     }
-    let whole = later
-        .iter()
-        .filter(|other| other.tenant.is_none() || other.tenant == backup.tenant);
-    let known_until = whole.map(|other| other.started_at).fold(backup.started_at, i64::max);
-    print_error(&format!(
-        "restoring {}\nerasures are known up to {}; repeat any later ones",
-        summary(backup),
-        Millis(known_until)
-    ));
+    let known_until = known_until(backup, &later);
+    print_error(&format!("restoring {}", summary(backup)));
+    if !is_returning {
+        print_error(&format!(
+            "erasures are known up to {}; repeat any later ones",
+            Millis(known_until)
+        ));
+    }
     let old = Shape {
         shards: backup.shards,
         replication: backup.replication,
@@ -106,6 +112,21 @@ pub(super) fn restore(selection: &Selection, cluster: &NewCluster) -> Result<Bui
         }
         Ok(())
     })
+}
+
+fn known_until(backup: &Manifest, later: &[&Manifest]) -> i64 {
+    let whole = later
+        .iter()
+        .filter(|other| other.tenant.is_none() || other.tenant == backup.tenant);
+    whole.map(|other| other.started_at).fold(backup.started_at, i64::max)
+}
+
+/// The cluster of the selected backup, and the time up to which its location knows erasures.
+pub(super) fn survey(selection: &Selection) -> Result<(String, Millis)> {
+    let catalog = manifest::catalog(&Location::open(&selection.from, false)?)?;
+    let backup = selection.choose(&catalog)?;
+    let known_until = known_until(backup, &later_erasures(&catalog, backup)?);
+    Ok((backup.cluster_id.clone(), Millis(known_until)))
 }
 
 fn refused(error: &anyhow::Error) -> Failure {
