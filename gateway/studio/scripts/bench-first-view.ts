@@ -1,5 +1,5 @@
 // usage: WAGGLE_BIN=... node scripts/bench-first-view.ts
-// Times Studio's first view, from a reload until the graph is drawn, for a small and a large tenant of one `waggle dev`.
+// Times Studio's first view, from a reload until the list is drawn, for a small and a large tenant of one `waggle dev`.
 import { randomUUID } from "node:crypto";
 import { chromium } from "@playwright/test";
 import config from "../playwright.config.ts";
@@ -37,14 +37,14 @@ try {
         await page.goto(`${dev.url}/studio/`);
         await page.getByLabel("API key").fill(api.key);
         await page.keyboard.press("Enter");
-        await page.getByText(`of ${size.toLocaleString("en")} memories`).waitFor();
+        await page.getByText(`${size.toLocaleString("en")} memories`).waitFor();
         tenants.push({ size, page, times: [] as number[] });
     }
     // The tenants alternate, so that background work such as embedding slows both alike.
     for (let round = 0; round < ROUNDS; round++) {
         for (const { page, times } of tenants) {
             await page.reload({ waitUntil: "commit" });
-            const drawn = await page.waitForFunction(() => document.querySelector(".result") && performance.now());
+            const drawn = await page.waitForFunction(() => document.querySelector("tbody tr") && performance.now());
             times.push(Number(await drawn.jsonValue()));
         }
     }

@@ -4,18 +4,28 @@ import { useCallback, useEffect, useMemo, useState } from "preact/hooks";
 import { PAGE_BUDGET, tool } from "./api/client.ts";
 import { SignIn } from "./auth/SignIn.tsx";
 import { Memories } from "./browse/Memories.tsx";
+import { AgentContext } from "./context/AgentContext.tsx";
+import { Conversations } from "./conversations/Conversations.tsx";
 import { Explore } from "./explore/Explore.tsx";
 import { loadApprovals } from "./inbox/Approvals.tsx";
 import { Inbox } from "./inbox/Inbox.tsx";
 import { Transfer } from "./transfer/Transfer.tsx";
 import { useLoad } from "./ui/async.ts";
 import { ignoreDoubleClicks } from "./ui/double-click.ts";
-import { navigate, useRoute } from "./ui/route.ts";
+import { navigate, pageOf, useRoute } from "./ui/route.ts";
 import { Shell } from "./ui/Shell.tsx";
 import { initTheme } from "./ui/theme.ts";
 import { WorkspaceContext } from "./workspace.ts";
 
 const TOAST_MS = 6000;
+const PAGES = [
+    { id: "memories", title: "Memories" },
+    { id: "conversations", title: "Conversations" },
+    { id: "context", title: "What agents see" },
+    { id: "graph", title: "Graph" },
+    { id: "inbox", title: "Inbox" },
+    { id: "transfer", title: "Import and export" },
+];
 
 async function identify() {
     const identity = await tool("memory_capabilities", {});
@@ -32,7 +42,7 @@ const loadProjects = async () => (await tool("list_context_scopes", { token_budg
 function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof identify>>; signOut: () => void }) {
     const route = useRoute();
     const project = route.project ?? "";
-    const page = ["memories", "inbox", "transfer"].find((id) => id === route.page) ?? "";
+    const page = PAGES.find(({ id }) => id === pageOf(route))?.id ?? "memories";
     const canWrite = identity.scopes.includes("graph:write");
     const [revision, setRevision] = useState(0);
     const [toast, setToast] = useState("");
@@ -61,12 +71,7 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
     return (
         <WorkspaceContext.Provider value={workspace}>
             <Shell
-                pages={[
-                    { id: "", title: "Explore" },
-                    { id: "memories", title: "Memories" },
-                    { id: "inbox", title: "Inbox", count: waiting },
-                    { id: "transfer", title: "Import and export" },
-                ]}
+                pages={PAGES.map((entry) => (entry.id === "inbox" ? { ...entry, count: waiting } : entry))}
                 page={page}
                 signOut={signOut}
                 controls={
@@ -78,7 +83,9 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
                         <select
                             aria-label="Project"
                             value={project}
-                            onChange={(event) => navigate({ project: event.currentTarget.value, memory: "", link: "" })}
+                            onChange={(event) =>
+                                navigate({ project: event.currentTarget.value, memory: "", link: "", session: "" })
+                            }
                         >
                             <option value="">All projects</option>
                             {[...projects].map((name) => (
@@ -90,8 +97,12 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
                     </>
                 }
             >
-                {page === "" && <Explore route={route} />}
-                {page === "memories" && <Memories key={project} />}
+                {page === "graph" && <Explore route={route} />}
+                {page === "memories" && (
+                    <Memories key={project} selected={route.memory} total={stats.data?.total_nodes} />
+                )}
+                {page === "conversations" && <Conversations key={project} route={route} />}
+                {page === "context" && <AgentContext key={project} />}
                 {page === "inbox" && <Inbox key={project} approvals={approvals} />}
                 {page === "transfer" && <Transfer />}
             </Shell>

@@ -1,40 +1,174 @@
-import { createKey } from "./dev-server.ts";
-import { button, expect, expectAccessible, openPage, results, signIn, test } from "./fixtures.ts";
+import { randomUUID } from "node:crypto";
+import type { Page } from "@playwright/test";
+import { Api, createKey } from "./dev-server.ts";
+import { button, drawn, expect, expectAccessible, inspector, openPage, results, signIn, test } from "./fixtures.ts";
 
-test("a large project is paged, filtered by the server, and changed in bulk", async ({ page, api, dev, tenant }) => {
-    await api.store("<b>Short</b> reviews suit me", { node_type: "preference" });
-    for (let shelf = 0; shelf < 110; shelf++) await api.store(`Shelf ${shelf} holds ${shelf + 7} crates`);
+const rows = (page: Page) => page.getByRole("table", { name: "Memories" }).locator("tbody tr");
+const observe = (api: Api, session_id: string, user_message: string, assistant_response = "Understood.") =>
+    api.tool("observe_conversation", { project: "p", session_id, user_message, assistant_response });
+
+test("10,000 memories and 200 conversations are paged, filtered, changed and deleted", async ({
+    page,
+    api,
+    dev,
+    tenant,
+}) => {
+    test.setTimeout(400_000);
+    const transcripts = Array.from({ length: 400 }, (_, index) => ({
+        id: randomUUID(),
+        project: "p",
+        session_id: `session-${String(index >> 1)}`,
+        turn_index: index % 2,
+        role: index % 2 ? "assistant" : "user",
+        transcript_text: `${index % 2 ? "Reply" : "<context>shell</context>Question"} about topic${String(index >> 1)}x`,
+    }));
+    const nodes = Array.from({ length: 10_000 }, (_, index) => {
+        const content = index === 7 ? "<b>Short</b> reviews suit me" : `Shelf ${String(index)}`;
+        const created_at = new Date(Date.UTC(2025, 0, 1, 0, index)).toISOString();
+        const node_type = index === 7 ? "preference" : "fact";
+        return {
+            id: randomUUID(),
+            project: "p",
+            label: content,
+            content,
+            node_type,
+            created_at,
+            updated_at: created_at,
+        };
+    });
+    await api.call("POST", "/api/graph/import", { schema_version: 7, nodes, edges: [], transcripts });
     await signIn(page, api);
-    await button(page, "preference").click();
-    await expect(results(page)).toHaveText([/<b>Short<\/b> reviews/]);
-
-    await openPage(page, "Memories");
-    const status = page.getByRole("main").getByRole("status");
-    for (const shown of ["Page 1: 50", "Page 2: 50"]) {
-        await expect(status).toContainText(shown);
-        await button(page, "Next").click();
-    }
-    await expect(status).toHaveText("Page 3: 11 memories");
-    await expect(button(page, "Next")).toBeDisabled();
+    const status = page.getByText(/^Page \d/);
+    await expect(rows(page).first()).toContainText("Shelf 9999");
     await expectAccessible(page);
-    await page.getByLabel("Select this page").check();
-    await button(page, "Delete selected").click();
-    await button(page, "Delete them").click();
-    await expect(status).toHaveText("Page 3: 0 memories");
-    expect((await api.tool("get_stats", {})).total_nodes).toBe(100);
+    for (let number = 1; number < 100; number++) {
+        await page.getByText(`Page ${String(number)}: 100 memories`).waitFor();
+        await page.locator("button", { hasText: "Next" }).dispatchEvent("click");
+    }
+    await expect(rows(page).last()).toContainText("Shelf 0");
+    await expect(button(page, "Next")).toBeDisabled();
 
-    await page.getByLabel("Type").selectOption("preference");
+    await button(page, "preference").click();
+    await expect(rows(page)).toHaveText([/<b>Short<\/b> reviews/]);
     await page.getByLabel("Select <b>Short").check();
     await button(page, "Close selected").click();
     await button(page, "Close them").click();
     await expect(status).toHaveText("Page 1: 0 memories");
     await page.getByLabel("Include closed").check();
-    await expect(page.getByRole("row").last()).toContainText("closed");
+    await expect(rows(page)).toHaveText([/closed/]);
+
+    await button(page, "preference").click();
+    await page.getByLabel("Order").selectOption("Oldest first");
+    await expect(rows(page).first()).toContainText("Shelf 0");
+    await page.getByLabel("Select this page").check();
+    await button(page, "Delete selected").click();
+    await button(page, "Delete them").click();
+    await expect(rows(page).first()).toContainText("Shelf 100", { timeout: 90_000 });
+    expect((await api.tool("get_stats", {})).total_nodes).toBe(9900);
+
+    await openPage(page, "Conversations");
+    await expect(page.getByText("200 conversations")).toBeVisible();
+    for (let step = 0; step < 3; step++) await button(page, "Next").click();
+    await expect(button(page, "Next")).toBeDisabled();
+    await page.getByLabel("Filter by title").fill("topic42x");
+    await page.getByRole("link", { name: /^Question about topic42x/ }).click();
+    await expect(page.getByRole("list", { name: "Turns" })).toContainText("Reply about topic42x");
+    await expectAccessible(page);
+    await button(page, "Delete conversation").click();
+    await button(page, "Delete permanently").click();
+    await expect(page.getByText("0 conversations")).toBeVisible();
+    const exported = await (await api.fetch("GET", "/api/graph/export")).text();
+    expect([exported.includes("topic42x"), exported.includes("topic43x")]).toEqual([false, true]);
 
     await button(page, "Sign out").click();
-    await signIn(page, await createKey(dev, tenant, ["graph:read"]), "#page=memories");
-    await expect(status).toContainText("Page 1: 50");
-    await expect(button(page, "Delete selected")).toHaveCount(0);
+    await signIn(page, await createKey(dev, tenant, ["graph:read"]), "#page=conversations&of=p&session=session-43");
+    await expect(page.getByText("Reply about topic43x")).toBeVisible();
+    for (const name of ["Conversations", "Memories"]) {
+        await openPage(page, name);
+        await expect(button(page, "Next")).toBeEnabled();
+        await expect(page.getByRole("button", { name: /^(Delete|Close|New)/ })).toHaveCount(0);
+    }
+    // The embedding of the rest would slow the tests after this one.
+    await new Api(dev.adminUrl, dev.operatorKey).call("DELETE", `/api/admin/tenants/${tenant}?confirm=${tenant}`);
+});
+
+test("the reader renders Markdown, and markup in it stays text", async ({ page, api }) => {
+    const attack =
+        "<img src=x class=injected onerror=alert(1)> [run](javascript:alert(1)) ![pixel](https://example.org/p.png)";
+    await observe(
+        api,
+        "s",
+        attack,
+        "## Plan\n\n- **first** & `a<b`\n- [docs](https://example.org/docs)\n\n| a |\n|---|\n| 1 |\n\n<script>alert(1)</script>",
+    );
+    await signIn(page, api, "#page=conversations&of=p&session=s");
+    const turns = page.getByRole("list", { name: "Turns" });
+    await expect(turns.locator("strong")).toHaveText(["Plan", "first"]);
+    await expect(turns.locator(".markdown li").first()).toHaveText("first & a<b");
+    await expect(turns.locator(".markdown a")).toHaveText(["docs"]);
+    await expect(turns).toContainText(attack);
+    await expect(turns).toContainText("<script>alert(1)</script>");
+    await expect(turns.locator("img, script")).toHaveCount(0);
+    await expect(turns).toContainText("User · test");
+    await expectAccessible(page);
+    await button(turns, "Delete turn").first().click();
+    await button(page, "Delete permanently").click();
+    await expect(turns).not.toContainText("injected");
+});
+
+test("memories are joined through their conversation, and deleted with their source", async ({ page, api }) => {
+    await observe(api, "s", "We decided to use PostgreSQL for orders.");
+    await observe(api, "s", "I prefer tea in the morning.");
+    await observe(api, "s", "Invoices must never be deleted.");
+    await signIn(page, api, "#page=graph");
+    const canvas = page.getByRole("img", { name: "Graph of" });
+    await expect(results(page).first()).toBeVisible();
+    const hub = await drawn(canvas, JSON.stringify(["p", "s"]));
+    await canvas.click(hub);
+    await expect(page.getByRole("list", { name: "Turns" })).toContainText("tea in the morning");
+
+    await openPage(page, "Memories");
+    await rows(page).getByRole("link", { name: "tea in the morning" }).click();
+    await expect(inspector(page).getByRole("img", { name: "Graph of" })).toBeVisible();
+    await expectAccessible(page);
+    await button(inspector(page), "Delete").click();
+    await page.getByLabel("Also delete the source turns").check();
+    await button(page, "Delete permanently").click();
+    await expect(page.getByText("Memory and 1 turn deleted.")).toBeVisible();
+    const exported = await (await api.fetch("GET", "/api/graph/export")).text();
+    expect([exported.includes("tea in"), exported.includes("PostgreSQL")]).toEqual([false, true]);
+});
+
+test("what agents see is shown with its reasons, and corrected or retired there", async ({ page, api }) => {
+    const decision = await api.store("Orders are kept in PostgreSQL", { project: "p", node_type: "decision" });
+    const fact = await api.store("The ferry leaves at dawn", { project: "p" });
+    await signIn(page, api, "#page=context&project=p");
+    const briefing = page.getByRole("region", { name: "At the start" }).getByRole("listitem");
+    await expect(briefing).toContainText([/PostgreSQL.*on purpose/, /ferry/]);
+    await button(briefing.first(), "Retire").click();
+    await expect(briefing).toHaveCount(1);
+    expect(await api.memory(decision)).toMatchObject({ state: "closed" });
+
+    await page.getByLabel("Prompt", { exact: true }).fill("When does the ferry leave?");
+    await page.keyboard.press("Enter");
+    const recalled = page.getByRole("region", { name: "With each prompt" }).getByRole("listitem");
+    await expect(recalled).toHaveText([/at dawn.*Matches .*“ferry”/]);
+    await expectAccessible(page);
+    await button(recalled, "Correct").click();
+    await page.getByLabel("Content").fill("The ferry leaves at noon");
+    await button(page, "Save").click();
+    await expect(recalled).toHaveText([/at noon/]);
+    expect(await api.memory(fact)).toMatchObject({ version: 2 });
+
+    // The line shows a whole turn, and its buttons belong to one of the turn's memories.
+    await observe(api, "s", "We use Redis for queues. Always run the linter before committing.");
+    await page.getByLabel("Prompt", { exact: true }).fill("Redis queues");
+    await page.keyboard.press("Enter");
+    await expect(recalled.first()).toContainText("Redis");
+    await button(recalled.first(), "Retire").click();
+    const closed = async () =>
+        (await api.graph()).nodes.filter(({ id, state }) => id !== decision && state === "closed");
+    await expect.poll(closed).toMatchObject([{ content: expect.stringContaining("Redis") }]);
 });
 
 test("a turn or a whole conversation is deleted from a search result", async ({ page, api }) => {

@@ -5,7 +5,7 @@ import { button, expect, expectAccessible, inspector, openPage, results, signIn,
 
 test("create, edit, link and delete", async ({ page, api }) => {
     const target = await api.store("The ledger needs transactions");
-    await signIn(page, api);
+    await signIn(page, api, "#page=graph");
     const dialog = page.getByRole("dialog");
     await button(page, "New memory").click();
     await page.keyboard.type("Backups run at midnight");
@@ -92,7 +92,7 @@ test("the inbox resolves a conflict and merges duplicates", async ({ page, api }
     const kept = await api.store("The staging cluster is rebuilt every night");
     const merged = await api.store("The staging cluster gets rebuilt from scratch every night");
     await expect.poll(async () => (await api.tool<{ pairs: unknown[] }>("dedup_candidates", {})).pairs).not.toEqual([]);
-    await signIn(page, api);
+    await signIn(page, api, "#page=graph");
     await openPage(page, "Inbox 1");
     const conflicts = page.getByRole("region", { name: "Conflicts" });
     await expect(conflicts.locator("mark")).toHaveText(["PostgreSQL", "MySQL"]);
@@ -156,9 +156,28 @@ test("the preview of a vault names the files that it skips", async ({ page, api 
     await signIn(page, api, "#page=transfer");
     await page.getByLabel("File", { exact: true }).setInputFiles(info.outputPath("vault.zip"));
     await button(page, "Preview").click();
-    await page.getByText("1 file skipped").click();
+    await page.getByText("1 file or record skipped").click();
     await expect(page.getByText("Latin1.md")).toBeVisible();
     await button(page, "Import").click();
     await expect(page.getByRole("heading", { name: "Imported" })).toBeVisible();
     expect((await api.graph()).nodes).toMatchObject([{ label: "Invoices" }]);
+});
+
+test("a possible duplicate is dismissed, and an end date removed", async ({ page, api }) => {
+    const id = await api.store("The staging cluster is rebuilt every night");
+    await api.store("The staging cluster gets rebuilt from scratch every night");
+    const pairs = async () => (await api.tool<{ pairs: unknown[] }>("dedup_candidates", {})).pairs;
+    await expect.poll(pairs).not.toEqual([]);
+    await signIn(page, api, "#page=inbox");
+    await button(page, "Not duplicates").click();
+    await expect(page.getByText("No possible duplicates")).toBeVisible();
+    expect([await pairs(), (await api.graph()).nodes.length]).toEqual([[], 2]);
+
+    await api.tool("update_node", { node_id: id, valid_to: "2099-01-01" });
+    await page.goto(`${api.url}/studio/#memory=${id}`);
+    await button(page, "Edit").click();
+    await page.getByLabel("Valid until").fill("");
+    await button(page, "Save").click();
+    await expect(page.getByText("Memory saved.")).toBeVisible();
+    expect((await api.memory(id)).valid_to).toBeFalsy();
 });

@@ -17,7 +17,7 @@ test("search explains its hits, and replay highlights the evidence, by keyboard"
     // Spans count bytes, so the text before the evidence has multi-byte characters.
     const user_message = "Grüße aus Köln 🐝! We decided to use PostgreSQL because MySQL replication is painful.";
     await api.tool("observe_conversation", { user_message, assistant_response: "Noted.", session_id });
-    await signIn(page, api);
+    await signIn(page, api, "#page=graph");
     await expect(results(page).first()).toBeVisible();
 
     await page.keyboard.press("/");
@@ -67,7 +67,7 @@ test("a weak link is dashed and faded until it is confirmed", async ({ page, api
     await api.tool("observe_conversation", { user_message, assistant_response: "" });
     const { edges } = await api.graph();
     const id = edges.find((edge) => edge.confidence === "weak")?.id ?? "none is weak";
-    await signIn(page, api);
+    await signIn(page, api, "#page=graph");
     const canvas = page.getByRole("img", { name: "Graph of" });
     await expect(canvas).toHaveAccessibleName(/and 1 link/);
     expect(await drawn(canvas, id)).toMatchObject({ line: "dashed", opacity: 0.6 });
@@ -87,7 +87,7 @@ test("a weak link is dashed and faded until it is confirmed", async ({ page, api
 test("the as-of slider shows what was valid then", async ({ page, api }) => {
     await api.store("The office is in Berlin", { valid_from: "2020-01-01", valid_to: "2024-01-01" });
     await api.store("The office is in Munich", { valid_from: "2024-01-01" });
-    await signIn(page, api);
+    await signIn(page, api, "#page=graph");
     await expect(results(page)).toContainText(["Munich"]);
     await page.getByRole("slider").press("Home");
     await expect(results(page)).toHaveText([/Berlin/]);
@@ -106,7 +106,7 @@ test("the first view of a large tenant is a bounded selection", async ({ page, a
     }
     // This one exceeds the overview's token budget.
     await api.store("The newest memory is long. ".repeat(2400), { label: "Newest" });
-    await signIn(page, api);
+    await signIn(page, api, "#page=graph");
     await expect(page.getByText(/Recent and most linked: \d\d of 111 memories/)).toBeVisible();
     await expect(results(page).first()).toContainText("The newest memory is long");
 });

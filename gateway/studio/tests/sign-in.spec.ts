@@ -53,7 +53,7 @@ test("Studio works behind a path prefix and recovers from an outage", async ({ p
         if (isDown || !url.startsWith("/memory/")) outgoing.writeHead(502).end("<h1>Bad gateway</h1>");
         else forward(incoming, outgoing, api.url + url.slice("/memory".length));
     });
-    await signIn(page, { url: `${proxy}/memory`, key: api.key });
+    await signIn(page, { url: `${proxy}/memory`, key: api.key }, "#page=graph");
     await expect(results(page)).toHaveCount(1);
 
     isDown = true;

@@ -30,15 +30,20 @@ interface Options {
     query?: Record<string, string | number | boolean | null | undefined>;
     /** A file is sent as it is, anything else as JSON. */
     body?: object;
+    headers?: Record<string, string>;
 }
 
-export async function send(method: string, path: string, { query = {}, body }: Options = {}): Promise<Response> {
+export async function send(
+    method: string,
+    path: string,
+    { query = {}, body, headers: extra }: Options = {},
+): Promise<Response> {
     const url = new URL(path, BASE);
     for (const [name, value] of Object.entries(query)) {
         if (value !== undefined && value !== null && value !== "") url.searchParams.set(name, String(value));
     }
     const used = credential;
-    const headers = new Headers(used && { authorization: `Bearer ${used.token}` });
+    const headers = new Headers({ ...extra, ...(used && { authorization: `Bearer ${used.token}` }) });
     if (body) headers.set("content-type", body instanceof Blob ? "application/octet-stream" : "application/json");
     let response: Response;
     try {
@@ -71,4 +76,21 @@ export function tool<N extends keyof Tools>(name: N, body: Tools[N]["input"]): P
 }
 
 export const memoryPath = (id: string) => `api/graph/nodes/${encodeURIComponent(id)}`;
+export const turnPath = (id: string) => `api/transcripts/${encodeURIComponent(id)}`;
 export const linkPath = (id: string) => `api/graph/edges/${encodeURIComponent(id)}`;
+
+const ATTEMPTS_MAX = 60;
+
+/** For one of many idempotent requests: waits out the rate limit, and resumes a call that ran out of time. */
+export async function patiently<T>(call: () => Promise<T>): Promise<T> {
+    for (let attempt = 1; ; attempt++) {
+        try {
+            return await call();
+        } catch (error) {
+            const passes =
+                error instanceof ApiError && ["rate_limited", "service_unavailable"].includes(error.code ?? "");
+            if (!passes || attempt === ATTEMPTS_MAX) throw error;
+            await new Promise((resolve) => setTimeout(resolve, 1000));
+        }
+    }
+}

@@ -15,7 +15,9 @@ type Tool<N extends keyof operations, Narrowed = object> = { input: Input<N>; ou
 export type MemoryType = Input<"store_node">["node_type"];
 export type Relationship = Input<"store_edge">["relationship"];
 
-export type Memory = With<Schemas["BriefNode"], "label" | "content">;
+export type Memory = With<Schemas["BriefNode"], "label" | "content"> &
+    Pick<Schemas["Node"], "session_id"> &
+    Pick<Schemas["NodeHit"], "possibly_outdated">;
 export type FullMemory = With<Schemas["Node"], "label" | "content" | "node_type" | "updated_at" | "version">;
 export type MemoryHit = With<Schemas["NodeHit"], "label" | "content">;
 export type Link = Schemas["BriefEdge"] & Pick<Schemas["Edge"], "resolution">;
@@ -32,6 +34,9 @@ export type DuplicatePair = Override<Schemas["DuplicatePair"], { a: Memory; b: M
 export type GraphPage = Override<Schemas["GraphPage"], { nodes: FullMemory[]; edges: FullLink[] }>;
 export type TurnPage = With<Schemas["GraphPage"], "transcripts">;
 export type ImportReport = Schemas["FileImported"];
+export type Converted = Schemas["Converted"];
+export type HandoffReport = Schemas["HandoffReport"];
+export type Session = With<Schemas["ScopeDetail"], "session_id">;
 export type Key = Schemas["Key"];
 export type Approval = Schemas["Approval"];
 export type AuditEvent = Schemas["AuditEvent"];
@@ -49,6 +54,7 @@ export interface Tools {
     list_context_scopes: Tool<"list_context_scopes">;
     memory_capabilities: Tool<"memory_capabilities", { tenant_id: string; author: string; scopes: string[] }>;
     memory_replay: Tool<"memory_replay">;
+    prime_context: Tool<"prime_context">;
     query_graph: Tool<"query_graph", { nodes: MemoryHit[] }>;
     resolve_conflict: Tool<"resolve_conflict">;
     store_edge: Tool<"store_edge">;

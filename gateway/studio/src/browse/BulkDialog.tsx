@@ -1,7 +1,10 @@
-import { ApiError, memoryPath, request } from "../api/client.ts";
+import { useState } from "preact/hooks";
+import { ApiError, memoryPath, patiently, request } from "../api/client.ts";
 import type { FullMemory } from "../api/types.ts";
+import { deleteMemory, SourceChoice } from "../inspector/sources.tsx";
 import { FormDialog } from "../ui/Dialog.tsx";
 import { countMemories } from "../ui/format.ts";
+import { Spinner } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
 
 export type BulkAction = "close" | "delete";
@@ -11,7 +14,7 @@ const WORDS = {
     delete: {
         verb: "Delete",
         done: "Deleted",
-        effect: "Their versions and links go too; their source turns remain. This cannot be undone.",
+        effect: "Their versions and links go too. This cannot be undone.",
     },
 };
 
@@ -25,15 +28,21 @@ interface Props {
 export function BulkDialog({ action, memories, onClose }: Props) {
     const { changed } = useWorkspace();
     const { verb, done, effect } = WORDS[action];
-    const apply = ({ id, version: expected_version }: FullMemory) =>
-        action === "delete"
-            ? request("DELETE", memoryPath(id), { query: { expected_version } })
-            : request("PATCH", memoryPath(id), { body: { expected_version, valid_to: "now" } });
+    const [withSources, setWithSources] = useState(false);
+    const [progress, setProgress] = useState<number>();
+    const apply = (memory: FullMemory) => {
+        if (action === "delete") return deleteMemory(memory, withSources);
+        const headers = { "idempotency-key": `studio close ${memory.id} ${String(memory.version)}` };
+        const body = { expected_version: memory.version, valid_to: "now" };
+        return patiently(() => request("PATCH", memoryPath(memory.id), { headers, body }));
+    };
+    const eligible = memories.filter(({ state }) => action === "delete" || state === "current");
     const submit = async () => {
         let [applied, held] = [0, 0];
         try {
-            for (const memory of memories.filter(({ state }) => action === "delete" || state !== "closed")) {
+            for (const memory of eligible) {
                 try {
+                    setProgress(applied + held);
                     await apply(memory);
                     applied++;
                 } catch (error) {
@@ -43,18 +52,28 @@ export function BulkDialog({ action, memories, onClose }: Props) {
             }
             onClose();
         } finally {
+            setProgress(undefined);
             changed(`${done} ${countMemories(applied)}.${held ? ` ${held} wait for approval.` : ""}`);
         }
     };
     return (
         <FormDialog
-            title={`${verb} ${countMemories(memories.length)}?`}
+            title={`${verb} ${countMemories(eligible.length)}?`}
             submit={`${verb} them`}
             danger={action === "delete"}
             onSubmit={submit}
             onClose={onClose}
         >
             <p>{effect}</p>
+            {eligible.length < memories.length && (
+                <p>Those that are closed already, or not yet valid, stay as they are.</p>
+            )}
+            {action === "delete" && <SourceChoice value={withSources} onChange={setWithSources} />}
+            {progress !== undefined && (
+                <Spinner>
+                    {progress} of {eligible.length} done…
+                </Spinner>
+            )}
         </FormDialog>
     );
 }

@@ -1,136 +1,167 @@
-// Every memory of a project, a page at a time.
+// The main view: every memory of a project, a page at a time, filtered and sorted by the server.
 import { useCallback, useState } from "preact/hooks";
 import { request } from "../api/client.ts";
-import type { GraphPage } from "../api/types.ts";
-import { MEMORY_TYPES } from "../graph/model.ts";
+import type { FullMemory, GraphPage, MemoryType } from "../api/types.ts";
+import { TypeChips } from "../explore/filters.tsx";
+import { SearchBox } from "../explore/SearchBox.tsx";
+import { CreateMemory } from "../inspector/CreateMemory.tsx";
 import { useLoad } from "../ui/async.ts";
-import { MemoryBadges } from "../ui/badges.tsx";
-import { Checkbox, SelectField } from "../ui/fields.tsx";
-import { countMemories, formatDate, shorten } from "../ui/format.ts";
-import { href, toMemory } from "../ui/route.ts";
+import { Checkbox } from "../ui/fields.tsx";
+import { countMemories } from "../ui/format.ts";
+import { Icon } from "../ui/Icon.tsx";
+import { Pager } from "../ui/Pager.tsx";
+import { useShortcut } from "../ui/shortcut.ts";
 import { Await, Empty } from "../ui/states.tsx";
-import { Table } from "../ui/Table.tsx";
 import { useWorkspace } from "../workspace.ts";
 import { BulkDialog, type BulkAction } from "./BulkDialog.tsx";
+import { MemoryTable } from "./MemoryTable.tsx";
+import { Selection } from "./Selection.tsx";
 
-const PAGE_SIZE = 50;
-const TYPES = { "": "All", ...Object.fromEntries(Object.keys(MEMORY_TYPES).map((type) => [type, type])) };
+const PAGE_SIZE = 100;
 
-export function Memories() {
-    const [type, setType] = useState<string>("");
-    const [closed, setClosed] = useState(false);
+interface Query {
+    types: MemoryType[];
+    closed: boolean;
+    newestFirst: boolean;
+}
+
+export function Memories({ selected, total }: { selected?: string; total?: number }) {
+    const { canWrite } = useWorkspace();
+    const [query, setQuery] = useState<Query>({ types: [], closed: false, newestFirst: true });
+    const [creating, setCreating] = useState(false);
+    useShortcut("n", canWrite && (() => setCreating(true)));
     return (
-        <main class="page">
-            <h1>Memories</h1>
-            <div class="row">
-                <SelectField<string> label="Type" options={TYPES} value={type} onChange={setType} />
-                <Checkbox value={closed} onChange={setClosed}>
-                    Include closed
-                </Checkbox>
+        <main class="explore">
+            <div class="scroll">
+                <div class="page wide dense">
+                    <div class="row">
+                        <h1>Memories</h1>
+                        <span class="muted">{total !== undefined && countMemories(total)}</span>
+                        <SearchBox query="" />
+                        {canWrite && (
+                            <button
+                                type="button"
+                                class="primary"
+                                aria-label="New memory"
+                                onClick={() => setCreating(true)}
+                            >
+                                <Icon name="plus" /> New
+                            </button>
+                        )}
+                    </div>
+                    <div class="row between">
+                        <TypeChips types={query.types} onChange={(types) => setQuery({ ...query, types })} />
+                        <div class="row">
+                            <Checkbox value={query.closed} onChange={(closed) => setQuery({ ...query, closed })}>
+                                Include closed
+                            </Checkbox>
+                            <select
+                                aria-label="Order"
+                                onChange={({ currentTarget }) =>
+                                    setQuery({ ...query, newestFirst: currentTarget.selectedIndex === 0 })
+                                }
+                            >
+                                <option>Newest first</option>
+                                <option>Oldest first</option>
+                            </select>
+                        </div>
+                    </div>
+                    <Pages key={JSON.stringify(query)} query={query} opened={selected} />
+                </div>
             </div>
-            <Pages key={`${type} ${String(closed)}`} type={type} closed={closed} />
+            {selected && <Selection key={selected} id={selected} />}
+            {creating && <CreateMemory onClose={() => setCreating(false)} />}
         </main>
     );
 }
 
-function Pages({ type, closed }: { type: string; closed: boolean }) {
+async function loadPage(project: string, { types, closed, newestFirst }: Query, cursor?: string) {
+    const filter = {
+        project,
+        node_type: types.join(),
+        include_invalidated: closed,
+        order: newestFirst ? "newest" : "oldest",
+    };
+    const page = await request<GraphPage>("GET", "api/graph/nodes", { query: { ...filter, limit: PAGE_SIZE, cursor } });
+    return { memories: page.nodes, cursor: page.next_cursor };
+}
+
+function Pages({ query, opened }: { query: Query; opened?: string }) {
     const { project, revision, canWrite } = useWorkspace();
     const [cursors, setCursors] = useState<string[]>([]);
     const [selected, setSelected] = useState<string[]>([]);
-    const [action, setAction] = useState<BulkAction>();
-    const load = useCallback(() => {
-        const query = {
-            project,
-            node_type: type,
-            include_invalidated: closed,
-            limit: PAGE_SIZE,
-            cursor: cursors.at(-1),
-        };
-        return request<GraphPage>("GET", "api/graph/nodes", { query });
-    }, [project, type, closed, cursors]);
+    const [action, setAction] = useState<{ kind: BulkAction; memories: FullMemory[] }>();
+    const load = useCallback(
+        async () => ({ ...(await loadPage(project, query, cursors.at(-1))), cursors }),
+        [project, query, cursors],
+    );
     const page = useLoad(load, revision);
-    const chosen = page.data?.nodes.filter(({ id }) => selected.includes(id)) ?? [];
-    const turnTo = (next: string[]) => {
+    const chosen = page.data?.memories.filter(({ id }) => selected.includes(id)) ?? [];
+    const turnTo = (next: string[]) => () => {
         setSelected([]);
         setCursors(next);
     };
-    const toggle = (id: string) =>
-        setSelected(selected.includes(id) ? selected.filter((other) => other !== id) : [...selected, id]);
+    // A cursor expires, and only the first page needs none.
+    const retry = cursors.length ? turnTo([]) : page.reload;
     return (
-        <Await value={page}>
-            {({ nodes, next_cursor }) => (
+        <Await value={{ ...page, reload: retry }}>
+            {({ memories, cursor, cursors: shown }) => (
                 <>
-                    <div class="row">
-                        <button
-                            type="button"
-                            disabled={page.loading || !cursors.length}
-                            onClick={() => turnTo(cursors.slice(0, -1))}
+                    <div class="row between">
+                        <div class="row">
+                            {canWrite && (
+                                <>
+                                    <Checkbox
+                                        value={chosen.length > 0 && chosen.length === memories.length}
+                                        onChange={(all) => setSelected(all ? memories.map(({ id }) => id) : [])}
+                                    >
+                                        Select this page
+                                    </Checkbox>
+                                    <button
+                                        type="button"
+                                        disabled={!chosen.length}
+                                        onClick={() => setAction({ kind: "close", memories: chosen })}
+                                    >
+                                        Close selected
+                                    </button>
+                                    <button
+                                        type="button"
+                                        class="danger"
+                                        disabled={!chosen.length}
+                                        onClick={() => setAction({ kind: "delete", memories: chosen })}
+                                    >
+                                        Delete selected
+                                    </button>
+                                </>
+                            )}
+                        </div>
+                        <Pager
+                            previous={shown.length ? turnTo(shown.slice(0, -1)) : undefined}
+                            next={cursor ? turnTo([...shown, cursor]) : undefined}
                         >
-                            Previous
-                        </button>
-                        <span role="status">
-                            Page {cursors.length + 1}: {countMemories(nodes.length)}
-                        </span>
-                        <button
-                            type="button"
-                            disabled={page.loading || !next_cursor}
-                            onClick={() => turnTo([...cursors, next_cursor ?? ""])}
-                        >
-                            Next
-                        </button>
-                        {canWrite && (
-                            <>
-                                <Checkbox
-                                    value={chosen.length > 0 && chosen.length === nodes.length}
-                                    onChange={(all) => setSelected(all ? nodes.map(({ id }) => id) : [])}
-                                >
-                                    Select this page
-                                </Checkbox>
-                                <button type="button" disabled={!chosen.length} onClick={() => setAction("close")}>
-                                    Close selected
-                                </button>
-                                <button
-                                    type="button"
-                                    class="danger"
-                                    disabled={!chosen.length}
-                                    onClick={() => setAction("delete")}
-                                >
-                                    Delete selected
-                                </button>
-                            </>
-                        )}
+                            Page {shown.length + 1}: {countMemories(memories.length)}
+                        </Pager>
                     </div>
-                    {nodes.length === 0 ? (
-                        <Empty title={next_cursor ? "Nothing on this page matches; there are more" : "No memories"} />
+                    {memories.length > 0 ? (
+                        <MemoryTable memories={memories} opened={opened} selected={selected} onSelect={setSelected} />
+                    ) : cursor ? (
+                        <Empty title="Nothing on this page matches; there are more" />
+                    ) : query.types.length || shown.length ? (
+                        <Empty title="No more memories match" />
                     ) : (
-                        <Table
-                            label="Memories"
-                            columns={[...(canWrite ? ["Select"] : []), "Memory", "Type", "Updated"]}
-                        >
-                            {nodes.map((memory) => (
-                                <tr key={memory.id}>
-                                    {canWrite && (
-                                        <td>
-                                            <input
-                                                type="checkbox"
-                                                aria-label={`Select ${shorten(memory.content, 60)}`}
-                                                checked={selected.includes(memory.id)}
-                                                onChange={() => toggle(memory.id)}
-                                            />
-                                        </td>
-                                    )}
-                                    <td class="wrap">
-                                        <a href={href(toMemory(memory.id))}>{shorten(memory.content, 200)}</a>
-                                    </td>
-                                    <td>
-                                        <MemoryBadges memory={memory} />
-                                    </td>
-                                    <td>{formatDate(memory.updated_at)}</td>
-                                </tr>
-                            ))}
-                        </Table>
+                        <Empty title="No memories yet">
+                            <span>
+                                Connect an agent with <code>waggle connect</code>, import a file, or create a memory.
+                            </span>
+                        </Empty>
                     )}
-                    {action && <BulkDialog action={action} memories={chosen} onClose={() => setAction(undefined)} />}
+                    {action && (
+                        <BulkDialog
+                            action={action.kind}
+                            memories={action.memories}
+                            onClose={() => setAction(undefined)}
+                        />
+                    )}
                 </>
             )}
         </Await>

@@ -1,17 +1,18 @@
-import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import { useEffect, useMemo, useState } from "preact/hooks";
 import { GraphView } from "../graph/GraphView.tsx";
 import { LinkInspector } from "../inspector/LinkInspector.tsx";
 import { CreateMemory } from "../inspector/CreateMemory.tsx";
 import { MemoryInspector } from "../inspector/MemoryInspector.tsx";
 import { count, countMemories, formatTime } from "../ui/format.ts";
 import { Icon, IconButton } from "../ui/Icon.tsx";
-import { navigate, toLink, toMemory, type Route } from "../ui/route.ts";
+import { navigate, toConversation, toLink, toMemory, type Route } from "../ui/route.ts";
 import { useShortcut } from "../ui/shortcut.ts";
 import { Empty, ErrorNotice, Spinner } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
 import { applyFilters, DEFAULT_FILTERS, FilterBar, validFrom } from "./filters.tsx";
 import { EMPTY, type View } from "./load.ts";
 import { Results } from "./Results.tsx";
+import { SearchBox } from "./SearchBox.tsx";
 import { TimeSlider } from "./TimeSlider.tsx";
 import { useView } from "./useView.ts";
 
@@ -36,7 +37,7 @@ export function Explore({ route: { q: query = "", memory, link } }: { route: Rou
 
     return (
         <main class="explore">
-            <h1 class="visually-hidden">Explore</h1>
+            <h1 class="visually-hidden">Graph</h1>
             <section class="list" aria-label="Search" aria-busy={loading}>
                 <div class="row">
                     <SearchBox query={query} />
@@ -71,6 +72,7 @@ export function Explore({ route: { q: query = "", memory, link } }: { route: Rou
                     selected={memory ?? link}
                     onSelectMemory={(id) => navigate(toMemory(id))}
                     onSelectLink={(id) => navigate(toLink(id))}
+                    onSelectConversation={(session, project) => navigate(toConversation(session, project))}
                     onExpand={expand}
                 />
                 <TimeSlider earliest={Math.min(...view.memories.map(validFrom))} value={asOf} onChange={setAsOf} />
@@ -107,43 +109,5 @@ function NoResults({ view, filtered }: { view: View; filtered: boolean }) {
                 Connect an agent with <code>waggle connect</code>, import a file, or create a memory.
             </span>
         </Empty>
-    );
-}
-
-function SearchBox({ query }: { query: string }) {
-    const input = useRef<HTMLInputElement>(null);
-    const [text, setText] = useState(query);
-    // A deferred effect could overwrite what the user has typed since the render.
-    useLayoutEffect(() => setText(query), [query]);
-    useShortcut("/", () => input.current?.select());
-    const submit = (q: string) => navigate({ ...toMemory(), q: q.trim() });
-    return (
-        <form
-            role="search"
-            class="search"
-            onSubmit={(event) => {
-                event.preventDefault();
-                submit(text);
-            }}
-        >
-            <Icon name="search" />
-            <input
-                ref={input}
-                type="search"
-                aria-label="Search memories"
-                aria-keyshortcuts="/"
-                placeholder="Ask or search"
-                value={text}
-                onInput={({ currentTarget: { value } }) => {
-                    setText(value);
-                    if (!value && query) submit("");
-                }}
-                onKeyDown={(event) => {
-                    if (event.key !== "ArrowDown") return;
-                    event.preventDefault();
-                    document.querySelector<HTMLElement>(".result")?.focus();
-                }}
-            />
-        </form>
     );
 }

@@ -44,7 +44,9 @@ export function Results({
                 <span class="excerpt">{turn.text}</span>
                 <span class="badges">
                     <span class="type spoken">{turn.role} turn</span>
-                    {turn.superseded && <span class="badge">superseded</span>}
+                    {(turn.superseded ?? turn.possibly_outdated) && (
+                        <span class="badge">{turn.superseded ? "outdated" : "possibly outdated"}</span>
+                    )}
                     <span class="project">{formatDate(turn.observed_at)}</span>
                 </span>
                 <span class="reason">{reasonFor(turn, query, visible)}</span>
@@ -72,10 +74,11 @@ export function Results({
     );
 }
 
-function reasonFor(hit: MemoryHit | TurnHit, query: string, graph: Graph): string {
+export function reasonFor(hit: MemoryHit | TurnHit, query: string, graph: Graph): string {
     // The gateway reports word stems.
     const asTyped = (stem: string) =>
-        query.split(/[^\p{L}\p{N}]+/u).find((word) => word.toLowerCase().startsWith(stem)) ?? stem;
+        query.split(/[^\p{L}\p{N}]+/u).find((word) => word.toLowerCase().startsWith(stem.replace(/(?<=..)i$/, ""))) ??
+        stem;
     const { matched_words, matched_alias, dense, path } = hit.explain ?? {};
     const link = graph.links.find(({ id }) => id === path?.at(-1));
     const via = graph.memories.find(

@@ -33,25 +33,24 @@ export function applyFilters(graph: Graph, filters: Filters, asOf: number | unde
     });
 }
 
+export function TypeChips({ types, onChange }: { types: MemoryType[]; onChange: (types: MemoryType[]) => void }) {
+    const toggle = (type: MemoryType) =>
+        onChange(types.includes(type) ? types.filter((other) => other !== type) : [...types, type]);
+    return (
+        <div class="chips" role="group" aria-label="Show only these types">
+            {(Object.keys(MEMORY_TYPES) as MemoryType[]).map((type) => (
+                <button key={type} type="button" aria-pressed={types.includes(type)} onClick={() => toggle(type)}>
+                    <TypeBadge type={type} />
+                </button>
+            ))}
+        </div>
+    );
+}
+
 export function FilterBar({ filters, onChange }: { filters: Filters; onChange: (filters: Filters) => void }) {
-    const toggle = (type: MemoryType) => {
-        const others = filters.types.filter((other) => other !== type);
-        onChange({ ...filters, types: filters.types.includes(type) ? others : [...others, type] });
-    };
     return (
         <div class="filters">
-            <div class="chips" role="group" aria-label="Show only these types">
-                {(Object.keys(MEMORY_TYPES) as MemoryType[]).map((type) => (
-                    <button
-                        key={type}
-                        type="button"
-                        aria-pressed={filters.types.includes(type)}
-                        onClick={() => toggle(type)}
-                    >
-                        <TypeBadge type={type} />
-                    </button>
-                ))}
-            </div>
+            <TypeChips types={filters.types} onChange={(types) => onChange({ ...filters, types })} />
             <div class="row">
                 <Checkbox value={filters.weakLinks} onChange={(weakLinks) => onChange({ ...filters, weakLinks })}>
                     Weak links

@@ -6,9 +6,12 @@ import { fetchPages } from "../ui/async.ts";
 
 /** Up to this many memories, the overview shows all of them. */
 const OVERVIEW_ALL_MAX = 100;
-/** Otherwise it shows the recent ones, then the most linked ones with some neighbours, up to this many. */
-const OVERVIEW_MAX = 36;
+/** Otherwise it shows the newest ones, then the most linked ones with some neighbours, up to this many. */
+const OVERVIEW_MAX = 48;
+const OVERVIEW_NEWEST = 24;
 const OVERVIEW_NEIGHBOURS_MAX = 7;
+/** Memories of its conversation that are drawn around a selection without links. */
+const SIBLINGS_MAX = 6;
 const HITS_MAX = 25;
 const PARALLEL_REQUESTS = 6;
 
@@ -42,10 +45,17 @@ export async function loadNeighbourhood(id: string, token_budget = PAGE_BUDGET):
     }
 }
 
+/** Adds other memories of its conversation to a memory that has no neighbours. */
+export async function withSessionOf(graph: Graph): Promise<Graph> {
+    const [{ project, session_id } = {}, neighbour] = graph.memories;
+    if (neighbour || !session_id) return graph;
+    const query = { project, session_id, order: "newest", limit: SIBLINGS_MAX };
+    return merge(graph, { memories: (await request<GraphPage>("GET", "api/graph/nodes", { query })).nodes, links: [] });
+}
+
 export async function loadOverview(project: string): Promise<View> {
     const stats = await tool("get_stats", { project });
-    const seeds = [...stats.most_recent_nodes, ...stats.most_connected_nodes];
-    if (stats.total_nodes <= OVERVIEW_ALL_MAX || seeds.length === 0) {
+    if (stats.total_nodes <= OVERVIEW_ALL_MAX) {
         const pages = await fetchPages(4, (cursor) =>
             request<GraphPage>("GET", "api/graph", {
                 query: { project, include_invalidated: true, limit: 200, cursor },
@@ -54,12 +64,13 @@ export async function loadOverview(project: string): Promise<View> {
         const memories = pages.flatMap((page) => page.nodes).sort((a, b) => b.updated_at.localeCompare(a.updated_at));
         return merge({ memories, links: pages.flatMap((page) => page.edges), truncated: !!pages.at(-1)?.next_cursor });
     }
-    const parts = await Promise.all(seeds.map(({ id }) => loadNeighbourhood(id, 4000)));
-    const recent = parts.slice(0, stats.most_recent_nodes.length).flatMap((part) => part.memories.slice(0, 1));
-    const linked = parts
-        .slice(stats.most_recent_nodes.length)
-        .flatMap((part) => part.memories.slice(0, OVERVIEW_NEIGHBOURS_MAX + 1));
-    const { memories } = merge({ memories: [...recent, ...linked], links: [] });
+    const query = { project, order: "newest", limit: OVERVIEW_NEWEST };
+    const [newest, ...parts] = await Promise.all([
+        request<GraphPage>("GET", "api/graph/nodes", { query }),
+        ...stats.most_connected_nodes.map(({ id }) => loadNeighbourhood(id, 4000)),
+    ]);
+    const linked = parts.flatMap((part) => part.memories.slice(0, OVERVIEW_NEIGHBOURS_MAX + 1));
+    const { memories } = merge({ memories: [...newest.nodes, ...linked], links: [] });
     const links = parts.flatMap((part) => part.links);
     return { ...merge({ memories: memories.slice(0, OVERVIEW_MAX), links }), total: stats.total_nodes };
 }

@@ -1,10 +1,10 @@
 import cytoscape, { type Core, type ElementDefinition, type EventObjectNode } from "cytoscape";
 import { useLayoutEffect, useRef } from "preact/hooks";
-import { count, countMemories, shorten, words } from "../ui/format.ts";
+import { count, countMemories, formatDate, shorten, words } from "../ui/format.ts";
 import { IconButton } from "../ui/Icon.tsx";
 import { THEME_EVENT } from "../ui/theme.ts";
 import { layout, type Point } from "./layout.ts";
-import { isOpenConflict, titleOf, type Graph } from "./model.ts";
+import { hubsOf, isOpenConflict, titleOf, type Graph, type Hub } from "./model.ts";
 import { graphStyle } from "./style.ts";
 
 interface Props {
@@ -15,6 +15,7 @@ interface Props {
     selected?: string;
     onSelectMemory: (id?: string) => void;
     onSelectLink: (id: string) => void;
+    onSelectConversation?: (session: string, project?: string) => void;
     onExpand: (id: string) => void;
 }
 
@@ -45,9 +46,13 @@ export function GraphView(props: Props) {
         cy.on("tap", (event) => {
             if (event.target === cy) handlers.current.onSelectMemory();
         });
-        cy.on("onetap", "node", (event: EventObjectNode) => handlers.current.onSelectMemory(event.target.id()));
-        cy.on("dbltap", "node", (event: EventObjectNode) => handlers.current.onExpand(event.target.id()));
-        cy.on("tap", "edge", (event: EventObjectNode) => handlers.current.onSelectLink(event.target.id()));
+        cy.on("onetap", "node[type]", (event: EventObjectNode) => handlers.current.onSelectMemory(event.target.id()));
+        cy.on("dbltap", "node[type]", (event: EventObjectNode) => handlers.current.onExpand(event.target.id()));
+        cy.on("tap", "edge[label]", (event: EventObjectNode) => handlers.current.onSelectLink(event.target.id()));
+        cy.on("tap", "node.hub", ({ target }: EventObjectNode) => {
+            const { session, project } = target.data() as Hub;
+            handlers.current.onSelectConversation?.(session, project);
+        });
         cy.on("dragfree", "node", ({ target }: EventObjectNode) => {
             positions.current.set(target.id(), { ...target.position() });
         });
@@ -78,7 +83,7 @@ export function GraphView(props: Props) {
         positions.current = layout(graph, positions.current, cy.width() / Math.max(cy.height(), 1));
         cy.batch(() => {
             cy.elements().remove();
-            cy.add(elements(visible, positions.current));
+            cy.add([...elements(visible, positions.current), ...conversations(graph, visible, positions.current)]);
         });
         if (grew && autoFit.current) fit(cy);
     }, [graph, visible]);
@@ -118,7 +123,7 @@ export function GraphView(props: Props) {
                 <IconButton icon="fit" label="Fit to view" onClick={refit} />
             </div>
             <ul class="legend" aria-label="Link styles">
-                {["explicit", "inferred", "weak", "conflict"].map((kind) => (
+                {["explicit", "inferred", "weak", "conflict", "conversation"].map((kind) => (
                     <li key={kind} class={kind}>
                         {kind}
                     </li>
@@ -152,4 +157,22 @@ function elements({ memories, links }: Graph, positions: Map<string, Point>): El
         classes: isOpenConflict(link) ? [link.confidence, "conflict"] : [link.confidence],
     }));
     return [...nodes, ...edges];
+}
+
+function conversations(graph: Graph, visible: Graph, positions: Map<string, Point>): ElementDefinition[] {
+    const shown = new Set(visible.memories.map(({ id }) => id));
+    return hubsOf(graph).flatMap(({ id, session, project, members }) => {
+        const [first, ...others] = members.filter((member) => shown.has(member.id));
+        if (!first || !others.length) return [];
+        const label = `Conversation, ${formatDate(first.valid_from ?? first.updated_at)}`;
+        const hub = {
+            data: { id, session, project, label, size: 16 },
+            position: { x: 0, y: 0, ...positions.get(id) },
+            classes: "hub",
+        };
+        return [
+            hub,
+            ...[first, ...others].map((member) => ({ data: { source: id, target: member.id }, classes: "join" })),
+        ];
+    });
 }

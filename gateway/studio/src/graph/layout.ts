@@ -7,7 +7,7 @@ import {
     forceY,
     type SimulationNodeDatum,
 } from "d3-force";
-import type { Graph } from "./model.ts";
+import { hubsOf, type Graph } from "./model.ts";
 
 export interface Point {
     x: number;
@@ -24,10 +24,13 @@ const RADIUS = 68;
 
 /** Places the memories that have no position yet, in an area of the given width-to-height ratio. */
 export function layout(graph: Graph, placed: Map<string, Point>, ratio: number): Map<string, Point> {
-    const bodies = graph.memories.map(({ id }, index): Body => {
+    const hubs = hubsOf(graph);
+    const joins = hubs.flatMap(({ id, members }) => members.map((member) => ({ source_id: id, target_id: member.id })));
+    const edges = [...graph.links, ...joins];
+    const bodies = [...graph.memories, ...hubs].map(({ id }, index): Body => {
         const at = placed.get(id);
         if (at) return { id, fx: at.x, fy: at.y / FLATTEN };
-        const link = graph.links.find(
+        const link = edges.find(
             (link) =>
                 (link.source_id === id && placed.has(link.target_id)) ||
                 (link.target_id === id && placed.has(link.source_id)),
@@ -38,7 +41,7 @@ export function layout(graph: Graph, placed: Map<string, Point>, ratio: number):
             : { id };
     });
     if (bodies.some((body) => body.fx === undefined)) {
-        const links = graph.links.map((link) => ({ source: link.source_id, target: link.target_id }));
+        const links = edges.map((link) => ({ source: link.source_id, target: link.target_id }));
         // Narrower than the area, which shrinks when the inspector opens.
         const stretch = Math.min(Math.max(Math.sqrt(ratio) * FLATTEN * 0.8, 0.5), 2);
         const simulation = forceSimulation(bodies)

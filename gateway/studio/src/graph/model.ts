@@ -62,3 +62,23 @@ export function hasOwnLabel({ label, content }: Pick<Memory, "label" | "content"
 }
 
 export const titleOf = (memory: Memory) => (hasOwnLabel(memory) ? memory.label : memory.content);
+
+/** A conversation, drawn as a node that joins the memories which no link does. */
+export interface Hub {
+    id: string;
+    session: string;
+    project?: string;
+    members: Memory[];
+}
+
+export function hubsOf({ memories, links }: Graph): Hub[] {
+    const linked = new Set(links.flatMap((link) => [link.source_id, link.target_id]));
+    const hubs = new Map<string, Hub>();
+    for (const memory of memories) {
+        const { project, session_id: session } = memory;
+        if (!session || linked.has(memory.id)) continue;
+        const id = JSON.stringify([project, session]);
+        hubs.set(id, { id, session, project, members: [...(hubs.get(id)?.members ?? []), memory] });
+    }
+    return [...hubs.values()].filter(({ members }) => members.length > 1);
+}

@@ -58,11 +58,21 @@ export function graphStyle(): StylesheetJson {
                 "overlay-opacity": 0,
             },
         },
+        {
+            selector: "node.hub",
+            style: {
+                shape: "round-rectangle",
+                "background-color": color("control"),
+                color: color("muted"),
+                "font-size": 11,
+            },
+        },
+        { selector: "edge.join", style: { "line-style": "dotted", "target-arrow-shape": "none" } },
         { selector: "edge.explicit", style: { width: 2.4 } },
         { selector: "edge.weak", style: { "line-style": "dashed", "line-opacity": 0.6 } },
         { selector: "edge.near", style: line("focus") },
         { selector: "edge.conflict", style: line("danger") },
-        { selector: "edge.hover", style: { label: "data(label)" } },
+        { selector: "edge.hover[label]", style: { label: "data(label)" } },
         { selector: "edge.current", style: { ...line("focus"), width: 3 } },
     ];
 }

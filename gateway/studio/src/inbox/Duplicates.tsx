@@ -5,7 +5,8 @@ import { useLoad } from "../ui/async.ts";
 import { FormDialog } from "../ui/Dialog.tsx";
 import { Facts } from "../ui/Facts.tsx";
 import { words } from "../ui/format.ts";
-import { Await, Empty } from "../ui/states.tsx";
+import { Await, Empty, ErrorNotice } from "../ui/states.tsx";
+import { useWrite } from "../ui/write.ts";
 import { useWorkspace } from "../workspace.ts";
 import { Side } from "./Side.tsx";
 
@@ -45,6 +46,11 @@ export function Duplicates() {
 function DuplicateCard({ pair: { a, b, similarity, blocked_by } }: { pair: DuplicatePair }) {
     const { canWrite, changed } = useWorkspace();
     const [merging, setMerging] = useState<{ kept: Memory; merged: Memory }>();
+    const action = useWrite();
+    const dismiss = async () => {
+        await tool("store_edge", { source_id: a.id, target_id: b.id, relationship: "similar_to", weight: 0 });
+        changed("Kept both memories.");
+    };
     const side = (kept: Memory, merged: Memory) => (
         <Side memory={kept} other={merged}>
             {canWrite && (
@@ -63,7 +69,13 @@ function DuplicateCard({ pair: { a, b, similarity, blocked_by } }: { pair: Dupli
                     Similarity {similarity.toFixed(2)}
                     {blocked_by.length > 0 && ` · differences: ${blocked_by.map(words).join(", ")}`}
                 </small>
+                {canWrite && (
+                    <button type="button" aria-disabled={action.busy} onClick={() => action.run(dismiss)}>
+                        Not duplicates
+                    </button>
+                )}
             </div>
+            <ErrorNotice error={action.error} />
             {merging && (
                 <FormDialog
                     title="Merge these memories?"

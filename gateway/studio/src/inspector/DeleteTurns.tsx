@@ -1,14 +1,30 @@
 import { useState } from "preact/hooks";
-import { request } from "../api/client.ts";
+import { request, turnPath } from "../api/client.ts";
 import type { Turn } from "../api/types.ts";
 import { ErrorNotice } from "../ui/states.tsx";
 import { useWrite } from "../ui/write.ts";
 import { useWorkspace } from "../workspace.ts";
 
-const CHOICES = {
+export const EFFECTS = {
     turn: "The selected turn is deleted. Memories that were extracted from it remain.",
     conversation: "All its turns are deleted, with the memories that came only from it.",
 };
+
+export const deleteTurn = (id: string) => request("DELETE", turnPath(id));
+
+export async function deleteConversation(project: string | undefined, session_id: string | undefined): Promise<void> {
+    const clear = (flags: object) =>
+        request<{ deleted_sessions: number }>("POST", "api/tools/clear_session", {
+            body: { project, session_id, ...flags },
+        });
+    // Without a project, the call clears the sessions of this name in every project.
+    if (!project && (await clear({ dry_run: true })).deleted_sessions > 1) {
+        throw new Error(
+            "A project has a conversation with the same ID, which would go too. Delete the turns one by one.",
+        );
+    }
+    await clear({ confirm: true });
+}
 
 interface Props {
     turn: Pick<Turn, "transcript_id" | "project" | "session_id">;
@@ -18,11 +34,10 @@ interface Props {
 /** Deletes a turn or its conversation, after a confirmation. */
 export function DeleteTurns({ turn: { transcript_id, project, session_id }, onDone }: Props) {
     const { changed } = useWorkspace();
-    const [choice, setChoice] = useState<keyof typeof CHOICES>();
+    const [choice, setChoice] = useState<keyof typeof EFFECTS>();
     const action = useWrite(onDone);
     const remove = async () => {
-        if (choice === "turn") await request("DELETE", `api/transcripts/${encodeURIComponent(transcript_id)}`);
-        else await request("POST", "api/tools/clear_session", { body: { project, session_id, confirm: true } });
+        await (choice === "turn" ? deleteTurn(transcript_id) : deleteConversation(project, session_id));
         onDone();
         changed(`Deleted the ${choice ?? ""}.`);
     };
@@ -32,8 +47,7 @@ export function DeleteTurns({ turn: { transcript_id, project, session_id }, onDo
                 <button type="button" class="danger" onClick={() => setChoice("turn")}>
                     Delete turn
                 </button>
-                {/* Without a project, the call would clear sessions of this name in every project. */}
-                {session_id && project && (
+                {session_id && (
                     <button type="button" class="danger" onClick={() => setChoice("conversation")}>
                         Delete conversation
                     </button>
@@ -43,7 +57,7 @@ export function DeleteTurns({ turn: { transcript_id, project, session_id }, onDo
     }
     return (
         <div class="stack">
-            <p role="alert">{CHOICES[choice]} This cannot be undone.</p>
+            <p role="alert">{EFFECTS[choice]} This cannot be undone.</p>
             <ErrorNotice error={action.error} />
             <div class="row end">
                 <button type="button" onClick={() => setChoice(undefined)}>

@@ -50,7 +50,9 @@ export function EditMemory({ memory, onClose }: { memory: FullMemory; onClose: (
 
     const save = async () => {
         // Only changed fields are sent, so that the other editor's changes to the rest survive.
-        const changes = differences(draftOf(base), draft).map((name) => [name, encode(name, draft[name])] as const);
+        const changes = differences(draftOf(base), draft).map((name): [string, unknown] =>
+            name === "valid_to" && !draft.valid_to ? ["reopen", true] : [name, encode(name, draft[name])],
+        );
         try {
             const body = { ...Object.fromEntries(changes), reason, expected_version: base.version };
             if (changes.length) await request("PATCH", memoryPath(base.id), { body });
@@ -95,12 +97,7 @@ export function EditMemory({ memory, onClose }: { memory: FullMemory; onClose: (
             <TextField {...field("tags")} hint="Separated by commas." />
             <div class="columns">
                 <TextField {...field("valid_from")} type="datetime-local" required />
-                <TextField
-                    {...field("valid_to")}
-                    type="datetime-local"
-                    hint="Closes the memory. Can be moved, but not removed."
-                    required={!!base.valid_to}
-                />
+                <TextField {...field("valid_to")} type="datetime-local" hint="Closes the memory. Clear it to reopen." />
             </div>
             <TextField label="Reason" hint="Optional. Kept with the new version." value={reason} onChange={setReason} />
         </FormDialog>

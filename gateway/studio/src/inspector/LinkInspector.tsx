@@ -4,6 +4,7 @@ import type { FullLink, FullMemory, Memory } from "../api/types.ts";
 import { isOpenConflict } from "../graph/model.ts";
 import { useLoad } from "../ui/async.ts";
 import { MemoryBadges } from "../ui/badges.tsx";
+import { Author } from "../ui/Author.tsx";
 import { FormDialog } from "../ui/Dialog.tsx";
 import { Facts } from "../ui/Facts.tsx";
 import { capitalize, formatTime, words } from "../ui/format.ts";
@@ -98,7 +99,7 @@ export function LinkInspector({ id }: { id: string }) {
                             "Shared words": link.shared_terms?.join(", "),
                             "Resolved by": link.resolution?.by,
                             Resolution: link.resolution?.note,
-                            Author: link.author,
+                            Author: link.author && <Author id={link.author} />,
                             Created: formatTime(link.created_at),
                         }}
                     />

@@ -1,12 +1,14 @@
+import type { ComponentChildren } from "preact";
 import { useCallback, useState } from "preact/hooks";
 import { ApiError, memoryPath, PAGE_BUDGET, request, tool } from "../api/client.ts";
 import type { FullMemory, Link, Memory, Version } from "../api/types.ts";
 import { hasOwnLabel, isOpenConflict, merge, titleOf } from "../graph/model.ts";
 import { fetchPages, useLoad } from "../ui/async.ts";
+import { Author } from "../ui/Author.tsx";
 import { MemoryBadges } from "../ui/badges.tsx";
 import { FormDialog } from "../ui/Dialog.tsx";
 import { Facts } from "../ui/Facts.tsx";
-import { formatTime, shorten, words } from "../ui/format.ts";
+import { count, formatTime, shorten, words } from "../ui/format.ts";
 import { href, navigate, toLink, toMemory } from "../ui/route.ts";
 import { useShortcut } from "../ui/shortcut.ts";
 import { Await, Empty } from "../ui/states.tsx";
@@ -14,6 +16,7 @@ import { useWorkspace } from "../workspace.ts";
 import { CreateLink } from "./CreateLink.tsx";
 import { EditMemory } from "./EditMemory.tsx";
 import { Evidence } from "./Evidence.tsx";
+import { deleteMemory, SourceChoice } from "./sources.tsx";
 
 const HISTORY_PAGES_MAX = 5;
 
@@ -46,7 +49,7 @@ interface Props {
     onExpand: (id: string) => void;
 }
 
-export function MemoryInspector({ id, ...props }: Props) {
+export function MemoryInspector({ id, children, ...props }: Props & { children?: ComponentChildren }) {
     const { revision } = useWorkspace();
     const history = useLoad(
         useCallback(() => loadHistory(id), [id]),
@@ -57,7 +60,7 @@ export function MemoryInspector({ id, ...props }: Props) {
             {({ tombstone, memory, aliases, related, links, versions, truncated }) =>
                 tombstone ? (
                     <Empty title="This memory was deleted">
-                        By {tombstone.author} on {formatTime(tombstone.deleted_at)}.
+                        By {tombstone.author && <Author id={tombstone.author} />} on {formatTime(tombstone.deleted_at)}.
                     </Empty>
                 ) : (
                     <>
@@ -71,6 +74,7 @@ export function MemoryInspector({ id, ...props }: Props) {
                         <Evidence memory={memory} />
                         <h3>Links</h3>
                         <Links id={memory.id} links={links} related={related} />
+                        {children}
                         <h3>Details</h3>
                         <Facts
                             items={{
@@ -83,7 +87,7 @@ export function MemoryInspector({ id, ...props }: Props) {
                                     </a>
                                 ),
                                 Due: memory.due && formatTime(memory.due),
-                                Author: memory.author,
+                                Author: memory.author && <Author id={memory.author} />,
                                 "Origin site": memory.origin_site ?? "This site",
                                 Agent: memory.agent_id,
                                 Session: memory.session_id,
@@ -113,14 +117,16 @@ function Actions({
 }: Omit<Props, "id"> & { memory: FullMemory; reload: () => void }) {
     const { canWrite, changed } = useWorkspace();
     const [dialog, setDialog] = useState<"edit" | "link" | "delete">();
+    const [withSources, setWithSources] = useState(false);
     const close = () => setDialog(undefined);
     useShortcut("x", () => onExpand(memory.id));
     useShortcut("e", canWrite && (() => setDialog("edit")));
     useShortcut("l", canWrite && (() => setDialog("link")));
 
     const remove = async () => {
+        let turns: number;
         try {
-            await request("DELETE", memoryPath(memory.id), { query: { expected_version: memory.version } });
+            turns = await deleteMemory(memory, withSources);
         } catch (error) {
             if (!(error instanceof ApiError && error.code === "version_conflict")) throw error;
             reload();
@@ -129,7 +135,7 @@ function Actions({
             });
         }
         navigate(toMemory());
-        changed("Memory deleted.");
+        changed(turns ? `Memory and ${count(turns, "turn")} deleted.` : "Memory deleted.");
     };
 
     return (
@@ -164,9 +170,12 @@ function Actions({
                 >
                     <p class="turn text">{memory.content}</p>
                     <p>
-                        Its versions and links are erased too; its source turns remain. This cannot be undone. If it is
-                        only out of date, edit it and set “Valid until” instead.
+                        Its versions and links are erased too. This cannot be undone. If it is only out of date, edit it
+                        and set “Valid until” instead.
                     </p>
+                    {memory.evidence_records?.some((evidence) => evidence.turn_id) && (
+                        <SourceChoice value={withSources} onChange={setWithSources} />
+                    )}
                 </FormDialog>
             )}
         </div>
@@ -205,7 +214,12 @@ function Versions({ versions }: { versions: Version[] }) {
                 <li key={version.version}>
                     <small>
                         Version {version.version} · {formatTime(version.recorded_at)}
-                        {version.author && ` · ${version.author}`}
+                        {version.author && (
+                            <>
+                                {" "}
+                                · <Author id={version.author} />
+                            </>
+                        )}
                     </small>
                     <p class="text">{version.content}</p>
                     {!!version.changed?.length && <small>Changed: {version.changed.map(words).join(", ")}</small>}

@@ -1,12 +1,11 @@
 import { useState } from "preact/hooks";
-import { request } from "../api/client.ts";
-import type { ImportReport } from "../api/types.ts";
 import { useAction } from "../ui/async.ts";
 import { Checkbox, SelectField, TextField } from "../ui/fields.tsx";
 import { count, formatNumber, words } from "../ui/format.ts";
 import { ErrorNotice, Spinner } from "../ui/states.tsx";
 import { Table } from "../ui/Table.tsx";
 import { useWorkspace } from "../workspace.ts";
+import { send, type Outcome } from "./send.ts";
 
 const FILE_MIB_MAX = 512;
 
@@ -22,12 +21,21 @@ interface Settings {
     strategy: keyof typeof STRATEGIES;
     project: string;
     allow_dangling: boolean;
+    passphrase: string;
+    per_user: boolean;
 }
 
 export function Import() {
     const { changed } = useWorkspace();
-    const [settings, setSettings] = useState<Settings>({ strategy: "merge", project: "", allow_dangling: false });
-    const [result, setResult] = useState<{ settings: Settings; report: ImportReport; applied: boolean }>();
+    const [settings, setSettings] = useState<Settings>({
+        strategy: "merge",
+        project: "",
+        allow_dangling: false,
+        passphrase: "",
+        per_user: false,
+    });
+    const [progress, setProgress] = useState("");
+    const [result, setResult] = useState<{ settings: Settings; outcome: Outcome; applied: boolean }>();
     const action = useAction();
     // A preview is valid only for the file and options that it was made with.
     const current = result?.settings === settings ? result : undefined;
@@ -35,11 +43,10 @@ export function Import() {
 
     const submit = (applied: boolean) =>
         action.run(async () => {
-            const { file, ...query } = settings;
+            const { file } = settings;
             if (!file) throw new Error("Choose a file.");
             if (file.size > FILE_MIB_MAX * 2 ** 20) throw new Error(`The file is larger than ${FILE_MIB_MAX} MiB.`);
-            const options = { body: file, query: { ...query, dry_run: !applied } };
-            setResult({ settings, applied, report: await request<ImportReport>("POST", "api/graph/import", options) });
+            setResult({ settings, applied, outcome: await send(file, settings, !applied, setProgress) });
             if (applied) changed("Import finished.");
         });
 
@@ -48,7 +55,10 @@ export function Import() {
             <div class="field">
                 <label for="file">File</label>
                 <input id="file" type="file" onChange={(event) => set({ file: event.currentTarget.files?.[0] })} />
-                <small>A JSON backup, an .abhi file or a zipped Markdown vault, up to {FILE_MIB_MAX} MiB.</small>
+                <small>
+                    A backup, a Markdown note or zipped vault, a coding client’s log, or an export of ChatGPT,
+                    Claude.ai, mem0, Letta, ai-memory or the MCP memory server.
+                </small>
             </div>
             <div class="columns">
                 <SelectField
@@ -59,15 +69,27 @@ export function Import() {
                 />
                 <TextField
                     label="Into project"
-                    hint="Leave empty to keep the projects in the file."
+                    hint="Needed for a log. Otherwise, empty keeps the file’s projects."
                     value={settings.project}
                     onChange={(project) => set({ project })}
                 />
             </div>
+            {/\.abhi$/i.test(settings.file?.name ?? "") && (
+                <TextField
+                    label="Passphrase"
+                    type="password"
+                    hint="If the file is encrypted."
+                    value={settings.passphrase}
+                    onChange={(passphrase) => set({ passphrase })}
+                />
+            )}
             <Checkbox value={settings.allow_dangling} onChange={(allow_dangling) => set({ allow_dangling })}>
                 Skip links to missing memories instead of rejecting the file
             </Checkbox>
-            {current && <Report report={current.report} applied={current.applied} />}
+            <Checkbox value={settings.per_user} onChange={(per_user) => set({ per_user })}>
+                Give each user of a mem0 export a project below this one
+            </Checkbox>
+            {current && <Report outcome={current.outcome} applied={current.applied} />}
             <ErrorNotice error={action.error} />
             <div class="row">
                 <button
@@ -78,21 +100,34 @@ export function Import() {
                 >
                     {current?.applied === false ? "Import" : "Preview"}
                 </button>
-                {action.busy && <Spinner>Uploading and checking {settings.file?.name}…</Spinner>}
+                {action.busy && <Spinner>{progress}</Spinner>}
             </div>
         </>
     );
 }
 
-function Report({ report, applied }: { report: ImportReport; applied: boolean }) {
-    const backup = "hash_verified" in report ? report : undefined;
-    const vault = "edges_deleted" in report ? report : undefined;
+function Report({
+    outcome: { memories: report, conversations, skipped },
+    applied,
+}: {
+    outcome: Outcome;
+    applied: boolean;
+}) {
+    const backup = report && "hash_verified" in report ? report : undefined;
+    const vault = report && "edges_deleted" in report ? report : undefined;
+    const sum = (a?: number, b?: number) => (a === undefined ? b : a + (b ?? 0));
     const rows = {
-        Memories: [report.nodes_created, report.nodes_updated, report.nodes_unchanged],
-        Links: [report.edges_created, report.edges_updated, backup?.edges_unchanged],
-        Turns: [backup?.transcripts_created, undefined, undefined],
+        Memories: [
+            sum(report?.nodes_created, applied ? conversations?.extracted : undefined),
+            report?.nodes_updated,
+            report?.nodes_unchanged,
+        ],
+        Links: [report?.edges_created, report?.edges_updated, backup?.edges_unchanged],
+        Turns: [sum(backup?.transcripts_created, conversations?.written), undefined, conversations?.known],
     };
+    const skippedCount = skipped.skipped_count + (vault?.skipped_count ?? 0);
     const others = Object.entries({
+        Conversations: conversations?.count,
         "Links deleted": vault?.edges_deleted,
         "Links skipped": backup?.dangling_edges_dropped,
         "Placeholder memories": vault?.stub_nodes_created,
@@ -115,18 +150,25 @@ function Report({ report, applied }: { report: ImportReport; applied: boolean })
                 <p>{others.map(([name, value]) => `${name}: ${formatNumber(value ?? 0)}`).join(" · ")}</p>
             )}
             <Problems
-                title={`${count(report.conflict_count, "conflict")} with stored data`}
-                total={report.conflict_count}
-                lines={report.conflicts.map((conflict) =>
+                title={`${count(report?.conflict_count ?? 0, "conflict")} with stored data`}
+                total={report?.conflict_count ?? 0}
+                lines={(report?.conflicts ?? []).map((conflict) =>
                     "path" in conflict
                         ? `${conflict.path}: ${words(conflict.reason)} (${conflict.hint})`
                         : `${conflict.id}: ${words(conflict.reason)}`,
                 )}
             />
             <Problems
-                title={`${count(vault?.skipped_count ?? 0, "file")} skipped`}
-                total={vault?.skipped_count ?? 0}
-                lines={vault?.skipped?.map(({ place, reason }) => `${place}: ${reason}`) ?? []}
+                title={`${count(skippedCount, "file or record", "files or records")} skipped`}
+                total={skippedCount}
+                lines={[...skipped.skipped, ...(vault?.skipped ?? [])].map(
+                    ({ place, reason }) => `${place}: ${reason}`,
+                )}
+            />
+            <Problems
+                title={count(conversations?.warnings.length ?? 0, "warning")}
+                total={conversations?.warnings.length ?? 0}
+                lines={conversations?.warnings ?? []}
             />
             <Problems
                 title={`${count(backup?.loss_count ?? 0, "field")} not imported in full`}

@@ -6,15 +6,19 @@ export const TypeBadge = ({ type }: { type: string }) => (
     </span>
 );
 
-export function MemoryBadges({ memory }: { memory: Memory }) {
+export function MemoryBadges({ memory, withProject = true }: { memory: Memory; withProject?: boolean }) {
+    const state = memory.superseded_by && memory.state === "closed" ? "outdated" : memory.state;
+    const isContested = memory.conflicts?.some((conflict) => conflict.state === "open");
     return (
         <span class="badges">
             <TypeBadge type={memory.node_type} />
-            {memory.state && memory.state !== "current" && <span class="badge">{memory.state}</span>}
+            {state && state !== "current" && <span class="badge">{state}</span>}
+            {memory.possibly_outdated && <span class="badge">possibly outdated</span>}
+            {isContested && <span class="badge bad">conflict</span>}
             {memory.confidence === "weak" && <span class="badge">weak</span>}
             {memory.confidence === "inferred" && memory.tags?.includes("curated") && <span class="badge">curated</span>}
             {memory.origin_site && <span class="badge">from {memory.origin_site}</span>}
-            {memory.project && <span class="project">{memory.project}</span>}
+            {withProject && memory.project && <span class="project">{memory.project}</span>}
         </span>
     );
 }

@@ -1,7 +1,7 @@
 // The view is kept in the URL fragment, so that links and the Back button work and searches stay out of access logs.
 import { useEffect, useState } from "preact/hooks";
 
-export type Route = Partial<Record<"page" | "project" | "q" | "memory" | "link", string>>;
+export type Route = Partial<Record<"page" | "project" | "q" | "memory" | "link" | "session" | "of", string>>;
 
 const currentRoute = (): Route => Object.fromEntries(new URLSearchParams(location.hash.slice(1)));
 
@@ -15,8 +15,20 @@ export function navigate(changes: Route): void {
     location.hash = href(changes);
 }
 
-export const toMemory = (id?: string): Route => ({ page: "", memory: id, link: "" });
-export const toLink = (id: string): Route => ({ page: "", memory: "", link: id });
+/** Without a page, a search or a link opens the graph. */
+export const pageOf = ({ page, q, link }: Route) => page ?? ((q ?? link) ? "graph" : "memories");
+
+/** The list and the graph both have an inspector. */
+export function toMemory(id?: string): Route {
+    return { page: pageOf(currentRoute()) === "graph" ? "graph" : "memories", memory: id, link: "" };
+}
+export const toLink = (id: string): Route => ({ page: "graph", memory: "", link: id });
+export const toSearch = (q: string): Route => ({ page: "graph", q, memory: "", link: "" });
+export const toConversation = (session?: string, project?: string): Route => ({
+    page: "conversations",
+    session,
+    of: project,
+});
 
 export function useRoute(): Route {
     const [route, setRoute] = useState(currentRoute);

@@ -1,0 +1,51 @@
+import type { FullMemory } from "../api/types.ts";
+import { hasOwnLabel } from "../graph/model.ts";
+import { Author } from "../ui/Author.tsx";
+import { MemoryBadges } from "../ui/badges.tsx";
+import { formatDate, shorten } from "../ui/format.ts";
+import { href, toMemory } from "../ui/route.ts";
+import { Table } from "../ui/Table.tsx";
+import { useWorkspace } from "../workspace.ts";
+
+interface Props {
+    memories: FullMemory[];
+    /** The one in the inspector. */
+    opened?: string;
+    selected: string[];
+    onSelect: (ids: string[]) => void;
+}
+
+export function MemoryTable({ memories, opened, selected, onSelect }: Props) {
+    const { project, canWrite } = useWorkspace();
+    const toggle = (id: string) =>
+        onSelect(selected.includes(id) ? selected.filter((other) => other !== id) : [...selected, id]);
+    return (
+        <Table label="Memories" columns={[...(canWrite ? ["Select"] : []), "Memory", "Author", "Stored"]}>
+            {memories.map((memory) => (
+                <tr key={memory.id} aria-current={memory.id === opened}>
+                    {canWrite && (
+                        <td>
+                            <input
+                                type="checkbox"
+                                aria-label={`Select ${shorten(memory.content, 60)}`}
+                                checked={selected.includes(memory.id)}
+                                onChange={() => toggle(memory.id)}
+                            />
+                        </td>
+                    )}
+                    <td class="wrap">
+                        <a href={href(toMemory(memory.id))}>
+                            {memory.confidence === "explicit" && hasOwnLabel(memory) && (
+                                <strong>{shorten(memory.label, 80)}: </strong>
+                            )}
+                            {shorten(memory.content, 200)}
+                        </a>
+                        <MemoryBadges memory={memory} withProject={!project} />
+                    </td>
+                    <td class="muted">{memory.author && <Author id={memory.author} />}</td>
+                    <td class="muted date">{formatDate(memory.created_at ?? memory.updated_at)}</td>
+                </tr>
+            ))}
+        </Table>
+    );
+}

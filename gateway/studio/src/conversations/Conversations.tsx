@@ -1,0 +1,115 @@
+import { useCallback, useState } from "preact/hooks";
+import { PAGE_BUDGET, tool } from "../api/client.ts";
+import type { Session } from "../api/types.ts";
+import { fetchPages, useLoad } from "../ui/async.ts";
+import { count, countMemories, formatDate, shorten } from "../ui/format.ts";
+import { Pager } from "../ui/Pager.tsx";
+import { href, navigate, toConversation, type Route } from "../ui/route.ts";
+import { Await, Empty } from "../ui/states.tsx";
+import { useWorkspace } from "../workspace.ts";
+import { Reader } from "./Reader.tsx";
+
+const PAGE_SIZE = 50;
+const REQUESTS_MAX = 20;
+
+async function loadSessions(project: string) {
+    const pages = await fetchPages(REQUESTS_MAX, (cursor) =>
+        tool("list_context_scopes", { project, token_budget: PAGE_BUDGET, cursor }),
+    );
+    const sessions = pages
+        .flatMap((page) => page.details)
+        .filter((detail): detail is Session => detail.kind === "session" && !!detail.turns);
+    return { sessions, truncated: !!pages.at(-1)?.next_cursor || pages[0].warnings?.includes("list_cut") };
+}
+
+/** The stored title is the start of the first message, where clients put elements of their own. */
+function titleOf({ title = "", session_id }: Session): string {
+    const typed = title.replace(/^(\s*<([a-z][\w-]*)\b[^>]*>.*?(<\/\2>|$))+/is, "").trim();
+    return shorten(typed || title.replace(/<[^>]*>?/g, " ").trim() || session_id, 90);
+}
+
+export function Conversations({ route: { session, of: project = "" } }: { route: Route }) {
+    const { project: scope, revision } = useWorkspace();
+    const [page, setPage] = useState(0);
+    const [filter, setFilter] = useState("");
+    const loaded = useLoad(
+        useCallback(() => loadSessions(scope), [scope]),
+        revision,
+    );
+    const isOpen = (other: Session) => other.session_id === session && (other.project ?? "") === project;
+    const opened = loaded.data?.sessions.find(isOpen);
+    const matches = (other: Session) =>
+        `${other.title ?? ""} ${other.session_id}`.toLowerCase().includes(filter.toLowerCase());
+    const matching = loaded.data?.sessions.filter(matches) ?? [];
+    const first = Math.min(page, Math.max(Math.ceil(matching.length / PAGE_SIZE) - 1, 0)) * PAGE_SIZE;
+    return (
+        <main class="explore">
+            <h1 class="visually-hidden">Conversations</h1>
+            <section class="list" aria-label="All conversations">
+                <div class="row">
+                    <input
+                        type="search"
+                        class="search"
+                        aria-label="Filter by title"
+                        placeholder="Filter by title"
+                        onInput={(event) => setFilter(event.currentTarget.value)}
+                    />
+                </div>
+                <Await value={loaded}>
+                    {({ truncated }) => (
+                        <>
+                            <Pager
+                                previous={first > 0 ? () => setPage(first / PAGE_SIZE - 1) : undefined}
+                                next={
+                                    first + PAGE_SIZE < matching.length
+                                        ? () => setPage(first / PAGE_SIZE + 1)
+                                        : undefined
+                                }
+                            >
+                                {count(matching.length, "conversation")}
+                            </Pager>
+                            {truncated && (
+                                <p class="notice">These are the most recent ones. Choose a project to see others.</p>
+                            )}
+                            <ul class="results" aria-label="Conversations">
+                                {matching.slice(first, first + PAGE_SIZE).map((other) => (
+                                    <li key={JSON.stringify([other.project, other.session_id])}>
+                                        <a
+                                            class="result"
+                                            href={href(toConversation(other.session_id, other.project))}
+                                            aria-current={isOpen(other)}
+                                        >
+                                            <span class="excerpt">{titleOf(other)}</span>
+                                            <span class="badges">
+                                                {other.last_used_at && `${formatDate(other.last_used_at)} · `}
+                                                {count(other.turns ?? 0, "turn")} · {countMemories(other.nodes ?? 0)}
+                                                {!scope && other.project && (
+                                                    <span class="project">{other.project}</span>
+                                                )}
+                                            </span>
+                                        </a>
+                                    </li>
+                                ))}
+                            </ul>
+                        </>
+                    )}
+                </Await>
+            </section>
+            <section class="scroll" aria-label="Reader" tabIndex={0}>
+                <div class="page dense">
+                    {session ? (
+                        <Reader
+                            key={`${project} ${session}`}
+                            project={project}
+                            session={session}
+                            title={opened ? titleOf(opened) : session}
+                            onDeleted={() => navigate(toConversation())}
+                        />
+                    ) : (
+                        <Empty title="Choose a conversation">Hooks and imports record them word for word.</Empty>
+                    )}
+                </div>
+            </section>
+        </main>
+    );
+}

@@ -1,0 +1,99 @@
+// Renders Markdown as elements, never as HTML. Markup and images stay text, and only web links are followed.
+import { Lexer, type MarkedToken, type Token } from "marked";
+import type { ComponentChildren } from "preact";
+import { useMemo } from "preact/hooks";
+
+/** Parsing is not linear in the worst case. */
+const CHARS_MAX = 20_000;
+const DEPTH_MAX = 12;
+
+function parse(text: string): Token[] | undefined {
+    try {
+        return text.length > CHARS_MAX ? undefined : Lexer.lex(text, { gfm: true, breaks: true });
+    } catch {
+        return undefined;
+    }
+}
+
+export function Markdown({ text }: { text: string }) {
+    const tokens = useMemo(() => parse(text), [text]);
+    return tokens ? <div class="markdown">{render(tokens, 0)}</div> : <p class="text">{text}</p>;
+}
+
+function render(tokens: Token[], depth: number): ComponentChildren {
+    return tokens.map((token) => (depth > DEPTH_MAX ? token.raw : element(token as MarkedToken, depth)));
+}
+
+function element(token: MarkedToken, depth: number): ComponentChildren {
+    const inner = (parent: { tokens?: Token[] }) => render(parent.tokens ?? [], depth + 1);
+    switch (token.type) {
+        case "space":
+            return null;
+        case "br":
+            return <br />;
+        case "hr":
+            return <hr />;
+        case "paragraph":
+            return <p>{inner(token)}</p>;
+        case "heading":
+            return (
+                <p>
+                    <strong>{inner(token)}</strong>
+                </p>
+            );
+        case "strong":
+            return <strong>{inner(token)}</strong>;
+        case "em":
+            return <em>{inner(token)}</em>;
+        case "del":
+            return <del>{inner(token)}</del>;
+        case "blockquote":
+            return <blockquote>{inner(token)}</blockquote>;
+        case "codespan":
+            return <code>{token.text}</code>;
+        case "code":
+            return (
+                <pre>
+                    <code>{token.text}</code>
+                </pre>
+            );
+        case "escape":
+            return token.text;
+        case "text":
+            return token.tokens ? inner(token) : token.text;
+        case "link":
+            if (!/^https?:\/\//i.test(token.href)) return token.raw;
+            return (
+                <a href={token.href} title={token.href} target="_blank" rel="noopener noreferrer">
+                    {inner(token)}
+                </a>
+            );
+        case "list": {
+            const items = token.items.map((item) => <li>{inner(item)}</li>);
+            return token.ordered ? <ol start={token.start || 1}>{items}</ol> : <ul>{items}</ul>;
+        }
+        case "table":
+            return (
+                <table>
+                    <thead>
+                        <tr>
+                            {token.header.map((cell) => (
+                                <th>{inner(cell)}</th>
+                            ))}
+                        </tr>
+                    </thead>
+                    <tbody>
+                        {token.rows.map((row) => (
+                            <tr>
+                                {row.map((cell) => (
+                                    <td>{inner(cell)}</td>
+                                ))}
+                            </tr>
+                        ))}
+                    </tbody>
+                </table>
+            );
+        default:
+            return <span class="text">{token.raw}</span>;
+    }
+}
