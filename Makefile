@@ -1,9 +1,9 @@
 # The few things that people do with this repository. Each is a script in scripts/, which works without make, too.
 
-.PHONY: help run dist install test test-api test-clients test-deploy test-runtimes test-curator test-sdks test-upgrade test-models test-qdrant test-s3 fuzz check bench bench-cluster bench-encoder bench-large bench-tenants bench-idle bench-failover bench-access bench-federation bench-transcripts bench-backup eval kills chaos model-pack
+.PHONY: help run dist install test test-api test-clients test-deploy test-runtimes test-curator test-sdks test-upgrade test-models test-qdrant test-s3 fuzz check bench bench-calls bench-replicas bench-mem0 bench-cluster bench-encoder bench-large bench-tenants bench-idle bench-failover bench-access bench-federation bench-transcripts bench-backup eval kills chaos model-pack
 
 help: ## this list
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z0-9 -]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 run: ## build and start a server on this machine; ARGS="--listen 127.0.0.1:7700 --data DIR" and the like go to `waggle dev`
 	@bash scripts/run.sh $(ARGS)
@@ -55,6 +55,12 @@ check: ## its quick part: format, clippy, tidy rules
 
 bench: ## load on a release build; BENCH_SIZES, BENCH_CLIENTS, BENCH_SECONDS choose
 	@bash scripts/bench.sh $(ARGS)
+
+bench-calls bench-replicas: ## CPU per call, and one tenant on three nodes; DATA=locomo10.json
+	@bin=$$(bash scripts/dist.sh -p waggle-tests --bins --features tools) && WAGGLE_BIN=$$bin/waggle "$$bin/waggle-bench" $(@:bench-%=%) "$(DATA)"
+
+bench-mem0: ## store and search beside mem0 on pgvector; DATA=locomo10.json; needs micromamba
+	@bash scripts/bench-mem0.sh "$(DATA)"
 
 bench-cluster: ## three nodes beside etcd; BENCH_CLIENTS, BENCH_SECONDS, BENCH_ROUNDS, BENCH_OPERATIONS choose
 	@bash scripts/bench-cluster.sh $(ARGS)

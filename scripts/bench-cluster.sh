@@ -26,4 +26,4 @@ if [ -z "${ETCD:-}" ] && ! command -v etcd > /dev/null && [ -x "$WAGGLE_CACHE/et
 fi
 # The default of a node (docs/reference/configuration.md); `waggle dev` gives those on a developer's machine a quarter of it.
 export WAGGLE__NODE__STORE_BYTES_MAX=${WAGGLE__NODE__STORE_BYTES_MAX:-256MiB}
-bounded "${BENCH_LIMIT_SECONDS:-7200}" "$bin/waggle-bench-cluster" "$@"
+bounded "${BENCH_LIMIT_SECONDS:-7200}" "$bin/waggle-bench" cluster "$@"

@@ -10,4 +10,4 @@ source "$(dirname "$0")/steps.sh"
 cd "$WAGGLE_ROOT"
 bin=$(scripts/dist.sh -p waggle-tests --bins --features tools)
 export WAGGLE_BIN=${WAGGLE_BIN:-$bin/waggle}
-bounded "${BENCH_LIMIT_SECONDS:-1800}" "$bin/waggle-bench-failover"
+bounded "${BENCH_LIMIT_SECONDS:-1800}" "$bin/waggle-bench" failover

@@ -3,5 +3,5 @@
 # BENCH_DATA keeps the filled tenants for later runs; a million memories take a quarter of an hour to fill.
 set -euo pipefail
 text=${1:?name a text to draw the memories from: make bench-large DATA=locomo10.json}
-bin=$("$(dirname "$0")/dist.sh" -p waggle-tests --features tools --bin waggle --bin waggle-bench-large)
-WAGGLE_BIN=$bin/waggle exec "$bin/waggle-bench-large" "$text"
+bin=$("$(dirname "$0")/dist.sh" -p waggle-tests --features tools --bin waggle --bin waggle-bench)
+WAGGLE_BIN=$bin/waggle exec "$bin/waggle-bench" large "$text"

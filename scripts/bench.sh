@@ -9,4 +9,4 @@ cd "$WAGGLE_ROOT"
 bin=$(scripts/dist.sh -p waggle-recall -p waggle-tests --bins --features tools)
 export WAGGLE_BIN=$bin/waggle
 export WAGGLE_ENCODER_BENCH=$bin/waggle-encoder-bench
-bounded "${BENCH_LIMIT_SECONDS:-7200}" "$bin/waggle-bench" "$@"
+bounded "${BENCH_LIMIT_SECONDS:-7200}" "$bin/waggle-bench" single "$@"

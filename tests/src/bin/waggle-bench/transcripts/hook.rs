@@ -9,7 +9,7 @@ use waggle_tests::server::Dev;
 use waggle_tests::site::Site;
 use waggle_tests::{texts, workspace};
 
-use crate::{Figures, apply_policy};
+use super::{Figures, apply_policy};
 
 const WRITES: u64 = 150;
 /// One project for each way to attach a transcript. Without a hook the client sends it, so that all store the same rows.

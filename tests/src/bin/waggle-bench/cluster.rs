@@ -4,7 +4,6 @@
 //! One JSON line for each point goes to standard output, then the medians and the ratios; progress and a table go to
 //! standard error. Both systems are driven by the same loop over the same HTTP/2 stack, one after the other, in rounds.
 
-mod cluster;
 mod drive;
 mod etcd;
 mod etcd_tls;
@@ -13,6 +12,7 @@ mod node;
 mod report;
 mod settings;
 mod small_tenants;
+mod waggle;
 
 use std::sync::Arc;
 
@@ -21,15 +21,15 @@ use serde_json::json;
 use waggle_tests::machine::{file_system, load_average, sync_millis};
 use waggle_tests::workspace;
 
-use crate::cluster::Cluster;
-use crate::etcd::Etcd;
-use crate::etcd_tls::EtcdTls;
-use crate::report::Report;
-use crate::settings::Settings;
+use self::etcd::Etcd;
+use self::etcd_tls::EtcdTls;
+use self::report::Report;
+use self::settings::Settings;
+use self::waggle::Cluster;
 
 /// One thread: the load generator takes as little of a small machine as it can, and the same for both systems.
 #[tokio::main(flavor = "multi_thread", worker_threads = 1)]
-async fn main() -> Result<()> {
+pub(crate) async fn main() -> Result<()> {
     let settings = Settings::read()?;
     waggle_tests::install_tls_provider();
     let folder = settings.folder()?;

@@ -6,8 +6,8 @@ use std::time::Instant;
 use serde_json::{Value, json};
 use waggle_tests::machine::round as rounded;
 
-use crate::drive::{Seen, connections};
-use crate::etcd::WITH_TLS;
+use super::drive::{Seen, connections};
+use super::etcd::WITH_TLS;
 
 /// One measure.
 #[derive(Clone, Debug)]

@@ -14,11 +14,11 @@ use waggle_proto::wire::meta_service_client::MetaServiceClient;
 use waggle_proto::wire::{CreateTenantRequest, QueryRequest, StoreMemoryRequest};
 use waggle_tests::machine::{cpu_seconds, disk_bytes, resident_bytes, round};
 
-use crate::cluster::{Running, start_with_shards};
-use crate::drive::{Call, drive};
-use crate::node::{META, Nodes, PRINCIPAL, Routes, scattered, scope};
-use crate::report::Report;
-use crate::settings::Settings;
+use super::drive::{Call, drive};
+use super::node::{META, Nodes, PRINCIPAL, Routes, scattered, scope};
+use super::report::Report;
+use super::settings::Settings;
+use super::waggle::{Running, start_with_shards};
 
 const SHARDS: &str = "200";
 const WRITERS: usize = 64;

@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 use tonic::transport::{Channel, Endpoint};
 use waggle_tests::machine::{cpu_seconds, quantile, round};
 
-use crate::settings::CONNECTIONS_MAX;
+use super::settings::CONNECTIONS_MAX;
 
 /// Before anything is recorded.
 const WARM_UP: Duration = Duration::from_secs(2);

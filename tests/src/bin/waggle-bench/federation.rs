@@ -128,7 +128,7 @@ async fn measure(size: u64) -> Result<Value> {
 }
 
 #[tokio::main]
-async fn main() -> Result<()> {
+pub(crate) async fn main() -> Result<()> {
     let sizes = std::env::var("BENCH_SIZES").unwrap_or_else(|_| "10000,100000".to_owned());
     let mut results = Vec::new();
     for size in sizes.split([',', ' ']) {

@@ -6,7 +6,7 @@ use waggle_tests::server::Dev;
 use waggle_tests::site::Site;
 use waggle_tests::turns::post;
 
-use crate::Figures;
+use super::Figures;
 
 const FILE_BYTES_MAX: usize = 4 << 20;
 const BATCH_BYTES: usize = 128 << 10;

@@ -9,7 +9,7 @@ use waggle_tests::server::Dev;
 use waggle_tests::site::Site;
 use waggle_tests::turns::{compressed_turn, oversized_frame, post, request};
 
-use crate::{Figures, apply_policy};
+use super::{Figures, apply_policy};
 
 const CLIENTS: usize = 64;
 const CAP_EXCEEDED: &str = "decompression_cap_exceeded";

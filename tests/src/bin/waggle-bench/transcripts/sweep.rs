@@ -15,7 +15,7 @@ use waggle_tests::server::Dev;
 use waggle_tests::site::{Site, eventually};
 use waggle_tests::turns::{post, request};
 
-use crate::{Figures, apply_policy};
+use super::{Figures, apply_policy};
 
 const DUE: u64 = 1_000;
 /// The turns of round N are stored on day N. All others are stored on day `ROUNDS`, and never become due.

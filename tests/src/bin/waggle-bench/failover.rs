@@ -24,7 +24,7 @@ fn number(name: &str, default: usize) -> Result<usize> {
 }
 
 #[tokio::main(worker_threads = 2)]
-async fn main() -> Result<()> {
+pub(crate) async fn main() -> Result<()> {
     let (clients, kills, transfers, restarts) = (
         number("FAILOVER_CLIENTS", 64)?,
         number("FAILOVER_KILLS", 5)?,

@@ -21,9 +21,9 @@ use waggle_proto::wire::meta_service_client::MetaServiceClient;
 use waggle_proto::wire::{self, CallContext, KeyInfo};
 use waggle_tests::texts;
 
-use crate::cluster::{ONE, Running};
-use crate::drive::{Call, connections, noise};
-use crate::settings::VALUE_BYTES;
+use super::drive::{Call, connections, noise};
+use super::settings::VALUE_BYTES;
+use super::waggle::{ONE, Running};
 
 pub(crate) const PROJECT: &str = "bench";
 pub(crate) const PRINCIPAL: &str = "bench";
@@ -275,6 +275,7 @@ impl Nodes {
             request_id,
             arguments_fingerprint: 0,
             permissions: None,
+            any_replica: false,
         }
     }
 
@@ -354,7 +355,7 @@ impl Nodes {
             let channel = routes.to(META, client);
             let nodes = Arc::clone(&nodes);
             Box::pin(async move {
-                let request = crate::cluster::key_question(key_id);
+                let request = super::waggle::key_question(key_id);
                 let answered = MetaServiceClient::new(channel?).find_key(request).await;
                 let reply = nodes.answer(answered).await?;
                 ensure!(reply.key.is_some(), "the key is not there");

@@ -15,9 +15,9 @@ use waggle_gateway::keys::ApiKeyText;
 use waggle_tests::machine::round;
 use waggle_tests::texts::{self, Dice};
 
-use crate::cluster::{PROJECT, Running};
-use crate::drive::{Call, Seen, connections, cpu_of, drive, plain};
-use crate::node::{Nodes, Tenant};
+use super::drive::{Call, Seen, connections, cpu_of, drive, plain};
+use super::node::{Nodes, Tenant};
+use super::waggle::{PROJECT, Running};
 
 /// Facts with lower numbers are what the tenants were filled with.
 pub(crate) const FIRST_FACT: u64 = 1_000_000;

@@ -12,7 +12,7 @@ use waggle_tests::mcp::{Answer, Client};
 use waggle_tests::server::Dev;
 use waggle_tests::texts::{self, Dice};
 
-use crate::report::Report;
+use super::report::Report;
 
 pub(crate) const PROJECT: &str = "bench";
 /// Vectors may follow their texts; a server that never gets there ends the run.

@@ -12,11 +12,11 @@ use waggle_proto::wire;
 use waggle_tests::server::Dev;
 use waggle_tests::workspace;
 
-use crate::drive::{Call, drive};
-use crate::gateway::{self, Agents};
-use crate::node::{self, Nodes, Tenant};
-use crate::report::{Point, Report};
-use crate::settings::Settings;
+use super::drive::{Call, drive};
+use super::gateway::{self, Agents};
+use super::node::{self, Nodes, Tenant};
+use super::report::{Point, Report};
+use super::settings::Settings;
 
 const NODES: &str = "3";
 const GATEWAYS: &str = "2";

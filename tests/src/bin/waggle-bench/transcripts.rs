@@ -35,8 +35,8 @@ async fn apply_policy(dev: &Dev, data: &Path, text: &str) -> Result<()> {
 }
 
 #[tokio::main]
-async fn main() -> Result<()> {
-    let (flags, files): (Vec<String>, Vec<String>) = std::env::args().skip(1).partition(|word| word == "--json");
+pub(crate) async fn main() -> Result<()> {
+    let (flags, files): (Vec<String>, Vec<String>) = std::env::args().skip(2).partition(|word| word == "--json");
     let corpora = files.iter().map(|file| ratio::read(file)).collect::<Result<Vec<_>>>()?;
     let sizes = std::env::var("BENCH_SIZES").unwrap_or_else(|_| "100000,1000000".to_owned());
     let sizes = sizes.split([',', ' ']).map(str::parse).collect::<Result<Vec<u64>, _>>();

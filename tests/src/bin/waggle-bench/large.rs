@@ -26,16 +26,16 @@ use waggle_tests::mcp::Client;
 use waggle_tests::offline::{self, Offline};
 use waggle_tests::server::Dev;
 
-use crate::corpus::Corpus;
+use self::corpus::Corpus;
 
 const CALLS: u64 = 400;
 const PER_TRANSACTION: usize = 1_000;
 const WAIT_MAX: Duration = Duration::from_secs(600);
 
 #[tokio::main]
-async fn main() -> Result<()> {
-    let text = std::env::args_os().nth(1).map(PathBuf::from);
-    let corpus = Corpus::read(&text.context("usage: waggle-bench-large TEXT_FILE")?)?;
+pub(crate) async fn main() -> Result<()> {
+    let text = std::env::args_os().nth(2).map(PathBuf::from);
+    let corpus = Corpus::read(&text.context("usage: waggle-bench large TEXT_FILE")?)?;
     let sizes = std::env::var("BENCH_SIZES").unwrap_or_else(|_| "1000 10000 100000 1000000".to_owned());
     let sizes: Result<BTreeSet<u64>, _> = sizes.split([' ', ',']).map(str::parse).collect();
     let folder = tempfile::tempdir()?;

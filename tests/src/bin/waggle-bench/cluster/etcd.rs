@@ -14,10 +14,10 @@ use tonic::codegen::http::uri::PathAndQuery;
 use tonic::transport::Channel;
 use tonic_prost::ProstCodec;
 
-use crate::drive::{Call, connections, drive, noise, plain};
-use crate::etcd_tls::EtcdTls;
-use crate::report::{Point, Report};
-use crate::settings::{Settings, VALUE_BYTES};
+use super::drive::{Call, connections, drive, noise, plain};
+use super::etcd_tls::EtcdTls;
+use super::report::{Point, Report};
+use super::settings::{Settings, VALUE_BYTES};
 
 const NODES: usize = 3;
 const READY_MAX: Duration = Duration::from_secs(30);
