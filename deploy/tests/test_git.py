@@ -10,3 +10,4 @@ class Git(Case):
         command = ["cargo", "install", "--locked", "--git", ROOT.as_uri(), "--root", self.dir, "waggle"]
         run(*command, cwd=self.dir, env=os.environ | {"PROTOC": "false"})
         self.assert_stores_and_recalls(self.dir / "bin/waggle")
+        self.assertIn(".symtab", run("readelf", "--sections", self.dir / "bin/waggle"))

@@ -13,6 +13,7 @@ class Packages(Case):
         (self.dir / "tar").mkdir()
         run("tar", "-xf", tarball, "--strip-components=1", "-C", self.dir / "tar")
         self.assert_stores_and_recalls(self.dir / "tar/bin/waggle")
+        self.assertIn(".symtab", run("readelf", "--sections", self.dir / "tar/bin/waggle"))
 
         root = self.dir / "deb"
         run("dpkg-deb", "--extract", deb, root)
