@@ -1,5 +1,5 @@
-//! What briefings derive from a text alone. Every briefing examines the same turns and memories, and parsing them again would
-//! be most of its cost. Entries hold offsets and numbers, never text.
+//! What briefings derive from one turn or memory alone. Every briefing examines the same ones, and reading and parsing them
+//! again would be most of its cost. Entries hold offsets and numbers, never text.
 
 use std::ops::Range;
 use std::sync::{Arc, LazyLock};
@@ -7,6 +7,7 @@ use std::sync::{Arc, LazyLock};
 use moka::sync::Cache;
 use waggle_memory::extract::unextracted_sentences;
 use waggle_memory::handoff::content_of;
+use waggle_memory::id::TurnId;
 use waggle_memory::kind::Role;
 use waggle_memory::memory::Memory;
 use waggle_memory::rank::durability::MODEL;
@@ -26,6 +27,14 @@ type Key = (Item, u64);
 
 static SENTENCES: LazyLock<Cache<Key, Arc<[Range<usize>]>>> = LazyLock::new(|| Cache::new(ENTRIES_MAX));
 static RATINGS: LazyLock<Cache<Key, Rating>> = LazyLock::new(|| Cache::new(ENTRIES_MAX));
+static ROLES: LazyLock<Cache<Key, Role>> = LazyLock::new(|| Cache::new(ENTRIES_MAX));
+
+/// The role of a turn that the caller found in its session.
+pub(super) fn role(rows: TenantRows<'_>, id: TurnId) -> Option<Role> {
+    ROLES.optionally_get_with(key(rows, Item::Turn(id), ""), || {
+        Some(rows.turn_without_body(id)?.0.role)
+    })
+}
 
 fn key(rows: TenantRows<'_>, item: Item, text: &str) -> Key {
     let tenant = content_of(Role::System, rows.tenant().as_str());

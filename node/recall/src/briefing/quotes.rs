@@ -62,9 +62,11 @@ pub fn quotable(source: Source<'_>, request: &Request) -> Vec<Quote> {
                 .entry(text.to_lowercase())
                 .or_insert((quotes.len(), BTreeSet::new()));
             let is_new_session = sessions.insert(turn.scope.session_id.clone());
+            let is_full = quotes.len() == SENTENCES_MAX;
             match quotes.get_mut(*at) {
                 Some(quote) if is_new_session => quote.odds *= factor,
                 Some(_) => {}
+                None if is_full => {}
                 None => quotes.push(Quote {
                     text: text.to_owned(),
                     turn: turn.id,
@@ -75,7 +77,6 @@ pub fn quotable(source: Source<'_>, request: &Request) -> Vec<Quote> {
             }
         }
     }
-    quotes.truncate(SENTENCES_MAX);
     quotes
 }
 

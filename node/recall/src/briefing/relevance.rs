@@ -97,9 +97,11 @@ pub(super) fn durability(rows: TenantRows<'_>, memory: &Memory, tuning: &Tuning)
 /// Whether the agent used a tool shortly before or after this turn.
 fn is_during_work(rows: TenantRows<'_>, turn: &Turn) -> bool {
     let (project, session) = (turn.scope.project_key(), &turn.scope.session_id);
-    (turn.turn_index.saturating_sub(WORK_DISTANCE_MAX)..=turn.turn_index.saturating_add(WORK_DISTANCE_MAX))
-        .filter_map(|index| rows.turn_without_body(rows.turn_at(&project, session, index)?))
-        .any(|(other, _)| other.role == Role::Tool)
+    let first = turn.turn_index.saturating_sub(WORK_DISTANCE_MAX);
+    let last = turn.turn_index.saturating_add(WORK_DISTANCE_MAX);
+    rows.turns_from(&project, session, first, (last - first + 1) as usize)
+        .into_iter()
+        .any(|(index, id)| index <= last && super::memo::role(rows, id) == Some(Role::Tool))
 }
 
 fn is_standing(text: &str) -> bool {
@@ -169,13 +171,10 @@ pub(super) fn is_answered(rows: TenantRows<'_>, memory: &Memory) -> bool {
     let spans = evidence.iter().filter_map(|(_, evidence)| evidence.turn.as_ref());
     spans.filter_map(|span| rows.turn(span.turn)).any(|asked| {
         let next = asked.turn_index.saturating_add(1);
-        is_during_work(rows, &asked)
-            || rows
-                .turn_at(&asked.scope.project_key(), &asked.scope.session_id, next)
-                .and_then(|id| rows.turn(id))
-                .is_some_and(|reply| {
-                    reply.pair == asked.pair && reply.role == Role::Assistant && is_answer(&reply.text)
-                })
+        rows.turn_at(&asked.scope.project_key(), &asked.scope.session_id, next)
+            .and_then(|id| rows.turn(id))
+            .is_some_and(|reply| reply.pair == asked.pair && reply.role == Role::Assistant && is_answer(&reply.text))
+            || is_during_work(rows, &asked)
     })
 }
 

@@ -147,9 +147,14 @@ impl TenantRows<'_> {
 
     /// Positions of a session's turns, in order.
     pub fn turns_of_session(&self, project_key: &str, session: &str, limit: usize) -> Vec<(u32, TurnId)> {
+        self.turns_from(project_key, session, 0, limit)
+    }
+
+    /// Positions of a session's turns from `first` on, in order.
+    pub fn turns_from(&self, project_key: &str, session: &str, first: u32, limit: usize) -> Vec<(u32, TurnId)> {
         let at = |index| self.key(TenantKey::TurnAt(project_key.to_owned(), session.to_owned(), index));
         self.tables
-            .scan(&at(0), &at(u32::MAX), limit)
+            .scan(&at(first), &at(u32::MAX), limit)
             .into_iter()
             .filter_map(|(key, row)| match (key, row) {
                 (Key::Tenant(_, TenantKey::TurnAt(_, _, index)), Row::TurnId(id)) => Some((index, id)),
