@@ -90,7 +90,7 @@ bench-transcripts: ## sweep cost, decode memory, hook latency; ARGS names text f
 	@bash scripts/bench-transcripts.sh $(ARGS)
 
 bench-backup: ## memory of backup and restore, and restore time against an import; BENCH_SIZES and WAGGLE_BIN choose
-	@bin=$${WAGGLE_BIN:-$$(bash scripts/dist.sh)/waggle} && python3 scripts/bench-backup.py --binary "$$bin" --sizes "$(or $(BENCH_SIZES),10000,100000)" $(ARGS)
+	@bin=$${WAGGLE_BIN:-$$(bash scripts/dist.sh)/waggle} && python3 scripts/bench-backup.py --binary "$$bin" --sizes "$${BENCH_SIZES:-10000,100000}" $(ARGS)
 
 eval: ## recall quality; DATA names a folder of conversation sets, or locomo10.json
 	@DATA="$(DATA)" bash scripts/eval.sh $(ARGS)
