@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # usage: scripts/bench-failover.sh
 # How long clients wait when a node is killed, when a shard gets another leader, and when all nodes are restarted
-# (docs/reference/benchmarks.md): three nodes and two gateways of a release build, FAILOVER_CLIENTS clients that write all the time,
-# FAILOVER_KILLS kills, FAILOVER_TRANSFERS transfers. JSON lines on standard output.
+# (docs/reference/benchmarks.md): three nodes and two gateways of a release build, FAILOVER_CLIENTS (64) clients that write all the time,
+# FAILOVER_KILLS (5) kills, FAILOVER_TRANSFERS (40) transfers, FAILOVER_RESTARTS (1) restarts. JSON lines on standard output.
 # WAGGLE_BIN measures another binary.
 set -euo pipefail
 source "$(dirname "$0")/env.sh"

@@ -1,5 +1,5 @@
 import { Api, createKey } from "./dev-server.ts";
-import { button, expect, expectAccessible, openPage, results, signIn, test } from "./fixtures.ts";
+import { button, expect, expectAccessible, openPage, signIn, test } from "./fixtures.ts";
 
 test("a tenant's admin creates and revokes a key, but cannot see the cluster", async ({ page, dev, tenant }) => {
     const { key } = await createKey(dev, tenant, ["graph:read", "admin:read", "admin:write"]);
@@ -46,7 +46,7 @@ test("a key with namespace permissions is created, and can manage keys itself", 
     await expect(page.getByRole("rowheader")).toContainText(["payments"]);
     await expect(page.getByRole("row", { name: "payments" })).toContainText(/read=team\/\*.*write=team\/pay/);
     await signIn(page, { url: dev.url, key });
-    await expect(results(page)).toHaveText([/Invoices/]);
+    await expect(page.getByRole("table").getByRole("link")).toHaveText([/Invoices/]);
     await openPage(page, "Inbox");
     await expect(page.getByText("No open conflicts")).toBeVisible();
     await expect(page.locator(".spinner")).toHaveCount(0);

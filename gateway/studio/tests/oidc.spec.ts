@@ -94,7 +94,8 @@ test("single sign-on through a provider on another origin", async ({ page, serve
         expect(page.url()).toBe(`${origin}/studio/#memory=${id}`);
         await page.getByLabel("Content").fill("The office is in Porto");
         await button(page, "Save").click();
-        await expect(inspector(page)).toContainText(/Version 2.*user:ana/);
+        await expect(inspector(page)).toContainText(/Version 2.*· ana/);
+        await expect(inspector(page).getByTitle("user:ana")).toHaveText("ana");
     } finally {
         await Promise.all(gateways.map((gateway) => gateway.stop()));
         await cluster.stop();
