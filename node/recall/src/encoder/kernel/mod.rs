@@ -199,7 +199,7 @@ impl MatrixView<'_> {
     /// # Panics
     /// If the parts do not fit together.
     fn check(&self, input_len: usize, sums: &mut Vec<i32>) -> usize {
-        assert!(self.inputs > 0 && self.inputs.is_multiple_of(BLOCK_INPUTS));
+        assert!(self.inputs > 0 && self.inputs.is_multiple_of(4 * BLOCK_INPUTS));
         assert!(self.outputs.is_multiple_of(OUTPUTS_MULTIPLE));
         assert_eq!(self.weights.len(), self.inputs * self.outputs);
         assert_eq!(self.offset_sums.len(), self.outputs);

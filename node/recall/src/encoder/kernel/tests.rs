@@ -26,6 +26,11 @@ fn cases(rows: usize, inputs: usize, outputs: usize) -> Vec<Case> {
     let case = |name, input, weights| Case { name, input, weights };
     let (cells, weights) = (rows * inputs, outputs * inputs);
     let signs = |count: usize| (0..count).map(|i| if i % 2 == 0 { 127 } else { -127 }).collect();
+    let middling = |sign: i8| numbers(13, cells).iter().map(|x| sign * (32 + x % 3)).collect();
+    let small = numbers(17, cells)
+        .iter()
+        .map(|x| if x % 16 == 0 { *x } else { x % 48 })
+        .collect();
     vec![
         case("random", numbers(7, cells), numbers(11, weights)),
         case("largest", vec![127; cells], vec![127; weights]),
@@ -33,6 +38,10 @@ fn cases(rows: usize, inputs: usize, outputs: usize) -> Vec<Case> {
         case("both smallest", vec![-127; cells], vec![-127; weights]),
         case("changing signs", signs(cells), signs(weights)),
         case("signs against largest", signs(cells), vec![127; weights]),
+        // Around the sums at which AVX2's 16 bits overflow.
+        case("middling", middling(1), vec![127; weights]),
+        case("middling and negative", middling(-1), vec![127; weights]),
+        case("small", small, numbers(5, weights)),
         case("zeros", vec![0; cells], numbers(3, weights)),
     ]
 }

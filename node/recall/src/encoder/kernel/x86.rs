@@ -5,6 +5,8 @@
 //! There are no pointers; lengths are checked by slicing before the loops.
 #![expect(unsafe_code, reason = "vector instructions; safe Rust has no int8 dot product")]
 
+mod avx2;
+
 use std::arch::x86_64::*;
 
 use super::{Kernels, MatrixView};
@@ -12,7 +14,6 @@ use crate::encoder::model::{Forward, Quantised};
 use crate::encoder::weights::{BLOCK_INPUTS, BLOCK_OUTPUTS};
 
 const BLOCK_BYTES: usize = BLOCK_OUTPUTS * BLOCK_INPUTS;
-const HALF_BLOCK: usize = BLOCK_OUTPUTS / 2;
 
 /// Proof that this machine has AVX2 and FMA.
 #[derive(Clone, Copy)]
@@ -42,24 +43,24 @@ impl Avx512Vnni {
 }
 
 impl Kernels for Avx2 {
-    /// Widened once, so that `madd` can be used: the instruction for bytes saturates silently.
-    type Activation = i16;
+    /// The bits of an i8.
+    type Activation = u8;
     const FUSED: bool = true;
 
     #[inline(always)]
-    fn activation(value: i32) -> i16 {
-        value as i16
+    fn activation(value: i32) -> u8 {
+        value as u8
     }
 
     #[inline(always)]
-    fn buffer(quantised: &mut Quantised) -> &mut Vec<i16> {
-        &mut quantised.wide
+    fn buffer(quantised: &mut Quantised) -> &mut Vec<u8> {
+        &mut quantised.offset
     }
 
-    fn sums(self, input: &[i16], matrix: MatrixView<'_>, sums: &mut Vec<i32>) {
-        let rows = matrix.check(input.len(), sums);
+    fn sums(self, input: &[u8], matrix: MatrixView<'_>, sums: &mut Vec<i32>) {
+        matrix.check(input.len(), sums);
         // SAFETY: `self` proves AVX2.
-        unsafe { sums_avx2(input, rows, matrix, sums) }
+        unsafe { avx2::sums(input, matrix, sums) }
     }
 
     fn forward(self, task: Forward<'_>) {
@@ -173,101 +174,6 @@ fn tile_vnni<const R: usize>(from: &[u8], matrix: MatrixView<'_>, at: usize, to:
     R
 }
 
-/// The weights of four inputs for eight outputs, as i16: those of the first two inputs, and those of the last two.
-type Pairs = [__m256i; 2];
-
-/// Winograd's inner product: (wa + xb)(wb + xa) = wa xa + wb xb + wa wb + xa xb. It replaces every second multiplication
-/// by an addition, which more execution units can do. The last two terms depend on only the output or only the row, and
-/// are subtracted once. Sums stay below 2 to the 26.
-#[target_feature(enable = "avx2")]
-fn sums_avx2(input: &[i16], rows: usize, matrix: MatrixView<'_>, sums: &mut [i32]) {
-    let steps = matrix.inputs / BLOCK_INPUTS;
-    let (quads, _) = input.as_chunks::<BLOCK_INPUTS>();
-    let mut row_excess = vec![0_i32; rows];
-    for (excess, row) in row_excess.iter_mut().zip(quads.chunks_exact(steps)) {
-        for [a, b, c, d] in row.iter().map(|quad| quad.map(i32::from)) {
-            *excess = excess.wrapping_add(a.wrapping_mul(c).wrapping_add(b.wrapping_mul(d)));
-        }
-    }
-    let mut panel = vec![[[_mm256_setzero_si256(); 2]; 2]; steps];
-    for at in (0..matrix.outputs).step_by(BLOCK_OUTPUTS) {
-        let output_excess = widen(&matrix.weights[at * matrix.inputs..], &mut panel);
-        let mut row = 0;
-        while row < rows {
-            let from = &quads[row * steps..];
-            let to = &mut sums[row * matrix.outputs + at..];
-            let excess = (&row_excess[row..], output_excess);
-            row += match rows - row {
-                1 => tile_avx2::<1>(from, &panel, excess, to, matrix.outputs),
-                2 => tile_avx2::<2>(from, &panel, excess, to, matrix.outputs),
-                3 | 5 | 6 => tile_avx2::<3>(from, &panel, excess, to, matrix.outputs),
-                _ => tile_avx2::<4>(from, &panel, excess, to, matrix.outputs),
-            };
-        }
-    }
-}
-
-/// Fills `panel` from the first blocks of `weights`, and returns the sum of wa wb for each of its 16 outputs.
-#[target_feature(enable = "avx2")]
-fn widen(weights: &[u8], panel: &mut [[Pairs; 2]]) -> [__m256i; 2] {
-    // Moves two of an output's four bytes into the high halves of its two i16.
-    let first_two = _mm256_setr_epi8(
-        0, 0, 1, 1, 4, 4, 5, 5, 8, 8, 9, 9, 12, 12, 13, 13, 0, 0, 1, 1, 4, 4, 5, 5, 8, 8, 9, 9, 12, 12, 13, 13,
-    );
-    let last_two = _mm256_add_epi8(first_two, _mm256_set1_epi8(2));
-    let (blocks, _) = weights.as_chunks::<{ BLOCK_BYTES / 2 }>().0.as_chunks::<2>();
-    let mut excess = [_mm256_setzero_si256(); 2];
-    for (block, pairs) in blocks.iter().zip(panel) {
-        for half in 0..2 {
-            let bytes = half_u8(&block[half]);
-            let a = _mm256_srai_epi16::<8>(_mm256_shuffle_epi8(bytes, first_two));
-            let b = _mm256_srai_epi16::<8>(_mm256_shuffle_epi8(bytes, last_two));
-            excess[half] = _mm256_add_epi32(excess[half], _mm256_madd_epi16(a, b));
-            pairs[half] = [a, b];
-        }
-    }
-    excess
-}
-
-/// The first `R` rows by the 16 outputs of `panel`, with all sums in registers. Returns `R`.
-#[target_feature(enable = "avx2")]
-fn tile_avx2<const R: usize>(
-    from: &[[i16; BLOCK_INPUTS]],
-    panel: &[[Pairs; 2]],
-    (row_excess, output_excess): (&[i32], [__m256i; 2]),
-    to: &mut [i32],
-    outputs: usize,
-) -> usize {
-    let steps = panel.len();
-    let mut rows: [&[[i16; BLOCK_INPUTS]]; R] = [&[]; R];
-    for r in 0..R {
-        rows[r] = &from[r * steps..][..steps];
-    }
-    let mut sums = [[_mm256_setzero_si256(); 2]; R];
-    for step in 0..steps {
-        for r in 0..R {
-            let (pairs, _) = rows[r][step].as_chunks::<2>();
-            let (xa, xb) = (
-                _mm256_set1_epi32(two_i16(pairs[0])),
-                _mm256_set1_epi32(two_i16(pairs[1])),
-            );
-            for half in 0..2 {
-                let [wa, wb] = panel[step][half];
-                let products = _mm256_madd_epi16(_mm256_add_epi16(wa, xb), _mm256_add_epi16(wb, xa));
-                sums[r][half] = _mm256_add_epi32(sums[r][half], products);
-            }
-        }
-    }
-    for r in 0..R {
-        for half in 0..2 {
-            let excess = _mm256_add_epi32(output_excess[half], _mm256_set1_epi32(row_excess[r]));
-            let sums = narrow_256(_mm256_sub_epi32(sums[r][half], excess));
-            to[r * outputs + half * HALF_BLOCK..][..HALF_BLOCK].copy_from_slice(&sums);
-        }
-    }
-    R
-}
-
 // Plain memory as registers and back, by value: no pointers, and any bits are valid on both sides.
 
 #[inline]
@@ -306,7 +212,8 @@ fn half_u8(bytes: &[u8; 32]) -> __m256i {
 }
 
 #[inline]
-fn two_i16(numbers: [i16; 2]) -> i32 {
+#[target_feature(enable = "avx2")]
+fn quarter_u8(bytes: &[u8; 16]) -> __m128i {
     // SAFETY: same size, all bits valid.
-    unsafe { std::mem::transmute::<[i16; 2], i32>(numbers) }
+    unsafe { std::mem::transmute::<[u8; 16], __m128i>(*bytes) }
 }
