@@ -150,3 +150,26 @@ async fn of_a_prompt_that_starts_work_only_the_rule_stays() -> Result<()> {
     );
     world.stop()
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_question_is_open_again_once_its_answer_is_deleted() -> Result<()> {
+    let world = World::start_in(&[EMBED_ON_WRITE])?;
+    let site = Site::of(&world.dev.ready)?;
+    for (project, scope) in [
+        ("a", json!({"project": "a"})),
+        ("b", json!({"project": "b", "session_id": "s"})),
+    ] {
+        let answer = "No, the volume is too small.";
+        say(&site, "Should we use Kafka for the event bus?", answer, scope).await?;
+        assert!(!briefing(&site, project).await?.contains("Kafka"), "{project}");
+        let turns = site
+            .get("/api/graph/transcripts", &format!("project={project}"))
+            .await?;
+        let mut turns = turns["transcripts"].as_array().context("turns")?.iter();
+        let reply = turns.find(|turn| turn["role"] == "assistant").context("a reply")?;
+        let path = format!("/api/transcripts/{}", reply["transcript_id"].as_str().context("an ID")?);
+        site.agent.at(&path)?.send(http::Method::DELETE, &[], "").await?;
+        assert!(briefing(&site, project).await?.contains("Kafka"), "{project}");
+    }
+    world.stop()
+}

@@ -2,6 +2,7 @@
 
 mod analysers;
 mod any_text;
+mod briefing;
 mod golden_encoder;
 mod golden_reranker;
 mod index_cache;

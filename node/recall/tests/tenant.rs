@@ -198,6 +198,16 @@ impl Tenant {
         request: &Request,
         permissions: Option<&waggle_memory::permissions::Permissions>,
     ) -> Recall {
+        self.read(permissions, false, |source| recall(source, request))
+    }
+
+    /// A partial index has loaded the memories, and no turn yet.
+    pub(crate) fn read<T>(
+        &self,
+        permissions: Option<&waggle_memory::permissions::Permissions>,
+        is_partial: bool,
+        read: impl FnOnce(Source<'_>) -> T,
+    ) -> T {
         let rows = TenantRows::new(&self.tables, &self.id);
         let mut index = TenantIndex::new(ENCODER.model_id(), Vector::DIMENSIONS);
         for memory in rows.memories_after(None, usize::MAX) {
@@ -208,7 +218,7 @@ impl Tenant {
             let document = Document::of_memory(&memory, turns.collect(), memory.valid_from);
             index.upsert(&document.with_vector(rows.vector(Item::Memory(memory.id)), false));
         }
-        for turn in rows.turns_after(None, usize::MAX) {
+        for turn in rows.turns_after(None, usize::MAX).into_iter().filter(|_| !is_partial) {
             let document = Document::of_turn(&turn, &waggle_memory::scope::namespace_of(&turn.scope.project));
             index.upsert(&document.with_vector(rows.vector(Item::Turn(turn.id)), false));
         }
@@ -217,12 +227,12 @@ impl Tenant {
             let source = Source {
                 rows,
                 index: &index,
-                is_partial: false,
+                is_partial,
                 candidates: None,
                 reranker: None,
                 tuning: &tuning,
             };
-            recall(source, request)
+            read(source)
         })
     }
 }

@@ -1,13 +1,12 @@
 //! What briefings derive from one turn or memory alone. Every briefing examines the same ones, and reading and parsing them
 //! again would be most of its cost. Entries hold offsets and numbers, never text.
 
+use std::hash::{BuildHasher, RandomState};
 use std::ops::Range;
 use std::sync::{Arc, LazyLock};
 
 use moka::sync::Cache;
 use waggle_memory::extract::unextracted_sentences;
-use waggle_memory::handoff::content_of;
-use waggle_memory::id::TurnId;
 use waggle_memory::kind::Role;
 use waggle_memory::memory::Memory;
 use waggle_memory::rank::durability::MODEL;
@@ -15,7 +14,10 @@ use waggle_memory::tables::Item;
 use waggle_memory::tables::typed::TenantRows;
 use waggle_memory::transcript::Turn;
 
+use super::quotes::MESSAGE_BYTES_MAX;
+use super::surroundings::Reply;
 use crate::durability::{Rating, is_fragment};
+use crate::index::IndexedTurn;
 
 /// Entries of each cache, of about 200 bytes.
 const ENTRIES_MAX: u64 = 32_768;
@@ -27,39 +29,70 @@ type Key = (Item, u64);
 
 static SENTENCES: LazyLock<Cache<Key, Arc<[Range<usize>]>>> = LazyLock::new(|| Cache::new(ENTRIES_MAX));
 static RATINGS: LazyLock<Cache<Key, Rating>> = LazyLock::new(|| Cache::new(ENTRIES_MAX));
-static ROLES: LazyLock<Cache<Key, Role>> = LazyLock::new(|| Cache::new(ENTRIES_MAX));
+static HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::new);
+static REPLIES: LazyLock<Cache<Key, Option<Reply>>> = LazyLock::new(|| Cache::new(ENTRIES_MAX));
 
-/// The role of a turn that the caller found in its session.
-pub(super) fn role(rows: TenantRows<'_>, id: TurnId) -> Option<Role> {
-    ROLES.optionally_get_with(key(rows, Item::Turn(id), ""), || {
-        Some(rows.turn_without_body(id)?.0.role)
-    })
+/// `None` unless the assistant said it.
+pub(super) fn reply(rows: TenantRows<'_>, turn: IndexedTurn) -> Option<Reply> {
+    if turn.is_by_user || turn.is_by_tool {
+        return None;
+    }
+    cached(&REPLIES, turn, || {
+        let turn = read(rows, turn)?;
+        Some((turn.role == Role::Assistant).then(|| Reply::of(&turn)))
+    })?
 }
 
-fn key(rows: TenantRows<'_>, item: Item, text: &str) -> Key {
-    let tenant = content_of(Role::System, rows.tenant().as_str());
-    (item, tenant.0 ^ content_of(Role::User, text).0)
+/// `None` is not kept, and not shared with concurrent callers, whose rows may be newer.
+fn cached<T>(cache: &Cache<Key, T>, turn: IndexedTurn, derive: impl FnOnce() -> Option<T>) -> Option<T>
+where
+    T: Clone + Send + Sync + 'static,
+{
+    let key = (Item::Turn(turn.id), turn.fingerprint);
+    cache
+        .get(&key)
+        .or_else(|| derive().inspect(|value| cache.insert(key, value.clone())))
 }
 
-/// The sentences of a turn that no rule extracted and that may be durable.
-pub(super) fn quotable_sentences<'t>(rows: TenantRows<'_>, turn: &'t Turn) -> Vec<&'t str> {
-    let ranges = SENTENCES.get_with(key(rows, Item::Turn(turn.id), &turn.text), || {
+/// A body that could not be read leaves the text empty.
+fn read(rows: TenantRows<'_>, turn: IndexedTurn) -> Option<Turn> {
+    rows.turn(turn.id).filter(|turn| !turn.text.is_empty())
+}
+
+/// A turn that the index has not loaded yet.
+pub(super) fn unindexed(rows: TenantRows<'_>, turn: &Turn) -> IndexedTurn {
+    IndexedTurn {
+        id: turn.id,
+        turn_index: turn.turn_index,
+        is_by_user: turn.role == Role::User,
+        is_by_tool: turn.role == Role::Tool,
+        fingerprint: HASHER.hash_one((rows.tenant().as_str(), &turn.text, turn.recorded_at.0)),
+    }
+}
+
+/// The sentences of a user's message that no rule extracted and that may be durable. `None` if there are none.
+pub(super) fn quotable_sentences(rows: TenantRows<'_>, turn: IndexedTurn) -> Option<Arc<[Range<usize>]>> {
+    if !turn.is_by_user {
+        return None;
+    }
+    let ranges = cached(&SENTENCES, turn, || {
+        if rows.turn_without_body(turn.id)?.1.original_size > MESSAGE_BYTES_MAX {
+            return Some(Arc::default());
+        }
+        let turn = read(rows, turn)?;
         let sentences = unextracted_sentences(&turn.text, turn.observed_at).into_iter();
         let worthy =
             sentences.filter(|text| !is_fragment(text) && Rating::of(text, None).durable >= WORDS_DURABILITY_MIN);
         let range = |text: &str| turn.text.find(text).map(|start| start..start + text.len());
-        worthy.filter_map(range).collect()
+        Some(worthy.filter_map(range).collect())
     });
-    ranges.iter().filter_map(|range| turn.text.get(range.clone())).collect()
+    ranges.filter(|ranges| !ranges.is_empty())
 }
 
 /// A rating is kept only once the memory has the vector that it will keep.
 pub(super) fn rating(rows: TenantRows<'_>, memory: &Memory) -> Rating {
-    let key = key(
-        rows,
-        Item::Memory(memory.id),
-        &format!("{}\n{}", memory.label, memory.content),
-    );
+    let text = [rows.tenant().as_str(), &memory.label, &memory.content];
+    let key = (Item::Memory(memory.id), HASHER.hash_one(text));
     RATINGS.get(&key).unwrap_or_else(|| {
         let vector = rows.vector(Item::Memory(memory.id));
         let rating = Rating::of(&memory.content, vector.as_ref());

@@ -3,6 +3,7 @@
 mod memo;
 mod quotes;
 mod relevance;
+mod surroundings;
 
 use std::collections::BTreeSet;
 
@@ -173,12 +174,12 @@ fn candidates(source: Source<'_>, request: &Request, recall: &Recall) -> Vec<Mem
     });
     let memories = memories.filter(|memory| memory.state_at(request.now) == State::Current);
     let memories = memories
-        .filter(|memory| !relevance::is_answered(rows, memory))
+        .filter(|memory| !relevance::is_answered(source, memory))
         .collect();
     if by_query {
         memories
     } else {
-        relevance::ranked(rows, memories, source.tuning)
+        relevance::ranked(source, memories)
     }
 }
 
@@ -207,8 +208,7 @@ fn open_conflicts(source: Source<'_>, request: &Request, memories: &[Memory]) ->
     let distinct = links.into_iter().filter(|link| seen.insert(link.id));
     let with_sides = distinct.filter_map(|link| side(link.source).zip(side(link.target)).map(|(a, b)| (link, a, b)));
     // A remark about one task must not push a decision out of its section.
-    let is_lasting =
-        |memory: &Memory| relevance::durability(rows, memory, source.tuning) >= source.tuning.task_durability;
+    let is_lasting = |memory: &Memory| relevance::durability(source, memory) >= source.tuning.task_durability;
     with_sides
         .filter(|(_, a, b)| is_lasting(a) && is_lasting(b))
         .take(LINES_MAX)

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use waggle_memory::federation::RecordKey;
 use waggle_memory::id::{Principal, TurnId};
-use waggle_memory::kind::Role;
 use waggle_memory::memory::{Memory, Vector};
 use waggle_memory::rank::durability::cosine;
 use waggle_memory::tables::Item;
@@ -13,7 +12,7 @@ use waggle_memory::tables::typed::TenantRows;
 use waggle_memory::time::Millis;
 use waggle_memory::transcript::Turn;
 
-use super::relevance::{reply_weight, work_weight};
+use super::surroundings::{reply_weight, work_weight};
 use super::{LINES_MAX, Line, Subject, one_line};
 use crate::durability::Rating;
 use crate::index::Items;
@@ -48,16 +47,18 @@ pub fn quotable(source: Source<'_>, request: &Request) -> Vec<Quote> {
     (listing.items, listing.limit) = (Items::Turns, TURNS_MAX);
     let turns = newest(source, &listing).into_iter().filter_map(|item| {
         let Item::Turn(id) = item else { return None };
-        let (turn, info) = rows.turn_without_body(id)?;
+        let indexed = source.index.read().turn(id)?;
+        let sentences = super::memo::quotable_sentences(rows, indexed)?;
+        let turn = rows.turn(id)?;
         let is_local = rows.origin_site(RecordKey::Turn(id), &turn.author).is_none();
-        (turn.role == Role::User && info.original_size <= MESSAGE_BYTES_MAX && is_local).then(|| rows.turn(id))?
+        is_local.then_some((turn, sentences))
     });
     let mut quotes: Vec<Quote> = Vec::new();
     let mut seen: BTreeMap<String, (usize, BTreeSet<String>)> = BTreeMap::new();
     let factor = source.tuning.context_odds;
     // What mattered in a curated turn is a memory by now.
-    for turn in turns.filter(|turn| !is_curated_turn(rows, turn)) {
-        for text in super::memo::quotable_sentences(rows, &turn) {
+    for (turn, sentences) in turns.filter(|(turn, _)| !is_curated_turn(rows, turn)) {
+        for text in sentences.iter().filter_map(|range| turn.text.get(range.clone())) {
             let (at, sessions) = seen
                 .entry(text.to_lowercase())
                 .or_insert((quotes.len(), BTreeSet::new()));
@@ -72,7 +73,7 @@ pub fn quotable(source: Source<'_>, request: &Request) -> Vec<Quote> {
                     turn: turn.id,
                     at: turn.observed_at,
                     author: turn.author.clone(),
-                    odds: factor.powi(reply_weight(rows, &turn, true) + work_weight(rows, &turn, text)),
+                    odds: factor.powi(reply_weight(source, &turn, true) + work_weight(source, &turn, text)),
                 }),
             }
         }
@@ -92,12 +93,12 @@ pub(super) fn lines(source: Source<'_>, quotes: &[(Quote, Vector)], memories: &[
         Some(Rating::of(&quote.text, Some(vector)).durable_with(quote.odds))
             .filter(|p| *p >= tuning.briefing_durability)
     };
-    // A turn may have been erased while its sentences were embedded.
-    let quotes = quotes
+    let rated = quotes
         .iter()
-        .filter(|(quote, _)| rows.turn_without_body(quote.turn).is_some());
-    let mut rated: Vec<_> = quotes
-        .filter_map(|(quote, vector)| Some((rating(quote, vector)?, quote, vector)))
+        .filter_map(|(quote, vector)| Some((rating(quote, vector)?, quote, vector)));
+    // A turn may have been erased while its sentences were embedded.
+    let mut rated: Vec<_> = rated
+        .filter(|(_, quote, _)| rows.turn_row(quote.turn).is_some())
         .collect();
     rated.sort_by(|a, b| b.0.total_cmp(&a.0));
     rated.truncate(LINES_MAX);

@@ -1,14 +1,15 @@
 //! Which turns stand next to each other: the turns of each session in order.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
+use std::ops::RangeInclusive;
 
 /// The turns of all sessions.
 #[derive(Default)]
 pub(super) struct Chains {
     /// Number of the chain of a project and session.
     numbers: HashMap<(u32, u32), u32>,
-    /// Turn index and slot, ascending.
-    turns: Vec<Vec<(u32, u32)>>,
+    /// Turn index and slot, ascending. Retention removes them from the front.
+    turns: Vec<VecDeque<(u32, u32)>>,
     count: usize,
 }
 
@@ -19,11 +20,11 @@ impl Chains {
     /// Adds a turn and returns the number of its chain; the newest comes last in nearly all cases.
     pub(super) fn insert(&mut self, session: (u32, u32), turn_index: u32, slot: u32) -> u32 {
         let chain = *self.numbers.entry(session).or_insert_with(|| {
-            self.turns.push(Vec::new());
+            self.turns.push(VecDeque::new());
             self.turns.len() as u32 - 1
         });
         let turns = &mut self.turns[chain as usize];
-        let at = match turns.last() {
+        let at = match turns.back() {
             Some((last, _)) if *last >= turn_index => turns.partition_point(|(index, _)| *index < turn_index),
             _ => turns.len(),
         };
@@ -49,7 +50,7 @@ impl Chains {
             return [None; 4];
         };
         // Positions are dense unless turns were erased, so the first guess nearly always hits.
-        let first = turns.first().map_or(0, |(index, _)| *index);
+        let first = turns.front().map_or(0, |(index, _)| *index);
         let guess = turn_index.wrapping_sub(first) as usize;
         let at = match turns.get(guess) {
             Some((index, _)) if *index == turn_index => guess,
@@ -68,8 +69,18 @@ impl Chains {
         around
     }
 
+    /// Slots of the turns at these positions, in order.
+    pub(super) fn within(&self, chain: u32, positions: RangeInclusive<u32>) -> impl Iterator<Item = u32> {
+        let (first, last) = positions.into_inner();
+        let turns = self.turns.get(chain as usize).into_iter();
+        turns
+            .flat_map(move |turns| turns.range(turns.partition_point(|(index, _)| *index < first)..))
+            .take_while(move |(index, _)| *index <= last)
+            .map(|(_, slot)| *slot)
+    }
+
     pub(super) fn resident_bytes(&self) -> usize {
-        self.numbers.capacity() * 8 / 7 * 13 + self.turns.capacity() * 24 + self.count * 8 * 4 / 3
+        self.numbers.capacity() * 8 / 7 * 13 + self.turns.capacity() * 32 + self.count * 8 * 4 / 3
     }
 }
 
@@ -88,6 +99,7 @@ mod tests {
         chains.remove(chain, 2, 20);
         assert_eq!(chains.around(chain, 3), [Some(10), None, None, Some(50)]);
         assert_eq!(chains.around(chain, 5), [Some(30), None, None, None]);
+        assert_eq!(chains.within(chain, 1..=4).collect::<Vec<_>>(), [10, 30]);
         let other = chains.insert((1, 2), 1, 7);
         assert_eq!(chains.around(other, 1), [None; 4]);
         assert_eq!(chains.around(NO_CHAIN, 1), [None; 4]);

@@ -16,6 +16,7 @@ pub(super) mod flag {
     pub(in crate::index) const ENDS_WITH_QUESTION: u8 = 32;
     /// Indexed in passages.
     pub(in crate::index) const LONG: u8 = 64;
+    pub(in crate::index) const BY_TOOL: u8 = 128;
 }
 
 /// An open end.

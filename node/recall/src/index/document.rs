@@ -128,6 +128,10 @@ impl Document {
         was_said && roles.peek().is_some() && roles.all(|role| role != "user")
     }
 
+    pub(super) fn is_by_tool(&self) -> bool {
+        self.kind.is_none() && self.tags.iter().any(|tag| tag == "speaker:tool")
+    }
+
     /// The tags that are searched and filtered by.
     pub(super) fn memory_tags(&self) -> &[String] {
         if self.kind.is_some() { &self.tags } else { &[] }

@@ -22,6 +22,7 @@ mod scoring;
 mod search;
 mod terms;
 mod top;
+mod turns;
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
@@ -42,6 +43,7 @@ use names::{Names, Speakers};
 pub use document::Document;
 pub use external::{Candidates, External};
 pub use query::{Counts, Filter, Hit, IndexAnswer, IndexQuery, Items, Preferences, QueryVector, StateFilter};
+pub(crate) use turns::IndexedTurn;
 
 /// Number of what the index does to a text. A change of the analysis or of what is indexed is a new version, and indexes
 /// saved under another one are built again.
@@ -285,7 +287,7 @@ impl TenantIndex {
     /// Finds its neighbours and, for a memory, its turns.
     fn link(&mut self, slot: u32, row: &mut Row) {
         row.chain = NO_CHAIN;
-        if row.turn_index != u32::MAX && row.session != 0 {
+        if row.turn_index != u32::MAX {
             row.chain = self.chains.insert((row.project, row.session), row.turn_index, slot);
         }
         self.boxed += row.boxed_bytes();

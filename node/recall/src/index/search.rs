@@ -174,6 +174,10 @@ impl TenantIndex {
 
     /// The turns around a turn that the filter leaves, too: what may not be read may not lend its score either.
     pub(super) fn around(&self, slot: usize, passes: &[u64]) -> [Option<u32>; 4] {
+        // Without a session, the neighbours may be from any conversation.
+        if self.columns.session[slot] == 0 {
+            return [None; 4];
+        }
         self.chains
             .around(self.columns.chain[slot], self.columns.turn_index[slot])
             .map(|near| near.filter(|near| bit(passes, *near)))

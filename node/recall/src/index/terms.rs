@@ -87,6 +87,7 @@ impl TenantIndex {
             (document.is_secondary(), flag::SECONDARY),
             (ends_with_question(&document.text), flag::ENDS_WITH_QUESTION),
             (is_long, flag::LONG),
+            (document.is_by_tool(), flag::BY_TOOL),
         ] {
             flags |= if holds { bit } else { 0 };
         }

@@ -35,7 +35,7 @@ pub(super) fn other_side(cx: &Context<'_>, turn: &Turn) -> Option<TurnId> {
     let id = cx
         .rows
         .turn_at(&turn.scope.project_key(), &turn.scope.session_id, index)?;
-    let (other, _) = cx.rows.turn_without_body(id)?;
+    let other = cx.rows.turn_row(id)?;
     // Without a session, the neighbour may be from any conversation.
     let is_together = other.pair == turn.pair || !turn.scope.session_id.is_empty();
     let is_known = cx.filter.known_at.is_none_or(|by| other.recorded_at <= by)

@@ -83,7 +83,7 @@ fn names(cx: &Context<'_>, text: &str) -> BTreeSet<String> {
 /// Whether an item is a turn that has memories, none of them current.
 fn is_retracted(cx: &Context<'_>, item: Item) -> bool {
     let Item::Turn(id) = item else { return false };
-    let ids = cx.rows.turn_without_body(id).map(|(turn, _)| turn.memories);
+    let ids = cx.rows.turn_row(id).map(|turn| turn.memories);
     let mut memories = ids.into_iter().flatten().filter_map(|id| cx.rows.memory(id)).peekable();
     memories.peek().is_some() && memories.all(|memory| memory.state_at(cx.request.now) != State::Current)
 }

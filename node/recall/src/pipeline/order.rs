@@ -109,7 +109,7 @@ fn start_of(cx: &Context<'_>, hit: &Hit) -> Option<(Millis, bool)> {
             let memory = cx.rows.memory(id)?;
             Some((memory.valid_from, memory.state_at(cx.request.now) == State::Closed))
         }
-        Item::Turn(id) => Some((cx.rows.turn_without_body(id)?.0.observed_at, hit.superseded)),
+        Item::Turn(id) => Some((cx.rows.turn_row(id)?.observed_at, hit.superseded)),
     }
 }
 
@@ -121,11 +121,7 @@ fn add_successors(cx: &Context<'_>, hits: &mut Vec<Hit>) {
     while at < hits.len().min(SUCCESSORS_OF + added.len()) {
         let replaced = match hits[at].item {
             Item::Memory(id) => vec![id],
-            Item::Turn(id) => cx
-                .rows
-                .turn_without_body(id)
-                .map(|(turn, _)| turn.memories)
-                .unwrap_or_default(),
+            Item::Turn(id) => cx.rows.turn_row(id).map(|turn| turn.memories).unwrap_or_default(),
         };
         for memory in replaced
             .into_iter()

@@ -54,7 +54,7 @@ fn source(cx: &Context<'_>, hit: &Hit) -> Option<Turn> {
         Item::Turn(id) => id,
         Item::Memory(id) => cx.rows.evidence_of(&cx.rows.memory(id)?, 1).pop()?.1.turn?.turn,
     };
-    Some(cx.rows.turn_without_body(id)?.0)
+    cx.rows.turn_row(id)
 }
 
 /// The reply of a hit's exchange, if it is short and begins by stating a change.

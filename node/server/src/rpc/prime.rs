@@ -60,9 +60,8 @@ pub(super) async fn handle(engine: &Arc<Engine>, message: PrimeRequest) -> Resul
 /// The sentences that a briefing without a query may quote, embedded. Only the built-in model can rate them.
 async fn quotes(call: &Call, request: &Request, fetched: &Arc<Fetched>) -> Result<Vec<(Quote, Vector)>, CallError> {
     let embedder = &call.engine.embedder;
-    let mut embedded = Vec::new();
     if !request.query.trim().is_empty() || !embedder.model().starts_with(MODEL) {
-        return Ok(embedded);
+        return Ok(Vec::new());
     }
     let (request, fetched) = (request.clone(), Arc::clone(fetched));
     let quotable = call.read(move |engine, rows| {
@@ -71,11 +70,12 @@ async fn quotes(call: &Call, request: &Request, fetched: &Arc<Fetched>) -> Resul
     });
     // Quotes are stored text that the caller may read, so the whole tenant shares their vectors.
     let everyone = Principal(String::new());
-    for quote in quotable.await? {
+    let embed = async |quote: Quote| {
         let vector = embedder.for_query((&call.tenant, &everyone), quote.text.clone()).await;
-        embedded.extend(vector.map(|vector| (quote, vector)));
-    }
-    Ok(embedded)
+        Some((quote, vector?))
+    };
+    let embedded = futures::future::join_all(quotable.await?.into_iter().map(embed)).await;
+    Ok(embedded.into_iter().flatten().collect())
 }
 
 fn reply(rows: TenantRows<'_>, request: &Request, briefing: Briefing, warnings: Vec<String>) -> PrimeReply {

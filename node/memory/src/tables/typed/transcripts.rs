@@ -14,7 +14,12 @@ use crate::transcript::{Session, Turn};
 impl TenantRows<'_> {
     /// A turn with its text, however that is stored.
     pub fn turn(&self, id: TurnId) -> Option<Turn> {
-        row!(self.tables, self.key(TenantKey::Turn(id)), Turn).map(|turn| self.with_body(*turn))
+        self.turn_row(id).map(|turn| self.with_body(turn))
+    }
+
+    /// A turn in one read: a compressed text is left empty.
+    pub fn turn_row(&self, id: TurnId) -> Option<Turn> {
+        row!(self.tables, self.key(TenantKey::Turn(id)), Turn).map(|turn| *turn)
     }
 
     pub(super) fn with_body(&self, mut turn: Turn) -> Turn {
@@ -28,7 +33,7 @@ impl TenantRows<'_> {
 
     /// A turn and its state, without decompressing anything: a compressed text is left empty.
     pub fn turn_without_body(&self, id: TurnId) -> Option<(Turn, TurnInfo)> {
-        let turn = *row!(self.tables, self.key(TenantKey::Turn(id)), Turn)?;
+        let turn = self.turn_row(id)?;
         let info = self.turn_info(id).unwrap_or_else(|| TurnInfo::of(&turn));
         Some((turn, info))
     }

@@ -1,0 +1,143 @@
+//! What the turns around a statement say about how long it holds.
+
+use std::ops::RangeInclusive;
+
+use waggle_memory::id::PairId;
+use waggle_memory::kind::Role;
+use waggle_memory::transcript::Turn;
+
+use super::memo;
+use crate::index::IndexedTurn;
+use crate::pipeline::Source;
+
+/// Turns after a statement in which its fix may be reported.
+const FOLLOWING_MAX: i32 = 3;
+/// A longer message says too many things to be about one statement.
+pub(super) const REPLY_BYTES_MAX: usize = 600;
+/// By which a reply promises to keep to a rule, and reports a repair.
+const PROMISES: [&str; 5] = ["from now on", "going forward", "in future", "in the future", "remember"];
+const REPAIRS: [&str; 4] = ["fixed", "the fix", "root cause", "the bug"];
+/// By which a sentence claims to hold beyond the task at hand.
+const STANDING: [&str; 12] = [
+    "always",
+    "never",
+    "must",
+    "unless",
+    "whenever",
+    "every",
+    "prefer",
+    "we",
+    "our",
+    "do not",
+    "from now on",
+    "by default",
+];
+/// Without such a word, what is said while an agent works is nearly always about that work.
+pub(super) const WORK_WEIGHT: i32 = -4;
+const WORK_DISTANCE_MAX: i32 = 6;
+
+/// What a turn of the assistant says about the turns before it.
+#[derive(Clone, Copy)]
+pub(super) struct Reply {
+    pair: PairId,
+    promises: bool,
+    repairs: bool,
+    answers: bool,
+}
+
+impl Reply {
+    pub(super) fn of(turn: &Turn) -> Self {
+        let start = turn.text[..turn.text.floor_char_boundary(REPLY_BYTES_MAX)].to_lowercase();
+        Self {
+            pair: turn.pair,
+            promises: PROMISES.iter().any(|cue| start.contains(cue)),
+            repairs: REPAIRS.iter().any(|cue| start.contains(cue)),
+            answers: is_answer(&turn.text),
+        }
+    }
+}
+
+/// The turns of the session at these distances from a turn.
+fn near(source: Source<'_>, turn: &Turn, distances: RangeInclusive<i32>) -> Vec<IndexedTurn> {
+    let [first, last] = [distances.start(), distances.end()].map(|by| turn.turn_index.saturating_add_signed(*by));
+    if !source.is_partial {
+        return source.index.read().turns_near(turn.id, first..=last);
+    }
+    let (rows, scope) = (source.rows, &turn.scope);
+    let ids = rows.turns_from(&scope.project_key(), &scope.session_id, first, distances.count());
+    ids.into_iter()
+        .filter(|(index, _)| *index <= last)
+        .filter_map(|(_, id)| Some(memo::unindexed(rows, &rows.turn_row(id)?)))
+        .collect()
+}
+
+/// The assistant's turns among those that follow, each with whether it is the very next.
+fn replies(source: Source<'_>, turn: &Turn, distance_max: i32) -> impl Iterator<Item = (bool, Reply)> {
+    let following = near(source, turn, 1..=distance_max);
+    let next = turn.turn_index.saturating_add(1);
+    following
+        .into_iter()
+        .filter_map(move |near| Some((near.turn_index == next, memo::reply(source.rows, near)?)))
+}
+
+/// Whether the agent used a tool shortly before or after this turn.
+pub(super) fn is_during_work(source: Source<'_>, turn: &Turn) -> bool {
+    let near = near(source, turn, -WORK_DISTANCE_MAX..=WORK_DISTANCE_MAX);
+    near.iter().any(|near| near.is_by_tool)
+}
+
+pub(super) fn is_standing(text: &str) -> bool {
+    let words = format!(" {} ", text.to_lowercase().replace(|c: char| !c.is_alphanumeric(), " "));
+    STANDING.iter().any(|cue| words.contains(&format!(" {cue} ")))
+}
+
+pub(super) fn work_weight(source: Source<'_>, turn: &Turn, text: &str) -> i32 {
+    if is_during_work(source, turn) && !(turn.role == Role::User && is_standing(text)) {
+        WORK_WEIGHT
+    } else {
+        0
+    }
+}
+
+/// 1 if the reply promises to keep to what the user said, -1 if a statement that may describe a fault is followed by a fix.
+pub(super) fn reply_weight(source: Source<'_>, turn: &Turn, may_be_fault: bool) -> i32 {
+    for (is_next, reply) in replies(source, turn, if may_be_fault { FOLLOWING_MAX } else { 1 }) {
+        if is_next && turn.role == Role::User && reply.promises {
+            return 1;
+        }
+        if may_be_fault && reply.repairs {
+            return -1;
+        }
+    }
+    0
+}
+
+/// Whether the assistant answered in the same exchange.
+pub(super) fn has_answer(source: Source<'_>, question: &Turn) -> bool {
+    replies(source, question, 1).any(|(_, reply)| reply.pair == question.pair && reply.answers)
+}
+
+/// A bare acknowledgement is no answer, and neither is a question in return.
+fn is_answer(reply: &str) -> bool {
+    let reply = reply.trim().to_lowercase();
+    let first_word = reply.split(|c: char| !c.is_alphabetic()).next().unwrap_or_default();
+    let asks_back = reply.matches(['.', '!', '?']).next() == Some("?");
+    matches!(first_word, "yes" | "no") || (!asks_back && reply.split_whitespace().nth(2).is_some())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn answers_are_told_from_other_replies() {
+        for (reply, expected) in [
+            ("No.", true),
+            ("It is in the vault. Need more?", true),
+            ("Noted.", false),
+            ("Which region do you mean?", false),
+        ] {
+            assert_eq!(is_answer(reply), expected, "{reply}");
+        }
+    }
+}

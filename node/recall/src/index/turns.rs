@@ -1,0 +1,49 @@
+//! The turns around a turn, without reading them.
+
+use std::ops::RangeInclusive;
+
+use waggle_memory::id::TurnId;
+use waggle_memory::tables::Item;
+
+use super::TenantIndex;
+use super::columns::flag;
+
+/// What the index knows of a turn.
+#[derive(Clone, Copy)]
+pub(crate) struct IndexedTurn {
+    pub(crate) id: TurnId,
+    pub(crate) turn_index: u32,
+    pub(crate) is_by_user: bool,
+    pub(crate) is_by_tool: bool,
+    /// A hash of its text, role and position, under a random key of this index.
+    pub(crate) fingerprint: u64,
+}
+
+impl TenantIndex {
+    pub(crate) fn turn(&self, id: TurnId) -> Option<IndexedTurn> {
+        self.turn_in(*self.slots.get(&Item::Turn(id))?)
+    }
+
+    /// The turns at these positions of a turn's session, in order. Who may read one may read them all.
+    pub(crate) fn turns_near(&self, id: TurnId, positions: RangeInclusive<u32>) -> Vec<IndexedTurn> {
+        let Some(slot) = self.slots.get(&Item::Turn(id)).map(|slot| *slot as usize) else {
+            return Vec::new();
+        };
+        let slots = self.chains.within(self.columns.chain[slot], positions);
+        slots.filter_map(|slot| self.turn_in(slot)).collect()
+    }
+
+    fn turn_in(&self, slot: u32) -> Option<IndexedTurn> {
+        let (columns, slot) = (&self.columns, slot as usize);
+        let Item::Turn(id) = columns.item[slot] else {
+            return None;
+        };
+        Some(IndexedTurn {
+            id,
+            turn_index: columns.turn_index[slot],
+            is_by_user: columns.flags[slot] & flag::SECONDARY == 0,
+            is_by_tool: columns.flags[slot] & flag::BY_TOOL != 0,
+            fingerprint: columns.fingerprint[slot],
+        })
+    }
+}
