@@ -192,7 +192,7 @@ pub(crate) struct Fitted {
 impl Fitted {
     /// Bytes of the larger form.
     pub(crate) fn bytes(&self) -> usize {
-        self.text.len().max(self.structured.to_string().len())
+        self.text.len().max(json_bytes(&self.structured))
     }
 }
 
@@ -255,7 +255,7 @@ impl Answer {
     /// How many items fit by the sum of their sizes; at least one, which is cut later if it must be.
     fn count_fitting(&self, bytes_max: usize, tail: usize, cursor: bool) -> usize {
         let empty = self.build(0, false, None);
-        let mut structured = empty.structured.to_string().len() + tail;
+        let mut structured = json_bytes(&empty.structured) + tail;
         let mut written = empty.text.len() + tail;
         let mut cursor_bytes = 0;
         let mut known_lists: Vec<&str> = self.lists.iter().map(String::as_str).collect();
@@ -263,7 +263,7 @@ impl Answer {
         let mut ids = Vec::new();
         for (at, item) in self.items.iter().enumerate() {
             let mut add = |list: &'static str, value: &Value| {
-                structured += value.to_string().len() + 1;
+                structured += json_bytes(value) + 1;
                 written += text::bullet(list, value).len() + 3;
                 if !known_lists.contains(&list) {
                     known_lists.push(list);
@@ -335,17 +335,19 @@ impl Answer {
             );
             structured.insert("next_cursor".into(), cursor.into());
         }
+        let render = |structured: &Map<String, Value>| plain.clone().unwrap_or_else(|| text::render(structured));
         if seal.is_some() {
             // Its own digits count: measured with as many digits as the largest budget has.
             structured.insert("token_estimate".into(), json!(20_000));
-            let measured = structured_and_text(&structured, plain.as_deref())
-                .bytes()
-                .div_ceil(BYTES_PER_TOKEN);
-            structured.insert("token_estimate".into(), measured.into());
+            let bytes = render(&structured).len().max(json_bytes(&structured));
+            structured.insert("token_estimate".into(), bytes.div_ceil(BYTES_PER_TOKEN).into());
         }
         Fitted {
+            text: render(&structured),
+            structured: Value::Object(structured),
+            link: None,
+            read_at: None,
             shown: ids,
-            ..structured_and_text(&structured, plain.as_deref())
         }
     }
 
@@ -448,13 +450,22 @@ fn left_in(items: &[Item]) -> Left {
     }
 }
 
-fn structured_and_text(structured: &Map<String, Value>, plain: Option<&str>) -> Fitted {
-    Fitted {
-        text: plain.map_or_else(|| text::render(structured), str::to_owned),
-        structured: Value::Object(structured.clone()),
-        link: None,
-        read_at: None,
-        shown: Vec::new(),
+/// The length of the compact JSON form, without building it.
+fn json_bytes(value: &impl Serialize) -> usize {
+    let mut counter = ByteCounter(0);
+    serde_json::to_writer(&mut counter, value).map_or(0, |()| counter.0)
+}
+
+struct ByteCounter(usize);
+
+impl std::io::Write for ByteCounter {
+    fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
+        self.0 += bytes.len();
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> std::io::Result<()> {
+        Ok(())
     }
 }
 

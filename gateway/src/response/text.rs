@@ -128,7 +128,7 @@ fn inline(text: &mut String, key: &str, value: &Value) {
             }
             text.push(']');
         }
-        other => text.push_str(&other.to_string()),
+        other => text.push_str(&serde_json::to_string(other).unwrap_or_default()),
     }
 }
 

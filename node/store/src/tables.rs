@@ -40,12 +40,7 @@ impl Database {
             let _ = fault.set(why);
         }
         ShardView {
-            rows: StoredRows {
-                database: self,
-                shard,
-                snapshot: Some(snapshot),
-                resident_only,
-            },
+            rows: StoredRows::new(self, shard, Some(snapshot), resident_only),
             fault,
         }
     }
@@ -153,18 +148,30 @@ struct StoredRows<'a> {
     snapshot: Option<Snapshot<'a>>,
     /// Never waits for the disk; what lies there alone is a fault.
     resident_only: bool,
+    /// Shared by all point reads.
+    get_options: ReadOptions,
 }
 
-impl StoredRows<'_> {
-    fn options(&self) -> ReadOptions {
-        let mut options = ReadOptions::default();
-        if self.resident_only {
-            options.set_read_tier(ReadTier::BlockCache);
+fn read_options(snapshot: Option<&Snapshot<'_>>, resident_only: bool) -> ReadOptions {
+    let mut options = ReadOptions::default();
+    if resident_only {
+        options.set_read_tier(ReadTier::BlockCache);
+    }
+    if let Some(snapshot) = snapshot {
+        options.set_snapshot(snapshot);
+    }
+    options
+}
+
+impl<'a> StoredRows<'a> {
+    fn new(database: &'a Database, shard: ShardId, snapshot: Option<Snapshot<'a>>, resident_only: bool) -> Self {
+        Self {
+            database,
+            shard,
+            get_options: read_options(snapshot.as_ref(), resident_only),
+            snapshot,
+            resident_only,
         }
-        if let Some(snapshot) = &self.snapshot {
-            options.set_snapshot(snapshot);
-        }
-        options
     }
 
     fn get(&self, key: &Key, bytes: &[u8]) -> Result<Option<Row>, Fault> {
@@ -173,7 +180,7 @@ impl StoredRows<'_> {
         let found: Option<DBPinnableSlice<'_>> = self
             .database
             .rocks()
-            .get_pinned_cf_opt(family, bytes, &self.options())
+            .get_pinned_cf_opt(family, bytes, &self.get_options)
             .map_err(|error| Fault::read("read a row", error))?;
         found.map(|value| row_of(kind, key, &value)).transpose()
     }
@@ -231,7 +238,7 @@ impl StoredRows<'_> {
         direction: Direction,
         rows: &mut Vec<(Key, Row)>,
     ) -> Result<(), Fault> {
-        let mut options = self.options();
+        let mut options = read_options(self.snapshot.as_ref(), self.resident_only);
         options.set_iterate_lower_bound(first.as_slice());
         options.set_iterate_upper_bound(end.as_slice());
         let family = self.database.family(kind.family())?;

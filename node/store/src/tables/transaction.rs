@@ -23,12 +23,7 @@ impl Database {
     /// nobody else writes rows of that shard.
     pub fn transaction(&self, shard: ShardId) -> ShardTransaction<'_> {
         ShardTransaction {
-            stored: StoredRows {
-                database: self,
-                shard,
-                snapshot: None,
-                resident_only: false,
-            },
+            stored: StoredRows::new(self, shard, None, false),
             written: Written::default(),
             read: RefCell::default(),
             fault: OnceLock::new(),
