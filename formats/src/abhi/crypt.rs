@@ -1,12 +1,13 @@
 //! Encrypted members (AES-256-GCM under a key that PBKDF2 makes of the passphrase) and the text form of public keys.
 
+use std::num::NonZeroU32;
+
 use aes_gcm::aead::Aead;
 use aes_gcm::{Aes256Gcm, KeyInit};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use pbkdf2::pbkdf2_hmac;
+use ring::pbkdf2;
 use serde::{Deserialize, Serialize};
-use sha2::Sha256;
 
 use crate::error::ReadError;
 use crate::json;
@@ -68,7 +69,14 @@ pub(super) fn unseal(bytes: &[u8], passphrase: Option<&str>) -> Result<Vec<u8>, 
 
 fn derive(passphrase: &str, salt: &[u8], iterations: u32) -> [u8; 32] {
     let mut key = [0; 32];
-    pbkdf2_hmac::<Sha256>(passphrase.as_bytes(), salt, iterations, &mut key);
+    let iterations = NonZeroU32::new(iterations).unwrap_or(NonZeroU32::MIN);
+    pbkdf2::derive(
+        pbkdf2::PBKDF2_HMAC_SHA256,
+        iterations,
+        salt,
+        passphrase.as_bytes(),
+        &mut key,
+    );
     key
 }
 
