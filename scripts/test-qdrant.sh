@@ -32,5 +32,5 @@ else
     scripts/rocksdb.sh > /dev/null
     source scripts/env.sh
     cargo build --workspace --bin waggle
-    cargo test --workspace --test integration -- --include-ignored qdrant::
+    cargo test --workspace --test integration -- --include-ignored --test-threads 1 qdrant::
 fi

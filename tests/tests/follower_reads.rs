@@ -9,10 +9,10 @@ use waggle_tests::mcp::Client;
 use waggle_tests::{metrics, texts};
 
 /// A node that was slow is left alone for up to 51 s.
-const PATIENCE: Duration = Duration::from_secs(120);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(120);
 
 /// The sum of a counter over these nodes.
-async fn counted(cluster: &Cluster, nodes: &[u64], name: &str, label: &str) -> Result<f64> {
+pub(crate) async fn counted(cluster: &Cluster, nodes: &[u64], name: &str, label: &str) -> Result<f64> {
     let mut sum = 0.0;
     for id in nodes {
         let config: toml::Table = std::fs::read_to_string(&cluster.node(*id)?.config)?.parse()?;

@@ -1,6 +1,7 @@
 //! Recall through Qdrant, and without it. `make test-qdrant` provides the server for the contract test.
 
 use std::path::Path;
+use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
 use qdrant_client::Qdrant;
@@ -11,9 +12,12 @@ use tokio::process::Command;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use waggle_config::identity::DataDir;
+use waggle_tests::cluster::Cluster;
 use waggle_tests::server::Dev;
 use waggle_tests::site::{Site, eventually};
 use waggle_tests::workspace;
+
+use crate::follower_reads::{PATIENCE, counted};
 
 const FACTS: [&str; 3] = [
     "My puppy barks at the postman",
@@ -209,4 +213,42 @@ async fn the_copy_follows_writes_outages_erasure_and_loss() -> Result<()> {
     dev.stop()?;
     Box::pin(qdrant.delete_collection(collection)).await?;
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Qdrant: scripts/test-qdrant.sh"]
+async fn followers_search_qdrant_and_show_unsent_writes() -> Result<()> {
+    let url = std::env::var("QDRANT_URL").context("QDRANT_URL")?;
+    let folder = tempfile::tempdir()?;
+    let settings = [
+        ("WAGGLE__GATEWAY__FOLLOWER_READS", "always"),
+        ("WAGGLE__RECALL__ENCODER_DEFERRAL_BUDGET", "5s"),
+        ("WAGGLE__RECALL__QDRANT_URL", &*url.leak()),
+    ];
+    let cluster = Cluster::start_in(&folder.path().join("data"), 3, 1, &settings)?;
+    cluster.whole().await?;
+    let site = Site::of(&cluster.dev.ready)?;
+    set_enabled(&cluster.dev, folder.path(), true).await?;
+    for fact in FACTS {
+        site.store("p", fact).await?;
+    }
+    assert_eq!(recall(&site, QUESTION, None).await?[0], FACTS[0]);
+
+    let count = async |name, label| counted(&cluster, &[1, 2, 3], name, label).await;
+    let served = async || count("waggle_follower_reads_total", "served").await;
+    let (before, began) = (served().await?, Instant::now());
+    let fallbacks = count("waggle_qdrant_fallbacks_total", "").await?;
+    while served().await? < before + 20.0 {
+        ensure!(began.elapsed() < PATIENCE, "followers serve too few recalls");
+        let kitten = site.store("p", "The kitten sleeps all day").await?;
+        for _ in 0..3 {
+            let found = site
+                .tool("query_graph", json!({"query": "tired cat", "project": "p"}))
+                .await?;
+            assert_eq!(found["nodes"][0]["id"], kitten, "{found}");
+        }
+        site.tool("delete_node", json!({"node_id": kitten})).await?;
+    }
+    assert_eq!(count("waggle_qdrant_fallbacks_total", "").await?, fallbacks);
+    cluster.stop()
 }

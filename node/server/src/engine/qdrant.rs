@@ -7,7 +7,7 @@ pub(crate) mod mirror;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ use waggle_shard::ApplyObserver;
 use crate::engine::Engine;
 use crate::error::CallError;
 use client::Client;
-use mirror::Mirror;
+use mirror::{Mirror, Snapshot};
 
 /// How long a tenant does without Qdrant after a failed search.
 const PAUSE: Duration = Duration::from_secs(10);
@@ -38,6 +38,8 @@ const NOT_READY: &str =
 pub(crate) struct Qdrant {
     pub(crate) client: OnceLock<Client>,
     pub(crate) mirrors: Mutex<BTreeMap<Home, Arc<Mutex<Mirror>>>>,
+    /// Those of the follower reads in flight.
+    watches: Mutex<Vec<(Home, Weak<Mutex<Mirror>>)>>,
     /// Set and cleared by the background task, so that recall does not wait for each timeout.
     pub(crate) is_down: AtomicBool,
     /// When a search of a tenant failed. It may be slow for that tenant alone.
@@ -55,6 +57,33 @@ impl Qdrant {
 
     pub(crate) fn track(&self, home: &Home) {
         self.mirrors.lock().entry(home.clone()).or_default();
+    }
+
+    /// A mirror that records the tenant's changes while the caller holds it. `None` if Qdrant cannot be used from here.
+    pub(crate) fn watch(&self, home: Home) -> Option<Arc<Mutex<Mirror>>> {
+        if !self.is_configured() || self.is_paused(&home) {
+            return None;
+        }
+        let mirror = Arc::new(Mutex::new(Mirror::default()));
+        mirror.lock().begin_rebuild();
+        let mut watches = self.watches.lock();
+        watches.retain(|(_, mirror)| mirror.strong_count() > 0);
+        watches.push((home, Arc::downgrade(&mirror)));
+        Some(mirror)
+    }
+
+    fn for_watches(&self, concerns: impl Fn(&Home) -> bool, change: impl Fn(&mut Mirror)) {
+        let watches = self.watches.lock();
+        let concerned = watches.iter().filter(|(home, _)| concerns(home));
+        for mirror in concerned.filter_map(|(_, mirror)| mirror.upgrade()) {
+            change(&mut mirror.lock());
+        }
+    }
+
+    fn is_paused(&self, home: &Home) -> bool {
+        let mut failed_at = self.failed_at.lock();
+        failed_at.retain(|_, at| at.elapsed() < PAUSE);
+        self.is_down.load(Ordering::Relaxed) || failed_at.contains_key(home)
     }
 
     pub(crate) fn report_down(&self, error: &str) {
@@ -95,11 +124,13 @@ pub(crate) fn adopt(engine: &Engine, home: &Home) -> Result<bool, CallError> {
 }
 
 /// The candidates for a query, or the warning that explains why there are none. Neither if the tenant does not use Qdrant.
+/// A follower passes the mirror of its read, and leaves the call to the leader instead of falling back.
 pub(crate) async fn candidates(
     engine: &Arc<Engine>,
     shard: ShardId,
     tenant: &TenantId,
     vector: Option<&Vector>,
+    of_follower: Option<&Mutex<Mirror>>,
 ) -> Result<(Option<Candidates>, Option<String>), CallError> {
     let (Some(client), Some(vector)) = (engine.qdrant.client.get(), vector) else {
         return Ok((None, None));
@@ -112,8 +143,9 @@ pub(crate) async fn candidates(
     if !engine.blocking(move |engine| adopt(engine, &asked)).await? {
         return Ok((None, None));
     }
-    match Box::pin(search(&engine.qdrant, client, &home, vector)).await {
+    match Box::pin(search(&engine.qdrant, client, &home, vector, of_follower)).await {
         Ok(candidates) => Ok((Some(candidates), None)),
+        Err(_) if of_follower.is_some() => Err(CallError::not_leader(0)),
         Err(warning) => {
             metrics::counter!("waggle_qdrant_fallbacks_total").increment(1);
             Ok((None, Some(warning.to_owned())))
@@ -121,14 +153,25 @@ pub(crate) async fn candidates(
     }
 }
 
-async fn search(qdrant: &Qdrant, client: &Client, home: &Home, vector: &Vector) -> Result<Candidates, &'static str> {
-    qdrant.failed_at.lock().retain(|_, at| at.elapsed() < PAUSE);
-    if qdrant.is_down.load(Ordering::Relaxed) || qdrant.failed_at.lock().contains_key(home) {
+async fn search(
+    qdrant: &Qdrant,
+    client: &Client,
+    home: &Home,
+    vector: &Vector,
+    of_follower: Option<&Mutex<Mirror>>,
+) -> Result<Candidates, &'static str> {
+    if qdrant.is_paused(home) {
         return Err(UNAVAILABLE);
     }
-    let mirror = qdrant.mirror(home).ok_or(NOT_READY)?;
     // Read before the search: an item stops being pending only once Qdrant has it.
-    let (expected, pending) = mirror.lock().snapshot().ok_or(NOT_READY)?;
+    let snapshot = match of_follower {
+        Some(mirror) => mirror.lock().snapshot(),
+        None => qdrant.mirror(home).and_then(|mirror| mirror.lock().snapshot()),
+    };
+    let Snapshot {
+        marker: expected,
+        pending,
+    } = snapshot.ok_or(NOT_READY)?;
     let (marker, candidates) = match client.tenant(&home.tenant).search(vector).await {
         Ok(found) => found,
         Err(error) => {
@@ -180,6 +223,10 @@ impl ApplyObserver for Observer {
                 if let Some(unit) = &effect.moved {
                     mirrors.retain(|home, _| home.shard != shard || !unit.contains(&home.tenant));
                 }
+                self.qdrant.for_watches(
+                    |home| home.shard == shard && effect.tenant.as_ref() == Some(&home.tenant),
+                    |mirror| mirror.changed(&effect.changed),
+                );
                 if let Some(tenant) = effect.tenant.clone()
                     && let Some(mirror) = mirrors.get(&Home { shard, tenant })
                 {
@@ -192,6 +239,8 @@ impl ApplyObserver for Observer {
 
     fn replaced(&self, shard: ShardId) {
         self.qdrant.mirrors.lock().retain(|home, _| home.shard != shard);
+        self.qdrant
+            .for_watches(|home| home.shard == shard, |mirror| *mirror = Mirror::default());
         self.next.replaced(shard);
     }
 }

@@ -16,11 +16,13 @@ use waggle_recall::cache::Home;
 use super::{Job, Round};
 use crate::engine::Engine;
 use crate::engine::qdrant::client::{self, BATCH, Client};
-use crate::engine::qdrant::mirror::Mirror;
+use crate::engine::qdrant::mirror::{Mirror, Snapshot};
 use crate::engine::qdrant::{is_enabled, leads};
 use crate::error::CallError;
 
 const PROGRESS_EVERY: Duration = Duration::from_secs(10);
+/// The marker during a rebuild, which a follower may not have heard of yet.
+const INCOMPLETE: i64 = 0;
 
 pub(crate) struct QdrantSync(pub(crate) Arc<Engine>);
 
@@ -128,7 +130,7 @@ async fn update(
     };
     let stored = marker.map(|marker| marker.version);
     match snapshot {
-        Some((expected, pending)) if stored >= Some(expected) => {
+        Some(Snapshot { marker, pending }) if stored >= Some(marker) => {
             if !pending.is_empty() {
                 let applied = applied_index(engine, home).await?;
                 send(engine, client, home, &pending, applied).await?;
@@ -168,7 +170,7 @@ async fn rebuild(engine: &Arc<Engine>, client: &Client, home: &Home, mirror: &Mu
     let applied = applied_index(engine, home).await?;
     let tenant = client.tenant(&home.tenant);
     client.prepare().await?;
-    tenant.upsert(&[], applied).await?;
+    tenant.upsert(&[], INCOMPLETE).await?;
     let mut surplus = tenant.versions().await?;
     let (mut compared, mut sent, mut reported) = (0_usize, 0_usize, Instant::now());
     let mut after: Option<Item> = None;
@@ -194,7 +196,7 @@ async fn rebuild(engine: &Arc<Engine>, client: &Client, home: &Home, mirror: &Mu
         }
         if !different.is_empty() {
             sent += different.len();
-            tenant.upsert(&different, applied).await?;
+            tenant.upsert(&different, INCOMPLETE).await?;
         }
         if reported.elapsed() >= PROGRESS_EVERY {
             tracing::info!(tenant = %home.tenant, compared, sent, "rebuilding the copy in Qdrant");
@@ -203,6 +205,7 @@ async fn rebuild(engine: &Arc<Engine>, client: &Client, home: &Home, mirror: &Mu
     }
     let surplus: Vec<Uuid> = surplus.into_keys().collect();
     tenant.delete(&surplus).await?;
+    tenant.upsert(&[], applied).await?;
     // The collection may have been lost, and created again by another node, since the first page.
     if tenant.count().await? != compared as u64 {
         tracing::warn!(tenant = %home.tenant, "the copy in Qdrant changed during its rebuild, which starts again");

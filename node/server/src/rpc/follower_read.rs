@@ -2,12 +2,16 @@
 //!
 //! A follower that cannot answer soon, or not as the leader would, refuses. The gateway then asks the leader.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use waggle_memory::meta::{NodeId, ShardId};
 use waggle_proto::wire::{ReadIndexReply, ReadIndexRequest};
+use waggle_recall::cache::Home;
 
 use crate::call::Call;
+use crate::engine::qdrant::mirror::{Mirror, Snapshot};
 use crate::engine::{Engine, qdrant};
 use crate::error::CallError;
 
@@ -24,20 +28,31 @@ pub(super) async fn read_index(engine: &Engine, request: ReadIndexRequest) -> Re
         embedding_model: engine.embedder.model().to_owned(),
         rerank_model: rerank_model(engine).to_owned(),
         wall_ms: engine.clock.wall().0,
+        // After the read point, so that it covers every acknowledged write.
+        qdrant: snapshot(engine, &request).and_then(Snapshot::into_wire),
     })
+}
+
+fn snapshot(engine: &Engine, request: &ReadIndexRequest) -> Option<Snapshot> {
+    let home = Home {
+        shard: ShardId(request.shard),
+        tenant: request.tenant.parse().ok()?,
+    };
+    engine.qdrant.mirror(&home)?.lock().snapshot()
 }
 
 fn rerank_model(engine: &Engine) -> &str {
     engine.reranker.get().map_or("", |reranker| &reranker.name)
 }
 
-/// Waits until this replica shows every write that was acknowledged before the call began (I-11).
-pub(super) async fn prepare(call: &Call) -> Result<(), CallError> {
+/// Waits until this replica shows every write that was acknowledged before the call began (I-11). On a follower,
+/// returns the state of the tenant's copy in Qdrant, if it has one.
+pub(super) async fn prepare(call: &Call) -> Result<Option<Arc<Mutex<Mirror>>>, CallError> {
     let shard = call.engine.shard(call.shard)?;
     if shard.leads() {
         // A deposed leader would keep the call until its deadline.
         shard.linearizable_read(4 * WAIT_MAX).await?;
-        return Ok(());
+        return Ok(None);
     }
     let status = shard.status();
     let leader = status.leader.filter(|_| status.is_led).map(|(_, member)| member.node);
@@ -46,15 +61,25 @@ pub(super) async fn prepare(call: &Call) -> Result<(), CallError> {
         None => Ok(Err("no_leader")),
     };
     let outcome = outcome.unwrap_or(Err("behind"));
-    metrics::counter!("waggle_follower_reads_total", "outcome" => outcome.err().unwrap_or("served")).increment(1);
+    metrics::counter!("waggle_follower_reads_total", "outcome" => outcome.as_ref().err().copied().unwrap_or("served"))
+        .increment(1);
     outcome.map_err(|_| CallError::not_leader(leader.unwrap_or(0)))
 }
 
 /// The error is the label of the metric.
-async fn catch_up(call: &Call, leader: NodeId) -> Result<(), &'static str> {
+async fn catch_up(call: &Call, leader: NodeId) -> Result<Option<Arc<Mutex<Mirror>>>, &'static str> {
     let engine = &call.engine;
     let mut client = engine.peers.cluster(leader, "").map_err(|_| "no_leader")?;
-    let reply = client.read_index(ReadIndexRequest { shard: call.shard.0 }).await;
+    // Before the leader is asked: what this replica applies from now on may be missing from the leader's snapshot.
+    let watch = engine.qdrant.watch(Home {
+        shard: call.shard,
+        tenant: call.tenant.clone(),
+    });
+    let request = ReadIndexRequest {
+        shard: call.shard.0,
+        tenant: call.tenant.to_string(),
+    };
+    let reply = client.read_index(request).await;
     let reply = reply.map_err(|_| "no_leader")?.into_inner();
     if reply.embedding_model != engine.embedder.model() || reply.rerank_model != rerank_model(engine) {
         return Err("other_model");
@@ -66,11 +91,14 @@ async fn catch_up(call: &Call, leader: NodeId) -> Result<(), &'static str> {
     if !shard.wait_applied(reply.index, WAIT_MAX).await {
         return Err("behind");
     }
-    // Only the leader knows which vectors Qdrant still lacks.
     let uses_qdrant = call.read_few(|_, rows| Ok(qdrant::is_enabled(rows)));
+    let mut mirror = None;
     if uses_qdrant.await.map_err(|_| "behind")? {
-        return Err("qdrant");
+        let (watch, snapshot) = watch.zip(reply.qdrant.and_then(Snapshot::from_wire)).ok_or("qdrant")?;
+        watch.lock().complete_with(&snapshot);
+        mirror = Some(watch);
     }
     // A load that outlasts the wait goes on, for later calls.
-    engine.warm(call.shard, &call.tenant).await.map_err(|_| "behind")
+    engine.warm(call.shard, &call.tenant).await.map_err(|_| "behind")?;
+    Ok(mirror)
 }

@@ -87,10 +87,11 @@ pub(super) struct Fetched {
 pub(super) async fn fetch(call: &Call, message: QueryRequest) -> Result<(Request, Arc<Fetched>), CallError> {
     let (engine, shard) = (&call.engine, call.shard);
     let mut request = checked(&message, engine.clock.wall())?;
+    let mut mirror = None;
     if message.bounded {
         call.at_least(message.read_after_index).await?;
     } else if call.any_replica {
-        Box::pin(super::follower_read::prepare(call)).await?;
+        mirror = Box::pin(super::follower_read::prepare(call)).await?;
     } else {
         call.linearize().await?;
     }
@@ -117,7 +118,10 @@ pub(super) async fn fetch(call: &Call, message: QueryRequest) -> Result<(Request
     };
     let (candidates, fallback) = match partial_index {
         Some(_) => (None, Some(INDEX_WARMING.to_owned())),
-        None => crate::engine::qdrant::candidates(engine, shard, &call.tenant, request.vector.as_ref()).await?,
+        None => {
+            crate::engine::qdrant::candidates(engine, shard, &call.tenant, request.vector.as_ref(), mirror.as_deref())
+                .await?
+        }
     };
     let fetched = Fetched {
         shard,
