@@ -1,6 +1,6 @@
 //! Recall through Qdrant, and without it. `make test-qdrant` provides the server for the contract test.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
@@ -68,10 +68,12 @@ async fn forward(mut client: TcpStream, address: String, mut is_up: watch::Recei
 
 async fn admin(dev: &Dev, arguments: &[&str]) -> Result<Value> {
     let data = dev.ready["data_dir"].as_str().context("data_dir")?;
+    let in_data_dir = DataDir::new(PathBuf::from(data)).operator_key();
+    let key_file = dev.ready["operator_key_file"].as_str();
     let output = Command::new(workspace::binary()?)
         .args(arguments)
         .args(["--json", "--url", &dev.admin_url, "--key-file"])
-        .arg(DataDir::new(std::path::PathBuf::from(data)).operator_key())
+        .arg(key_file.map_or(in_data_dir, PathBuf::from))
         .output()
         .await?;
     serde_json::from_slice(&output.stdout).with_context(|| format!("{arguments:?}: {output:?}"))
