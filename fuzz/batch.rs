@@ -7,11 +7,12 @@ mod generate;
 
 use waggle_federation::frame;
 use waggle_federation::inbound::Receiver;
-use waggle_memory::command::Command;
-use waggle_memory::federation::{Action, Share, Sharing, Sites, check};
-use waggle_memory::tables::model::Model;
-use waggle_memory::tables::typed::TenantRows;
-use waggle_memory::time::Millis;
+use waggle_domain::state::command::Command;
+use waggle_domain::federation::{Action, Share, Sharing, Sites};
+use waggle_domain::query::federation::admission::check;
+use waggle_domain::state::tables::model::Model;
+use waggle_domain::state::tables::typed::TenantRows;
+use waggle_domain::base::time::Millis;
 use waggle_proto::log::{check_entry, encode_shipped};
 use waggle_proto::wire::federation::{Merge, Response};
 

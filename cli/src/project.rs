@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result, bail, ensure};
 use serde::{Deserialize, Serialize};
 use waggle_config::limits::SCOPE_PART_BYTES_MAX;
-use waggle_memory::encoding::{LineEndings, decode};
+use waggle_domain::base::encoding::{LineEndings, decode};
 
 const SETTINGS_FILE: &str = ".waggle.toml";
 const FILE_BYTES_MAX: u64 = 1 << 20;

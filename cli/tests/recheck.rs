@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use serde_json::Value;
+use waggle_domain::graph::memory::Alias;
+use waggle_domain::graph::record::Record;
 use waggle_formats::backup::{Options, Reader, Writer};
-use waggle_memory::memory::Alias;
-use waggle_memory::record::Record;
 
 use crate::common::{run, stderr, stdout};
 use crate::dev::Dev;

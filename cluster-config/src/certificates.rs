@@ -4,15 +4,13 @@
 //! A certificate carries its subject twice: as the DNS name `node-1.waggle.internal`, which TLS checks, and as the URI
 //! `waggle://node/1`, from which we read the role. A peer's role is checked after the handshake, by [`peer`].
 
-use std::fmt;
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fmt, fs, io};
 
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
-use waggle_memory::time::Millis;
+use waggle_domain::base::time::Millis;
 use x509_parser::prelude::{FromDer as _, GeneralName, X509Certificate};
 
 use crate::checked::TlsFiles;

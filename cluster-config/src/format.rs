@@ -1,6 +1,6 @@
 //! Which format versions this process supports, and what it says when its cluster uses another one.
 
-use waggle_memory::format::{FormatRange, FormatVersion};
+use waggle_domain::base::format::{FormatRange, FormatVersion};
 
 /// What this process supports: that of its release.
 ///

@@ -6,8 +6,8 @@ use std::fs;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-use waggle_memory::encoding::{LineEndings, decode};
-use waggle_memory::meta::{ClusterId, NodeId};
+use waggle_domain::base::encoding::{LineEndings, decode};
+use waggle_domain::cluster::meta::{ClusterId, NodeId};
 
 /// Names inside a data directory. One list, so that `waggle dev` and the two processes find the same files.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,7 +60,7 @@ impl DataDir {
         self.root.join("cluster")
     }
 
-    /// Drawn when the directory was made; see [`waggle_memory::meta::NodeInfo::incarnation`].
+    /// Drawn when the directory was made; see [`waggle_domain::cluster::meta::NodeInfo::incarnation`].
     pub fn incarnation(&self) -> PathBuf {
         self.root.join("identity/incarnation")
     }

@@ -6,10 +6,11 @@
 
 use std::time::Duration;
 
-use waggle_memory::change::Change;
-use waggle_memory::import::check;
-use waggle_memory::memory::Memory;
-use waggle_memory::{extract, link};
+use waggle_domain::graph::change::Change;
+use waggle_domain::graph::link;
+use waggle_domain::graph::memory::Memory;
+use waggle_domain::state::command;
+use waggle_domain::state::import::check;
 
 const KIB: usize = 1024;
 const MIB: usize = 1024 * KIB;
@@ -112,9 +113,9 @@ bounds! {
     /// Rows that one step of erasing a session, a project or a tenant touches.
     Count CLEAR_ROWS_PER_STEP = 1_000, costs "a fraction of a second on each replica";
     /// Memories extracted from one turn; beyond this, the turn is stored with a warning.
-    Count EXTRACTED_PER_TURN_MAX = extract::DRAFTS_PER_TURN_MAX, costs "one command that writes them all";
+    Count EXTRACTED_PER_TURN_MAX = command::DRAFTS_PER_TURN_MAX, costs "one command that writes them all";
     /// Pieces that one text is decomposed into.
-    Count PIECES_MAX = extract::PIECES_MAX, costs "one command that writes them all";
+    Count PIECES_MAX = command::PIECES_MAX, costs "one command that writes them all";
     /// Links created by one call.
     Count LINKS_PER_CALL_MAX = link::PER_CALL_MAX, costs "one command that writes them all";
 

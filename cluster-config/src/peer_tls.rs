@@ -19,7 +19,7 @@ use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::time_provider::TimeProvider;
 use rustls::version::TLS13;
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
-use waggle_memory::time::Millis;
+use waggle_domain::base::time::Millis;
 
 use crate::certificates::{self, CertificateError, Material, Role, Subject};
 use crate::checked::TlsFiles;

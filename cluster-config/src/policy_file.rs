@@ -6,8 +6,8 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 
 use toml::{Table, Value};
-use waggle_memory::policy::{Pattern, Policies, Policy};
-use waggle_memory::transcript::settings;
+use waggle_domain::governance::policy::{Pattern, Policies, Policy};
+use waggle_domain::graph::transcript::settings;
 
 /// The largest policy file. As a JSON string it fits in the body of an admin request.
 pub const FILE_BYTES_MAX: usize = 30 << 10;
@@ -81,7 +81,7 @@ pub const SECTIONS: &[Section] = &[
         keys: &[Key::new("enabled", Kind::Flag)],
     },
     Section {
-        name: waggle_memory::approval::SECTION,
+        name: waggle_domain::governance::approval::SECTION,
         keys: &[Key::new("hold", Kind::Flag)],
     },
 ];

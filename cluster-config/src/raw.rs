@@ -87,7 +87,7 @@ impl Raw {
                 raw.unknown(name, at(section.span().start));
                 continue;
             };
-            if name == waggle_memory::transcript::settings::SECTION {
+            if name == waggle_domain::graph::transcript::settings::SECTION {
                 match crate::policy_file::transcripts_of_config(text) {
                     Ok(policy) => raw.transcripts = Some(policy),
                     Err(problems) => raw.problems.extend(

@@ -1,7 +1,7 @@
 //! The `[redaction]` section of the policy file.
 
 use regex::RegexBuilder;
-use waggle_memory::redaction::{self, Action, COMPILED_BYTES_MAX};
+use waggle_domain::governance::redaction::{self, Action, COMPILED_BYTES_MAX};
 
 use crate::policy_file::{Key, Kind, Section};
 

@@ -19,8 +19,8 @@ pub use reader::{Options, Reader, verify};
 pub use writer::Writer;
 
 use serde::{Deserialize, Serialize};
-use waggle_memory::scope::Scope;
-use waggle_memory::time::Millis;
+use waggle_domain::base::scope::Scope;
+use waggle_domain::base::time::Millis;
 
 use crate::counts::Counts;
 use crate::signature::Signature;

@@ -10,8 +10,8 @@ mod markdown;
 mod text;
 mod view;
 
-use waggle_memory::id::{MemoryId, TenantId, TurnId};
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::{MemoryId, TenantId, TurnId};
+use waggle_domain::base::time::Millis;
 
 use crate::graph::Graph;
 use crate::redaction::Redactor;

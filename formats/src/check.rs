@@ -1,13 +1,13 @@
 //! What must hold for a record that comes from outside, whatever the format: bounds, and rules that a single record can
 //! break. Exports check the same, so that what is written can be read back.
 
-use waggle_memory::link::Link;
-use waggle_memory::memory::{Evidence, Memory, Version};
-use waggle_memory::record::{MemoryRecord, Record, Redirect};
-use waggle_memory::scope::Scope;
-use waggle_memory::statement::Statement;
-use waggle_memory::time::Millis;
-use waggle_memory::transcript::{Session, Turn};
+use waggle_domain::base::scope::Scope;
+use waggle_domain::base::statement::Statement;
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::link::Link;
+use waggle_domain::graph::memory::{Evidence, Memory, Version};
+use waggle_domain::graph::record::{MemoryRecord, Record, Redirect};
+use waggle_domain::graph::transcript::{Session, Turn};
 
 use crate::json;
 use crate::limits::{

@@ -1,6 +1,6 @@
 //! Why a file cannot be read or written. No message holds content of the file: it may be a secret.
 
-use waggle_memory::id::{LinkId, MemoryId};
+use waggle_domain::base::id::{LinkId, MemoryId};
 
 /// Where in a file, for a person who looks.
 #[derive(Clone, Debug, PartialEq, Eq)]

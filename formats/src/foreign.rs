@@ -48,14 +48,14 @@ fn id_of(value: &Value) -> String {
 }
 
 /// A time as ISO 8601, or as seconds or milliseconds since 1970.
-fn time_of(value: &Value) -> Option<waggle_memory::time::Millis> {
+fn time_of(value: &Value) -> Option<waggle_domain::base::time::Millis> {
     /// As seconds this is the year 5138, as milliseconds 1973.
     const SECONDS_MAX: f64 = 1e11;
     const MILLIS_MAX: f64 = 1e14;
     if let Some(number) = value.as_f64() {
         let millis = if number < SECONDS_MAX { number * 1e3 } else { number };
         let in_range = (0.0..MILLIS_MAX).contains(&millis);
-        return in_range.then(|| waggle_memory::time::Millis(millis.round() as i64));
+        return in_range.then(|| waggle_domain::base::time::Millis(millis.round() as i64));
     }
     let field = serde_json::Map::from_iter([("at".to_owned(), value.clone())]);
     crate::waggle::fields::time(&field, "at").ok().flatten()

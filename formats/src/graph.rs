@@ -4,11 +4,11 @@
 
 use std::collections::BTreeMap;
 
-use waggle_memory::id::{LinkId, MemoryId, TurnId};
-use waggle_memory::link::Link;
-use waggle_memory::memory::{Memory, Tombstone};
-use waggle_memory::record::{MemoryRecord, Record};
-use waggle_memory::transcript::Turn;
+use waggle_domain::base::id::{LinkId, MemoryId, TurnId};
+use waggle_domain::graph::link::Link;
+use waggle_domain::graph::memory::{Memory, Tombstone};
+use waggle_domain::graph::record::{MemoryRecord, Record};
+use waggle_domain::graph::transcript::Turn;
 
 /// More records than a page can be made of.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

@@ -6,9 +6,9 @@
 use std::io::{BufWriter, Write};
 
 use sha2::{Digest, Sha256};
-use waggle_memory::link::Link;
-use waggle_memory::memory::Memory;
-use waggle_memory::record::Record;
+use waggle_domain::graph::link::Link;
+use waggle_domain::graph::memory::Memory;
+use waggle_domain::graph::record::Record;
 
 use crate::check::name;
 use crate::counts::Counts;

@@ -7,11 +7,11 @@ use std::str::FromStr;
 use serde::de::{DeserializeOwned, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
-use waggle_memory::id::{EvidenceId, LinkId, MemoryId, MessageId, PairId, TurnId};
-use waggle_memory::kind::{Confidence, Kind, Modality, Origin, Relationship, Role};
-use waggle_memory::memory::ChangeReason;
-use waggle_memory::statement::Fingerprint;
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::{EvidenceId, LinkId, MemoryId, MessageId, PairId, TurnId};
+use waggle_domain::base::kind::{Confidence, Kind, Modality, Origin, Relationship, Role};
+use waggle_domain::base::statement::Fingerprint;
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::memory::ChangeReason;
 
 use crate::limits::VALUES_MAX;
 

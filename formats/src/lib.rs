@@ -1,4 +1,4 @@
-//! Files that a graph is exported to and imported from: records (`waggle_memory::record`) to bytes, and back.
+//! Files that a graph is exported to and imported from: records (`waggle_domain::graph::record`) to bytes, and back.
 //!
 //! Pure: reads and writes through `std::io` traits that the caller gives, one record at a time; no files, no network, no
 //! clock, no randomness. Every byte that is read counts as hostile. The gateway and the command line call this crate;

@@ -21,11 +21,11 @@ pub const RECORDS_MAX: u64 = 50_000_000;
 pub const DEPTH_MAX: usize = 32;
 
 /// A label.
-pub const LABEL_BYTES_MAX: usize = waggle_memory::import::check::LABEL_BYTES_MAX;
+pub const LABEL_BYTES_MAX: usize = waggle_domain::state::import::check::LABEL_BYTES_MAX;
 /// A content, an alias.
-pub const CONTENT_BYTES_MAX: usize = waggle_memory::import::check::CONTENT_BYTES_MAX;
+pub const CONTENT_BYTES_MAX: usize = waggle_domain::state::import::check::CONTENT_BYTES_MAX;
 /// A verbatim turn.
-pub const TURN_BYTES_MAX: usize = waggle_memory::import::check::TURN_BYTES_MAX;
+pub const TURN_BYTES_MAX: usize = waggle_domain::state::import::check::TURN_BYTES_MAX;
 /// A source prompt.
 pub const SOURCE_PROMPT_BYTES_MAX: usize = 8 * KIB;
 /// Metadata as canonical JSON.

@@ -1,7 +1,7 @@
 //! What a file promises about its records: sorted by sort and id, none twice, links with both ends, bounded counts.
 
-use waggle_memory::record::Record;
-use waggle_memory::scope::name_key;
+use waggle_domain::base::scope::name_key;
+use waggle_domain::graph::record::Record;
 
 use crate::counts::Counts;
 use crate::error::Dangling;

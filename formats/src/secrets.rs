@@ -1,17 +1,17 @@
 //! Secrets in records, looked for before every export. A finding says what kind of secret stands in which field of
 //! which record, never the value.
 //!
-//! Patterns and their bounds are those of the extraction (`waggle_memory::extract::secrets`): linear in the text.
+//! Patterns and their bounds are those of the extraction (`waggle_language::extract::secrets`): linear in the text.
 
 pub(crate) mod fields;
 
 use std::fmt;
 
 use serde_json::Value;
-use waggle_memory::extract::secrets::{Secret, SecretKind, find_secrets, is_named_secret};
-use waggle_memory::memory::Memory;
-use waggle_memory::read::{StatementInput, read_statement};
-use waggle_memory::record::Record;
+use waggle_domain::graph::memory::Memory;
+use waggle_domain::graph::record::Record;
+use waggle_language::extract::secrets::{Secret, SecretKind, find_secrets, is_named_secret};
+use waggle_language::read::{StatementInput, read_statement};
 
 use crate::limits::METADATA_BYTES_MAX;
 use crate::redaction::PLACEHOLDER_PREFIX;

@@ -6,7 +6,7 @@ pub(crate) mod memory;
 pub(crate) mod statement;
 pub(crate) mod transcript;
 
-use waggle_memory::record::Record;
+use waggle_domain::graph::record::Record;
 
 /// A record, as it stands in a file.
 pub(crate) fn to_json(record: &Record) -> Result<Vec<u8>, serde_json::Error> {

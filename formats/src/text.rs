@@ -1,8 +1,8 @@
-//! Streams a text file through [`waggle_memory::encoding`].
+//! Streams a text file through [`waggle_domain::base::encoding`].
 
 use std::io::{self, Read, Write};
 
-use waggle_memory::encoding::{Decoder, LineEndings};
+use waggle_domain::base::encoding::{Decoder, LineEndings};
 
 const CHUNK_BYTES: usize = 64 * 1024;
 

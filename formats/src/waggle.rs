@@ -9,8 +9,8 @@ pub(crate) mod fields;
 pub(crate) mod node;
 pub(crate) mod transcript;
 
-use waggle_memory::id::Principal;
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::Principal;
+use waggle_domain::base::time::Millis;
 
 /// Who imports: the author of what names none that is known here.
 #[derive(Clone, Debug)]

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::io::{Read, Seek, SeekFrom};
 
 use serde_json::Value;
+use waggle_domain::graph::record::Record;
 
 use crate::abhi::{Report, Taken, record_of};
 use crate::error::{Place, ReadError};
@@ -14,7 +15,6 @@ use crate::json;
 use crate::limits::{HEADER_BYTES_MAX, MANIFEST_BYTES_MAX, RECORD_BYTES_MAX};
 use crate::scanner::Scanner;
 use crate::waggle::{Importer, transcript};
-use waggle_memory::record::Record;
 
 /// The newest version that is read.
 pub const SCHEMA_VERSION_MAX: u64 = 7;

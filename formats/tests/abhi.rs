@@ -5,16 +5,17 @@
 
 use std::io::Cursor;
 
-use crate::containers::{A, B, edge, foreign, importer, info, memories, node, read, sample, write, zip};
-use crate::generate::Draw;
 use ed25519_dalek::{Signer, SigningKey};
 use proptest::prelude::*;
 use serde_json::{Value, json};
+use waggle_domain::base::kind::{Confidence, Kind, Relationship};
+use waggle_domain::graph::record::Record;
 use waggle_formats::abhi::{self, Encryption, Info, MAGIC, Reader, Writer, inspect, validate};
 use waggle_formats::error::ReadError;
 use waggle_formats::signature::Signature;
-use waggle_memory::kind::{Confidence, Kind, Relationship};
-use waggle_memory::record::Record;
+
+use crate::containers::{A, B, edge, foreign, importer, info, memories, node, read, sample, write, zip};
+use crate::generate::Draw;
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(200))]

@@ -4,10 +4,11 @@
 
 use std::io::Cursor;
 
-use crate::containers::{A, B, edge, foreign, importer, info, memories, node, read, sample, write};
 use serde_json::{Value, json};
+use waggle_domain::graph::record::{MemoryRecord, Record};
 use waggle_formats::abhi::{Document, Prefer, Reader, diff, merge};
-use waggle_memory::record::{MemoryRecord, Record};
+
+use crate::containers::{A, B, edge, foreign, importer, info, memories, node, read, sample, write};
 
 fn document(nodes: &[Value], edges: &[Value]) -> Document {
     let bytes = foreign([&[], nodes, edges, &[]], |_| {});

@@ -1,8 +1,8 @@
 //! No file makes a reader panic. `WAGGLE_SEED` chooses other changes; `make fuzz` searches for longer.
 
 use serde_json::{Value, json};
+use waggle_domain::base::time::Millis;
 use waggle_formats::backup;
-use waggle_memory::time::Millis;
 
 use crate::containers;
 use crate::generate::Draw;

@@ -2,14 +2,15 @@
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 
-use crate::generate::Draw;
 use ed25519_dalek::{Signer, SigningKey};
 use proptest::prelude::*;
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::record::Record;
 use waggle_formats::backup::{Header, Options, Reader, Summary, Writer, verify};
 use waggle_formats::error::{ReadError, WriteError};
 use waggle_formats::signature::Signature;
-use waggle_memory::record::Record;
-use waggle_memory::time::Millis;
+
+use crate::generate::Draw;
 
 fn header(draw: &mut Draw) -> Header {
     Header {

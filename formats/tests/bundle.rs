@@ -2,16 +2,16 @@
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 
-use crate::pages_support;
-use crate::pages_support::*;
 use proptest::prelude::*;
 use serde_json::Value;
+use waggle_domain::base::id::{MemoryId, TurnId};
+use waggle_domain::base::kind::{Confidence, Kind, Relationship};
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::record::Record;
 use waggle_formats::bundle::{self, Audience, Bundle, BundleFormat, BundleRequest, WeakLinks};
 use waggle_formats::graph::Graph;
-use waggle_memory::id::{MemoryId, TurnId};
-use waggle_memory::kind::{Confidence, Kind, Relationship};
-use waggle_memory::record::Record;
-use waggle_memory::time::Millis;
+
+use crate::pages_support::{self, *};
 
 struct Asked {
     memories: Vec<MemoryId>,

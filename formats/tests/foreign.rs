@@ -2,14 +2,15 @@
 
 use std::io::{Cursor, Write as _};
 
-use crate::containers::importer;
 use serde_json::{Value, json};
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::record::Record;
+use waggle_domain::state::handoff::MESSAGE_BYTES_MAX;
 use waggle_formats::error::ReadError;
 use waggle_formats::foreign::{self, Conversation, Format};
 use waggle_formats::waggle_json;
-use waggle_memory::handoff::MESSAGE_BYTES_MAX;
-use waggle_memory::record::Record;
-use waggle_memory::time::Millis;
+
+use crate::containers::importer;
 
 const NOW: Millis = Millis(1_800_000_000_000);
 

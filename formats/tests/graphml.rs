@@ -4,12 +4,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::generate::Draw;
 use quick_xml::events::Event;
 use quick_xml::{Reader, XmlVersion};
+use waggle_domain::graph::record::Record;
 use waggle_formats::error::WriteError;
 use waggle_formats::graphml::{Summary, Writer};
-use waggle_memory::record::Record;
+
+use crate::generate::Draw;
 
 #[derive(Debug, Default)]
 struct Graph {

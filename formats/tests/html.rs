@@ -2,16 +2,17 @@
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 
-use crate::pages_support::*;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use proptest::prelude::*;
 use serde_json::Value;
 use sha2::{Digest, Sha256};
+use waggle_domain::base::kind::{Confidence, Relationship};
+use waggle_domain::base::time::Millis;
 use waggle_formats::graph::Graph;
 use waggle_formats::html::{self, Layout, Page, PageOptions};
-use waggle_memory::kind::{Confidence, Relationship};
-use waggle_memory::time::Millis;
+
+use crate::pages_support::*;
 
 fn render(graph: &Graph, layout: Layout) -> Page {
     render_at(graph, layout, NOW)

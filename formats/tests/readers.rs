@@ -2,12 +2,12 @@
 
 use std::io::{Cursor, sink};
 
+use waggle_domain::base::id::{Principal, TenantId};
+use waggle_domain::base::time::Millis;
 use waggle_formats::error::ReadError;
 use waggle_formats::graph::Graph;
 use waggle_formats::vault::{self, ArchiveLimits};
 use waggle_formats::{abhi, backup, foreign, json_text, redaction, text, waggle_json};
-use waggle_memory::id::{Principal, TenantId};
-use waggle_memory::time::Millis;
 
 /// Panics if a reader does. Returns how many of them accepted the file.
 pub(crate) fn read_all(bytes: &[u8]) -> usize {

@@ -2,13 +2,14 @@
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 
-use crate::generate::Draw;
+use waggle_domain::base::kind::Relationship;
+use waggle_domain::graph::link::Resolution;
+use waggle_domain::graph::memory::Memory;
+use waggle_domain::graph::record::{MemoryRecord, Record};
 use waggle_formats::check::check;
 use waggle_formats::secrets::{redact, scan};
-use waggle_memory::kind::Relationship;
-use waggle_memory::link::Resolution;
-use waggle_memory::memory::Memory;
-use waggle_memory::record::{MemoryRecord, Record};
+
+use crate::generate::Draw;
 
 const KEY: &str = "AKIAABCDEFGHIJKLMNOP";
 

@@ -4,14 +4,14 @@
 
 use std::collections::BTreeMap;
 
-use crate::pages_support;
-use crate::pages_support::vault::*;
-use crate::pages_support::*;
+use waggle_domain::base::kind::{Kind, Relationship};
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::record::Record;
 use waggle_formats::graph::Graph;
 use waggle_formats::vault::{self, BASE_PATH, Change, ConflictReason, MemoryRef};
-use waggle_memory::kind::{Kind, Relationship};
-use waggle_memory::record::Record;
-use waggle_memory::time::Millis;
+
+use crate::pages_support::vault::*;
+use crate::pages_support::{self, *};
 
 #[test]
 fn a_file_reads_as_people_expect() {

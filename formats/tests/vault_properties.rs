@@ -5,15 +5,16 @@
 use std::collections::BTreeMap;
 use std::io::Cursor;
 
-use crate::pages_support::vault::*;
-use crate::pages_support::*;
 use proptest::prelude::*;
+use waggle_domain::base::kind::{Kind, Relationship};
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::record::MemoryRecord;
 use waggle_formats::graph::Graph;
 use waggle_formats::redaction::redact;
 use waggle_formats::vault::{self, ArchiveLimits, BASE_PATH, ConflictReason};
-use waggle_memory::kind::{Kind, Relationship};
-use waggle_memory::record::MemoryRecord;
-use waggle_memory::time::Millis;
+
+use crate::pages_support::vault::*;
+use crate::pages_support::*;
 
 /// Texts that look like the format.
 fn hostile() -> impl Strategy<Value = String> {

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use crate::pages_support::memory_id;
-use crate::pages_support::vault::{edited, export, import, only_conflict, only_update, three};
+use waggle_domain::base::kind::Kind;
 use waggle_formats::graph::Graph;
 use waggle_formats::vault::{Change, MemoryRef, Plan, StoreMemory};
-use waggle_memory::kind::Kind;
+
+use crate::pages_support::memory_id;
+use crate::pages_support::vault::{edited, export, import, only_conflict, only_update, three};
 
 fn plan_of(text: &str) -> Plan {
     import(

@@ -6,14 +6,14 @@ use std::io::Cursor;
 
 use proptest::prelude::*;
 use serde_json::{Value, json};
+use waggle_domain::base::id::Principal;
+use waggle_domain::base::kind::Role;
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::record::Record;
+use waggle_domain::state::handoff::{Named, identity_of};
 use waggle_formats::abhi::{Importer, Report};
 use waggle_formats::error::ReadError;
 use waggle_formats::waggle_json::Reader;
-use waggle_memory::handoff::{Named, identity_of};
-use waggle_memory::id::Principal;
-use waggle_memory::kind::Role;
-use waggle_memory::record::Record;
-use waggle_memory::time::Millis;
 
 fn importer() -> Importer {
     Importer {

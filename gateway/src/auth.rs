@@ -19,10 +19,11 @@ use tokio_util::sync::CancellationToken;
 use waggle_config::checked::access::OidcConfig;
 use waggle_config::limits::{KEY_CACHE_AGE_MAX, KEYS_CACHED_MAX};
 use waggle_config::runtime::clock::Clock;
-use waggle_memory::format::{FormatVersion, upgrade_required};
-use waggle_memory::id::TenantId;
-use waggle_memory::meta::KeyScopes;
-use waggle_memory::permissions::Permissions;
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::cluster::meta::KeyScopes;
+use waggle_domain::governance::permissions::Permissions;
+use waggle_domain::state::min_format::upgrade_required;
 use waggle_proto::wire;
 
 use crate::fault::Fault;

@@ -5,7 +5,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use subtle::ConstantTimeEq;
 use waggle_config::limits::{CURSOR_AGE_MAX, CURSOR_BYTES_MAX};
-use waggle_memory::time::Millis;
+use waggle_domain::base::time::Millis;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::fault::Fault;

@@ -4,15 +4,16 @@
 
 use std::collections::BTreeMap;
 
-use crate::auth::names_tenant;
-use jiff::civil::{Date, DateTime};
+use jiff::Timestamp;
+use jiff::civil::{self, Date, DateTime};
 use jiff::tz::TimeZone;
-use jiff::{Timestamp, civil};
 use serde_json::{Map, Value};
 use waggle_config::limits::{HANDOFF_MESSAGES_MAX, MESSAGE_BYTES_MAX, SCOPE_PART_BYTES_MAX};
-use waggle_memory::handoff::MESSAGE_ID_BYTES_MAX;
-use waggle_memory::kind::Role;
-use waggle_memory::time::Millis;
+use waggle_domain::base::kind::Role;
+use waggle_domain::base::time::Millis;
+use waggle_domain::state::handoff::MESSAGE_ID_BYTES_MAX;
+
+use crate::auth::names_tenant;
 
 mod document;
 

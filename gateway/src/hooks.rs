@@ -11,7 +11,7 @@ use std::io::Read as _;
 use std::path::Path;
 
 use arc_swap::ArcSwap;
-use waggle_memory::encoding::{LineEndings, decode};
+use waggle_domain::base::encoding::{LineEndings, decode};
 
 pub(crate) use chain::pre_store;
 use config::Hook;

@@ -5,7 +5,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
-use waggle_memory::meta::{ClusterId, KeyId, NodeId};
+use waggle_domain::cluster::meta::{ClusterId, KeyId, NodeId};
 
 const PREFIX: &str = "wgjoin1.";
 const SECRET_BYTES: usize = 32;

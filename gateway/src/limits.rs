@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 use waggle_config::limits::{CallLimits, KEYS_CACHED_MAX};
-use waggle_memory::id::TenantId;
+use waggle_domain::base::id::TenantId;
 
 use crate::auth::Caller;
 use crate::fault::Fault;
@@ -167,7 +167,7 @@ fn refused(limit: &str, wait: Duration) -> Fault {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use waggle_memory::meta::KeyScopes;
+    use waggle_domain::cluster::meta::KeyScopes;
 
     fn caller(key_id: &str, unlimited: bool) -> Caller {
         Caller {

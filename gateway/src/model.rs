@@ -7,8 +7,8 @@ mod node;
 pub(crate) mod outline;
 
 use uuid::Uuid;
-use waggle_memory::kind::{Confidence, Kind, Origin, Relationship, Role};
-use waggle_memory::time::Millis;
+use waggle_domain::base::kind::{Confidence, Kind, Origin, Relationship, Role};
+use waggle_domain::base::time::Millis;
 
 pub(crate) use edge::*;
 pub(crate) use hit::*;

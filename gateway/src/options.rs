@@ -10,7 +10,7 @@ use metrics_exporter_prometheus::PrometheusHandle;
 use tonic::transport::Channel;
 use waggle_config::limits::CallLimits;
 use waggle_config::runtime::clock::Clock;
-use waggle_memory::meta::NodeId;
+use waggle_domain::cluster::meta::NodeId;
 
 /// Bytes that nobody but the cluster knows. Never printed.
 #[derive(Clone)]

@@ -9,7 +9,7 @@ use std::marker::PhantomData;
 
 use serde::Serialize;
 use serde_json::{Map, Value, json};
-use waggle_memory::passage::PassageFinder;
+use waggle_language::passage::PassageFinder;
 use waggle_proto::wire;
 
 use crate::cursor::{Left, item_hash};

@@ -27,8 +27,8 @@ use parking_lot::{Mutex, RwLock};
 use tokio::time::Instant;
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
-use waggle_memory::id::TenantId;
-use waggle_memory::meta::NodeId;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::cluster::meta::NodeId;
 use waggle_proto::rests_on;
 use waggle_proto::wire::{self, CallContext};
 

@@ -8,8 +8,8 @@ use futures::StreamExt;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
-use waggle_memory::command::NoteUse;
-use waggle_memory::id::TenantId;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::state::command::NoteUse;
 use waggle_proto::wire::NoteUseRequest;
 
 use crate::auth::Caller;

@@ -1,12 +1,12 @@
 //! REST for tenants and keys, on the admin listener.
 
-use crate::support;
-use crate::support::Running;
 use http::{Method, StatusCode};
 use serde_json::{Value, json};
+use waggle_domain::cluster::meta::KeyScopes;
 use waggle_gateway::keys::{ApiKeyText, BadKey, hash_matches};
 use waggle_gateway::{Gateway, GatewayError, Listen, OPERATOR_TENANT, Secret};
-use waggle_memory::meta::KeyScopes;
+
+use crate::support::{self, Running};
 
 #[test]
 fn key_texts_are_read_strictly() {

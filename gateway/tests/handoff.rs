@@ -1,14 +1,15 @@
 //! The route of hand-offs before a scripted node: who may, what is refused, what travels, what is answered.
 
-use crate::support::stub::failure;
-use crate::support::{Reply, Running};
 use bytes::Bytes;
 use http::{Method, StatusCode};
 use http_body_util::Full;
 use serde_json::{Value, json};
-use waggle_memory::meta::KeyScopes;
+use waggle_domain::cluster::meta::KeyScopes;
 use waggle_proto::wire::HandoffReply;
 use waggle_proto::wire::error_detail::Family;
+
+use crate::support::stub::failure;
+use crate::support::{Reply, Running};
 
 const PATH: &str = "/api/transcripts/handoff";
 

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use serde_json::{Value, json};
+use waggle_domain::cluster::meta::KeyScopes;
+
 use crate::support::stub::{T0, memory};
 use crate::support::{Running, id, text_of};
-use serde_json::{Value, json};
-use waggle_memory::meta::KeyScopes;
 
 #[tokio::test]
 async fn lists_about_the_past_show_every_entry_once_within_their_budget() {

@@ -1,11 +1,12 @@
 //! Request -> answer, over real sockets: the table of the transport.
 
-use crate::support::{Reply, Running};
 use bytes::Bytes;
 use http::{Method, StatusCode};
 use http_body_util::Full;
 use serde_json::{Value, json};
-use waggle_memory::meta::KeyScopes;
+use waggle_domain::cluster::meta::KeyScopes;
+
+use crate::support::{Reply, Running};
 
 const PATHS: [&str; 6] = [
     "/mcp",

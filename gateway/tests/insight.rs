@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use crate::support::stub::insight::{ERASED, MISSING, TURNS};
-use crate::support::{Reply, Running, id};
 use bytes::Bytes;
 use http::{Method, StatusCode};
 use http_body_util::Full;
 use serde_json::{Value, json};
-use waggle_memory::meta::KeyScopes;
+use waggle_domain::cluster::meta::KeyScopes;
+
+use crate::support::stub::insight::{ERASED, MISSING, TURNS};
+use crate::support::{Reply, Running, id};
 
 async fn replay(gateway: &Running, key: &str, body: Value) -> Reply {
     gateway.post("/api/memory_replay", key, body.to_string()).await

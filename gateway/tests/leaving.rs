@@ -4,11 +4,12 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use crate::support::Running;
 use http::Method;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
-use waggle_memory::meta::KeyScopes;
+use waggle_domain::cluster::meta::KeyScopes;
+
+use crate::support::Running;
 
 const LEAVE_TIME: Duration = Duration::from_secs(5);
 const ANSWER_MAX: Duration = Duration::from_secs(10);

@@ -3,11 +3,12 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use crate::support::Running;
 use http::StatusCode;
 use serde_json::{Value, json};
+use waggle_domain::cluster::meta::KeyScopes;
 use waggle_gateway::keys::ApiKeyText;
-use waggle_memory::meta::KeyScopes;
+
+use crate::support::Running;
 
 const ALIASES: [(&str, &str, &str); 6] = [
     ("aggregate_graph", "query_graph", "graph:read"),

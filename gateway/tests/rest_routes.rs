@@ -1,14 +1,14 @@
 //! Every REST route: the tenant is the one of the credential, and whoever names one is refused. And the listing of a
 //! graph.
 
-use crate::support;
-use crate::support::{Reply, Running};
 use bytes::Bytes;
 use http::{Method, StatusCode};
 use http_body_util::Full;
 use serde_json::{Value, json};
-use waggle_memory::meta::KeyScopes;
+use waggle_domain::cluster::meta::KeyScopes;
 use waggle_proto::wire::error_detail;
+
+use crate::support::{self, Reply, Running};
 
 const NODE: &str = "/api/graph/nodes/07070707-0707-0707-0707-070707070701";
 const EDGE: &str = "/api/graph/edges/07070707-0707-0707-0707-0707070707ca";

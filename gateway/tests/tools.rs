@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use crate::support::stub::{failure, memory};
-use crate::support::{Running, id, text_of};
 use http::StatusCode;
 use serde_json::{Value, json};
-use waggle_memory::meta::KeyScopes;
+use waggle_domain::cluster::meta::KeyScopes;
 use waggle_proto::wire::error_detail::Family;
+
+use crate::support::stub::{failure, memory};
+use crate::support::{Running, id, text_of};
 
 const SCOPES: [(&str, KeyScopes); 4] = [
     ("graph:read", KeyScopes::GRAPH_READ),

@@ -1,14 +1,15 @@
 //! Exports, imports and uploads over tools and REST.
 
-use crate::support::records::{link, memory, turn};
-use crate::support::{Reply, Running};
 use bytes::Bytes;
 use http::{Method, StatusCode};
 use http_body_util::Full;
 use serde_json::{Value, json};
-use waggle_memory::import::ImportStrategy;
-use waggle_memory::meta::KeyScopes;
-use waggle_memory::outcome::Outcome;
+use waggle_domain::cluster::meta::KeyScopes;
+use waggle_domain::state::import::ImportStrategy;
+use waggle_domain::state::outcome::Outcome;
+
+use crate::support::records::{link, memory, turn};
+use crate::support::{Reply, Running};
 
 const READ: KeyScopes = KeyScopes::GRAPH_READ;
 const WRITE: KeyScopes = KeyScopes::GRAPH_WRITE;

@@ -3,10 +3,11 @@
 
 use std::collections::BTreeSet;
 
+use serde_json::{Value, json};
+use waggle_domain::cluster::meta::KeyScopes;
+
 use crate::support::stub::{T0, memory};
 use crate::support::{Running, id, text_of};
-use serde_json::{Value, json};
-use waggle_memory::meta::KeyScopes;
 
 #[tokio::test]
 async fn a_walk_shows_every_memory_once_within_its_budget() {

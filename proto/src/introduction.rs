@@ -11,7 +11,7 @@ use prost::Message as _;
 use tonic::metadata::{Ascii, MetadataValue};
 use tonic::service::Interceptor;
 use tonic::{Code, Request, Status};
-use waggle_memory::meta::{ClusterId, NodeId};
+use waggle_domain::cluster::meta::{ClusterId, NodeId};
 
 use crate::wire::ErrorDetail;
 use crate::wire::error_detail::Family;

@@ -40,12 +40,12 @@ mod generated {
 }
 
 use prost::Message;
-use waggle_memory::audit::Audit;
-use waggle_memory::command::Entry;
-use waggle_memory::federation::{Revision, Shipped};
-use waggle_memory::moving::{Chunk, Gate};
-use waggle_memory::record::Record;
-use waggle_memory::tables::Row;
+use waggle_domain::federation::{Revision, Shipped};
+use waggle_domain::governance::audit::Audit;
+use waggle_domain::graph::record::Record;
+use waggle_domain::state::command::Entry;
+use waggle_domain::state::moving::{Chunk, Gate};
+use waggle_domain::state::tables::Row;
 
 pub use malformed::Malformed;
 pub use row_kind::RowKind;

@@ -9,12 +9,13 @@ use std::fmt::{Debug, Write};
 use std::fs;
 use std::path::PathBuf;
 
+use proptest::prelude::*;
+use waggle_domain::state::tables::Row;
+use waggle_proto::log::{Malformed, RowKind, check_entry, decode_entry, decode_row, encode_entry, encode_row, limits};
+
 use generate::Draw;
 use generate::commands::COMMANDS;
 use generate::governance::{NAMED_COMMANDS, NAMED_ROWS};
-use proptest::prelude::*;
-use waggle_memory::tables::Row;
-use waggle_proto::log::{Malformed, RowKind, check_entry, decode_entry, decode_row, encode_entry, encode_row, limits};
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(2_000))]
@@ -369,10 +370,11 @@ fn a_placement_from_before_there_were_several_nodes_is_read_as_one_node_with_eve
 #[test]
 fn a_command_of_a_later_format_is_refused_until_the_shard_activates_it() {
     use generate::commands::FORMAT_2;
-    use waggle_memory::apply::apply;
-    use waggle_memory::format::{FormatVersion, upgrade_required};
-    use waggle_memory::outcome::Outcome;
-    use waggle_memory::tables::model::Model;
+    use waggle_domain::apply::apply;
+    use waggle_domain::base::format::FormatVersion;
+    use waggle_domain::state::min_format::upgrade_required;
+    use waggle_domain::state::outcome::Outcome;
+    use waggle_domain::state::tables::model::Model;
 
     let numbered = (FORMAT_2 + 1..COMMANDS).map(|command| Draw::full(1).entry_with(command));
     let named = NAMED_COMMANDS
@@ -384,7 +386,7 @@ fn a_command_of_a_later_format_is_refused_until_the_shard_activates_it() {
         assert_eq!(apply(&mut shard, &entry).outcome, refused);
         assert_eq!(shard.rows().count(), 1, "only the stamp is written");
         let mut activation = Draw::full(1).entry_with(FORMAT_2);
-        activation.command = waggle_memory::command::Command::ActivateFormat(needed);
+        activation.command = waggle_domain::state::command::Command::ActivateFormat(needed);
         apply(&mut shard, &activation);
         assert!(!format!("{:?}", apply(&mut shard, &entry).outcome).contains("format_version"));
     }

@@ -2,21 +2,21 @@
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 
-use waggle_memory::apply::apply;
-use waggle_memory::command::{Command, Entry, NewTurn, Remember};
-use waggle_memory::format::FormatVersion;
-use waggle_memory::id::{PairId, Principal, TenantId, TurnId};
-use waggle_memory::invariant;
-use waggle_memory::kind::{Origin, Role};
-use waggle_memory::memory::VectorDraft;
-use waggle_memory::outcome::Outcome;
-use waggle_memory::policy::{Pattern, Policy};
-use waggle_memory::scope::Scope;
-use waggle_memory::tables::Row;
-use waggle_memory::tables::model::Model;
-use waggle_memory::tables::typed::TenantRows;
-use waggle_memory::time::{Millis, Stamp};
-use waggle_memory::transcript::storage::{Body, ChangeTurns, TranscriptRow, TurnChange};
+use waggle_domain::apply::apply;
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::{PairId, Principal, TenantId, TurnId};
+use waggle_domain::base::kind::{Origin, Role};
+use waggle_domain::base::scope::Scope;
+use waggle_domain::base::time::{Millis, Stamp};
+use waggle_domain::governance::policy::{Pattern, Policy};
+use waggle_domain::graph::memory::VectorDraft;
+use waggle_domain::graph::transcript::storage::{Body, ChangeTurns, TranscriptRow, TurnChange};
+use waggle_domain::query::invariant;
+use waggle_domain::state::command::{Command, Entry, NewTurn, Remember};
+use waggle_domain::state::outcome::Outcome;
+use waggle_domain::state::tables::Row;
+use waggle_domain::state::tables::model::Model;
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::log::{RowKind, decode_entry, decode_row, encode_entry, encode_row};
 
 const ID: TurnId = TurnId::from_bytes([1; 16]);

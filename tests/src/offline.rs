@@ -6,16 +6,16 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result, bail, ensure};
 use waggle_config::identity::DataDir;
-use waggle_memory::apply::apply;
-use waggle_memory::command::{Command, Entry, NewMemory, NewTurn, Remember};
-use waggle_memory::id::{PairId, Principal, TenantId, TurnId};
-use waggle_memory::kind::{Origin, Role};
-use waggle_memory::memory::VectorDraft;
-use waggle_memory::meta::ShardId;
-use waggle_memory::outcome::Outcome;
-use waggle_memory::scope::Scope;
-use waggle_memory::tables::{Key, Row, ShardKey, Tables};
-use waggle_memory::time::{Millis, Stamp};
+use waggle_domain::apply::apply;
+use waggle_domain::base::id::{PairId, Principal, TenantId, TurnId};
+use waggle_domain::base::kind::{Origin, Role};
+use waggle_domain::base::scope::Scope;
+use waggle_domain::base::time::{Millis, Stamp};
+use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::graph::memory::VectorDraft;
+use waggle_domain::state::command::{Command, Entry, NewMemory, NewTurn, Remember};
+use waggle_domain::state::outcome::Outcome;
+use waggle_domain::state::tables::{Key, Row, ShardKey, Tables};
 use waggle_store::{Database, Start, StoreOptions};
 
 /// The project of planted turns and memories.

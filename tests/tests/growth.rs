@@ -4,8 +4,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
-use waggle_memory::id::TenantId;
-use waggle_memory::meta::Slot;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::cluster::meta::Slot;
 use waggle_tests::busy::{Writers, nothing_is_lost};
 use waggle_tests::cluster::Cluster;
 use waggle_tests::mcp::Client;

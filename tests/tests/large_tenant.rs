@@ -2,7 +2,7 @@
 
 use anyhow::{Result, ensure};
 use serde_json::json;
-use waggle_memory::tables::typed;
+use waggle_domain::state::tables::typed;
 use waggle_tests::mcp::Client;
 use waggle_tests::offline::{Offline, PROJECT};
 use waggle_tests::server::Dev;

@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use anyhow::{Context, Result};
 use serde_json::json;
-use waggle_memory::format::FormatRange;
+use waggle_domain::base::format::FormatRange;
 use waggle_tests::balancer::Balancer;
 use waggle_tests::busy::{Writers, nothing_is_lost};
 use waggle_tests::cluster::Cluster;

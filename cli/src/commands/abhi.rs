@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
 use waggle_config::runtime::clock::{Clock as _, System};
+use waggle_domain::base::id::Principal;
 use waggle_formats::abhi::{self, Document, FieldChange, Importer, Info, Prefer, Reader, Writer};
-use waggle_memory::id::Principal;
 
 use crate::failure::{self, Failure};
 use crate::output::OutputArgs;

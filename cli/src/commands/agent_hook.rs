@@ -16,9 +16,9 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, anyhow, ensure};
 use serde_json::{Value, json};
 use waggle_config::limits::{QUERY_BYTES_MAX, SCOPE_PART_BYTES_MAX};
+use waggle_domain::base::encoding::{LineEndings, decode};
 use waggle_formats::foreign::typed_text;
 use waggle_formats::json_text::replace_lone_surrogates;
-use waggle_memory::encoding::{LineEndings, decode};
 
 use crate::client::{ClientArgs, finish_refresh, variable_text};
 use crate::connect::hooks::{Event, Hooks};

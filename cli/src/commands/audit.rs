@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
 use waggle_config::limits::AUDIT_PAGE_MAX;
-use waggle_memory::id::TenantId;
+use waggle_domain::base::id::TenantId;
 
 use crate::client::ClientArgs;
 use crate::output::{OutputArgs, cell, print, print_error, table};

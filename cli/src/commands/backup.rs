@@ -12,8 +12,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use serde_json::{Value, json};
-use waggle_memory::id::TenantId;
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::base::time::Millis;
 
 use crate::failure::{self, Failure};
 use crate::output::{OutputArgs, cell, print_error, table};

@@ -6,7 +6,7 @@ use anyhow::Result;
 use serde_json::{Value, json};
 use waggle_config::certificates::{self, Described, Life, Role, Subject};
 use waggle_config::runtime::clock::{Clock as _, System};
-use waggle_memory::time::Millis;
+use waggle_domain::base::time::Millis;
 
 use crate::output::{OutputArgs, table};
 

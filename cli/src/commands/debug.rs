@@ -8,8 +8,8 @@ use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
 use waggle_config::explain;
 use waggle_config::keys::Role;
-use waggle_memory::encoding::{LineEndings, decode};
-use waggle_memory::extract::secrets::masked;
+use waggle_domain::base::encoding::{LineEndings, decode};
+use waggle_language::extract::secrets::masked;
 use zip::write::SimpleFileOptions;
 
 use super::transfer::progress::Progress;

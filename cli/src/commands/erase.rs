@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
-use waggle_memory::id::{MemoryId, TenantId};
+use waggle_domain::base::id::{MemoryId, TenantId};
 
 use crate::client::{Client, ClientArgs, block_on};
 use crate::failure::{self, Failure};

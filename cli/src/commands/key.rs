@@ -3,8 +3,8 @@
 use anyhow::{Result, bail};
 use serde_json::{Value, json};
 use waggle_config::runtime::clock::{Clock as _, System};
+use waggle_domain::governance::permissions::Right;
 use waggle_gateway::api::{CreatedKey, Key, KeyPage, RevokedKey, RotatedKey};
-use waggle_memory::permissions::Right;
 
 use crate::client::ClientArgs;
 use crate::output::{JsonArgs, OutputArgs, decode, row, table};

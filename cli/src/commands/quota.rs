@@ -3,7 +3,7 @@
 use anyhow::Result;
 use clap::builder::NonEmptyStringValueParser;
 use serde_json::{Value, json};
-use waggle_memory::id::TenantId;
+use waggle_domain::base::id::TenantId;
 
 use crate::client::ClientArgs;
 use crate::output::{OutputArgs, cell, table};

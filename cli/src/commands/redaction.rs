@@ -8,12 +8,12 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result, anyhow, ensure};
 use serde_json::{Value, json};
 use waggle_config::policy_file::{self, FILE_BYTES_MAX, Owner};
+use waggle_domain::base::encoding::{LineEndings, decode};
+use waggle_domain::base::scope::namespace_of;
+use waggle_domain::governance::policy::{Pattern, Policies, Policy};
+use waggle_domain::governance::redaction::Action;
 use waggle_formats::redaction::{ImportRedactor, Pass, covers};
 use waggle_formats::{backup, check};
-use waggle_memory::encoding::{LineEndings, decode};
-use waggle_memory::policy::{Pattern, Policies, Policy};
-use waggle_memory::redaction::Action;
-use waggle_memory::scope::namespace_of;
 
 use crate::client::ClientArgs;
 use crate::failure::{self, Failure};

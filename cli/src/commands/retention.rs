@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
-use waggle_memory::id::TenantId;
+use waggle_domain::base::id::TenantId;
 
 use super::erase::pause;
 use crate::client::{Client, ClientArgs};

@@ -11,7 +11,7 @@ use anyhow::{Context, Result};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use waggle_memory::federation::check_site_name;
+use waggle_domain::federation::check_site_name;
 use waggle_proto::wire::site::{Accept, Empty, Invite, Invited, Overview, Rule, Selection, Share, Shared, Unshare};
 
 use crate::client::{Client, ClientArgs};

@@ -4,8 +4,8 @@ use std::io::IsTerminal as _;
 
 use anyhow::{Context as _, Result};
 use serde_json::json;
+use waggle_domain::base::id::TenantId;
 use waggle_gateway::api::{PlacedTenant, TenantPage};
-use waggle_memory::id::TenantId;
 
 use super::erase;
 use crate::client::ClientArgs;

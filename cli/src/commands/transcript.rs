@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
 use waggle_config::limits::MESSAGE_BYTES_MAX;
-use waggle_memory::encoding::{LineEndings, decode};
-use waggle_memory::id::{MemoryId, TurnId};
+use waggle_domain::base::encoding::{LineEndings, decode};
+use waggle_domain::base::id::{MemoryId, TurnId};
 
 use crate::client::ClientArgs;
 use crate::failure::{self, Failure};

@@ -7,9 +7,9 @@ use anyhow::{Context as _, Result, bail};
 use tonic::transport::Channel;
 use waggle_config::identity::{self, Access};
 use waggle_config::runtime::clock::Clock;
+use waggle_domain::cluster::meta::KeyScopes;
 use waggle_gateway::OPERATOR_TENANT;
 use waggle_gateway::keys::{ApiKeyText, hash_matches};
-use waggle_memory::meta::KeyScopes;
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
 use waggle_proto::wire::{CreateKeyRequest, CreateTenantRequest, FindKeyRequest, KeyInfo};
 

@@ -17,8 +17,8 @@ use waggle_config::keys;
 use waggle_config::limits::{CallLimits, DRAIN_TIME_MAX, RPC_BYTES_MAX};
 use waggle_config::runtime::clock::{Clock, System};
 use waggle_config::runtime::tasks::{Reason, Tasks};
+use waggle_domain::cluster::meta::NodeInfo;
 use waggle_gateway::{Connect, Gateway, GatewayOptions, Listen, Secret, secret_marks};
-use waggle_memory::meta::NodeInfo;
 use waggle_node::{ClusterOrigin, NoPeers, Node, RunningNode, StoreOptions};
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
 

@@ -19,7 +19,7 @@ use waggle_config::limits::RPC_BYTES_MAX;
 use waggle_config::peer_tls::PeerTls;
 use waggle_config::runtime::clock::{Clock, System};
 use waggle_config::runtime::tasks::Tasks;
-use waggle_memory::meta::NodeId;
+use waggle_domain::cluster::meta::NodeId;
 use waggle_node::{Dial as _, TlsDial};
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
 

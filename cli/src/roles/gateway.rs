@@ -5,17 +5,15 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, Result};
 use tokio_util::sync::CancellationToken;
-use waggle_config::GatewayConfig;
 use waggle_config::certificates::Role;
 use waggle_config::certificates::https::HttpsCertificate;
-use waggle_config::checked;
-use waggle_config::identity;
 use waggle_config::limits::DRAIN_TIME_MAX;
 use waggle_config::peer_tls::PeerTls;
 use waggle_config::runtime::clock::{Clock, System};
 use waggle_config::runtime::tasks::{Kind, Tasks};
+use waggle_config::{GatewayConfig, checked, identity};
+use waggle_domain::cluster::meta::NodeId;
 use waggle_gateway::{Connect, Gateway, GatewayOptions, Listen, Secret};
-use waggle_memory::meta::NodeId;
 use waggle_node::{Dial as _, TlsDial};
 
 use super::{dev, logging, metrics_listener, observe, shutdown};

@@ -5,13 +5,12 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, bail};
-use waggle_config::NodeConfig;
 use waggle_config::certificates::Subject;
-use waggle_config::identity;
 use waggle_config::limits::DRAIN_TIME_MAX;
 use waggle_config::runtime::clock::Clock;
+use waggle_config::{NodeConfig, identity};
+use waggle_domain::cluster::meta::{ClusterId, NodeId, ShardId};
 use waggle_gateway::secret_marks;
-use waggle_memory::meta::{ClusterId, NodeId, ShardId};
 use waggle_node::{ClusterOrigin, NoPeers, Node};
 
 use super::node::{self, Place};

@@ -15,9 +15,9 @@ use waggle_config::identity::{self, Access, Identity};
 use waggle_config::peer_tls::PeerTls;
 use waggle_config::runtime::clock::{Clock, System};
 use waggle_config::runtime::tasks::{Reason, Tasks};
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::{NodeId, NodeInfo, NodeState};
 use waggle_gateway::join_token::{self, Token};
-use waggle_memory::meta::{NodeId, NodeInfo, NodeState};
-use waggle_memory::time::Millis;
 use waggle_node::{
     ClusterOrigin, Dial, Health, JoinError, JoinRequest, Node, NodeOptions, RunningNode, Start, StoreOptions, TlsDial,
 };

@@ -9,7 +9,7 @@ use anyhow::{Context as _, Result};
 use waggle_config::certificates::{self, Role, Subject};
 use waggle_config::identity::{self, Access, DataDir, Identity, IdentityError};
 use waggle_config::runtime::clock::Clock;
-use waggle_memory::meta::{ClusterId, NodeId};
+use waggle_domain::cluster::meta::{ClusterId, NodeId};
 
 use crate::failure::{self, Failure};
 

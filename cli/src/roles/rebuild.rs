@@ -11,8 +11,8 @@ use waggle_config::identity::{self, Access};
 use waggle_config::limits::DRAIN_TIME_MAX;
 use waggle_config::peer_tls::PeerTls;
 use waggle_config::runtime::clock::{Clock, System};
+use waggle_domain::cluster::meta::{NodeId, NodeInfo};
 use waggle_gateway::secret_marks;
-use waggle_memory::meta::{NodeId, NodeInfo};
 use waggle_node::{ClusterOrigin, NoPeers, Node, NodeOptions, Rebuild, Shape, Start, StoreOptions};
 
 use super::node::{self, Place};

@@ -13,7 +13,7 @@ use waggle_config::GatewayConfig;
 use waggle_config::certificates::Role;
 use waggle_config::peer_tls::PeerTls;
 use waggle_config::runtime::clock::System;
-use waggle_memory::meta::{NodeId, NodeState, Placement};
+use waggle_domain::cluster::meta::{NodeId, NodeState, Placement};
 use waggle_node::{Dial, TlsDial};
 use waggle_proto::seeds::{may_be_stray, most_told, votes};
 use waggle_proto::wire::meta_service_client::MetaServiceClient;

@@ -13,7 +13,7 @@ use tonic::service::interceptor::InterceptedService;
 use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 use waggle_config::GatewayConfig;
-use waggle_memory::meta::{NodeId, Placement, ShardId};
+use waggle_domain::cluster::meta::{NodeId, Placement, ShardId};
 use waggle_node::NoPeers;
 use waggle_proto::introduction::Introduction;
 use waggle_proto::wire::backup_service_client::BackupServiceClient;

@@ -13,7 +13,7 @@ use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
-use waggle_memory::time::Millis;
+use waggle_domain::base::time::Millis;
 
 use super::{CertificateError, certificates_in, life, parse, read, read_key};
 use crate::checked::access::HttpsConfig;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use waggle_memory::time::Millis;
+use waggle_domain::base::time::Millis;
 use x509_parser::prelude::X509Certificate;
 
 use super::{CertificateError, Material, Role, certificates_in, life, parse, provider, read, read_key, subject_of};

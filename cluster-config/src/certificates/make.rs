@@ -7,7 +7,7 @@ use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, PublicKeyData as _, SanType,
 };
-use waggle_memory::time::Millis;
+use waggle_domain::base::time::Millis;
 
 use super::{CertificateError, Role, Subject, certificates_in, files, parse, read, read_key};
 use crate::checked::TlsFiles;

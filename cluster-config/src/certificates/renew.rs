@@ -5,7 +5,7 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use waggle_memory::time::Millis;
+use waggle_domain::base::time::Millis;
 
 use super::load::check_key;
 use super::make::Authority;

@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
-use waggle_memory::id::TenantId;
-use waggle_memory::meta::KeyScopes;
-use waggle_memory::permissions::{Permissions, Right};
+use waggle_domain::base::id::TenantId;
+use waggle_domain::cluster::meta::KeyScopes;
+use waggle_domain::governance::permissions::{Permissions, Right};
 
 use super::reader::Reader;
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
-use waggle_memory::time::Millis;
+use waggle_domain::base::time::Millis;
 use xxhash_rust::xxh3::Xxh3;
 
 use super::PeerTls;

@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::Mutex;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use waggle_memory::time::Millis;
+use waggle_domain::base::time::Millis;
 
 /// Wall time, which people read and which may jump; and monotonic time, which measures and never goes back.
 pub trait Clock: Send + Sync + fmt::Debug + 'static {

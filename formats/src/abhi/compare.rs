@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Read, Seek};
 
 use serde_json::Value;
-use waggle_memory::read::{StatementInput, read_statement};
-use waggle_memory::record::Record;
+use waggle_domain::graph::record::Record;
+use waggle_language::read::{StatementInput, read_statement};
 
 use super::reader::{Reader, record_of};
 use super::taken::Taken;
@@ -173,7 +173,7 @@ fn read_again(record: &mut Record) {
 fn key(record: &Record) -> (String, String) {
     match record {
         Record::Session(session) => (
-            waggle_memory::scope::name_key(&session.project),
+            waggle_domain::base::scope::name_key(&session.project),
             session.session_id.clone(),
         ),
         Record::Turn(turn, _) => (turn.id.to_string(), String::new()),

@@ -5,7 +5,7 @@ use std::io::{Read, Seek};
 
 use serde_json::Value;
 use sha2::{Digest, Sha256};
-use waggle_memory::record::Record;
+use waggle_domain::graph::record::Record;
 
 use super::container::{Container, Lines, malformed, wrong};
 use super::manifest::Manifest;

@@ -2,8 +2,8 @@
 
 use std::collections::HashSet;
 
-use waggle_memory::id::MemoryId;
-use waggle_memory::record::Record;
+use waggle_domain::base::id::MemoryId;
+use waggle_domain::graph::record::Record;
 
 use super::reader::Report;
 use crate::error::{Dangling, Place, ReadError};

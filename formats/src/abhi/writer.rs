@@ -4,9 +4,9 @@ use std::io::{Read, Seek, Write};
 
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
-use waggle_memory::kind::{Confidence, Relationship};
-use waggle_memory::record::Record;
-use waggle_memory::scope::Scope;
+use waggle_domain::base::kind::{Confidence, Relationship};
+use waggle_domain::base::scope::Scope;
+use waggle_domain::graph::record::Record;
 use zip::write::SimpleFileOptions;
 use zip::{CompressionMethod, DateTime, ZipWriter};
 

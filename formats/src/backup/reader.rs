@@ -3,9 +3,9 @@
 use std::io::Read;
 
 use serde::de::DeserializeOwned;
-use waggle_memory::record::Record;
-use waggle_memory::scope::Scope;
-use waggle_memory::time::Millis;
+use waggle_domain::base::scope::Scope;
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::record::Record;
 
 use super::{FORMAT, Header, SECTIONS, ScopeShape, Summary, VERSION};
 use crate::check::check;

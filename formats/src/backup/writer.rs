@@ -4,7 +4,7 @@ use std::io::{BufWriter, Write};
 
 use serde::Serialize;
 use sha2::{Digest, Sha256};
-use waggle_memory::record::Record;
+use waggle_domain::graph::record::Record;
 
 use super::{FORMAT, Header, SECTIONS, ScopeShape, Summary, VERSION};
 use crate::check::{check, name};

@@ -1,6 +1,6 @@
 //! Times as the two audiences read them.
 
-use waggle_memory::time::Millis;
+use waggle_domain::base::time::Millis;
 
 use super::Audience;
 

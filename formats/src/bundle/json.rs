@@ -1,12 +1,11 @@
 //! A bundle as JSON.
 
 use serde_json::{Map, Value, json};
-use waggle_memory::link::Link;
+use waggle_domain::graph::link::Link;
 
-use super::BundleRequest;
 use super::fill::kept;
-use super::tokens;
 use super::view::{Change, Hit, Node, View};
+use super::{BundleRequest, tokens};
 
 /// Version of the members below.
 const SCHEMA_VERSION: &str = "1.0.0";

@@ -2,9 +2,9 @@
 
 use std::fmt::Write as _;
 
-use waggle_memory::kind::{Kind, Relationship};
-use waggle_memory::link::Link;
-use waggle_memory::passage::PassageFinder;
+use waggle_domain::base::kind::{Kind, Relationship};
+use waggle_domain::graph::link::Link;
+use waggle_language::passage::PassageFinder;
 
 use super::dates::day;
 use super::fill::kept;
@@ -383,7 +383,7 @@ fn id_mark(node: &Node<'_>, audience: Audience) -> String {
     }
 }
 
-fn named(view: &View<'_>, id: waggle_memory::id::MemoryId) -> String {
+fn named(view: &View<'_>, id: waggle_domain::base::id::MemoryId) -> String {
     format!("\"{}\"", cut_text(&one_line(view.label(id)), LABEL_BYTES_MAX))
 }
 

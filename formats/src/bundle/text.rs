@@ -1,6 +1,6 @@
 //! Small texts of a bundle.
 
-use waggle_memory::kind::Kind;
+use waggle_domain::base::kind::Kind;
 
 /// Line breaks and other control characters become blanks.
 pub(super) fn one_line(text: &str) -> String {

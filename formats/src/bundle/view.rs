@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use waggle_memory::id::{LinkId, MemoryId};
-use waggle_memory::kind::{Confidence, Kind, Role};
-use waggle_memory::link::Link;
-use waggle_memory::memory::{Memory, State};
-use waggle_memory::scope::name_key;
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::{LinkId, MemoryId};
+use waggle_domain::base::kind::{Confidence, Kind, Role};
+use waggle_domain::base::scope::name_key;
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::link::Link;
+use waggle_domain::graph::memory::{Memory, State};
 
 use super::{BundleRequest, WeakLinks};
 use crate::graph::Graph;

@@ -5,7 +5,7 @@ use std::io::{self, Read, Seek, Write};
 
 use serde_json::{Map, Value};
 use waggle_compress::{Capped, Caps};
-use waggle_memory::kind::Role;
+use waggle_domain::base::kind::Role;
 use zip::ZipArchive;
 
 use super::messages::{Writer, bounded_id, role_of};

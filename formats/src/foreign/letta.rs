@@ -3,7 +3,7 @@
 use std::io;
 
 use serde_json::Value;
-use waggle_memory::kind::Role;
+use waggle_domain::base::kind::Role;
 
 use super::logs::text_of;
 use super::messages::{Writer, bounded_id};

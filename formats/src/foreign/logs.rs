@@ -4,10 +4,10 @@ use std::collections::VecDeque;
 use std::io;
 
 use serde_json::Value;
-use waggle_memory::handoff::content_of;
-use waggle_memory::kind::Role;
-use waggle_memory::statement::Fingerprint;
-use waggle_memory::time::Millis;
+use waggle_domain::base::kind::Role;
+use waggle_domain::base::statement::Fingerprint;
+use waggle_domain::base::time::Millis;
+use waggle_domain::state::handoff::content_of;
 
 use super::detect::is_codex_header;
 use super::messages::{Writer, bounded_id, role_of};

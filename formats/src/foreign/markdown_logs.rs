@@ -3,7 +3,7 @@
 use std::io::{self, BufRead as _, BufReader, Read, Seek};
 
 use serde_json::Value;
-use waggle_memory::kind::Role;
+use waggle_domain::base::kind::Role;
 
 use super::messages::{Writer, bounded_id};
 use super::{Format, typed_text};

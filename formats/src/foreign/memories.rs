@@ -7,7 +7,7 @@ use std::io::{self, Read, Seek, Write};
 use serde_json::{Map, Value, json};
 use sha2::{Digest as _, Sha256};
 use uuid::Uuid;
-use waggle_memory::kind::Relationship;
+use waggle_domain::base::kind::Relationship;
 
 use super::records::walk;
 use super::{Detected, Format, Skipped, id_of, list, string, time_of};

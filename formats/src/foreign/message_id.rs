@@ -3,8 +3,8 @@
 
 use std::collections::HashMap;
 
-use waggle_memory::handoff::content_of;
-use waggle_memory::kind::Role;
+use waggle_domain::base::kind::Role;
+use waggle_domain::state::handoff::content_of;
 
 /// Hooks keep these in their state files.
 pub fn fingerprint(role: Role, text: &str) -> String {

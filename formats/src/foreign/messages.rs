@@ -4,10 +4,10 @@ use std::collections::HashMap;
 use std::io::{self, Read, Seek, Write};
 
 use serde_json::{Value, json};
-use waggle_memory::handoff::{MESSAGE_BYTES_MAX, MESSAGE_ID_BYTES_MAX, content_of};
-use waggle_memory::kind::Role;
-use waggle_memory::statement::Fingerprint;
-use waggle_memory::time::Millis;
+use waggle_domain::base::kind::Role;
+use waggle_domain::base::statement::Fingerprint;
+use waggle_domain::base::time::Millis;
+use waggle_domain::state::handoff::{MESSAGE_BYTES_MAX, MESSAGE_ID_BYTES_MAX, content_of};
 
 use super::records::{Layout, walk};
 use super::{Detected, Format, Skipped, chatgpt, id_of, letta, logs, markdown_logs, sessions, string, time_of};

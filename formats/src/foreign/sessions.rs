@@ -4,8 +4,8 @@ use std::collections::{HashMap, HashSet};
 use std::io;
 
 use serde_json::Value;
-use waggle_memory::kind::Role;
-use waggle_memory::time::Millis;
+use waggle_domain::base::kind::Role;
+use waggle_domain::base::time::Millis;
 
 use super::logs::text_of;
 use super::messages::{Writer, bounded_id};

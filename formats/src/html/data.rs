@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
-use waggle_memory::id::MemoryId;
-use waggle_memory::link::Link;
-use waggle_memory::memory::{Memory, State};
-use waggle_memory::record::MemoryRecord;
+use waggle_domain::base::id::MemoryId;
+use waggle_domain::graph::link::Link;
+use waggle_domain::graph::memory::{Memory, State};
+use waggle_domain::graph::record::MemoryRecord;
 
 use super::{LINKS_MAX, Layout, MEMORIES_MAX, PageOptions};
 use crate::graph::Graph;

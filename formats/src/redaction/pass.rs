@@ -5,8 +5,8 @@ use std::ops::Range;
 use std::rc::Rc;
 
 use serde_json::Value;
-use waggle_memory::policy::Policies;
-use waggle_memory::redaction::{Action, NAME_BYTES_MAX};
+use waggle_domain::governance::policy::Policies;
+use waggle_domain::governance::redaction::{Action, NAME_BYTES_MAX};
 
 use super::PLACEHOLDER_PREFIX;
 use super::edits::Edits;

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use waggle_memory::federation::{self, Value};
-use waggle_memory::id::{MemoryId, TurnId};
-use waggle_memory::memory::{Evidence, Usage};
-use waggle_memory::record::{MemoryRecord, Record};
-use waggle_memory::scope::namespace_of;
-use waggle_memory::transcript::Session;
+use waggle_domain::base::id::{MemoryId, TurnId};
+use waggle_domain::base::scope::namespace_of;
+use waggle_domain::federation::{self, Value};
+use waggle_domain::graph::memory::{Evidence, Usage};
+use waggle_domain::graph::record::{MemoryRecord, Record};
+use waggle_domain::graph::transcript::Session;
 
 use super::PLACEHOLDER_PREFIX;
 use super::edits::Edits;

@@ -5,8 +5,8 @@ use std::ops::Range;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use regex::{Regex, RegexBuilder};
-use waggle_memory::policy::Policies;
-use waggle_memory::redaction::{Action, COMPILED_BYTES_MAX, parse};
+use waggle_domain::governance::policy::Policies;
+use waggle_domain::governance::redaction::{Action, COMPILED_BYTES_MAX, parse};
 
 use super::pass::Error;
 use crate::secrets::of_value;

@@ -1,6 +1,6 @@
 use std::collections::BTreeMap;
 
-use waggle_memory::policy::{Pattern, Policies};
+use waggle_domain::governance::policy::{Pattern, Policies};
 
 use super::{Error, Pass, covers};
 

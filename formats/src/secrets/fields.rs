@@ -1,9 +1,9 @@
 //! The free texts of a record, with the names that findings show.
 
-use waggle_memory::link::Link;
-use waggle_memory::memory::Evidence;
-use waggle_memory::record::{MemoryRecord, Record};
-use waggle_memory::statement::Statement;
+use waggle_domain::base::statement::Statement;
+use waggle_domain::graph::link::Link;
+use waggle_domain::graph::memory::Evidence;
+use waggle_domain::graph::record::{MemoryRecord, Record};
 
 use crate::limits::{
     CONTENT_BYTES_MAX, LABEL_BYTES_MAX, NOTE_BYTES_MAX, SHORT_BYTES_MAX, SOURCE_PROMPT_BYTES_MAX, TURN_BYTES_MAX,

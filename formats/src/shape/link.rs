@@ -1,10 +1,10 @@
 //! Links.
 
 use serde::{Deserialize, Serialize};
-use waggle_memory::id::{LinkId, MemoryId, Principal};
-use waggle_memory::kind::{Confidence, Origin, Relationship};
-use waggle_memory::link::{Link, Resolution};
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::{LinkId, MemoryId, Principal};
+use waggle_domain::base::kind::{Confidence, Origin, Relationship};
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::link::{Link, Resolution};
 
 use crate::json::Text;
 

@@ -1,13 +1,15 @@
 //! Memories with all that belongs to them, redirects and tombstones.
 
 use serde::{Deserialize, Serialize};
-use waggle_memory::id::{EvidenceId, MemoryId, Principal, TurnId};
-use waggle_memory::kind::{Confidence, Kind, Role};
-use waggle_memory::memory::{Alias, ChangeReason, Erased, Evidence, Memory, Tombstone, TurnSpan, Usage, Version};
-use waggle_memory::record::{MemoryRecord, Redirect};
-use waggle_memory::scope::Scope;
-use waggle_memory::statement::Fingerprint;
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::{EvidenceId, MemoryId, Principal, TurnId};
+use waggle_domain::base::kind::{Confidence, Kind, Role};
+use waggle_domain::base::scope::Scope;
+use waggle_domain::base::statement::Fingerprint;
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::memory::{
+    Alias, ChangeReason, Erased, Evidence, Memory, Tombstone, TurnSpan, Usage, Version,
+};
+use waggle_domain::graph::record::{MemoryRecord, Redirect};
 
 use super::statement::StatementShape;
 use crate::json::{self, Text};

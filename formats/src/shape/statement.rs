@@ -1,9 +1,9 @@
 //! What the rules read in a statement.
 
 use serde::{Deserialize, Serialize};
-use waggle_memory::kind::Modality;
-use waggle_memory::statement::{Claim, Fingerprint, StatedEnd, Statement};
-use waggle_memory::time::Millis;
+use waggle_domain::base::kind::Modality;
+use waggle_domain::base::statement::{Claim, Fingerprint, StatedEnd, Statement};
+use waggle_domain::base::time::Millis;
 
 use crate::json::Text;
 

@@ -1,13 +1,12 @@
 //! Sessions and turns.
 
 use serde::{Deserialize, Serialize};
-use waggle_memory::handoff::Message;
-use waggle_memory::id::{MemoryId, MessageId, PairId, Principal, TurnId};
-use waggle_memory::kind::Role;
-use waggle_memory::scope::Scope;
-use waggle_memory::statement::Fingerprint;
-use waggle_memory::time::Millis;
-use waggle_memory::transcript::{Session, Turn};
+use waggle_domain::base::id::{MemoryId, MessageId, PairId, Principal, TurnId};
+use waggle_domain::base::kind::Role;
+use waggle_domain::base::scope::Scope;
+use waggle_domain::base::statement::Fingerprint;
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::transcript::{Message, Session, Turn};
 
 use crate::json::Text;
 

@@ -6,7 +6,7 @@ use std::io::{Read, Seek, SeekFrom, Write};
 
 use serde::de::{DeserializeSeed, MapAccess, Visitor};
 use waggle_compress::{Capped, Caps, Error as Unpack};
-use waggle_memory::encoding::{LineEndings, decode};
+use waggle_domain::base::encoding::{LineEndings, decode};
 use zip::read::ZipArchive;
 use zip::write::{SimpleFileOptions, ZipWriter};
 use zip::{CompressionMethod, DateTime};

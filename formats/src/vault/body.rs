@@ -6,9 +6,9 @@ mod parse;
 use std::fmt::Write as _;
 use std::str::FromStr;
 
-use waggle_memory::id::MemoryId;
-use waggle_memory::kind::Relationship;
-use waggle_memory::scope::name_key;
+use waggle_domain::base::id::MemoryId;
+use waggle_domain::base::kind::Relationship;
+use waggle_domain::base::scope::name_key;
 
 pub(super) use parse::{Layout, read};
 

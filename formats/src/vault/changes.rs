@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 use std::str::FromStr;
 
-use waggle_memory::id::MemoryId;
-use waggle_memory::kind::{Confidence, Kind};
-use waggle_memory::memory::Memory;
-use waggle_memory::record::MemoryRecord;
-use waggle_memory::scope::name_key;
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::MemoryId;
+use waggle_domain::base::kind::{Confidence, Kind};
+use waggle_domain::base::scope::name_key;
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::memory::Memory;
+use waggle_domain::graph::record::MemoryRecord;
 
 use super::fields::{Fields, plain_text, same_tags, same_text, shown_label};
 use super::leftovers::{added_evidence, flattened};

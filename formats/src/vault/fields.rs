@@ -1,9 +1,9 @@
 //! The fields that are compared between base, file and graph, in the form in which a file shows them.
 
-use waggle_memory::kind::Kind;
-use waggle_memory::memory::{Memory, Version};
-use waggle_memory::record::MemoryRecord;
-use waggle_memory::time::Millis;
+use waggle_domain::base::kind::Kind;
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::memory::{Memory, Version};
+use waggle_domain::graph::record::MemoryRecord;
 
 use super::body::one_line;
 use super::note::{Note, Said};

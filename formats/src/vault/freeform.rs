@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use waggle_memory::deleted::generations;
-use waggle_memory::id::MemoryId;
-use waggle_memory::memory::{Memory, State};
-use waggle_memory::scope::name_key;
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::MemoryId;
+use waggle_domain::base::scope::name_key;
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::memory::{Memory, State};
+use waggle_language::deleted::generations;
 
 use super::note::Note;
 use super::parts::{by_size, is_rule_file, rules};

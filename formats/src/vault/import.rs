@@ -5,19 +5,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use waggle_memory::id::{MemoryId, TenantId};
+use waggle_domain::base::id::{MemoryId, TenantId};
 
 use super::base::{Base, BaseFile, hash_of};
 use super::body::Layout;
 use super::changes::{Comparison, bad_field};
 use super::freeform::{Changes, Imported, NoteOptions};
-use super::leftovers;
 use super::new_memory::store_of;
 use super::note::{BadField, Note};
 use super::plan::{Change, Conflict, ConflictReason, MemoryRef, Plan, StoreMemory};
 use super::relations::{self, Source};
 use super::targets::Targets;
-use super::{ArchiveError, BASE_PATH, FILE_BYTES_MAX};
+use super::{ArchiveError, BASE_PATH, FILE_BYTES_MAX, leftovers};
 use crate::graph::Graph;
 use crate::redaction::Redactor;
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use waggle_memory::id::MemoryId;
-use waggle_memory::record::MemoryRecord;
+use waggle_domain::base::id::MemoryId;
+use waggle_domain::graph::record::MemoryRecord;
 
 use super::body::{Layout, one_line};
 use super::changes::cut;

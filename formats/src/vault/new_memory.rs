@@ -1,9 +1,9 @@
 //! The memory that a file about nothing known describes.
 
-use waggle_memory::id::MemoryId;
-use waggle_memory::kind::{Kind, Role};
-use waggle_memory::scope::Scope;
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::MemoryId;
+use waggle_domain::base::kind::{Kind, Role};
+use waggle_domain::base::scope::Scope;
+use waggle_domain::base::time::Millis;
 
 use super::body::Layout;
 use super::changes::{check_content, check_label, check_tags};
@@ -52,7 +52,7 @@ pub(super) fn store_of(note: &Note, id: Option<MemoryId>) -> Result<StoreMemory,
     let word = note.text("node_type").map(str::trim).filter(|word| !word.is_empty());
     let kind = match word {
         None => Kind::Note,
-        Some(word) => word.parse().map_err(|e: waggle_memory::kind::UnknownWord| {
+        Some(word) => word.parse().map_err(|e: waggle_domain::base::kind::UnknownWord| {
             let (bad, _) = bad("node_type", word)(e.to_string());
             (bad, Some(ConflictReason::UnknownWord))
         })?,
@@ -121,14 +121,14 @@ fn aliases_of(note: &Note) -> Vec<String> {
     let texts = aliases.filter_map(|alias| alias.text().or_else(|| alias.text_of("text")));
     let usable = texts.filter(|text| check_content(text).is_ok());
     usable
-        .take(waggle_memory::memory::Memory::ALIASES_MAX)
+        .take(waggle_domain::graph::memory::Memory::ALIASES_MAX)
         .map(str::to_owned)
         .collect()
 }
 
 /// The evidence that a file states: its records, else its lines. "No evidence recorded." is none.
 fn claims_of(note: &Note) -> Vec<EvidenceClaim> {
-    let kept = waggle_memory::memory::Memory::EVIDENCE_KEPT_MAX as usize;
+    let kept = waggle_domain::graph::memory::Memory::EVIDENCE_KEPT_MAX as usize;
     let mut claims: Vec<EvidenceClaim> = note.records("evidence").iter().filter_map(claim_of_record).collect();
     if claims.is_empty() {
         claims = note

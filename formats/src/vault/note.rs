@@ -2,8 +2,8 @@
 
 use std::str::FromStr;
 
-use waggle_memory::id::MemoryId;
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::MemoryId;
+use waggle_domain::base::time::Millis;
 
 use super::body::{self, Body, Layout};
 use super::yaml::{self, Yaml};

@@ -2,8 +2,8 @@
 
 use std::fmt::Write as _;
 
-use waggle_memory::id::MemoryId;
-use waggle_memory::kind::Kind;
+use waggle_domain::base::id::MemoryId;
+use waggle_domain::base::kind::Kind;
 
 /// Longest folder and file stem in bytes: with the id and the folders, every path fits common file systems.
 const SLUG_BYTES_MAX: usize = 60;

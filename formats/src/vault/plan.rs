@@ -3,11 +3,11 @@
 
 use std::fmt;
 
-use waggle_memory::id::{LinkId, MemoryId};
-use waggle_memory::kind::{Confidence, Kind, Relationship, Role};
-use waggle_memory::link::Resolution;
-use waggle_memory::scope::Scope;
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::{LinkId, MemoryId};
+use waggle_domain::base::kind::{Confidence, Kind, Relationship, Role};
+use waggle_domain::base::scope::Scope;
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::link::Resolution;
 
 /// Everything that follows from the files.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::str::FromStr;
 
-use waggle_memory::id::MemoryId;
-use waggle_memory::kind::{Confidence, Relationship};
-use waggle_memory::link::{Link, Resolution};
+use waggle_domain::base::id::MemoryId;
+use waggle_domain::base::kind::{Confidence, Relationship};
+use waggle_domain::graph::link::{Link, Resolution};
 
 use super::base::{BaseFile, relation_key};
 use super::body::Mark;

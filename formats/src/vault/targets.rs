@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use waggle_memory::id::MemoryId;
-use waggle_memory::scope::name_key;
+use waggle_domain::base::id::MemoryId;
+use waggle_domain::base::scope::name_key;
 
 use super::body::link_key;
 use super::plan::{ConflictReason, MemoryRef, StubNote};

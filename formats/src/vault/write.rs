@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use waggle_memory::id::{MemoryId, TenantId};
-use waggle_memory::kind::Confidence;
-use waggle_memory::link::{Link, Resolution};
-use waggle_memory::memory::Evidence;
-use waggle_memory::record::MemoryRecord;
+use waggle_domain::base::id::{MemoryId, TenantId};
+use waggle_domain::base::kind::Confidence;
+use waggle_domain::graph::link::{Link, Resolution};
+use waggle_domain::graph::memory::Evidence;
+use waggle_domain::graph::record::MemoryRecord;
 
 use super::base::{Base, BaseFile, ContentHash, hash_of, relation_key};
 use super::body::{self, Mark, RelationLine};

@@ -3,9 +3,9 @@
 use std::str::FromStr;
 
 use serde_json::{Number, Value, json};
-use waggle_memory::id::{LinkId, MemoryId};
-use waggle_memory::kind::{Confidence, Origin, Relationship};
-use waggle_memory::link::{Link, Resolution};
+use waggle_domain::base::id::{LinkId, MemoryId};
+use waggle_domain::base::kind::{Confidence, Origin, Relationship};
+use waggle_domain::graph::link::{Link, Resolution};
 
 use super::fields::{self, Object, cut, needed, take, text, texts, time, uuid};
 use super::{ChangeLog, Importer, OURS};

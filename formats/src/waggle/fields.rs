@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value};
 use uuid::Uuid;
-use waggle_memory::time::Millis;
+use waggle_domain::base::time::Millis;
 
 use super::{ChangeLog, OURS};
 use crate::json::{self, Word};

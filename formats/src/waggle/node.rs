@@ -3,14 +3,14 @@
 use std::str::FromStr;
 
 use serde_json::{Value, json};
-use waggle_memory::extract::RULES_VERSION;
-use waggle_memory::id::{EvidenceId, MemoryId, Principal};
-use waggle_memory::kind::{Confidence, Kind};
-use waggle_memory::memory::{Alias, Evidence, Memory, Usage};
-use waggle_memory::read::{StatementInput, read_statement};
-use waggle_memory::record::MemoryRecord;
-use waggle_memory::scope::Scope;
-use waggle_memory::statement::Statement;
+use waggle_domain::base::id::{EvidenceId, MemoryId, Principal};
+use waggle_domain::base::kind::{Confidence, Kind};
+use waggle_domain::base::scope::Scope;
+use waggle_domain::base::statement::Statement;
+use waggle_domain::graph::memory::{Alias, Evidence, Memory, Usage};
+use waggle_domain::graph::record::MemoryRecord;
+use waggle_language::extract::RULES_VERSION;
+use waggle_language::read::{StatementInput, read_statement};
 
 use super::fields::{self, Object, cut, derived, needed, take, text, texts, time, uuid};
 use super::{ChangeLog, Importer, OURS};
@@ -310,7 +310,7 @@ fn evidence_of(
     Ok((1..).zip(evidence).collect())
 }
 
-fn by_author(id: MemoryId, scope: &Scope, author: &Principal, at: waggle_memory::time::Millis) -> Evidence {
+fn by_author(id: MemoryId, scope: &Scope, author: &Principal, at: waggle_domain::base::time::Millis) -> Evidence {
     Evidence {
         id: EvidenceId::from_uuid(derived(&format!("{id}/author"))),
         turn: None,

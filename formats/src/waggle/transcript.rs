@@ -5,11 +5,11 @@ use std::str::FromStr;
 
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
-use waggle_memory::handoff::{MESSAGE_ID_BYTES_MAX, Message, Named, content_of, identity_of};
-use waggle_memory::id::{PairId, TurnId};
-use waggle_memory::kind::Role;
-use waggle_memory::scope::Scope;
-use waggle_memory::transcript::{Session, Turn};
+use waggle_domain::base::id::{PairId, TurnId};
+use waggle_domain::base::kind::Role;
+use waggle_domain::base::scope::Scope;
+use waggle_domain::graph::transcript::{Message, Session, Turn};
+use waggle_domain::state::handoff::{MESSAGE_ID_BYTES_MAX, Named, content_of, identity_of};
 
 use super::fields::{self, Object, count, cut, derived, needed, text, time, uuid};
 use super::{ChangeLog, Importer, OURS};

@@ -7,11 +7,11 @@ use std::io::{Cursor, Write};
 
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
+use waggle_domain::base::id::Principal;
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::record::{MemoryRecord, Record};
 use waggle_formats::abhi::{Importer, Info, Reader, Report, Summary, Writer};
 use waggle_formats::error::ReadError;
-use waggle_memory::id::Principal;
-use waggle_memory::record::{MemoryRecord, Record};
-use waggle_memory::time::Millis;
 use zip::ZipWriter;
 use zip::write::SimpleFileOptions;
 

@@ -6,16 +6,17 @@
 use std::collections::BTreeMap;
 
 use uuid::Uuid;
-use waggle_memory::handoff::Message;
-use waggle_memory::id::{EvidenceId, LinkId, MemoryId, MessageId, PairId, Principal, TurnId};
-use waggle_memory::kind::{Confidence, Kind, Modality, Origin, Relationship, Role};
-use waggle_memory::link::{Link, Resolution};
-use waggle_memory::memory::{Alias, ChangeReason, Erased, Evidence, Memory, Tombstone, TurnSpan, Usage, Version};
-use waggle_memory::record::{MemoryRecord, Record, Redirect};
-use waggle_memory::scope::{Scope, name_key};
-use waggle_memory::statement::{Claim, Fingerprint, StatedEnd, Statement};
-use waggle_memory::time::Millis;
-use waggle_memory::transcript::{Session, Turn};
+use waggle_domain::base::id::{EvidenceId, LinkId, MemoryId, MessageId, PairId, Principal, TurnId};
+use waggle_domain::base::kind::{Confidence, Kind, Modality, Origin, Relationship, Role};
+use waggle_domain::base::scope::{Scope, name_key};
+use waggle_domain::base::statement::{Claim, Fingerprint, StatedEnd, Statement};
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::link::{Link, Resolution};
+use waggle_domain::graph::memory::{
+    Alias, ChangeReason, Erased, Evidence, Memory, Tombstone, TurnSpan, Usage, Version,
+};
+use waggle_domain::graph::record::{MemoryRecord, Record, Redirect};
+use waggle_domain::graph::transcript::{Message, Session, Turn};
 
 /// Draws values: it spreads, and the same seed gives the same values.
 pub struct Draw {

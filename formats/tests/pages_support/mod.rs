@@ -5,16 +5,16 @@
 
 pub mod vault;
 
+use waggle_domain::base::id::{EvidenceId, LinkId, MemoryId, PairId, Principal, TenantId, TurnId};
+use waggle_domain::base::kind::{Confidence, Kind, Modality, Origin, Relationship, Role};
+use waggle_domain::base::scope::Scope;
+use waggle_domain::base::statement::{Fingerprint, Statement};
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::link::{Link, Resolution};
+use waggle_domain::graph::memory::{Alias, ChangeReason, Evidence, Memory, Tombstone, TurnSpan, Usage, Version};
+use waggle_domain::graph::record::{MemoryRecord, Record};
+use waggle_domain::graph::transcript::Turn;
 use waggle_formats::graph::Graph;
-use waggle_memory::id::{EvidenceId, LinkId, MemoryId, PairId, Principal, TenantId, TurnId};
-use waggle_memory::kind::{Confidence, Kind, Modality, Origin, Relationship, Role};
-use waggle_memory::link::{Link, Resolution};
-use waggle_memory::memory::{Alias, ChangeReason, Evidence, Memory, Tombstone, TurnSpan, Usage, Version};
-use waggle_memory::record::{MemoryRecord, Record};
-use waggle_memory::scope::Scope;
-use waggle_memory::statement::{Fingerprint, Statement};
-use waggle_memory::time::Millis;
-use waggle_memory::transcript::Turn;
 
 /// 2026-03-01.
 pub const NOW: Millis = Millis(1_772_323_200_000);

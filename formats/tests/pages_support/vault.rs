@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::io::Cursor;
 
+use waggle_domain::base::id::TenantId;
+use waggle_domain::base::kind::Relationship;
+use waggle_domain::graph::record::MemoryRecord;
 use waggle_formats::graph::Graph;
 use waggle_formats::vault::{
     self, ArchiveError, ArchiveLimits, BASE_PATH, Change, Conflict, Importer, Plan, Vault, VaultOptions,
 };
-use waggle_memory::id::TenantId;
-use waggle_memory::kind::Relationship;
-use waggle_memory::record::MemoryRecord;
 
 use super::{graph, link, memory, memory_id, tenant};
 

@@ -4,7 +4,7 @@ use jiff::civil::{Date, DateTime, Time};
 use jiff::fmt::{rfc2822, strtime};
 use jiff::tz::{Offset, TimeZone};
 use jiff::{Span, Timestamp};
-use waggle_memory::time::Millis;
+use waggle_domain::base::time::Millis;
 
 const NOT_A_TIME: &str = "is not a time; write it as 2026-07-28T09:30:00Z, 2026-07-28, 3d (ago), today, yesterday, \
                           this week, last week, this month, last month or recently";

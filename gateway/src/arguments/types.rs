@@ -14,15 +14,16 @@
 use std::borrow::Cow;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator};
-use serde::{Deserialize, Deserializer, de::Error as _};
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer};
 use serde_json::{Value, json};
 use uuid::Uuid;
 use waggle_config::limits::{
     CURSOR_BYTES_MAX, LABEL_BYTES_MAX, METADATA_BYTES_MAX, SCOPE_PART_BYTES_MAX, TAG_BYTES_MAX, TAGS_MAX,
     TOKEN_BUDGET_DEFAULT, TOKEN_BUDGET_MAX, TOKEN_BUDGET_MIN,
 };
-use waggle_memory::kind::{Kind, Relationship};
-use waggle_memory::time::Millis;
+use waggle_domain::base::kind::{Kind, Relationship};
+use waggle_domain::base::time::Millis;
 use waggle_proto::wire;
 
 use crate::model::BRIEF_CONTENT_BYTES;

@@ -5,9 +5,9 @@ use std::fmt::Display;
 
 use serde_json::Value;
 use uuid::Uuid;
+use waggle_domain::base::handle::Handle;
+use waggle_domain::base::time::Millis;
 use waggle_formats::check::{canonical_metadata, check_metadata};
-use waggle_memory::handle::Handle;
-use waggle_memory::time::Millis;
 
 use super::{Arguments, Field, FieldKind, Surface, Visibility, times};
 use crate::fault::Fault;

@@ -1,9 +1,9 @@
 //! Calls to one audit chain, in whichever shard it is.
 
 use tokio::time::Instant;
-use waggle_memory::audit::{Audit, AuditRow, Chain, Event, Head, Step};
-use waggle_memory::id::TenantId;
-use waggle_memory::tables::Row;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::governance::audit::{Audit, AuditRow, Chain, Event, Head, Step};
+use waggle_domain::state::tables::Row;
 use waggle_proto::log::{RowKind, decode_row, encode_audit};
 use waggle_proto::wire::{AuditRequest, CallContext};
 

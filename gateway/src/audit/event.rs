@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
-use waggle_memory::audit::{Activity, Chain, Event, Hash, Signature};
-use waggle_memory::id::TenantId;
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::base::time::Millis;
+use waggle_domain::governance::audit::{Activity, Chain, Event, Hash, Signature};
 
 use crate::model::output;
 

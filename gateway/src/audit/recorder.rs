@@ -10,10 +10,10 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
-use waggle_memory::audit::{Activity, BATCH_EVENTS_MAX, Chain, RESOURCE_IDS_MAX, Step};
-use waggle_memory::format::FormatVersion;
-use waggle_memory::id::TenantId;
-use waggle_memory::time::Millis;
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::base::time::Millis;
+use waggle_domain::governance::audit::{Activity, BATCH_EVENTS_MAX, Chain, RESOURCE_IDS_MAX, Step};
 
 use super::client::ChainClient;
 use crate::fault::Fault;

@@ -1,9 +1,9 @@
 //! Signatures on audit chains. The Ed25519 key derives from the cluster secret, which gateways have and nodes do not.
 
 use ed25519_dalek::{Signer as _, SigningKey, VerifyingKey};
-use waggle_memory::audit::{Chain, Hash, Head, Signature};
-use waggle_memory::id::TenantId;
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::base::time::Millis;
+use waggle_domain::governance::audit::{Chain, Hash, Head, Signature};
 
 use super::event::{AuditHead, AuditSignature};
 use crate::seal::keyed_hash;

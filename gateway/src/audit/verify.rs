@@ -2,9 +2,9 @@
 
 use ed25519_dalek::VerifyingKey;
 use serde::Serialize;
-use waggle_memory::audit::{Chain, Hash, PRUNED};
-use waggle_memory::id::TenantId;
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::base::time::Millis;
+use waggle_domain::governance::audit::{Chain, Hash, PRUNED};
 
 use super::event::{AuditEvent, AuditHead, parse_hash};
 use super::signing::Statement;

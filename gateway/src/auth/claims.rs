@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 use waggle_config::checked::access::{Grant, OidcConfig};
-use waggle_memory::id::TenantId;
-use waggle_memory::meta::KeyScopes;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::cluster::meta::KeyScopes;
 
 use super::token_error::TokenError;
 use super::{Caller, OPERATOR_TENANT};

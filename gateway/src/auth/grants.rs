@@ -3,8 +3,8 @@
 
 use std::borrow::Cow;
 
-use waggle_memory::meta::KeyScopes;
-use waggle_memory::permissions::Permissions;
+use waggle_domain::cluster::meta::KeyScopes;
+use waggle_domain::governance::permissions::Permissions;
 
 use super::Caller;
 

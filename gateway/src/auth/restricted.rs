@@ -1,7 +1,7 @@
 //! What a caller with namespace permissions may call and hand on. Nodes enforce the permissions themselves.
 
-use waggle_memory::meta::KeyScopes;
-use waggle_memory::permissions::Permissions;
+use waggle_domain::cluster::meta::KeyScopes;
+use waggle_domain::governance::permissions::Permissions;
 use waggle_proto::wire::KeyInfo;
 
 use super::Caller;

@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::de::{DeserializeSeed, Deserializer as _, Error as _, MapAccess, SeqAccess, Visitor};
 use serde_json::Value;
-use waggle_memory::time::Millis;
+use waggle_domain::base::time::Millis;
 
 use super::{Problem, Transcript, read_message};
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use tokio::time::Instant;
-use waggle_memory::scope::namespace_of;
+use waggle_domain::base::scope::namespace_of;
 use waggle_proto::wire::{PendingWrite, PrepareWriteReply, PrepareWriteRequest};
 
 use super::config::{Hook, Program};

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use toml::{Table, Value};
-use waggle_memory::policy::Pattern;
+use waggle_domain::governance::policy::Pattern;
 
 use super::extractor::Attach;
 

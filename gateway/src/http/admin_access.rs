@@ -8,7 +8,7 @@ use axum::extract::{Request, State};
 use axum::middleware::{Next, from_fn_with_state};
 use http::{HeaderMap, Response};
 use uuid::Uuid;
-use waggle_memory::meta::KeyScopes;
+use waggle_domain::cluster::meta::KeyScopes;
 
 use super::answer::rest_fault;
 use crate::fault::Fault;

@@ -13,8 +13,8 @@ use http::{HeaderValue, Response, StatusCode};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 use waggle_config::format;
-use waggle_memory::format::FormatVersion;
-use waggle_memory::meta::{NodeId, ReplicaState, ShardId};
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::cluster::meta::{NodeId, ReplicaState, ShardId};
 use waggle_proto::wire;
 
 use super::answer::json_response;

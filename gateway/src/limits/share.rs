@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures::StreamExt as _;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
-use waggle_memory::id::TenantId;
+use waggle_domain::base::id::TenantId;
 use waggle_proto::wire::{RateUse, ShareRatesRequest};
 
 use super::{Cost, KeyState, RateLimits};

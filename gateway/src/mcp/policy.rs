@@ -5,7 +5,7 @@ use rmcp::model::{
 };
 use serde_json::Value;
 use waggle_config::limits::SCOPE_PART_BYTES_MAX;
-use waggle_memory::meta::KeyScopes;
+use waggle_domain::cluster::meta::KeyScopes;
 
 use crate::arguments::unknown_field;
 

@@ -1,6 +1,6 @@
 //! Links and conflicts in responses.
 
-use waggle_memory::kind::Relationship;
+use waggle_domain::base::kind::Relationship;
 use waggle_proto::wire;
 
 use super::{confidence, from_thousandths, id, origin, output, relationship, time};

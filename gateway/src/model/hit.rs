@@ -1,6 +1,6 @@
 //! Recall hits in responses.
 
-use waggle_memory::passage::PassageFinder;
+use waggle_language::passage::PassageFinder;
 use waggle_proto::wire;
 
 use super::{BRIEF_CONTENT_BYTES, BriefNode, RemoteOrigin, id, ids, output, role, score, time};

@@ -1,8 +1,8 @@
 //! Memories and turns as lines of the plain-text form: `#handle date [marks] text`.
 
-use waggle_memory::curation::TAG;
-use waggle_memory::handle::Handle;
-use waggle_memory::kind::{Confidence, Kind, Role};
+use waggle_domain::base::handle::Handle;
+use waggle_domain::base::kind::{Confidence, Kind, Role};
+use waggle_domain::state::curation::TAG;
 use waggle_proto::wire;
 
 use super::{role, time};

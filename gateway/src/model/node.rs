@@ -1,7 +1,7 @@
 //! Memories in responses.
 
 use serde_json::{Map, Value};
-use waggle_memory::kind::{Confidence, Kind};
+use waggle_domain::base::kind::{Confidence, Kind};
 use waggle_proto::wire;
 
 use super::{ConflictMark, confidence, from_thousandths, id, node_type, output, role, time};

@@ -10,10 +10,11 @@ use futures::{StreamExt as _, stream};
 use http::HeaderValue;
 use http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use tokio::time::Instant;
-use waggle_memory::approval::{self as domain, Approvals, Status};
-use waggle_memory::meta::KeyScopes;
-use waggle_memory::tables::Row;
-use waggle_memory::time::Millis;
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::KeyScopes;
+use waggle_domain::governance::approval as domain;
+use waggle_domain::governance::approval::{Approvals, Status};
+use waggle_domain::state::tables::Row;
 use waggle_proto::log::{RowKind, decode_row};
 
 use super::prelude::*;

@@ -1,7 +1,7 @@
 //! What a finished call leaves in the audit log. Arguments and responses are never recorded, only IDs.
 
-use waggle_memory::audit::Chain;
-use waggle_memory::id::TenantId;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::governance::audit::Chain;
 
 use super::operation::{Access, Entry, Payload};
 use crate::audit::recorder::Group;

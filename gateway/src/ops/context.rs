@@ -6,9 +6,10 @@ use std::time::Duration;
 use axum::body::Body;
 use http::{HeaderMap, Uri};
 use parking_lot::Mutex;
-use waggle_memory::format::{FormatVersion, upgrade_required};
-use waggle_memory::id::{BadTenantId, TenantId};
-use waggle_memory::time::Millis;
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::{BadTenantId, TenantId};
+use waggle_domain::base::time::Millis;
+use waggle_domain::state::min_format::upgrade_required;
 use waggle_proto::wire::{CallContext, GetPlacementRequest, ReadPoint};
 
 use super::operation::Entry;

@@ -1,8 +1,9 @@
 //! The routes of `waggle curate`.
 
-use waggle_memory::curation::TAG;
-use waggle_memory::kind::{Confidence, Kind, Relationship};
-use wire::curation_request::{self as request, Action};
+use waggle_domain::base::kind::{Confidence, Kind, Relationship};
+use waggle_domain::state::curation::TAG;
+use wire::curation_request as request;
+use wire::curation_request::Action;
 
 use super::prelude::*;
 

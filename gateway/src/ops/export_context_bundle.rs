@@ -1,7 +1,7 @@
 //! One text to paste. It is cut to the budget by whole items, so it never needs a link.
 
+use waggle_domain::base::id::{MemoryId, TurnId};
 use waggle_formats::bundle::{Audience, BundleFormat, BundleRequest, WeakLinks, render};
-use waggle_memory::id::{MemoryId, TurnId};
 
 use super::export_file::ExportVault;
 use super::prelude::*;

@@ -1,4 +1,4 @@
-use waggle_memory::time::Millis;
+use waggle_domain::base::time::Millis;
 
 use super::prelude::*;
 

@@ -1,7 +1,7 @@
 //! Replaces the short handles of the plain-text form by ids, so that every operation accepts them.
 
 use serde_json::Value;
-use waggle_memory::handle::Handle;
+use waggle_domain::base::handle::Handle;
 use waggle_proto::wire::ResolveHandlesRequest;
 
 use super::context::Context;

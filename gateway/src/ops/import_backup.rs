@@ -1,6 +1,6 @@
+use waggle_domain::base::id::Principal;
+use waggle_domain::cluster::meta::KeyScopes;
 use waggle_formats::abhi::Importer;
-use waggle_memory::id::Principal;
-use waggle_memory::meta::KeyScopes;
 use wire::import_head::Strategy as WireStrategy;
 
 use super::import_vault::FileArguments;

@@ -1,5 +1,5 @@
 use serde::Serialize;
-use waggle_memory::time::Millis;
+use waggle_domain::base::time::Millis;
 
 use super::prelude::*;
 use crate::response::ListOf;

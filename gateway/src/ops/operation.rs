@@ -8,7 +8,7 @@ use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use waggle_memory::meta::KeyScopes;
+use waggle_domain::cluster::meta::KeyScopes;
 
 use super::context::Context;
 use crate::arguments::{Arguments, Field, fields_of};

@@ -1,4 +1,4 @@
-use waggle_memory::passage::PassageFinder;
+use waggle_language::passage::PassageFinder;
 
 use super::prelude::*;
 use crate::response::Place;

@@ -1,6 +1,6 @@
 use std::collections::BTreeMap;
 
-use waggle_memory::passage::PassageFinder;
+use waggle_language::passage::PassageFinder;
 use wire::query_request::Mode;
 
 use super::prelude::*;

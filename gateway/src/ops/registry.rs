@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use http::StatusCode;
 use serde_json::Value;
-use waggle_memory::meta::KeyScopes;
+use waggle_domain::cluster::meta::KeyScopes;
 
 use super::admin::*;
 use super::operation::{Access, Entry, Operation, Route};

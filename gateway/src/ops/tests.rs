@@ -1,8 +1,8 @@
 //! The registry's rules, and arguments as its operations take them.
 
 use serde_json::{Value, json};
-use waggle_memory::meta::KeyScopes;
-use waggle_memory::time::Millis;
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::KeyScopes;
 
 use super::registry;
 use crate::arguments::{Label, Surface, fingerprint, normalize, validate};

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use waggle_memory::kind::Role;
-use waggle_memory::meta::KeyScopes;
-use wire::transcripts_request::{self as request, Action};
+use waggle_domain::base::kind::Role;
+use waggle_domain::cluster::meta::KeyScopes;
+use wire::transcripts_request as request;
+use wire::transcripts_request::Action;
 
 use super::prelude::*;
 use crate::arguments::times;

@@ -1,5 +1,5 @@
-use waggle_memory::command::UpdateMemory;
-use waggle_memory::format::FormatVersion;
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::state::command::UpdateMemory;
 
 use super::prelude::*;
 use super::store_node::{Validity, not_blank};

@@ -1,7 +1,7 @@
 //! What is taken from an item that is too large by itself: text first, then lists, then all but its name.
 
 use serde_json::Value;
-use waggle_memory::passage::PassageFinder;
+use waggle_language::passage::PassageFinder;
 
 use super::{Item, UNCUT_BYTES};
 

@@ -1,7 +1,7 @@
 //! The plain-text form of a response: its items are lines, and they fill the field `text` in place of the lists.
 
 use serde_json::Value;
-use waggle_memory::passage::PassageFinder;
+use waggle_language::passage::PassageFinder;
 
 use super::{Answer, Item, Place};
 

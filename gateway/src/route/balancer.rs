@@ -8,8 +8,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 use waggle_config::checked::FollowerReads;
-use waggle_memory::id::TenantId;
-use waggle_memory::meta::NodeId;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::cluster::meta::NodeId;
 
 /// A tenant is busy once this many of its recalls have overlapped another, with no gap of [`IDLE_AFTER`].
 const OVERLAPS_MIN: u32 = 32;

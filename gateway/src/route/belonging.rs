@@ -4,7 +4,7 @@
 use std::sync::atomic::Ordering;
 
 use tokio::time::Instant;
-use waggle_memory::meta::ClusterId;
+use waggle_domain::cluster::meta::ClusterId;
 use waggle_proto::seeds::{may_be_stray, most_told, votes};
 use waggle_proto::wire;
 use waggle_proto::wire::meta_service_client::MetaServiceClient;

@@ -10,8 +10,8 @@ use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use tokio::time::Instant;
 use tonic::Response;
-use waggle_memory::id::TenantId;
-use waggle_memory::meta::{NodeId, ReplicaState, ShardId, Slot};
+use waggle_domain::base::id::TenantId;
+use waggle_domain::cluster::meta::{NodeId, ReplicaState, ShardId, Slot};
 use waggle_proto::wire;
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
 

@@ -9,7 +9,7 @@ use futures::stream::FuturesUnordered;
 use parking_lot::RwLock;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
-use waggle_memory::meta::NodeId;
+use waggle_domain::cluster::meta::NodeId;
 use waggle_proto::wire;
 
 use super::choose::node_status;

@@ -10,7 +10,7 @@ use tokio::io::AsyncReadExt as _;
 use tokio::time::Instant;
 use tonic::{Code, Status, Streaming};
 use waggle_config::limits::TRANSFER_TIME_MAX;
-use waggle_memory::meta::NodeId;
+use waggle_domain::cluster::meta::NodeId;
 use waggle_proto::wire::transfer_service_client::TransferServiceClient;
 use waggle_proto::wire::{FilePiece, ReadFileRequest};
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use prost::Message;
 use tonic::{Code, Status};
-use waggle_memory::meta::NodeId;
+use waggle_domain::cluster::meta::NodeId;
 use waggle_proto::wire::ErrorDetail;
 use waggle_proto::wire::error_detail::Family;
 

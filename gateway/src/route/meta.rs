@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 use tonic::{Response, Status};
 use waggle_config::limits::RPC_BYTES_MAX;
-use waggle_memory::meta::ShardId;
+use waggle_domain::cluster::meta::ShardId;
 use waggle_proto::wire;
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use parking_lot::RwLock;
 use tonic::service::interceptor::InterceptedService;
 use tonic::transport::Channel;
-use waggle_memory::meta::{NodeId, NodeState};
+use waggle_domain::cluster::meta::{NodeId, NodeState};
 use waggle_proto::introduction::Introduction;
 use waggle_proto::wire;
 

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use waggle_memory::meta::ShardId;
+use waggle_domain::cluster::meta::ShardId;
 use waggle_proto::wire;
 
 /// Counts only: it is served without authentication.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 use tonic::{Response, Status};
-use waggle_memory::meta::NodeId;
+use waggle_domain::cluster::meta::NodeId;
 use waggle_proto::wire;
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
 

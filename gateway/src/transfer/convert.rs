@@ -4,11 +4,11 @@
 use std::io::{self, BufRead as _, Cursor, Seek, SeekFrom, Write};
 
 use serde_json::{Value, json};
+use waggle_domain::base::id::Principal;
+use waggle_domain::base::time::Millis;
 use waggle_formats::abhi::{self, Importer};
 use waggle_formats::foreign::{self, Conversation, Detected, Format, Skipped};
 use waggle_formats::text;
-use waggle_memory::id::Principal;
-use waggle_memory::time::Millis;
 
 use super::source::Source;
 use crate::fault::Fault;

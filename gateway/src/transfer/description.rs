@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use subtle::ConstantTimeEq;
 use waggle_config::limits::EXPORT_LINK_AGE_MAX;
-use waggle_memory::time::Millis;
+use waggle_domain::base::time::Millis;
 use waggle_proto::wire::Scope;
 
 use crate::auth::Caller;
@@ -205,7 +205,7 @@ impl Links {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use waggle_memory::meta::KeyScopes;
+    use waggle_domain::cluster::meta::KeyScopes;
 
     const NOW: Millis = Millis(1_700_000_000_000);
 

@@ -7,12 +7,12 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::time::Instant;
 use tonic::{Request, Streaming};
+use waggle_domain::base::scope::Scope;
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::KeyScopes;
+use waggle_domain::graph::record::{MemoryRecord, Record};
 use waggle_formats::error::WriteError;
 use waggle_formats::{abhi, backup, graphml};
-use waggle_memory::meta::KeyScopes;
-use waggle_memory::record::{MemoryRecord, Record};
-use waggle_memory::scope::Scope;
-use waggle_memory::time::Millis;
 use waggle_proto::log::decode_record;
 use waggle_proto::wire::{ExportHead, ExportPage, ExportRequest};
 

@@ -4,13 +4,13 @@
 use std::io::{Read, Seek, Write};
 
 use serde_json::{Map, Value};
+use waggle_domain::base::id::{MemoryId, TenantId, TurnId};
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::record::Record;
 use waggle_formats::bundle::{self, Audience, BundleFormat, BundleRequest, WeakLinks};
 use waggle_formats::graph::{Graph, TooManyRecords};
 use waggle_formats::html::{self, Layout, PageOptions};
 use waggle_formats::vault::{self, ArchiveError, VaultOptions};
-use waggle_memory::id::{MemoryId, TenantId, TurnId};
-use waggle_memory::record::Record;
-use waggle_memory::time::Millis;
 
 use super::export::{Incoming, Writing, Written};
 use crate::fault::Fault;

@@ -1,7 +1,7 @@
 //! What an export does about texts that look like a secret: refuse it, put a mark in their place, or let them pass.
 
+use waggle_domain::graph::record::Record;
 use waggle_formats::secrets::{redact, scan};
-use waggle_memory::record::Record;
 
 use super::description::SecretsPolicy;
 use crate::fault::Fault;

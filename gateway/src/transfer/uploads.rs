@@ -23,8 +23,8 @@ use uuid::Uuid;
 use waggle_config::limits::{
     TRANSFER_TIME_MAX, UPLOAD_AGE_MAX, UPLOAD_BYTES_MAX, UPLOADS_BYTES_MAX, UPLOADS_PER_TENANT_MAX,
 };
+use waggle_domain::base::time::Millis;
 use waggle_formats::spool::{Cipher, FileKey};
-use waggle_memory::time::Millis;
 
 use super::source::Source;
 use crate::auth::Caller;

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use waggle_domain::base::id::MemoryId;
+use waggle_domain::base::scope::namespace_of;
 use waggle_formats::graph::Graph;
 use waggle_formats::vault::{Change, MemoryRef, Plan};
-use waggle_memory::id::MemoryId;
-use waggle_memory::scope::namespace_of;
 use waggle_proto::wire::pending_write::Kind;
 use waggle_proto::wire::{PendingWrite, PrepareWriteRequest, Scope, StoreMemoryRequest};
 

@@ -4,13 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use waggle_domain::base::id::{MemoryId, Principal, TenantId};
+use waggle_domain::base::kind::Kind;
+use waggle_domain::graph::link::Resolution;
 use waggle_formats::vault::{
     ArchiveLimits, Change, Importer, MemoryRef, NoteOptions, Plan, StoreLink, StoreMemory, UpdateMemory,
     is_zip_of_notes, read_json, read_zip,
 };
-use waggle_memory::id::{MemoryId, Principal, TenantId};
-use waggle_memory::kind::Kind;
-use waggle_memory::link::Resolution;
 use waggle_proto::wire::import_head::Strategy;
 use waggle_proto::wire::{self, ImportHead, StoreLinkRequest, StoreMemoryRequest, TagList, UpdateMemoryRequest};
 

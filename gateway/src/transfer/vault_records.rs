@@ -1,15 +1,15 @@
 //! What a vault says of memories and settled conflicts that are new here, as records of an import.
 
 use uuid::Uuid;
+use waggle_domain::base::id::{EvidenceId, LinkId, MemoryId, Principal};
+use waggle_domain::base::kind::{Confidence, Origin};
+use waggle_domain::base::scope::Scope;
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::link::{Link, Resolution};
+use waggle_domain::graph::memory::{Alias, Evidence, Memory, Usage};
+use waggle_domain::graph::record::{MemoryRecord, Record};
 use waggle_formats::vault::{StoreLink, StoreMemory};
-use waggle_memory::id::{EvidenceId, LinkId, MemoryId, Principal};
-use waggle_memory::kind::{Confidence, Origin};
-use waggle_memory::link::{Link, Resolution};
-use waggle_memory::memory::{Alias, Evidence, Memory, Usage};
-use waggle_memory::read::{StatementInput, read_statement};
-use waggle_memory::record::{MemoryRecord, Record};
-use waggle_memory::scope::Scope;
-use waggle_memory::time::Millis;
+use waggle_language::read::{StatementInput, read_statement};
 
 /// A link with the outcome of its conflict. Its id follows from its ends, so that a repetition makes no second one.
 pub(super) fn settled_link(

@@ -20,9 +20,9 @@ use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 use waggle_config::limits::CallLimits;
 use waggle_config::runtime::clock::System;
+use waggle_domain::cluster::meta::{KeyScopes, NodeId};
 use waggle_gateway::keys::ApiKeyText;
 use waggle_gateway::{Connect, Gateway, GatewayOptions, Listen, Secret};
-use waggle_memory::meta::{KeyScopes, NodeId};
 
 use stub::Stub;
 

@@ -1,14 +1,14 @@
 //! A few records of a graph.
 
-use waggle_memory::id::{EvidenceId, LinkId, MemoryId, PairId, Principal, TurnId};
-use waggle_memory::kind::{Confidence, Kind, Modality, Origin, Relationship, Role};
-use waggle_memory::link::Link;
-use waggle_memory::memory::{Evidence, Memory, TurnSpan, Usage};
-use waggle_memory::record::{MemoryRecord, Record};
-use waggle_memory::scope::Scope;
-use waggle_memory::statement::{Fingerprint, Statement};
-use waggle_memory::time::Millis;
-use waggle_memory::transcript::Turn;
+use waggle_domain::base::id::{EvidenceId, LinkId, MemoryId, PairId, Principal, TurnId};
+use waggle_domain::base::kind::{Confidence, Kind, Modality, Origin, Relationship, Role};
+use waggle_domain::base::scope::Scope;
+use waggle_domain::base::statement::{Fingerprint, Statement};
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::link::Link;
+use waggle_domain::graph::memory::{Evidence, Memory, TurnSpan, Usage};
+use waggle_domain::graph::record::{MemoryRecord, Record};
+use waggle_domain::graph::transcript::Turn;
 
 pub fn id(number: u8) -> [u8; 16] {
     let mut bytes = [7; 16];

@@ -13,8 +13,8 @@ use tokio_stream::StreamExt;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::{Channel, Endpoint, Server};
 use tonic::{Code, Request, Response, Status};
+use waggle_domain::cluster::meta::KeyScopes;
 use waggle_gateway::keys::ApiKeyText;
-use waggle_memory::meta::KeyScopes;
 use waggle_proto::wire::error_detail::Family;
 use waggle_proto::wire::history_service_server::HistoryServiceServer;
 use waggle_proto::wire::insight_service_server::InsightServiceServer;
@@ -22,8 +22,7 @@ use waggle_proto::wire::memory_service_server::{MemoryService, MemoryServiceServ
 use waggle_proto::wire::meta_service_server::MetaServiceServer;
 use waggle_proto::wire::transcript_service_server::{TranscriptService, TranscriptServiceServer};
 use waggle_proto::wire::transfer_service_server::TransferServiceServer;
-use waggle_proto::wire::*;
-use waggle_proto::wire::{CurationReply, CurationRequest};
+use waggle_proto::wire::{CurationReply, CurationRequest, *};
 
 pub const T0: i64 = 1_780_000_000_000;
 

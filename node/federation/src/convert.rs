@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use waggle_memory::federation::feed::Summary;
-use waggle_memory::federation::{
+use waggle_domain::base::time::{Millis, Stamp};
+use waggle_domain::federation::{
     BATCH_RECORDS_MAX, Checkpoint, RecordKey, RevisionId, Share, Sharing, Sites, check_site_name,
 };
-use waggle_memory::policy::{Pattern, Policy};
-use waggle_memory::time::{Millis, Stamp};
+use waggle_domain::governance::policy::{Pattern, Policy};
+use waggle_domain::query::federation::feed::Summary;
 use waggle_proto::wire::{federation as wire, site};
 
 use crate::{Code, Error};

@@ -7,7 +7,7 @@ use futures::future::select_ok;
 use parking_lot::Mutex;
 use quinn::{Connection, Endpoint};
 use tokio::time::{sleep, timeout};
-use waggle_memory::federation::Peer;
+use waggle_domain::federation::Peer;
 use waggle_proto::wire::federation::Hello;
 
 use crate::tls::{self, SiteKey};

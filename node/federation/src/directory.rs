@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use futures::future::BoxFuture;
-use waggle_memory::federation::{Sharing, Sites};
-use waggle_memory::id::TenantId;
-use waggle_memory::policy::Policy;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::federation::{Sharing, Sites};
+use waggle_domain::governance::policy::Policy;
 use waggle_proto::wire::federation::{Call, Reply};
 
 use crate::Error;

@@ -10,7 +10,7 @@ use quinn::{Connection, Endpoint, Incoming};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 use waggle_config::runtime::tasks::{Kind as TaskKind, Tasks};
-use waggle_memory::federation::Peer;
+use waggle_domain::federation::Peer;
 use waggle_proto::wire::federation::call::Kind;
 use waggle_proto::wire::federation::{Call, Hello, Link, Redeem};
 

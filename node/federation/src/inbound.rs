@@ -2,16 +2,17 @@
 
 use subtle::ConstantTimeEq;
 use waggle_compress::Reservation;
-use waggle_memory::federation::feed::{Summary, digest, has_local_aliases};
-use waggle_memory::federation::{
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::time::Millis;
+use waggle_domain::federation::{
     BATCH_RECORDS_MAX, Batch, Checkpoint, Record, RecordKey, Refusal, Revision, Sharing, Sites,
 };
-use waggle_memory::format::FormatVersion;
-use waggle_memory::memory::{Vector, VectorDraft};
-use waggle_memory::tables::typed::TenantRows;
-use waggle_memory::time::Millis;
+use waggle_domain::graph::memory::{Vector, VectorDraft};
+use waggle_domain::query::federation::feed::{Summary, digest, has_local_aliases};
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::log::decode_shipped;
-use waggle_proto::wire::federation::{self as wire, Inventory, Merge};
+use waggle_proto::wire::federation as wire;
+use waggle_proto::wire::federation::{Inventory, Merge};
 use waggle_proto::wire::site::Verified;
 
 use crate::convert::{check_count, checkpoint_of, keys_of, summary_of};

@@ -3,7 +3,7 @@
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
 use prost::Message;
-use waggle_memory::federation::check_site_name;
+use waggle_domain::federation::check_site_name;
 use waggle_proto::wire::federation::Invitation;
 
 use crate::{Code, Error};

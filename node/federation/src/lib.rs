@@ -1,4 +1,4 @@
-//! Federation between sites over QUIC: the network around the pure merge in `waggle_memory::federation`.
+//! Federation between sites over QUIC: the network around the pure merge in `waggle_domain::federation`.
 //!
 //! One site dials, and both pull each other's feeds over that connection. The node that holds it reaches the shards
 //! through a [`Host`], whose leaders run [`outbound`] and [`inbound`].

@@ -1,11 +1,11 @@
 //! Responds to a peer's request from a tenant's rows. The share policy is applied here, at the sender.
 
 use prost::Message;
-use waggle_memory::federation::feed::{Outbound, Summary, digest, has_local_aliases};
-use waggle_memory::federation::{Action, Pulled, Record, RecordKey, Revision, Sites};
-use waggle_memory::format::FormatVersion;
-use waggle_memory::id::TenantId;
-use waggle_memory::tables::typed::TenantRows;
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::federation::{Action, Pulled, Record, RecordKey, Revision, Sites};
+use waggle_domain::query::federation::feed::{Outbound, Summary, digest, has_local_aliases};
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::log::{encode_revision, encode_shipped};
 use waggle_proto::wire::federation::request::Kind;
 use waggle_proto::wire::federation::{Batch, Inventory, Request, Response};

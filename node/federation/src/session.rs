@@ -10,8 +10,8 @@ use futures::stream::FuturesUnordered;
 use quinn::{Connection, RecvStream, SendStream, VarInt};
 use tokio::sync::Semaphore;
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
-use waggle_memory::federation::{Peer, Rules};
-use waggle_memory::id::TenantId;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::federation::{Peer, Rules};
 use waggle_proto::wire::federation::{Call, Keys, Merge, Names, Pull, Reply, Request, Response, call, request};
 
 use crate::frame::{self, LARGE_BYTES_MAX, SMALL_BYTES_MAX};

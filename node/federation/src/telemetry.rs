@@ -1,7 +1,7 @@
 //! Metrics and log lines, per peer.
 
 use metrics::{counter, describe_counter, describe_gauge, gauge};
-use waggle_memory::federation::{RecordKey, Refusal};
+use waggle_domain::federation::{RecordKey, Refusal};
 use waggle_proto::wire::site::{Feed, Peer};
 
 use crate::{Code, Error};

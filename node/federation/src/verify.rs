@@ -1,7 +1,7 @@
 //! Anti-entropy: compares digests with the peer, page by page, and fetches the records that differ.
 
-use waggle_memory::federation::BATCH_RECORDS_MAX;
-use waggle_memory::id::TenantId;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::federation::BATCH_RECORDS_MAX;
 use waggle_proto::wire::federation::{Keys, Merge, call, request};
 use waggle_proto::wire::site::{Verified, Verify};
 

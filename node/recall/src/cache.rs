@@ -15,9 +15,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex, RwLock};
-use waggle_memory::id::TenantId;
-use waggle_memory::meta::ShardId;
-use waggle_memory::tables::Item;
+use waggle_domain::base::id::{Item, TenantId};
+use waggle_domain::cluster::meta::ShardId;
 
 use crate::index::{Document, TenantIndex};
 use entries::{Entries, Entry, MISSED_MIN};

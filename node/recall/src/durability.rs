@@ -4,13 +4,13 @@
 use std::collections::{BTreeSet, HashMap};
 use std::sync::LazyLock;
 
-use waggle_memory::memory::Vector;
-use waggle_memory::rank::durability::MODEL;
+use waggle_domain::graph::memory::Vector;
+pub use waggle_language::fragment::is_fragment;
+
+use crate::rank::durability::MODEL;
 
 /// The logits of talk and of a task against a durable sentence: with an embedding, then without one.
 type Weights = [f32; 4];
-
-const PRONOUNS: [&str; 7] = ["it", "them", "this", "that", "these", "those", "there"];
 
 struct Model {
     features: HashMap<&'static str, Weights>,
@@ -113,16 +113,6 @@ fn features(text: &str) -> BTreeSet<String> {
         .collect()
 }
 
-/// Whether a text was cut inside a quotation or inline code, only announces what follows, or is too short to name what its
-/// last word points to. An open bracket is no sign, because extraction trims a closing one from the end of a statement.
-pub fn is_fragment(text: &str) -> bool {
-    let count = |mark: char| text.matches(mark).count();
-    let is_open = count('“') > count('”');
-    let words: Vec<&str> = text.trim_end_matches(['.', '!']).split_whitespace().take(6).collect();
-    let points_back = words.len() < 6 && words.last().is_some_and(|last| PRONOUNS.contains(last));
-    is_open || points_back || count('`') % 2 == 1 || text.trim_end().ends_with(':')
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -140,12 +130,5 @@ mod tests {
     fn features_ignore_case_numbers_and_code() {
         let expected = ["#", "# `", "^", "^ dont", "`", "` $", "dont", "dont #"];
         assert_eq!(features("Don’t v2 `rm -rf`!").into_iter().collect::<Vec<_>>(), expected);
-    }
-
-    #[test]
-    fn a_cut_text_is_a_fragment() {
-        assert!(is_fragment("Call it “Blue Ferry") && is_fragment("The steps are:"));
-        assert!(is_fragment("The auditors ask for them.") && !is_fragment("Keep invoices, the auditors ask for them"));
-        assert!(!is_fragment("Call `flush()` first (it is cheap)"));
     }
 }

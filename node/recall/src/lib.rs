@@ -8,5 +8,8 @@ pub mod graph;
 pub mod index;
 mod lexical;
 pub mod pipeline;
-pub mod text;
+pub mod rank;
+pub mod topics;
 mod vectors;
+
+pub use waggle_language::text;

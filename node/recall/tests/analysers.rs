@@ -1,16 +1,16 @@
 //! Runs every text analyser on one text. The property test and the fuzz target share it.
 
-use waggle_memory::extract::secrets::find_secrets;
-use waggle_memory::extract::{ExtractInput, decompose, extract, mask_own_output, unextracted_sentences};
-use waggle_memory::kind::Kind;
-use waggle_memory::passage::PassageFinder;
-use waggle_memory::rank::values::values;
-use waggle_memory::read::{StatementInput, blocking_gates, read_legacy_statement, read_statement};
-use waggle_memory::time::Millis;
-use waggle_memory::time_words::interpret;
+use waggle_domain::base::kind::Kind;
+use waggle_domain::base::time::Millis;
+use waggle_language::extract::secrets::find_secrets;
+use waggle_language::extract::{ExtractInput, decompose, extract, mask_own_output, unextracted_sentences};
+use waggle_language::passage::PassageFinder;
+use waggle_language::read::{StatementInput, blocking_gates, read_legacy_statement, read_statement};
+use waggle_language::text::calendar::Day;
+use waggle_language::text::{Context, Limits, analyze, cues, query_terms, speaker_of};
+use waggle_language::time_words::interpret;
+use waggle_language::values::values;
 use waggle_recall::encoder::passages::{passages, sentences};
-use waggle_recall::text::calendar::Day;
-use waggle_recall::text::{Context, Limits, analyze, cues, query_terms, speaker_of};
 
 /// Panics if an analyser does, or if one returns a range that is not part of the text.
 pub(crate) fn analyse(text: &str, at: Millis) {

@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::test_runner::{Config, RngSeed, TestRunner};
-use waggle_memory::time::Millis;
+use waggle_domain::base::time::Millis;
 
 use crate::analysers::analyse;
 

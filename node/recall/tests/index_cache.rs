@@ -5,11 +5,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Barrier, Mutex};
 use std::time::Duration;
 
-use waggle_memory::id::{MemoryId, TenantId};
-use waggle_memory::kind::{Confidence, Kind};
-use waggle_memory::meta::ShardId;
-use waggle_memory::tables::Item;
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::{Item, MemoryId, TenantId};
+use waggle_domain::base::kind::{Confidence, Kind};
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::ShardId;
 use waggle_recall::cache::{Home, IndexCache, Source};
 use waggle_recall::index::Document;
 

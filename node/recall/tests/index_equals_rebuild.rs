@@ -2,13 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use waggle_memory::id::{MemoryId, TurnId};
-use waggle_memory::kind::{Confidence, Kind};
-use waggle_memory::memory::Vector;
-use waggle_memory::rank::Tuning;
-use waggle_memory::tables::Item;
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::{Item, MemoryId, TurnId};
+use waggle_domain::base::kind::{Confidence, Kind};
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::memory::Vector;
 use waggle_recall::index::{Document, Filter, IndexQuery, Preferences, QueryVector, StateFilter, TenantIndex};
+use waggle_recall::rank::Tuning;
 
 const NOW: Millis = Millis(1_700_000_000_000);
 const WORDS: [&str; 16] = [

@@ -2,12 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use waggle_memory::id::MemoryId;
-use waggle_memory::memory::Vector;
-use waggle_memory::rank::Tuning;
-use waggle_memory::tables::Item;
+use waggle_domain::base::id::{Item, MemoryId};
+use waggle_domain::graph::memory::Vector;
 use waggle_recall::encoder::{self, DIMENSIONS};
 use waggle_recall::index::{Document, Filter, IndexQuery, Preferences, QueryVector, TenantIndex};
+use waggle_recall::rank::Tuning;
 
 use crate::index_search::{MODEL, NOW, memory};
 

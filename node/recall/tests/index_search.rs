@@ -1,15 +1,14 @@
 //! What the index finds, in which order, and what it leaves out. Each test reads as: these documents, this query, these
 //! answers.
 
-use waggle_memory::id::{MemoryId, TurnId};
-use waggle_memory::kind::{Confidence, Kind};
-use waggle_memory::memory::Vector;
-use waggle_memory::rank::Tuning;
-use waggle_memory::tables::Item;
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::{Item, MemoryId, TurnId};
+use waggle_domain::base::kind::{Confidence, Kind};
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::memory::Vector;
 use waggle_recall::index::{
     Document, Filter, IndexAnswer, IndexQuery, Items, Preferences, QueryVector, StateFilter, TenantIndex,
 };
+use waggle_recall::rank::Tuning;
 
 pub(crate) const NOW: Millis = Millis(1_700_000_000_000);
 pub(crate) const MODEL: &str = "test";

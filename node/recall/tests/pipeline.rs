@@ -1,7 +1,7 @@
 //! What recall shows for a conversation, stage by stage.
 
-use waggle_memory::permissions::Permissions;
-use waggle_memory::tables::Item;
+use waggle_domain::base::id::Item;
+use waggle_domain::governance::permissions::Permissions;
 use waggle_recall::index::Items;
 use waggle_recall::pipeline::{Body, Recall};
 

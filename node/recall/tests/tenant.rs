@@ -3,24 +3,23 @@
 use std::sync::LazyLock;
 
 use parking_lot::RwLock;
-use waggle_memory::apply::apply;
-use waggle_memory::command::{Command, Entry, NewEvidence, NewMemory, NewSpan, NewTurn, Remember};
-use waggle_memory::extract::{ExtractInput, RULES_VERSION, Speaker, extract};
-use waggle_memory::format::FormatRange;
-use waggle_memory::id::{EvidenceId, MemoryId, PairId, Principal, TenantId, TurnId};
-use waggle_memory::kind::{Confidence, Kind, Origin, Role};
-use waggle_memory::memory::{Vector, VectorDraft};
-use waggle_memory::outcome::Outcome;
-use waggle_memory::rank::Tuning;
-use waggle_memory::read::{StatementInput, read_statement};
-use waggle_memory::scope::Scope;
-use waggle_memory::tables::Item;
-use waggle_memory::tables::model::Model;
-use waggle_memory::tables::typed::TenantRows;
-use waggle_memory::time::{Millis, Stamp};
+use waggle_domain::apply::apply;
+use waggle_domain::base::format::FormatRange;
+use waggle_domain::base::id::{EvidenceId, Item, MemoryId, PairId, Principal, TenantId, TurnId};
+use waggle_domain::base::kind::{Confidence, Kind, Origin, Role};
+use waggle_domain::base::scope::Scope;
+use waggle_domain::base::time::{Millis, Stamp};
+use waggle_domain::graph::memory::{Vector, VectorDraft};
+use waggle_domain::state::command::{Command, Entry, NewEvidence, NewMemory, NewSpan, NewTurn, Remember};
+use waggle_domain::state::outcome::Outcome;
+use waggle_domain::state::tables::model::Model;
+use waggle_domain::state::tables::typed::TenantRows;
+use waggle_language::extract::{ExtractInput, RULES_VERSION, Speaker, extract};
+use waggle_language::read::{StatementInput, read_statement};
 use waggle_recall::encoder::Encoder;
 use waggle_recall::index::{Document, TenantIndex};
 use waggle_recall::pipeline::{Body, Recall, Request, Source, recall};
+use waggle_recall::rank::Tuning;
 
 pub(crate) const NOW: Millis = Millis(1_800_000_000_000);
 
@@ -132,7 +131,7 @@ impl Tenant {
                 session_id,
                 ..Scope::default()
             },
-            namespace: waggle_memory::scope::namespace_of(self.project),
+            namespace: waggle_domain::base::scope::namespace_of(self.project),
             origin: Origin::Observe,
             pair: PairId::from_bytes(self.next_id()),
             turns,
@@ -196,7 +195,7 @@ impl Tenant {
     pub(crate) fn recall(
         &self,
         request: &Request,
-        permissions: Option<&waggle_memory::permissions::Permissions>,
+        permissions: Option<&waggle_domain::governance::permissions::Permissions>,
     ) -> Recall {
         self.read(permissions, false, |source| recall(source, request))
     }
@@ -204,7 +203,7 @@ impl Tenant {
     /// A partial index has loaded the memories, and no turn yet.
     pub(crate) fn read<T>(
         &self,
-        permissions: Option<&waggle_memory::permissions::Permissions>,
+        permissions: Option<&waggle_domain::governance::permissions::Permissions>,
         is_partial: bool,
         read: impl FnOnce(Source<'_>) -> T,
     ) -> T {
@@ -219,7 +218,7 @@ impl Tenant {
             index.upsert(&document.with_vector(rows.vector(Item::Memory(memory.id)), false));
         }
         for turn in rows.turns_after(None, usize::MAX).into_iter().filter(|_| !is_partial) {
-            let document = Document::of_turn(&turn, &waggle_memory::scope::namespace_of(&turn.scope.project));
+            let document = Document::of_turn(&turn, &waggle_domain::base::scope::namespace_of(&turn.scope.project));
             index.upsert(&document.with_vector(rows.vector(Item::Turn(turn.id)), false));
         }
         let (index, tuning) = (RwLock::new(index), Tuning::default());

@@ -8,7 +8,7 @@ use tonic::{Request, Status};
 use tower::util::MapRequestLayer;
 use waggle_config::certificates::{Role, Subject};
 use waggle_config::peer_tls;
-use waggle_memory::meta::{ClusterId, NodeId};
+use waggle_domain::cluster::meta::{ClusterId, NodeId};
 use waggle_proto::introduction::only_of;
 
 /// How a node that comes back hears that it has left.

@@ -6,10 +6,10 @@ mod recover;
 
 use std::collections::BTreeSet;
 
-use waggle_memory::id::TenantId;
-use waggle_memory::meta::{Placement, ShardId, Slot};
-use waggle_memory::moving::Unit;
-use waggle_memory::tables::{Key, Row};
+use waggle_domain::base::id::TenantId;
+use waggle_domain::cluster::meta::{Placement, ShardId, Slot};
+use waggle_domain::cluster::unit::Unit;
+use waggle_domain::state::tables::{Key, Row};
 use waggle_store::{Fault, ShardView};
 
 pub(crate) use last::LastBackup;

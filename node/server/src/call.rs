@@ -4,19 +4,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use waggle_config::limits::REQUEST_ID_BYTES_MAX;
-use waggle_memory::command::{Command, Request};
-use waggle_memory::format::FormatVersion;
-use waggle_memory::id::{Principal, RequestId, TenantId};
-use waggle_memory::meta::ShardId;
-use waggle_memory::outcome::Outcome;
-use waggle_memory::permissions::{Permissions, Right};
-use waggle_memory::tables::typed::TenantRows;
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::{Principal, RequestId, TenantId};
+use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::governance::permissions::{Permissions, Right};
+use waggle_domain::state::command::{Command, Request};
+use waggle_domain::state::outcome::Outcome;
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::CallContext;
 use waggle_shard::{Proposal, Unavailable};
 
-use crate::engine::Engine;
 use crate::engine::embed::CacheScope;
-use crate::engine::fitness;
+use crate::engine::{Engine, fitness};
 use crate::error::CallError;
 
 /// Longest wait of a bounded read for a replica that lags.

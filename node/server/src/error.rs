@@ -7,8 +7,9 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use prost::Message as _;
 use tonic::{Code, Status};
-use waggle_memory::outcome::Rejection;
-use waggle_proto::wire::{BadField, ErrorDetail, error_detail::Family};
+use waggle_domain::state::outcome::Rejection;
+use waggle_proto::wire::error_detail::Family;
+use waggle_proto::wire::{BadField, ErrorDetail};
 use waggle_shard::{ProposeError, Unavailable};
 
 /// How long a caller waits who meets a tenant on its way: the whole of it takes a few times this long.

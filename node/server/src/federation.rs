@@ -18,9 +18,9 @@ use futures::future::BoxFuture;
 use tokio::sync::watch;
 use waggle_config::identity::{self, Access};
 use waggle_config::runtime::tasks::Tasks;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::cluster::meta::{NodeId, ShardId};
 use waggle_federation::{Code, Directory, Error, Federation, Host};
-use waggle_memory::id::TenantId;
-use waggle_memory::meta::{NodeId, ShardId};
 use waggle_proto::wire::federation::call::Kind;
 use waggle_proto::wire::federation::{Call, Reply};
 

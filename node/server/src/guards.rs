@@ -1,4 +1,4 @@
-//! What the shard leader checks before it proposes a write. `waggle_memory::guards` says which guard applies to which
+//! What the shard leader checks before it proposes a write. `waggle_domain::state::guards` says which guard applies to which
 //! command; approvals, quotas and the audit log are enforced in apply.
 
 pub(crate) mod approvals;

@@ -19,8 +19,8 @@ use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
 use waggle_config::runtime::tasks::{Kind, Tasks};
-use waggle_memory::meta::ShardId;
-use waggle_memory::time::Millis;
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::ShardId;
 use waggle_shard::ShardHandle;
 
 use crate::engine::Engine;

@@ -14,8 +14,8 @@ use tonic::{Request, Status};
 use waggle_config::format::Unsupported;
 use waggle_config::runtime::clock::Clock;
 use waggle_config::runtime::tasks::{Reason, Tasks};
-use waggle_memory::format::FormatRange;
-use waggle_memory::meta::{NodeId, NodeState, Placement};
+use waggle_domain::base::format::FormatRange;
+use waggle_domain::cluster::meta::{NodeId, NodeState, Placement};
 use waggle_proto::wire::approval_service_server::ApprovalServiceServer;
 use waggle_proto::wire::audit_service_server::AuditServiceServer;
 use waggle_proto::wire::backup_service_server::BackupServiceServer;
@@ -77,7 +77,7 @@ pub struct NodeOptions {
     pub address: String,
     /// What fails together with it; may be empty.
     pub zone: String,
-    /// Its share of the replicas, in percent of an ordinary node's: see [`waggle_memory::meta::NodeInfo::WEIGHTS`].
+    /// Its share of the replicas, in percent of an ordinary node's: see [`waggle_domain::cluster::meta::NodeInfo::WEIGHTS`].
     pub weight: u32,
     /// Drawn when its data directory was made.
     pub incarnation: [u8; 16],

@@ -2,16 +2,15 @@
 //! here, before the proposal. Similarity only suggests possible duplicates; it never merges.
 
 use uuid::Uuid;
-use waggle_memory::command::{NewEvidence, NewMemory, NewSpan};
-use waggle_memory::extract::{Draft, RULES_VERSION, Speaker};
-use waggle_memory::id::{EvidenceId, LinkId, MemoryId, PairId, TurnId};
-use waggle_memory::kind::Kind;
-use waggle_memory::memory::{Memory, VectorDraft};
-use waggle_memory::read::StatementInput;
-use waggle_memory::repeats::Lookup;
-use waggle_memory::tables::Item;
-use waggle_memory::tables::typed::TenantRows;
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::{EvidenceId, Item, LinkId, MemoryId, PairId, TurnId};
+use waggle_domain::base::kind::Kind;
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::memory::{Memory, VectorDraft};
+use waggle_domain::state::command::{NewEvidence, NewMemory, NewSpan};
+use waggle_domain::state::tables::typed::TenantRows;
+use waggle_language::extract::{Draft, RULES_VERSION, Speaker};
+use waggle_language::read::StatementInput;
+use waggle_language::repeats::Lookup;
 use waggle_recall::index::Filter;
 
 use crate::call::Call;
@@ -65,7 +64,7 @@ pub(crate) fn given(given: Given, author: &str, now: Millis, vector: VectorDraft
         author,
         observed_at: now,
     };
-    let statement = waggle_memory::read::read_statement(&input);
+    let statement = waggle_language::read::read_statement(&input);
     NewMemory {
         id: new_memory_id(),
         evidence: NewEvidence {
@@ -80,7 +79,7 @@ pub(crate) fn given(given: Given, author: &str, now: Millis, vector: VectorDraft
         tags: given.tags,
         source_prompt: given.source_prompt,
         metadata: given.metadata,
-        confidence: waggle_memory::kind::Confidence::Explicit,
+        confidence: waggle_domain::base::kind::Confidence::Explicit,
         valid_from: given.valid_from,
         default_valid_from: None,
         valid_to: given.valid_to,
@@ -145,7 +144,7 @@ pub(crate) struct Near {
 pub(crate) fn near(
     engine: &Engine,
     rows: TenantRows<'_>,
-    shard: waggle_memory::meta::ShardId,
+    shard: waggle_domain::cluster::meta::ShardId,
     project_key: &str,
     text: &str,
     vector: &VectorDraft,
@@ -162,7 +161,7 @@ pub(crate) type Neighbours = Vec<(Item, f32)>;
 pub(crate) fn neighbours(
     engine: &Engine,
     rows: TenantRows<'_>,
-    shard: waggle_memory::meta::ShardId,
+    shard: waggle_domain::cluster::meta::ShardId,
     project_key: &str,
     text: &str,
     vector: &VectorDraft,

@@ -11,7 +11,7 @@ use tonic::codegen::http::{HeaderMap, Request, Response, Uri};
 use tonic::{Code, Status};
 use tower::{Layer, Service};
 use waggle_config::certificates::{Role, Subject};
-use waggle_memory::meta::NodeId;
+use waggle_domain::cluster::meta::NodeId;
 use waggle_proto::introduction::RELAY_HEADER;
 
 use crate::cluster::Peers;

@@ -51,7 +51,7 @@ mod views;
 use std::sync::Arc;
 
 use tonic::{Request, Response, Status};
-use waggle_memory::meta::ShardId;
+use waggle_domain::cluster::meta::ShardId;
 use waggle_proto::rests_on;
 use waggle_proto::wire::handle_service_server::HandleService;
 use waggle_proto::wire::history_service_server::HistoryService;

@@ -14,7 +14,7 @@ use waggle_config::certificates::Role;
 use waggle_config::limits::DRAIN_TIME_MAX;
 use waggle_config::peer_tls::{self, PeerTls};
 use waggle_config::runtime::tasks::{Kind, Tasks};
-use waggle_memory::meta::ClusterId;
+use waggle_domain::cluster::meta::ClusterId;
 
 use crate::admission;
 use crate::node::Node;

@@ -13,14 +13,14 @@ use waggle_config::format;
 use waggle_config::runtime::clock::Clock;
 use waggle_config::runtime::places::Places;
 use waggle_config::runtime::tasks::Tasks;
-use waggle_memory::command::Command;
-use waggle_memory::id::Principal;
-use waggle_memory::meta::{NodeInfo, NodeState, Placement, Replica, ShardId, ShardPlacement};
-use waggle_memory::rank::Tuning;
-use waggle_memory::tables::typed;
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::Principal;
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::{NodeInfo, NodeState, Placement, Replica, ShardId, ShardPlacement};
+use waggle_domain::state::command::Command;
+use waggle_domain::state::tables::typed;
 use waggle_recall::cache::IndexCache;
 use waggle_recall::encoder::DIMENSIONS;
+use waggle_recall::rank::Tuning;
 use waggle_shard::{Config, Member, Origin, Ports, Proposal, ReplicaConfig, ShardHandle, Shards};
 use waggle_store::{Database, RaftStore};
 
@@ -280,14 +280,14 @@ async fn init_cluster(shards: &Shards, placement: &Placement) -> Result<(), Star
         .await
         .map_err(|error| StartError::Init(error.to_string()))?;
     match proposed.outcome {
-        waggle_memory::outcome::Outcome::Rejected(rejection) => Err(StartError::Init(rejection.to_string())),
+        waggle_domain::state::outcome::Outcome::Rejected(rejection) => Err(StartError::Init(rejection.to_string())),
         _ => Ok(()),
     }
 }
 
 /// Without a usable model the node starts all the same and says "lexical only"; nothing is ever embedded with noise.
 async fn start_encoder(options: &EngineOptions) -> Embedder {
-    waggle_recall::text::enable_languages(&options.embedding.languages);
+    waggle_language::text::enable_languages(&options.embedding.languages);
     let options = options.clone();
     let loaded = tokio::task::spawn_blocking(move || Embedder::load(&options)).await;
     loaded.unwrap_or_else(|error| Embedder::lexical_only(format!("loading the model failed: {error}")))

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use waggle_memory::format::{FormatRange, FormatVersion};
-use waggle_memory::meta::{NodeId, NodeState, ShardId};
+use waggle_domain::base::format::{FormatRange, FormatVersion};
+use waggle_domain::cluster::meta::{NodeId, NodeState, ShardId};
 use waggle_proto::wire;
 use waggle_shard::{Follower, Role, ShardHandle};
 

@@ -7,7 +7,7 @@ use tonic::transport::Channel;
 use waggle_config::certificates::{Role, Subject};
 use waggle_config::checked::NodeAddress;
 use waggle_config::peer_tls::PeerTls;
-use waggle_memory::meta::NodeId;
+use waggle_domain::cluster::meta::NodeId;
 
 use crate::cluster::{Dial, DialError};
 

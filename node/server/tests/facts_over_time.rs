@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use tonic::transport::Channel;
 use waggle_config::runtime::clock::{Clock, System};
-use waggle_memory::kind::{Kind, Relationship};
-use waggle_memory::time::Millis;
+use waggle_domain::base::kind::{Kind, Relationship};
+use waggle_domain::base::time::Millis;
 use waggle_proto::wire::memory_service_client::MemoryServiceClient;
 use waggle_proto::wire::*;
 

@@ -6,7 +6,7 @@
 use prost::Message;
 use tonic::transport::Channel;
 use tonic::{Code, Status};
-use waggle_memory::kind::{Kind, Relationship};
+use waggle_domain::base::kind::{Kind, Relationship};
 use waggle_proto::wire::clear_request::What;
 use waggle_proto::wire::history_service_client::HistoryServiceClient;
 use waggle_proto::wire::memory_service_client::MemoryServiceClient;

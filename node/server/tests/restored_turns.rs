@@ -5,13 +5,13 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use waggle_memory::format::FormatVersion;
-use waggle_memory::id::TurnId;
-use waggle_memory::meta::{ClusterId, NodeId, NodeInfo, ShardId};
-use waggle_memory::policy::{Pattern, Policy};
-use waggle_memory::tables::{Key, Row, ShardKey, TenantKey, typed};
-use waggle_memory::time::Millis;
-use waggle_memory::transcript::storage::{Body, TranscriptKey, TranscriptRow};
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::TurnId;
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::{ClusterId, NodeId, NodeInfo, ShardId};
+use waggle_domain::governance::policy::{Pattern, Policy};
+use waggle_domain::graph::transcript::storage::{Body, TranscriptKey, TranscriptRow};
+use waggle_domain::state::tables::{Key, Row, ShardKey, TenantKey, typed};
 use waggle_node::{ClusterOrigin, EngineOptions, Identity, NoPeers, NodeOptions, Rebuild, Shape};
 use waggle_shard::Settings;
 use waggle_store::{Database, Start, StoreOptions, put_backup_row};

@@ -2,16 +2,18 @@
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 
-use crate::support::Hosted;
 use std::sync::Arc;
 use std::time::Duration;
+
 use tokio::io::AsyncReadExt;
 use waggle_config::runtime::clock::System;
-use waggle_memory::tables::typed::TenantRows;
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_node::EngineOptions;
 use waggle_proto::wire::memory_service_client::MemoryServiceClient;
 use waggle_proto::wire::{ObserveRequest, Scope};
 use waggle_store::{Database, Start, StoreOptions};
+
+use crate::support::Hosted;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stop_does_not_wait_for_texts_that_are_being_embedded() {

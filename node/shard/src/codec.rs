@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use openraft::EntryPayload;
 use openraft::vote::{RaftLeaderId, RaftVote};
-use waggle_memory::meta::ShardId;
+use waggle_domain::cluster::meta::ShardId;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::types::{Command, LeaderId, LogEntry, LogId, Member, Membership, Payload, StoredMembership, Vote};

@@ -16,7 +16,7 @@ use std::time::Duration;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::{RaftMetrics, ServerState};
 use tokio::time::Instant;
-use waggle_memory::meta::NodeId;
+use waggle_domain::cluster::meta::NodeId;
 
 use crate::check_quorum::CheckQuorum;
 use crate::error::Unavailable;

@@ -13,8 +13,8 @@ use openraft::raft::{
 };
 use openraft::{Raft, ReadPolicy};
 use tokio::time::timeout as within;
-use waggle_memory::meta::ShardId;
-use waggle_memory::outcome::Outcome;
+use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::state::outcome::Outcome;
 
 use crate::codec::Malformed;
 use crate::dormant::{Candidacy, Rest, Wake};

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
-use waggle_memory::meta::ShardId;
+use waggle_domain::cluster::meta::ShardId;
 
 use crate::handle::ShardHandle;
 

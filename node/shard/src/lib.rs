@@ -1,6 +1,6 @@
 //! Shards: every shard is a Raft group over a replicated log, and this crate is the only one (with the log module of
 //! waggle-store) that names openraft. It proposes, applies, reads and answers other replicas; what commands mean is
-//! waggle-memory's, bytes on disk are waggle-store's, the network is waggle-node's. It never opens a file or a socket.
+//! waggle-domain's, bytes on disk are waggle-store's, the network is waggle-node's. It never opens a file or a socket.
 //!
 //! Traps of openraft and the reasons of the settings: docs/develop/design/replication.md and `settings.rs`.
 

@@ -1,6 +1,6 @@
 //! openraft's state machine over the [`StateStore`] port. Runs of entries are applied in one transaction on the apply
 //! thread of the shard; then derived indexes are told, then callers are answered. It decides nothing about commands: that is
-//! `waggle_memory::apply`.
+//! `waggle_domain::apply`.
 //!
 //! A fault (an unreadable command, a panic, a failed read or write) ends the replica: nothing of the run is kept,
 //! openraft stops, and the shard goes on without this copy.
@@ -15,8 +15,8 @@ use futures::{Stream, TryStreamExt};
 use openraft::EntryPayload;
 use openraft::storage::{ApplyResponder, EntryResponder, RaftLogStorage, RaftSnapshotBuilder, RaftStateMachine};
 use tokio::sync::Semaphore;
-use waggle_memory::meta::ShardId;
-use waggle_memory::outcome::{Effects, Outcome};
+use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::state::outcome::{Effects, Outcome};
 
 use crate::codec::{Position, payload_bytes};
 use crate::error::{Fault, StartError};
@@ -298,16 +298,16 @@ fn apply_run(
                 // A panic would come again on every replica and every start. Caught, it stops this replica at this
                 // entry with its files intact; the transaction is thrown away.
                 let applied = catch_unwind(AssertUnwindSafe(|| {
-                    waggle_memory::apply::apply(&mut *transaction, &decoded)
+                    waggle_domain::apply::apply(&mut *transaction, &decoded)
                 }))
                 .map_err(|_| Fault::panicked(index))?;
                 #[cfg(feature = "planted-bugs")]
                 if crate::planted::applies_twice(index) {
-                    let again = waggle_memory::command::Entry {
+                    let again = waggle_domain::state::command::Entry {
                         request: None,
                         ..decoded
                     };
-                    waggle_memory::apply::apply(&mut *transaction, &again);
+                    waggle_domain::apply::apply(&mut *transaction, &again);
                 }
                 if applied.effects.has_work() {
                     effects.push(applied.effects);

@@ -6,7 +6,7 @@ use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderError, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
-use waggle_memory::meta::ShardId;
+use waggle_domain::cluster::meta::ShardId;
 
 use crate::codec::{Input, Malformed, put_entry, put_log_id, put_membership, put_option, put_u32, put_u64, put_vote};
 use crate::dormant::Point;

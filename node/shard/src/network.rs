@@ -22,7 +22,7 @@ use openraft::raft::{
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use parking_lot::Mutex;
-use waggle_memory::meta::ShardId;
+use waggle_domain::cluster::meta::ShardId;
 
 use crate::message::{Message, Reply, SnapshotHead};
 use crate::ports::{CallKind, Target, Wire, WireError};

@@ -4,7 +4,7 @@
 
 use std::sync::OnceLock;
 
-use waggle_memory::command::Entry;
+use waggle_domain::state::command::Entry;
 
 use crate::codec::Position;
 

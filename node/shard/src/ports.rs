@@ -9,10 +9,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use openraft::storage::RaftLogStorage;
-use waggle_memory::meta::ShardId;
-use waggle_memory::outcome::Effects;
-use waggle_memory::tables::Tables;
-use waggle_memory::time::Millis;
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::state::outcome::Effects;
+use waggle_domain::state::tables::Tables;
 
 use crate::codec::Position;
 use crate::error::Fault;

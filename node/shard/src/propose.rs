@@ -4,9 +4,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use openraft::errors::{ClientWriteError, Fatal, ForwardReason, ForwardToLeader, LinearizableReadError, RaftError};
-use waggle_memory::command::{Command, Entry, Request};
-use waggle_memory::id::Principal;
-use waggle_memory::time::{Millis, Stamp};
+use waggle_domain::base::id::Principal;
+use waggle_domain::base::time::{Millis, Stamp};
+use waggle_domain::state::command::{Command, Entry, Request};
 
 use crate::error::{Indeterminate, ProposeError, Unavailable};
 use crate::settings::Settings;

@@ -17,23 +17,21 @@ use openraft::type_config::async_runtime::watch::WatchReceiver;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout, timeout_at};
 use tracing::Instrument;
-use waggle_memory::meta::ShardId;
+use waggle_domain::cluster::meta::ShardId;
 
 use crate::codec::Malformed;
 use crate::consensus::{build, elect_single_voter, ends, is_member, stop};
 use crate::dormant::Rest;
 use crate::error::{Fault, ShutdownTimeout, StartError};
 use crate::handle::{Inner, NOTHING_HEARD, ShardHandle};
-use crate::heartbeat;
 use crate::machine::{Machine, Services};
 use crate::network::Network;
 use crate::ports::{ApplyObserver, Clock, StateStore, Storage, Wire};
 use crate::propose::{Admission, HybridClock};
 use crate::settings::Settings;
-use crate::snapshot_need;
-use crate::telemetry;
 use crate::types::{Member, ReplicaId};
 use crate::vouch::{self, Neighbours};
+use crate::{heartbeat, snapshot_need, telemetry};
 
 const READY_POLL: Duration = Duration::from_millis(20);
 

@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 
 use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver;
-use waggle_memory::meta::ShardId;
+use waggle_domain::cluster::meta::ShardId;
 
 use crate::handle::{NOTHING_HEARD, ShardHandle};
 use crate::types::{LogId, Member, ReplicaId};

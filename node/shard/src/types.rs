@@ -9,8 +9,8 @@ use bytes::Bytes;
 use openraft::impls::leader_id_adv;
 use serde::de::{Deserialize, Deserializer};
 use serde::ser::{Error as _, Serialize, Serializer};
-use waggle_memory::meta::NodeId;
-use waggle_memory::outcome::Outcome;
+use waggle_domain::cluster::meta::NodeId;
+use waggle_domain::state::outcome::Outcome;
 
 /// A replica's id inside its shard: openraft's node id. Allocated once and never reused, not even after removal and
 /// wipe (an old single-member configuration would make a second leader).
@@ -44,7 +44,7 @@ pub type SnapshotMeta = openraft::type_config::alias::SnapshotMetaOf<Types>;
 /// The completion of an append.
 pub type Flushed = openraft::storage::IOFlushed<Types>;
 
-/// An encoded `waggle_memory::command::Entry`.
+/// An encoded `waggle_domain::state::command::Entry`.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Command(pub Bytes);
 

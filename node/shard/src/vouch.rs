@@ -16,7 +16,7 @@ use bytes::Bytes;
 use futures::StreamExt as _;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
-use waggle_memory::meta::{NodeId, ShardId};
+use waggle_domain::cluster::meta::{NodeId, ShardId};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::codec::Malformed;

@@ -10,8 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use openraft::vote::RaftLeaderId as _;
 use rocksdb::{ReadOptions, WriteBatch};
-use waggle_memory::meta::ShardId;
-use waggle_memory::tables::{Key, Row};
+use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::state::tables::{Key, Row};
 use waggle_proto::log::{decode_row, encode_row};
 use waggle_shard::{
     LeaderId, LogId, Member, Membership, Position, ReplicaId, StoredMembership, Vote, encode_log_id, encode_vote,
@@ -111,10 +111,10 @@ impl Database {
 
 #[cfg(test)]
 mod tests {
-    use waggle_memory::id::ErasedId;
-    use waggle_memory::meta::{ClusterId, KeyId, NodeId};
-    use waggle_memory::tables::{ShardKey, Tables as _, TenantKey};
-    use waggle_memory::time::Stamp;
+    use waggle_domain::base::id::ErasedId;
+    use waggle_domain::base::time::Stamp;
+    use waggle_domain::cluster::meta::{ClusterId, KeyId, NodeId};
+    use waggle_domain::state::tables::{ShardKey, Tables as _, TenantKey};
 
     use super::*;
     use crate::{Identity, Start, StoreOptions};

@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use rocksdb::WriteBatch;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
-use waggle_memory::meta::ShardId;
+use waggle_domain::cluster::meta::ShardId;
 use waggle_shard::{Flushed, LogId, encode_log_id};
 
 use crate::fault::Fault;

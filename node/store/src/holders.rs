@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};
-use waggle_memory::meta::ShardId;
+use waggle_domain::cluster::meta::ShardId;
 
 /// Counts holders, by shard.
 #[derive(Clone, Default)]

@@ -15,7 +15,7 @@ use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use waggle_memory::meta::{ClusterId, NodeId};
+use waggle_domain::cluster::meta::{ClusterId, NodeId};
 
 use crate::ballast;
 use crate::options::{Identity, Start};

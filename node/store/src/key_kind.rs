@@ -2,7 +2,7 @@
 //! number (I-43), and numbers grow in the order in which the domain declares its keys, because byte order must be the
 //! order of `Key` inside a tenant.
 
-use waggle_memory::tables::{Key, ShardKey, TenantKey};
+use waggle_domain::state::tables::{Key, ShardKey, TenantKey};
 use waggle_proto::log::RowKind;
 
 /// Column families: created when a database is created, never at run time, and few, because each has a write buffer

@@ -16,15 +16,15 @@
 
 use std::fmt;
 
-use waggle_memory::federation::FederationKey;
-use waggle_memory::id::{ErasedId, LinkId, MemoryId, MessageId, RequestId, TenantId, TurnId};
-use waggle_memory::kind::Relationship;
-use waggle_memory::meta::{KeyId, ShardId, Slot};
-use waggle_memory::moving::{MoveId, Unit};
-use waggle_memory::statement::Fingerprint;
-use waggle_memory::tables::{Area, Form, Item, Key, ShardKey, TenantKey};
-use waggle_memory::time::Millis;
-use waggle_memory::transcript::storage::TranscriptKey;
+use waggle_domain::base::id::{ErasedId, Item, LinkId, MemoryId, MessageId, RequestId, TenantId, TurnId};
+use waggle_domain::base::kind::Relationship;
+use waggle_domain::base::statement::Fingerprint;
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::{KeyId, ShardId, Slot};
+use waggle_domain::cluster::unit::{MoveId, Unit};
+use waggle_domain::federation::FederationKey;
+use waggle_domain::graph::transcript::storage::TranscriptKey;
+use waggle_domain::state::tables::{Area, Form, Key, ShardKey, TenantKey};
 
 use crate::key_kind::{KeyKind, MetaKind};
 

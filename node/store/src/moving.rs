@@ -2,10 +2,11 @@
 //! same ones. All of it reads; rows are written through commands like all others.
 
 use rocksdb::ReadOptions;
-use waggle_memory::id::TenantId;
-use waggle_memory::moving::{Chunk, MovedRow, Unit};
-use waggle_memory::tables::Key;
-use waggle_memory::transcript::storage::decompressed_bytes;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::cluster::unit::Unit;
+use waggle_domain::query::turns::decompressed_bytes;
+use waggle_domain::state::moving::{Chunk, MovedRow};
+use waggle_domain::state::tables::Key;
 use waggle_proto::log::{decode_row, encode_row};
 
 use crate::fault::Fault;

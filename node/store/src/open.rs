@@ -7,18 +7,16 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
 use rocksdb::{ColumnFamily, ColumnFamilyDescriptor, DB, WriteBatch, WriteOptions};
-use waggle_memory::meta::{NodeId, ShardId};
+use waggle_domain::cluster::meta::{NodeId, ShardId};
 
-use crate::ballast;
 use crate::fault::Fault;
 use crate::free_space::FreeSpace;
 use crate::identity::{self, Directory, Found, OpenError};
 use crate::key_kind::{Family, MetaKind};
-use crate::keys;
-use crate::log_check;
 use crate::options::{Identity, StoreOptions};
 use crate::snapshot::{self, Snapshots};
 use crate::tuning::{block_cache, database_options, family_options};
+use crate::{ballast, keys, log_check};
 
 /// Key of the identity in the default family, which holds nothing else.
 const IDENTITY_KEY: &[u8] = b"identity";
@@ -326,7 +324,7 @@ fn identity_of_bytes(bytes: &[u8]) -> Option<Identity> {
     let (cluster, node) = bytes.split_first_chunk::<16>()?;
     let node = u64::from_be_bytes(node.try_into().ok()?);
     Some(Identity {
-        cluster: waggle_memory::meta::ClusterId(*cluster),
+        cluster: waggle_domain::cluster::meta::ClusterId(*cluster),
         node: NodeId(node),
     })
 }

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use waggle_memory::meta::{ClusterId, NodeId};
+use waggle_domain::cluster::meta::{ClusterId, NodeId};
 
 /// Whose data a directory holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

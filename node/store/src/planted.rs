@@ -110,7 +110,7 @@ pub fn cut_power(directory: &Path, garbage: bool) -> io::Result<Option<Cut>> {
 #[cfg(test)]
 mod tests {
     use rocksdb::WriteBatch;
-    use waggle_memory::meta::{ClusterId, NodeId, ShardId};
+    use waggle_domain::cluster::meta::{ClusterId, NodeId, ShardId};
 
     use super::*;
     use crate::key_kind::{Family, MetaKind};

@@ -15,7 +15,7 @@ use futures::{Stream, TryStreamExt, stream};
 use openraft::storage::{LogState, RaftLogReader, RaftLogStorage};
 use parking_lot::{Condvar, Mutex};
 use tokio::sync::oneshot;
-use waggle_memory::meta::ShardId;
+use waggle_domain::cluster::meta::ShardId;
 use waggle_shard::{Flushed, LogEntry, LogId, Types, Vote, encode_record, encode_vote, payload_bytes};
 
 use crate::fault::Fault;

@@ -9,9 +9,9 @@ use std::io;
 use std::path::PathBuf;
 
 use rocksdb::{BottommostLevelCompaction, CompactOptions, WriteBatch, properties};
-use waggle_memory::id::TenantId;
-use waggle_memory::meta::ShardId;
-use waggle_memory::moving::Unit;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::cluster::unit::Unit;
 use waggle_shard::decode_log_id;
 
 use crate::fault::Fault;

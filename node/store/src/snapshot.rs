@@ -19,7 +19,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rocksdb::{Snapshot, WriteBatch};
-use waggle_memory::meta::ShardId;
+use waggle_domain::cluster::meta::ShardId;
 use waggle_shard::Position;
 
 use crate::fault::Fault;

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use rocksdb::WriteBatch;
-use waggle_memory::meta::ShardId;
-use waggle_memory::tables::{Area, Key, ReadTables, Row, Tables};
+use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::state::tables::{Area, Key, ReadTables, Row, Tables};
 use waggle_shard::{
     LogId, Position, SnapshotFiles, SnapshotMeta, StateStore, Storage, Transaction, Vote, encode_log_id, encode_vote,
 };
@@ -18,11 +18,10 @@ use crate::fault::Fault;
 use crate::group_commit::{LogWriter, OnFatal};
 use crate::holders::{Holder, Holders};
 use crate::key_kind::{Family, MetaKind};
-use crate::keys;
 use crate::open::Database;
 use crate::raft_log::{RaftLog, ShardLog};
-use crate::snapshot;
 use crate::tables::ShardTransaction;
+use crate::{keys, snapshot};
 
 /// Far more than the tasks of consensus need to end.
 const CLOSE_WAIT: Duration = Duration::from_secs(2);

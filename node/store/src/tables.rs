@@ -8,8 +8,8 @@
 use std::sync::OnceLock;
 
 use rocksdb::{DBPinnableSlice, ReadOptions, ReadTier, Snapshot};
-use waggle_memory::meta::ShardId;
-use waggle_memory::tables::{Key, ReadTables, Row};
+use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::state::tables::{Key, ReadTables, Row};
 use waggle_proto::log::decode_row;
 
 use crate::fault::Fault;

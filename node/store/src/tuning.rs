@@ -125,7 +125,7 @@ pub(crate) fn family_options(family: Family, options: &StoreOptions, cache: &Cac
 mod tests {
     use std::collections::BTreeSet;
 
-    use waggle_memory::meta::{ClusterId, NodeId};
+    use waggle_domain::cluster::meta::{ClusterId, NodeId};
 
     use super::write_buffer_shares;
     use crate::options::{Identity, Start};

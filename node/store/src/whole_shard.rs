@@ -1,7 +1,7 @@
 //! What concerns all rows of a shard at once: their digest, their size, their removal.
 
 use rocksdb::{Range, ReadOptions, WriteBatch};
-use waggle_memory::meta::ShardId;
+use waggle_domain::cluster::meta::ShardId;
 
 use crate::fault::Fault;
 use crate::key_kind::Family;

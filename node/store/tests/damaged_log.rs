@@ -6,10 +6,10 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::raft_support;
-use crate::raft_support::{OURS, config, create_tenant, new, open_store, start, stop};
-use waggle_memory::meta::ShardId;
+use waggle_domain::cluster::meta::ShardId;
 use waggle_store::{Database, Start, StoreOptions};
+
+use crate::raft_support::{self, OURS, config, create_tenant, new, open_store, start, stop};
 
 /// Several blocks of 32 KiB of log, so that records meet their ends.
 const WRITES: u32 = 600;

@@ -2,11 +2,12 @@
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 
-use crate::generate::Draw;
-use waggle_memory::meta::{ClusterId, NodeId, ShardId};
-use waggle_memory::moving::MovedRow;
-use waggle_memory::tables::{Key, Tables};
+use waggle_domain::cluster::meta::{ClusterId, NodeId, ShardId};
+use waggle_domain::state::moving::MovedRow;
+use waggle_domain::state::tables::{Key, Tables};
 use waggle_store::{Database, Identity, Start, StoreOptions};
+
+use crate::generate::Draw;
 
 const IDENTITY: Identity = Identity {
     cluster: ClusterId([1; 16]),

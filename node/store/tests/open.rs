@@ -5,7 +5,7 @@
 use std::fs;
 use std::path::Path;
 
-use waggle_memory::meta::{ClusterId, NodeId};
+use waggle_domain::cluster::meta::{ClusterId, NodeId};
 use waggle_store::{Database, Identity, OpenError, Start, StoreOptions};
 
 const OURS: Identity = Identity {

@@ -10,16 +10,17 @@ use std::process::{Command as Process, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::raft_support;
 use openraft::EntryPayload;
 use openraft::storage::{RaftLogReader, RaftLogStorage};
 use openraft::type_config::TypeConfigExt;
 use openraft::vote::RaftLeaderId;
-use waggle_memory::meta::ShardId;
+use waggle_domain::cluster::meta::ShardId;
 use waggle_shard::{
     Command, Flushed, LeaderId, LogEntry, LogId, Position, StateStore, Storage, StoredMembership, Types, Vote,
 };
 use waggle_store::RaftStore;
+
+use crate::raft_support;
 
 const SHARD: ShardId = ShardId(5);
 const ROUNDS: u64 = 20;

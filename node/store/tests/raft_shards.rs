@@ -5,17 +5,17 @@
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use crate::raft_support;
-use crate::raft_support::{
-    TIMEOUT, config, create_tenant, new, open_store, start, start_observed, stop, store_turn, turns,
-};
 use tokio::task::JoinSet;
-use waggle_memory::meta::ShardId;
-use waggle_memory::outcome::{Effects, Outcome};
-use waggle_memory::tables::ReadTables;
+use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::state::outcome::{Effects, Outcome};
+use waggle_domain::state::tables::ReadTables;
 use waggle_shard::{
     ApplyObserver, Config, Indeterminate, NoObserver, NoRemote, Origin, Ports, ProposeError, Role, Settings,
     ShardHandle, Shards, StartError, Status, Unavailable,
+};
+
+use crate::raft_support::{
+    self, TIMEOUT, config, create_tenant, new, open_store, start, start_observed, stop, store_turn, turns,
 };
 
 const META: ShardId = ShardId::META;

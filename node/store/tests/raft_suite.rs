@@ -4,12 +4,13 @@
 
 use std::sync::Arc;
 
-use crate::raft_support;
 use openraft::StorageError;
 use openraft::testing::log::{StoreBuilder, Suite};
-use waggle_memory::meta::ShardId;
+use waggle_domain::cluster::meta::ShardId;
 use waggle_shard::{Machine, NoObserver, Services, Storage, Types};
 use waggle_store::{RaftLog, RaftStore};
+
+use crate::raft_support;
 
 struct Builder;
 

@@ -4,13 +4,14 @@
 
 use std::sync::Arc;
 
-use crate::generate::Draw;
-use waggle_memory::apply::apply;
-use waggle_memory::id::TenantId;
-use waggle_memory::meta::{ClusterId, NodeId, ShardId};
-use waggle_memory::tables::model::Model;
-use waggle_memory::tables::{Key, ReadTables, Row, ShardKey, Tables, TenantKey};
+use waggle_domain::apply::apply;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::cluster::meta::{ClusterId, NodeId, ShardId};
+use waggle_domain::state::tables::model::Model;
+use waggle_domain::state::tables::{Key, ReadTables, Row, ShardKey, Tables, TenantKey};
 use waggle_store::{Database, Identity, Start, StoreOptions};
+
+use crate::generate::Draw;
 
 const IDENTITY: Identity = Identity {
     cluster: ClusterId([1; 16]),

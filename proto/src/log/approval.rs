@@ -1,9 +1,9 @@
 //! Writes that wait for approval.
 
-use waggle_memory::approval::{Approval, Approvals, Decide, Status};
-use waggle_memory::command::Entry;
-use waggle_memory::id::Principal;
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::Principal;
+use waggle_domain::base::time::Millis;
+use waggle_domain::governance::approval::{Approval, Approvals, Decide, Status};
+use waggle_domain::state::command::Entry;
 
 use super::generated as pb;
 use super::malformed::{Malformed, tenant, texts, word};

@@ -1,7 +1,7 @@
 //! The audit log's command and rows.
 
-use waggle_memory::audit::{Activity, Audit, Chain, Event, Hash, Head, Signature, Step};
-use waggle_memory::time::Millis;
+use waggle_domain::base::time::Millis;
+use waggle_domain::governance::audit::{Activity, Audit, Chain, Event, Hash, Head, Signature, Step};
 
 use super::generated as pb;
 use super::malformed::{Malformed, bounded, need, tenant, texts};

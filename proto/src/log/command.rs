@@ -1,18 +1,18 @@
 //! Entries and commands.
 
-use waggle_memory::clear::Clear;
-use waggle_memory::command::{
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::{EvidenceId, LinkId, MemoryId, PairId, Principal, RequestId, TurnId};
+use waggle_domain::base::kind::{Confidence, Kind, Origin, Relationship, Role};
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::{ApiKey, JoinToken, KeyId, Placement, Tenant};
+use waggle_domain::state::clear::Clear;
+use waggle_domain::state::command::{
     AttachVectors, Canonicalize, Command, DedupReason, Entry, JoinNode, LateVector, NewEvidence, NewLink, NewMemory,
     NewSpan, NewTurn, NoteUse, Remember, Request, ResolveConflict, SimilarMemory, StoreLink, UpdateLink, UpdateMemory,
 };
-use waggle_memory::format::FormatVersion;
-use waggle_memory::handoff::{RememberMessages, StoreMessages};
-use waggle_memory::id::{EvidenceId, LinkId, MemoryId, PairId, Principal, RequestId, TurnId};
-use waggle_memory::import::ImportRecords;
-use waggle_memory::kind::{Confidence, Kind, Origin, Relationship, Role};
-use waggle_memory::meta::{ApiKey, JoinToken, KeyId, Placement, Tenant};
-use waggle_memory::moving::MoveStep;
-use waggle_memory::time::Millis;
+use waggle_domain::state::handoff::{RememberMessages, StoreMessages};
+use waggle_domain::state::import::ImportRecords;
+use waggle_domain::state::moving::MoveStep;
 
 use super::generated as pb;
 use super::malformed::{Malformed, bounded, id, need, tenant, texts, word};
@@ -513,7 +513,7 @@ impl Persisted for AttachVectors {
     }
 }
 
-impl Persisted for waggle_memory::command::RequeueVectors {
+impl Persisted for waggle_domain::state::command::RequeueVectors {
     type Message = pb::RequeueVectors;
 
     fn to_message(&self) -> pb::RequeueVectors {

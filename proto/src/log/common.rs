@@ -1,10 +1,9 @@
 //! Stamps, scopes, items and vectors.
 
-use waggle_memory::id::{MemoryId, TurnId};
-use waggle_memory::memory::{Vector, VectorDraft};
-use waggle_memory::scope::Scope;
-use waggle_memory::tables::Item;
-use waggle_memory::time::{Millis, Stamp};
+use waggle_domain::base::id::{Item, MemoryId, TurnId};
+use waggle_domain::base::scope::Scope;
+use waggle_domain::base::time::{Millis, Stamp};
+use waggle_domain::graph::memory::{Vector, VectorDraft};
 
 use super::generated as pb;
 use super::malformed::{Malformed, id, need};

@@ -1,8 +1,8 @@
 //! A curator's commands.
 
-use waggle_memory::curation::{Curate, CuratedLink, UndoCuration};
-use waggle_memory::id::{LinkId, MemoryId, TurnId};
-use waggle_memory::kind::Relationship;
+use waggle_domain::base::id::{LinkId, MemoryId, TurnId};
+use waggle_domain::base::kind::Relationship;
+use waggle_domain::state::curation::{Curate, CuratedLink, UndoCuration};
 
 use super::generated as pb;
 use super::malformed::{Malformed, id, ids, tenant, texts, word};

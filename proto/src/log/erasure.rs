@@ -1,9 +1,9 @@
 //! Erasure and retention.
 
-use waggle_memory::erasure::retention::{Retention, Run, RunStatus, Spared};
-use waggle_memory::erasure::{Erasure, Step, Target};
-use waggle_memory::id::{EvidenceId, LinkId, MemoryId, TurnId};
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::{EvidenceId, LinkId, MemoryId, TurnId};
+use waggle_domain::base::time::Millis;
+use waggle_domain::governance::erasure::retention::{Retention, Run, RunStatus, Spared};
+use waggle_domain::governance::erasure::{Erasure, Step, Target};
 
 use super::generated as pb;
 use super::malformed::{Malformed, bounded, id, ids, need, tenant, word};

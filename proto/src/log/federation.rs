@@ -1,15 +1,17 @@
 //! Federation records, rows and commands.
 
-use waggle_memory::federation::{
-    Action, Attributes, Batch, Checkpoint, Federate, FederationRow, FeedState, PeerState, Quarantined, Record,
-    RecordKey, Refusal, Revision, RevisionId, Shipped, Validity, Value,
+use waggle_domain::base::id::MemoryId;
+use waggle_domain::base::kind::{Confidence, Kind};
+use waggle_domain::base::time::Millis;
+use waggle_domain::federation::{
+    Action, Attributes, Batch, Checkpoint, Federate, PeerState, Quarantined, Record, RecordKey, Refusal, Revision,
+    RevisionId, Shipped, Validity, Value,
 };
-use waggle_memory::id::MemoryId;
-use waggle_memory::kind::{Confidence, Kind};
-use waggle_memory::policy::Pattern;
-use waggle_memory::time::Millis;
+use waggle_domain::governance::policy::Pattern;
+use waggle_domain::state::federation_rows::{FederationRow, FeedState};
 
-use super::generated::{self as pb, federate, federation_row as row, revision};
+use super::generated as pb;
+use super::generated::{federate, federation_row as row, revision};
 use super::malformed::{Malformed, id, need, tenant, texts, word};
 use super::message::{Persisted, from_messages, needed, optional, to_messages};
 

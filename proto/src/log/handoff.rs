@@ -1,8 +1,9 @@
 //! Messages of a transcript: the commands that bring them, and what is kept of each.
 
-use waggle_memory::handoff::{Message, NewMessage, RememberMessages, StoreMessages};
-use waggle_memory::id::{MessageId, PairId, TurnId};
-use waggle_memory::statement::Fingerprint;
+use waggle_domain::base::id::{MessageId, PairId, TurnId};
+use waggle_domain::base::statement::Fingerprint;
+use waggle_domain::graph::transcript::Message;
+use waggle_domain::state::handoff::{NewMessage, RememberMessages, StoreMessages};
 
 use super::generated as pb;
 use super::malformed::{Malformed, id, ids, tenant};

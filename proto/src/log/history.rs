@@ -1,14 +1,13 @@
 //! The feed of changes, merging by hand, clearing.
 
-use waggle_memory::change::{Change, ChangeKind};
-use waggle_memory::clear::{Clear, ClearPhase, ClearPoint, ClearTarget, Cleared};
-use waggle_memory::command::Canonicalize;
-use waggle_memory::id::{LinkId, MemoryId, Principal};
-use waggle_memory::kind::Relationship;
-use waggle_memory::outcome::Canonicalized;
-use waggle_memory::recheck::SplitAlias;
-use waggle_memory::statement::Fingerprint;
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::{LinkId, MemoryId, Principal};
+use waggle_domain::base::kind::Relationship;
+use waggle_domain::base::statement::Fingerprint;
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::change::{Change, ChangeKind};
+use waggle_domain::state::clear::{Clear, ClearPhase, ClearPoint, ClearTarget, Cleared};
+use waggle_domain::state::command::{Canonicalize, SplitAlias};
+use waggle_domain::state::outcome::Canonicalized;
 
 use super::generated as pb;
 use super::malformed::{Malformed, id, ids, need, tenant, word};

@@ -1,7 +1,7 @@
 //! A write with its links to stored memories.
 
-use waggle_memory::command::RememberLinked;
-use waggle_memory::id::{LinkId, MemoryId};
+use waggle_domain::base::id::{LinkId, MemoryId};
+use waggle_domain::state::command::RememberLinked;
 
 use super::generated as pb;
 use super::malformed::{Malformed, bounded, id};

@@ -1,6 +1,6 @@
 //! Why bytes are not what they should be, and the few checks that every message shares.
 
-use waggle_memory::id::TenantId;
+use waggle_domain::base::id::TenantId;
 
 use super::limits;
 

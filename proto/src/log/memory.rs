@@ -1,10 +1,12 @@
 //! Memories, their versions, aliases, evidence and tombstones.
 
-use waggle_memory::id::{EvidenceId, MemoryId, Principal, TurnId};
-use waggle_memory::kind::{Confidence, Kind, Role};
-use waggle_memory::memory::{Alias, ChangeReason, Erased, Evidence, Memory, Tombstone, TurnSpan, Usage, Version};
-use waggle_memory::statement::Fingerprint;
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::{EvidenceId, MemoryId, Principal, TurnId};
+use waggle_domain::base::kind::{Confidence, Kind, Role};
+use waggle_domain::base::statement::Fingerprint;
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::memory::{
+    Alias, ChangeReason, Erased, Evidence, Memory, Tombstone, TurnSpan, Usage, Version,
+};
 
 use super::generated as pb;
 use super::malformed::{Malformed, id, texts, word};

@@ -1,13 +1,13 @@
 //! What the meta shard holds.
 
-use waggle_memory::command::JoinNode;
-use waggle_memory::format::{FormatRange, FormatVersion};
-use waggle_memory::meta::{
+use waggle_domain::base::format::{FormatRange, FormatVersion};
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::{
     ApiKey, ClusterId, JoinToken, KeyId, KeyScopes, NodeId, NodeInfo, NodeState, Placement, Replica, ReplicaState,
     ShardId, ShardPlacement, Tenant,
 };
-use waggle_memory::permissions::Permissions;
-use waggle_memory::time::Millis;
+use waggle_domain::governance::permissions::Permissions;
+use waggle_domain::state::command::JoinNode;
 
 use super::generated as pb;
 use super::malformed::{Malformed, bounded, id, tenant, word};

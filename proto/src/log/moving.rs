@@ -1,15 +1,16 @@
 //! Moves of slots and tenants.
 
-use waggle_memory::federation::FederationKey;
-use waggle_memory::id::{ErasedId, LinkId, MemoryId, MessageId, RequestId, TenantId, TurnId};
-use waggle_memory::kind::Relationship;
-use waggle_memory::meta::{ShardId, Slot};
-use waggle_memory::moving::{Chunk, Gate, MoveId, MoveStep, MovedRow, Moving, Phase, Progress, Step, Unit};
-use waggle_memory::placement::moves::{Measured, Move, MoveState};
-use waggle_memory::statement::Fingerprint;
-use waggle_memory::tables::{Form, Item, TenantKey};
-use waggle_memory::time::Millis;
-use waggle_memory::transcript::storage::TranscriptKey;
+use waggle_domain::base::id::{ErasedId, Item, LinkId, MemoryId, MessageId, RequestId, TenantId, TurnId};
+use waggle_domain::base::kind::Relationship;
+use waggle_domain::base::statement::Fingerprint;
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::{ShardId, Slot};
+use waggle_domain::cluster::placement::moves::{Measured, Move, MoveState};
+use waggle_domain::cluster::unit::{MoveId, Unit};
+use waggle_domain::federation::FederationKey;
+use waggle_domain::graph::transcript::storage::TranscriptKey;
+use waggle_domain::state::moving::{Chunk, Gate, MoveStep, MovedRow, Moving, Phase, Progress, Step};
+use waggle_domain::state::tables::{Form, TenantKey};
 
 use super::generated as pb;
 use super::malformed::{Malformed, bounded, id, need, tenant, word};

@@ -1,11 +1,11 @@
 //! Outcomes, as the rows of request ids keep them.
 
-use waggle_memory::clear::Cleared;
-use waggle_memory::command::DedupReason;
-use waggle_memory::id::{LinkId, MemoryId, TurnId};
-use waggle_memory::import::Imported;
-use waggle_memory::meta::ShardId;
-use waggle_memory::outcome::{Canonicalized, Outcome, Rejection, Remembered, StoredMemory};
+use waggle_domain::base::id::{LinkId, MemoryId, TurnId};
+use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::state::clear::Cleared;
+use waggle_domain::state::command::DedupReason;
+use waggle_domain::state::import::Imported;
+use waggle_domain::state::outcome::{Canonicalized, Outcome, Rejection, Remembered, StoredMemory};
 
 use super::generated as pb;
 use super::malformed::{Malformed, id, ids, need, word};
@@ -321,7 +321,7 @@ mod tests {
     fn every_word_of_a_rejection_in_the_domain_is_known_here() {
         let mut found = Vec::new();
         words_of_rejections(
-            &PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../node/memory/src"),
+            &PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../domain/src"),
             &mut found,
         );
         assert!(!found.is_empty(), "apply rejects something");

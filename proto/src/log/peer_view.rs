@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use waggle_memory::federation::{Coverage, PeerView, Pulled, Reach, RecordKey, Rules, Share, Terms};
-use waggle_memory::policy::Pattern;
+use waggle_domain::federation::{Coverage, PeerView, Pulled, Reach, RecordKey, Rules, Share, Terms};
+use waggle_domain::governance::policy::Pattern;
 
-use super::generated::{self as pb, federate, federation_row as row, share_rules};
+use super::generated as pb;
+use super::generated::{federate, federation_row as row, share_rules};
 use super::malformed::{Malformed, texts};
 use super::message::{Persisted, from_messages, needed, optional, to_messages};
 

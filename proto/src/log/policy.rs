@@ -1,9 +1,9 @@
 //! Policies and the site registry.
 
-use waggle_memory::federation::{Peer, Sites};
-use waggle_memory::id::TenantId;
-use waggle_memory::policy::{Pattern, Policy};
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::base::time::Millis;
+use waggle_domain::federation::{Peer, Sites};
+use waggle_domain::governance::policy::{Pattern, Policy};
 
 use super::generated as pb;
 use super::malformed::{Malformed, bounded, texts};

@@ -1,6 +1,6 @@
 //! Usage per agent.
 
-use waggle_memory::quota::Charge;
+use waggle_domain::governance::quota::Charge;
 
 use super::generated as pb;
 use super::malformed::Malformed;

@@ -1,14 +1,13 @@
 //! Records of exports, the command that takes them in, and its answer.
 
-use waggle_memory::handoff::Message;
-use waggle_memory::id::MemoryId;
-use waggle_memory::import::{
+use waggle_domain::base::id::MemoryId;
+use waggle_domain::graph::link::Link;
+use waggle_domain::graph::memory::Evidence;
+use waggle_domain::graph::record::{MemoryRecord, Record, Redirect};
+use waggle_domain::graph::transcript::{Message, Session, Turn};
+use waggle_domain::state::import::{
     ConflictReason, Counted, ImportConflict, ImportRecords, ImportStrategy, Imported, RecordKind,
 };
-use waggle_memory::link::Link;
-use waggle_memory::memory::Evidence;
-use waggle_memory::record::{MemoryRecord, Record, Redirect};
-use waggle_memory::transcript::{Session, Turn};
 
 use super::generated as pb;
 use super::malformed::{Malformed, bounded, id, need, tenant, word};

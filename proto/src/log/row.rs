@@ -1,16 +1,15 @@
 //! Rows.
 
-use waggle_memory::audit::AuditRow;
-use waggle_memory::change::Change;
-use waggle_memory::format::FormatVersion;
-use waggle_memory::handoff::Message;
-use waggle_memory::id::{LinkId, MemoryId, TurnId};
-use waggle_memory::memory::{Evidence, Memory, Tombstone, Usage, Vector, Version};
-use waggle_memory::meta::{ApiKey, JoinToken, Placement, Tenant};
-use waggle_memory::moving::Gate;
-use waggle_memory::tables::{RequestRow, Row};
-use waggle_memory::time::{Millis, Stamp};
-use waggle_memory::transcript::{Agent, Project, Session, TenantState, Turn};
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::{LinkId, MemoryId, TurnId};
+use waggle_domain::base::time::{Millis, Stamp};
+use waggle_domain::cluster::meta::{ApiKey, JoinToken, Placement, Tenant};
+use waggle_domain::governance::audit::AuditRow;
+use waggle_domain::graph::change::Change;
+use waggle_domain::graph::memory::{Evidence, Memory, Tombstone, Usage, Vector, Version};
+use waggle_domain::graph::transcript::{Agent, Message, Project, Session, TenantState, Turn};
+use waggle_domain::state::moving::Gate;
+use waggle_domain::state::tables::{RequestRow, Row};
 
 use super::generated as pb;
 use super::malformed::{Malformed, id, need, tenant};

@@ -1,6 +1,6 @@
 //! Names of the kinds of rows, without their contents.
 
-use waggle_memory::tables::Row;
+use waggle_domain::state::tables::Row;
 
 macro_rules! row_kinds {
     ($($name:ident $word:literal;)*) => {

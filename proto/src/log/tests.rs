@@ -1,6 +1,6 @@
 //! The vocabularies of the schema are those of the domain, word by word and number by number.
 
-use waggle_memory::kind;
+use waggle_domain::base::kind;
 
 use super::generated as pb;
 
@@ -25,7 +25,7 @@ fn schema_and_domain_use_the_same_numbers() {
     check_vocabulary!(Role, "ROLE");
     check_vocabulary!(Modality, "MODALITY");
     for number in 1..=5 {
-        let reason = waggle_memory::memory::ChangeReason::from_number(number).expect("a reason");
+        let reason = waggle_domain::graph::memory::ChangeReason::from_number(number).expect("a reason");
         let persisted = pb::ChangeReason::try_from(i32::from(number)).expect("a number of the schema");
         assert_eq!(
             persisted.as_str_name(),
@@ -33,7 +33,7 @@ fn schema_and_domain_use_the_same_numbers() {
         );
     }
     for number in 1..=4 {
-        let reason = waggle_memory::command::DedupReason::from_number(number).expect("a reason");
+        let reason = waggle_domain::state::command::DedupReason::from_number(number).expect("a reason");
         let persisted = pb::DedupReason::try_from(i32::from(number)).expect("a number of the schema");
         assert_eq!(
             persisted.as_str_name(),

@@ -1,9 +1,9 @@
 //! Turns, sessions, projects, agents and counters.
 
-use waggle_memory::id::{MemoryId, PairId, Principal, TurnId};
-use waggle_memory::kind::Role;
-use waggle_memory::time::Millis;
-use waggle_memory::transcript::{Agent, Counters, Project, Session, TenantState, Turn};
+use waggle_domain::base::id::{MemoryId, PairId, Principal, TurnId};
+use waggle_domain::base::kind::Role;
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::transcript::{Agent, Counters, Project, Session, TenantState, Turn};
 
 use super::generated as pb;
 use super::malformed::{Malformed, bounded, id, ids, texts, word};

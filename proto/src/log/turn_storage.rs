@@ -1,8 +1,8 @@
 //! The storage state of turns, and the command that changes it. Compressed bodies are decoded here.
 
-use waggle_memory::id::{EvidenceId, MemoryId, TurnId};
-use waggle_memory::time::Millis;
-use waggle_memory::transcript::storage::{
+use waggle_domain::base::id::{EvidenceId, MemoryId, TurnId};
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::transcript::storage::{
     Body, ChangeTurns, Codec, Totals, TranscriptRow, TurnChange, TurnInfo, TurnLink,
 };
 

@@ -1,16 +1,16 @@
 //! Domain to wire and back: the only place that knows both.
 
-use waggle_memory::format::{FormatRange, FormatVersion};
-use waggle_memory::id::{LinkId, MemoryId, TenantId};
-use waggle_memory::memory::{Evidence, Memory};
-use waggle_memory::meta::{
+use waggle_domain::base::format::{FormatRange, FormatVersion};
+use waggle_domain::base::id::{LinkId, MemoryId, TenantId};
+use waggle_domain::base::scope::Scope;
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::{
     ApiKey, ClusterId, KeyId, NodeId, NodeInfo, NodeState, Placement, Replica, ReplicaState, ShardId, ShardPlacement,
     Slot,
 };
-use waggle_memory::moving::{MoveId, Unit};
-use waggle_memory::placement::moves::{Measured, Move, MoveState};
-use waggle_memory::scope::Scope;
-use waggle_memory::time::Millis;
+use waggle_domain::cluster::placement::moves::{Measured, Move, MoveState};
+use waggle_domain::cluster::unit::{MoveId, Unit};
+use waggle_domain::graph::memory::{Evidence, Memory};
 
 use super::generated as wire;
 
@@ -124,7 +124,7 @@ pub fn memory(memory: &Memory, evidence: &[Evidence], at: Millis) -> wire::Memor
     }
 }
 
-fn alias(alias: &waggle_memory::memory::Alias) -> wire::Alias {
+fn alias(alias: &waggle_domain::graph::memory::Alias) -> wire::Alias {
     wire::Alias {
         text: alias.text.clone(),
         author: alias.author.0.clone(),
@@ -149,7 +149,7 @@ fn evidence_record(evidence: &Evidence) -> wire::Evidence {
 }
 
 /// A link as it travels.
-pub fn link(link: &waggle_memory::link::Link) -> wire::Link {
+pub fn link(link: &waggle_domain::graph::link::Link) -> wire::Link {
     wire::Link {
         id: link.id.bytes().to_vec(),
         source: link.source.bytes().to_vec(),

@@ -1,7 +1,7 @@
 //! Namespace permissions on the wire.
 
-use waggle_memory::meta::KeyScopes;
-use waggle_memory::permissions::Permissions;
+use waggle_domain::cluster::meta::KeyScopes;
+use waggle_domain::governance::permissions::Permissions;
 
 use super::BadField;
 use super::generated::{KeyInfo, KeyRestriction, NamespacePermissions};

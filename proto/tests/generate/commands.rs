@@ -1,15 +1,15 @@
 //! Entries and commands.
 
-use waggle_memory::clear::{Clear, ClearPhase, ClearPoint, ClearTarget};
-use waggle_memory::command::{
+use waggle_domain::base::id::{EvidenceId, LinkId, MemoryId, PairId, RequestId, TurnId};
+use waggle_domain::base::kind::{Confidence, Kind, Origin, Relationship, Role};
+use waggle_domain::base::statement::Fingerprint;
+use waggle_domain::cluster::meta::KeyId;
+use waggle_domain::state::clear::{Clear, ClearPhase, ClearPoint, ClearTarget};
+use waggle_domain::state::command::{
     AttachVectors, Canonicalize, Command, Entry, JoinNode, LateVector, NewEvidence, NewLink, NewMemory, NewSpan,
     NewTurn, NoteUse, Remember, Request, ResolveConflict, SimilarMemory, StoreLink, UpdateLink, UpdateMemory,
 };
-use waggle_memory::handoff::{NewMessage, RememberMessages, StoreMessages};
-use waggle_memory::id::{EvidenceId, LinkId, MemoryId, PairId, RequestId, TurnId};
-use waggle_memory::kind::{Confidence, Kind, Origin, Relationship, Role};
-use waggle_memory::meta::KeyId;
-use waggle_memory::statement::Fingerprint;
+use waggle_domain::state::handoff::{NewMessage, RememberMessages, StoreMessages};
 
 use super::rows::DEDUP;
 use super::{Draw, Sort};

@@ -1,9 +1,9 @@
 //! Erasure commands and the retention row.
 
-use waggle_memory::command::Command;
-use waggle_memory::erasure::retention::{Retention, Run, RunStatus, Spared};
-use waggle_memory::erasure::{Erasure, Step, Target};
-use waggle_memory::id::EvidenceId;
+use waggle_domain::base::id::EvidenceId;
+use waggle_domain::governance::erasure::retention::{Retention, Run, RunStatus, Spared};
+use waggle_domain::governance::erasure::{Erasure, Step, Target};
+use waggle_domain::state::command::Command;
 
 use super::Draw;
 

@@ -1,15 +1,15 @@
 //! The keys, rows and commands of format 2.
 
-use waggle_memory::command::Command;
-use waggle_memory::federation::{
-    Action, Attributes, Batch, Checkpoint, Coverage, Federate, FederationKey, FederationRow, FeedState, Peer,
-    PeerState, PeerView, Pulled, Quarantined, Reach, Record, RecordKey, Refusal, Revision, RevisionId, Rules, Share,
-    Shipped, Sites, Terms, Validity, Value,
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::kind::Relationship;
+use waggle_domain::federation::{
+    Action, Attributes, Batch, Checkpoint, Coverage, Federate, FederationKey, Peer, PeerState, PeerView, Pulled,
+    Quarantined, Reach, Record, RecordKey, Refusal, Revision, RevisionId, Rules, Share, Shipped, Sites, Terms,
+    Validity, Value,
 };
-use waggle_memory::format::FormatVersion;
-use waggle_memory::kind::Relationship;
-use waggle_memory::policy::{Pattern, Policy};
-use waggle_memory::recheck::SplitAlias;
+use waggle_domain::governance::policy::{Pattern, Policy};
+use waggle_domain::state::command::{Command, SplitAlias};
+use waggle_domain::state::federation_rows::{FederationRow, FeedState};
 
 use super::Draw;
 

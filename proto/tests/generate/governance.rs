@@ -2,20 +2,21 @@
 //!
 //! They are listed by name, so that adding one does not change what a seed gives elsewhere.
 
-use waggle_memory::approval::Decide;
-use waggle_memory::audit::{Activity, Audit, AuditRow, Chain, Head, Signature, Step};
-use waggle_memory::command::{Command, Entry, RememberLinked, RequeueVectors};
-use waggle_memory::curation::{Curate, CuratedLink, UndoCuration};
-use waggle_memory::erasure::{self, Erasure, Target};
-use waggle_memory::federation::{Action, FederationRow};
-use waggle_memory::id::EvidenceId;
-use waggle_memory::kind::Relationship;
-use waggle_memory::meta::{ApiKey, KeyId};
-use waggle_memory::outcome::{Outcome, Rejection};
-use waggle_memory::permissions::Permissions;
-use waggle_memory::policy::{Pattern, Policy};
-use waggle_memory::tables::{RequestRow, Row};
-use waggle_memory::transcript::storage::{Body, ChangeTurns, Totals, TranscriptRow, TurnChange, TurnLink};
+use waggle_domain::base::id::EvidenceId;
+use waggle_domain::base::kind::Relationship;
+use waggle_domain::cluster::meta::{ApiKey, KeyId};
+use waggle_domain::federation::Action;
+use waggle_domain::governance::approval::Decide;
+use waggle_domain::governance::audit::{Activity, Audit, AuditRow, Chain, Head, Signature, Step};
+use waggle_domain::governance::erasure::{self, Erasure, Target};
+use waggle_domain::governance::permissions::Permissions;
+use waggle_domain::governance::policy::{Pattern, Policy};
+use waggle_domain::graph::transcript::storage::{Body, ChangeTurns, Totals, TranscriptRow, TurnChange, TurnLink};
+use waggle_domain::state::command::{Command, Entry, RememberLinked, RequeueVectors};
+use waggle_domain::state::curation::{Curate, CuratedLink, UndoCuration};
+use waggle_domain::state::federation_rows::FederationRow;
+use waggle_domain::state::outcome::{Outcome, Rejection};
+use waggle_domain::state::tables::{RequestRow, Row};
 
 use super::Draw;
 use super::commands::{COMMANDS, FORMAT_2, REMEMBER};

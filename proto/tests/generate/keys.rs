@@ -1,11 +1,11 @@
 //! Keys, and rows that fit under them.
 
-use waggle_memory::id::{ErasedId, LinkId, MemoryId, MessageId, RequestId, TenantId, TurnId};
-use waggle_memory::kind::Relationship;
-use waggle_memory::meta::{KeyId, Slot};
-use waggle_memory::moving::MoveId;
-use waggle_memory::statement::Fingerprint;
-use waggle_memory::tables::{Form, Item, Key, Row, ShardKey, TenantKey};
+use waggle_domain::base::id::{ErasedId, Item, LinkId, MemoryId, MessageId, RequestId, TenantId, TurnId};
+use waggle_domain::base::kind::Relationship;
+use waggle_domain::base::statement::Fingerprint;
+use waggle_domain::cluster::meta::{KeyId, Slot};
+use waggle_domain::cluster::unit::MoveId;
+use waggle_domain::state::tables::{Form, Key, Row, ShardKey, TenantKey};
 
 use super::Draw;
 

@@ -15,11 +15,11 @@ mod moving;
 mod records;
 mod rows;
 
-use waggle_memory::id::{Principal, TenantId};
-use waggle_memory::memory::{Vector, VectorDraft};
-use waggle_memory::scope::Scope;
-use waggle_memory::statement::{Claim, Fingerprint, StatedEnd, Statement};
-use waggle_memory::time::{Millis, Stamp};
+use waggle_domain::base::id::{Principal, TenantId};
+use waggle_domain::base::scope::Scope;
+use waggle_domain::base::statement::{Claim, Fingerprint, StatedEnd, Statement};
+use waggle_domain::base::time::{Millis, Stamp};
+use waggle_domain::graph::memory::{Vector, VectorDraft};
 
 /// Draws values. Not a random number generator of any quality: it spreads, and the same seed gives the same values.
 pub struct Draw {
@@ -216,7 +216,7 @@ impl Draw {
             label: self.fingerprint(),
             acronym: self.maybe(Self::fingerprint),
             general: self.list(Self::fingerprint),
-            modality: self.pick(waggle_memory::kind::Modality::ALL),
+            modality: self.pick(waggle_domain::base::kind::Modality::ALL),
             claims: self.list(|draw| Claim {
                 slot: draw.fingerprint(),
                 value: draw.fingerprint(),

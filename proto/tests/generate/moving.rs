@@ -1,9 +1,10 @@
 //! Moves of slots and tenants.
 
-use waggle_memory::meta::{ShardId, Slot};
-use waggle_memory::moving::{Chunk, Gate, MoveId, MoveStep, MovedRow, Moving, Phase, Progress, Step, Unit};
-use waggle_memory::placement::moves::{Measured, Move, MoveState};
-use waggle_memory::tables::{Area, Key};
+use waggle_domain::cluster::meta::{ShardId, Slot};
+use waggle_domain::cluster::placement::moves::{Measured, Move, MoveState};
+use waggle_domain::cluster::unit::{MoveId, Unit};
+use waggle_domain::state::moving::{Chunk, Gate, MoveStep, MovedRow, Moving, Phase, Progress, Step};
+use waggle_domain::state::tables::{Area, Key};
 
 use super::Draw;
 

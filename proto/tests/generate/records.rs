@@ -1,8 +1,8 @@
 //! Records of exports and the command that takes them in.
 
-use waggle_memory::id::{EvidenceId, LinkId, MemoryId, TurnId};
-use waggle_memory::import::{ImportRecords, ImportStrategy};
-use waggle_memory::record::{MemoryRecord, Record, Redirect};
+use waggle_domain::base::id::{EvidenceId, LinkId, MemoryId, TurnId};
+use waggle_domain::graph::record::{MemoryRecord, Record, Redirect};
+use waggle_domain::state::import::{ImportRecords, ImportStrategy};
 
 use super::{Draw, Sort};
 

@@ -1,25 +1,26 @@
 //! Rows.
 
-use waggle_memory::approval::{Approval, Approvals, Status};
-use waggle_memory::audit::{Activity, AuditRow, Event, Signature};
-use waggle_memory::change::{Change, ChangeKind};
-use waggle_memory::clear::Cleared;
-use waggle_memory::command::DedupReason;
-use waggle_memory::format::{FormatRange, FormatVersion};
-use waggle_memory::handoff::Message;
-use waggle_memory::id::{EvidenceId, LinkId, MemoryId, MessageId, PairId, TurnId};
-use waggle_memory::import::{ConflictReason, Counted, ImportConflict, Imported, RecordKind};
-use waggle_memory::kind::{Confidence, Kind, Origin, Relationship, Role};
-use waggle_memory::link::{Link, Resolution};
-use waggle_memory::memory::{Alias, ChangeReason, Erased, Evidence, Memory, Tombstone, TurnSpan, Usage, Version};
-use waggle_memory::meta::{
+use waggle_domain::base::format::{FormatRange, FormatVersion};
+use waggle_domain::base::id::{EvidenceId, LinkId, MemoryId, MessageId, PairId, TurnId};
+use waggle_domain::base::kind::{Confidence, Kind, Origin, Relationship, Role};
+use waggle_domain::cluster::meta::{
     ApiKey, ClusterId, JoinToken, KeyId, KeyScopes, NodeId, NodeInfo, NodeState, Placement, Replica, ReplicaState,
     ShardId, ShardPlacement, Tenant,
 };
-use waggle_memory::outcome::{Canonicalized, Outcome, Rejection, Remembered, StoredMemory};
-use waggle_memory::tables::{RequestRow, Row};
-use waggle_memory::transcript::storage::{TranscriptRow, TurnInfo};
-use waggle_memory::transcript::{Agent, Counters, Project, Session, TenantState, Turn};
+use waggle_domain::governance::approval::{Approval, Approvals, Status};
+use waggle_domain::governance::audit::{Activity, AuditRow, Event, Signature};
+use waggle_domain::graph::change::{Change, ChangeKind};
+use waggle_domain::graph::link::{Link, Resolution};
+use waggle_domain::graph::memory::{
+    Alias, ChangeReason, Erased, Evidence, Memory, Tombstone, TurnSpan, Usage, Version,
+};
+use waggle_domain::graph::transcript::storage::{TranscriptRow, TurnInfo};
+use waggle_domain::graph::transcript::{Agent, Counters, Message, Project, Session, TenantState, Turn};
+use waggle_domain::state::clear::Cleared;
+use waggle_domain::state::command::DedupReason;
+use waggle_domain::state::import::{ConflictReason, Counted, ImportConflict, Imported, RecordKind};
+use waggle_domain::state::outcome::{Canonicalized, Outcome, Rejection, Remembered, StoredMemory};
+use waggle_domain::state::tables::{RequestRow, Row};
 use waggle_proto::log::RowKind;
 
 use super::{Draw, Sort};
@@ -97,7 +98,7 @@ impl Draw {
             RowKind::Request => Row::Request(self.request_row()),
             RowKind::Message => Row::Message(self.message()),
             RowKind::Change => Row::Change(Box::new(self.change())),
-            RowKind::Charge => Row::Charge(waggle_memory::quota::Charge {
+            RowKind::Charge => Row::Charge(waggle_domain::governance::quota::Charge {
                 agent: self.text(),
                 memories: self.u64(),
                 stored_bytes: self.u64(),

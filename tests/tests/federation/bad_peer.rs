@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use waggle_domain::base::id::{MemoryId, TurnId};
+use waggle_domain::base::kind::Relationship;
+use waggle_domain::base::time::Millis;
+use waggle_domain::federation::{Peer, Record, RecordKey, Shipped, Validity, Value};
+use waggle_domain::graph::memory::{Memory, Vector, VectorDraft};
 use waggle_federation::tls::{self, SiteKey};
 use waggle_federation::{Code, connect, frame, quinn};
-use waggle_memory::federation::{Peer, Record, RecordKey, Shipped, Validity, Value};
-use waggle_memory::id::{MemoryId, TurnId};
-use waggle_memory::kind::Relationship;
-use waggle_memory::memory::{Memory, Vector, VectorDraft};
-use waggle_memory::time::Millis;
 use waggle_proto::wire::federation::{Batch, Checkpoint, Inventory, Response, Summary};
 use waggle_proto::wire::site::Verified;
 use waggle_tests::server::Dev;

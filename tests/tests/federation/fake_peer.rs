@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use tokio::time::timeout;
+use waggle_domain::federation::{Peer, Shipped};
 use waggle_federation::quinn::{Connection, SendStream};
 use waggle_federation::tls::SiteKey;
 use waggle_federation::{connect, frame, invitation};
-use waggle_memory::federation::{Peer, Shipped};
 use waggle_proto::log::{decode_shipped, encode_shipped};
 use waggle_proto::wire::federation::request::Kind;
 use waggle_proto::wire::federation::{Batch, Checkpoint, Pull, Request, Response};

@@ -9,17 +9,22 @@ use super::repository::report;
 
 /// Our crates and what each may use of ours. The arrows point down; whoever needs a new one changes the design first.
 const ARROWS: &[(&str, &[&str])] = &[
-    ("waggle-memory", &[]),
-    ("waggle-proto", &["waggle-memory", "waggle-compress"]),
-    ("waggle-config", &["waggle-memory"]),
+    ("waggle-domain", &[]),
+    ("waggle-language", &["waggle-domain"]),
+    ("waggle-memory", &["waggle-domain", "waggle-language", "waggle-recall"]),
+    ("waggle-proto", &["waggle-domain", "waggle-compress"]),
+    ("waggle-config", &["waggle-domain"]),
     ("waggle-compress", &[]),
-    ("waggle-formats", &["waggle-memory", "waggle-compress"]),
-    ("waggle-shard", &["waggle-memory", "waggle-proto", "waggle-config"]),
-    ("waggle-recall", &["waggle-memory", "waggle-config"]),
+    (
+        "waggle-formats",
+        &["waggle-language", "waggle-domain", "waggle-compress"],
+    ),
+    ("waggle-shard", &["waggle-domain", "waggle-proto", "waggle-config"]),
+    ("waggle-recall", &["waggle-language", "waggle-domain", "waggle-config"]),
     (
         "waggle-store",
         &[
-            "waggle-memory",
+            "waggle-domain",
             "waggle-proto",
             "waggle-config",
             "waggle-shard",
@@ -29,7 +34,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "waggle-federation",
         &[
-            "waggle-memory",
+            "waggle-domain",
             "waggle-proto",
             "waggle-config",
             "waggle-shard",
@@ -39,7 +44,8 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "waggle-node",
         &[
-            "waggle-memory",
+            "waggle-language",
+            "waggle-domain",
             "waggle-proto",
             "waggle-config",
             "waggle-shard",
@@ -53,30 +59,38 @@ const ARROWS: &[(&str, &[&str])] = &[
     // Never shard, store, recall or federation: a gateway reaches them over the network only.
     (
         "waggle-gateway",
-        &["waggle-memory", "waggle-proto", "waggle-config", "waggle-formats"],
+        &[
+            "waggle-language",
+            "waggle-domain",
+            "waggle-proto",
+            "waggle-config",
+            "waggle-formats",
+        ],
     ),
     // Recall for `waggle model`, memory and proto for the admin commands.
     (
         "waggle",
         &[
+            "waggle-language",
             "waggle-gateway",
             "waggle-formats",
             "waggle-node",
             "waggle-config",
-            "waggle-memory",
+            "waggle-domain",
             "waggle-proto",
             "waggle-recall",
         ],
     ),
     (
         "waggle-chaos",
-        &["waggle-memory", "waggle-proto", "waggle-config", "waggle-gateway"],
+        &["waggle-domain", "waggle-proto", "waggle-config", "waggle-gateway"],
     ),
     (
         "waggle-tests",
         &[
+            "waggle-language",
             "waggle-recall",
-            "waggle-memory",
+            "waggle-domain",
             "waggle-proto",
             "waggle-config",
             "waggle-gateway",
@@ -85,6 +99,12 @@ const ARROWS: &[(&str, &[&str])] = &[
             "waggle-store",
         ],
     ),
+];
+
+/// Further arrows that only a crate's tests may follow.
+const FOR_TESTS: &[(&str, &str)] = &[
+    ("waggle-domain", "waggle-language"),
+    ("waggle-language", "waggle-config"),
 ];
 
 /// Libraries that only some of our crates may name, so that each can be replaced in one place.
@@ -140,7 +160,8 @@ fn our_crates_use_each_other_only_along_the_arrows() -> Result<()> {
             continue;
         };
         for dependency in dependencies(&package) {
-            if arrows.contains_key(dependency.as_str()) && !allowed.contains(&dependency.as_str()) {
+            let is_for_tests = FOR_TESTS.contains(&(&name, &dependency)) && only_for_tests(&package, &dependency);
+            if arrows.contains_key(dependency.as_str()) && !allowed.contains(&dependency.as_str()) && !is_for_tests {
                 problems.push(format!("{name} uses {dependency}"));
             }
             if KEPT
@@ -151,7 +172,7 @@ fn our_crates_use_each_other_only_along_the_arrows() -> Result<()> {
                     "{name} uses {dependency}, which other crates keep to themselves"
                 ));
             }
-            if name == "waggle-memory"
+            if name == "waggle-domain"
                 && NOT_IN_MEMORY.contains(&dependency.as_str())
                 && !only_for_tests(&package, &dependency)
             {

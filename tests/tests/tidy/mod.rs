@@ -5,6 +5,7 @@ mod cargo;
 mod crates;
 mod documents;
 mod files;
+mod layers;
 mod licences;
 mod links;
 mod lints;

@@ -8,8 +8,8 @@ use anyhow::Result;
 use serde::{Deserialize, Serialize};
 use waggle_config::identity::{self, Access};
 use waggle_config::runtime::clock::{Clock as _, System};
-use waggle_memory::handoff::content_of;
-use waggle_memory::kind::Role;
+use waggle_domain::base::kind::Role;
+use waggle_domain::state::handoff::content_of;
 
 use crate::connect::hooks::Event;
 use crate::project::Project;

@@ -11,11 +11,11 @@ use serde_json::{Value, json};
 use uuid::Uuid;
 use waggle_config::identity::{self, Access};
 use waggle_config::runtime::clock::{Clock as _, System};
+use waggle_domain::base::kind::Role;
+use waggle_domain::state::handoff::MESSAGE_BYTES_MAX;
 use waggle_formats::foreign::{
     self, Format, INTERJECTION_SUFFIX, MessageIds, fingerprint, typed_text, without_private,
 };
-use waggle_memory::handoff::MESSAGE_BYTES_MAX;
-use waggle_memory::kind::Role;
 
 use super::spool::{FALLBACK_PROJECT, Spool};
 use super::{prefix, string, warn};

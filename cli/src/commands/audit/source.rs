@@ -6,8 +6,8 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
 use serde::{Deserialize, Serialize};
+use waggle_domain::governance::audit::Chain;
 use waggle_gateway::audit::{AuditEvent, AuditHead, ChainPage};
-use waggle_memory::audit::Chain;
 
 use super::Common;
 use crate::failure::{self, Failure};

@@ -4,8 +4,8 @@ use std::path::PathBuf;
 
 use anyhow::Result;
 use serde_json::{Value, json};
+use waggle_domain::governance::audit::Chain;
 use waggle_gateway::audit::{AuditEvent, AuditHead, ChainBreak, Verifier};
-use waggle_memory::audit::Chain;
 
 use super::Common;
 use super::source::{self, Line};

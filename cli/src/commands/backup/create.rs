@@ -6,13 +6,13 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result};
 use waggle_config::runtime::clock::{Clock as _, System};
 use waggle_config::{GatewayConfig, checked};
-use waggle_memory::id::TenantId;
-use waggle_memory::meta::ShardId;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::cluster::meta::ShardId;
 
-use super::encryption::Recipient;
+use super::encryption::{self, Recipient};
 use super::location::Location;
 use super::manifest::{self, Found, Manifest, Part};
-use super::{Progress, describe, encryption, summary};
+use super::{Progress, describe, summary};
 use crate::commands;
 use crate::output::{OutputArgs, print_error};
 use crate::roles::seeds::Expected;

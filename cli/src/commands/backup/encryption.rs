@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 use age::x25519::Identity;
 use anyhow::{Context as _, Result};
-use waggle_memory::encoding::{LineEndings, decode};
+use waggle_domain::base::encoding::{LineEndings, decode};
 
 use crate::failure::{self, Failure};
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context as _, Result, ensure};
-use waggle_memory::format::FormatVersion;
-use waggle_memory::time::Millis;
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::time::Millis;
 use waggle_node::Shape;
 
 use super::encryption::IdentityArgs;

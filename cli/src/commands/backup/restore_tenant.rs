@@ -10,7 +10,7 @@ use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use waggle_config::limits::UPLOAD_BYTES_MAX;
-use waggle_memory::id::TenantId;
+use waggle_domain::base::id::TenantId;
 
 use super::scratch::{self, Server};
 use super::{Progress, Selection, restore};

@@ -7,7 +7,7 @@ use clap::ValueEnum;
 use serde_json::json;
 use waggle_config::certificates::{self, Described, Role, Subject};
 use waggle_config::runtime::clock::{Clock as _, System};
-use waggle_memory::time::Millis;
+use waggle_domain::base::time::Millis;
 
 use crate::failure::{self, Failure};
 use crate::output::OutputArgs;

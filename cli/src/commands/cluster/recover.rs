@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
 use waggle_config::identity::DataDir;
-use waggle_memory::id::TenantId;
+use waggle_domain::base::id::TenantId;
 use waggle_node::{Shape, ShardSalvage, Survivors};
 
 use crate::commands::backup::Progress;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use waggle_memory::encoding::{LineEndings, decode};
+use waggle_domain::base::encoding::{LineEndings, decode};
 
 use crate::client::{self, block_on, variable_text};
 use crate::commands::agent_hook::DISABLING_VARIABLE;

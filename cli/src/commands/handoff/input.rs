@@ -13,14 +13,14 @@ use std::path::Path;
 
 use serde::de::IgnoredAny;
 use serde_json::Value;
+use waggle_domain::base::time::Millis;
+use waggle_domain::state::handoff::{Named, content_of, identity_of};
 use waggle_formats::foreign::{self, Conversation, Detected, Format, Skipped};
 use waggle_formats::json_text::replace_lone_surrogates;
 use waggle_formats::text;
 use waggle_gateway::handoff::{
     Ignored, Malformed, Message, Problem, Scope, Transcript, check_scope_part, read_document, read_message, read_scope,
 };
-use waggle_memory::handoff::{Named, content_of, identity_of};
-use waggle_memory::time::Millis;
 
 use super::export::digest;
 use super::failure::Failed;
@@ -444,7 +444,7 @@ impl Input {
 /// Names of messages that were seen, so that two messages under one name are found before anything is sent.
 #[derive(Default)]
 struct Identities {
-    seen: HashMap<waggle_memory::id::MessageId, waggle_memory::statement::Fingerprint>,
+    seen: HashMap<waggle_domain::base::id::MessageId, waggle_domain::base::statement::Fingerprint>,
     with_ids: bool,
 }
 

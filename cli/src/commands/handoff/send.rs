@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use serde_json::{Map, Value, json};
+use waggle_domain::base::kind::Role;
 use waggle_formats::foreign::{Conversation, MessageIds};
 use waggle_gateway::handoff::Message;
-use waggle_memory::kind::Role;
 
 use super::failure::Failed;
 use super::input::Input;

@@ -4,9 +4,9 @@ use std::io::{BufReader, Seek as _};
 
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
+use waggle_domain::base::scope::name_key;
 use waggle_formats::backup::{Options, Reader};
-use waggle_memory::recheck::{Finding, Recheck};
-use waggle_memory::scope::name_key;
+use waggle_language::recheck::{Finding, Recheck};
 
 use crate::client::{Client, ClientArgs};
 use crate::output::{OutputArgs, cell};

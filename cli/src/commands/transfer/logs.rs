@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::{Value, json};
+use waggle_domain::base::encoding::{LineEndings, decode};
 use waggle_formats::foreign::{self, Format, Skipped};
-use waggle_memory::encoding::{LineEndings, decode};
 
 use super::progress::Progress;
 use super::source::{self, Source};

@@ -6,11 +6,11 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
 use waggle_config::runtime::clock::{Clock as _, System};
+use waggle_domain::base::id::Principal;
 use waggle_formats::abhi::{self, Importer};
 use waggle_formats::foreign::{self, Format, Skipped};
 use waggle_formats::limits::FILE_BYTES_MAX;
 use waggle_formats::text;
-use waggle_memory::id::Principal;
 
 use super::progress::Progress;
 use super::vault;

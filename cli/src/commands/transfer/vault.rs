@@ -6,9 +6,9 @@ use std::io::{BufWriter, Read as _};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail, ensure};
+use waggle_domain::base::encoding::{LineEndings, decode};
 use waggle_formats::foreign::Skipped;
 use waggle_formats::vault::{ArchiveError, ArchiveLimits, BASE_PATH, FILE_BYTES_MAX, Packer, belongs, is_note};
-use waggle_memory::encoding::{LineEndings, decode};
 
 use super::progress::Progress;
 

@@ -1,13 +1,14 @@
 //! Chains that apply wrote, tampered with in every way that verification must find.
 
-use waggle_memory::apply::apply;
-use waggle_memory::audit::{Activity, Audit, Head, Log, Step};
-use waggle_memory::command::{Command, Entry};
-use waggle_memory::format::FormatVersion;
-use waggle_memory::id::Principal;
-use waggle_memory::outcome::Outcome;
-use waggle_memory::tables::model::Model;
-use waggle_memory::time::Stamp;
+use waggle_domain::apply::apply;
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::Principal;
+use waggle_domain::base::time::Stamp;
+use waggle_domain::governance::audit::{Activity, Audit, Head, Step};
+use waggle_domain::query::audit_log::Log;
+use waggle_domain::state::command::{Command, Entry};
+use waggle_domain::state::outcome::Outcome;
+use waggle_domain::state::tables::model::Model;
 use waggle_proto::log::{decode_entry, encode_entry};
 
 use super::*;

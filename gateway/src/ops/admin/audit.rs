@@ -1,7 +1,7 @@
 //! Lists a tenant's audit events, pages through its chains, and sets their retention.
 
-use waggle_memory::audit::{Activity, BATCH_EVENTS_MAX, Chain, Event, Step};
-use waggle_memory::id::TenantId;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::governance::audit::{Activity, BATCH_EVENTS_MAX, Chain, Event, Step};
 
 use super::erase::target;
 use crate::audit::client::ChainClient;

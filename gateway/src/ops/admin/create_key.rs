@@ -1,6 +1,6 @@
-use waggle_memory::meta::KeyScopes;
-use waggle_memory::permissions::Permissions;
-use waggle_memory::time::Millis;
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::KeyScopes;
+use waggle_domain::governance::permissions::Permissions;
 
 use super::keys::Key;
 use crate::keys::ApiKeyText;

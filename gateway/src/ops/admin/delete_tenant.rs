@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use waggle_memory::format::{FormatVersion, upgrade_required};
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::state::min_format::upgrade_required;
 
 use super::erase::{ErasureStatus, status};
 use crate::ops::prelude::*;

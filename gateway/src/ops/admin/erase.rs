@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use waggle_memory::id::TenantId;
+use waggle_domain::base::id::TenantId;
 use wire::erase_request::Selector;
 
 use crate::auth::Caller;

@@ -1,4 +1,4 @@
-use waggle_memory::format::FormatVersion;
+use waggle_domain::base::format::FormatVersion;
 
 use crate::ops::prelude::*;
 

@@ -1,4 +1,4 @@
-use waggle_memory::meta::{NodeId, NodeInfo, NodeState, ReplicaState};
+use waggle_domain::cluster::meta::{NodeId, NodeInfo, NodeState, ReplicaState};
 
 use crate::ops::prelude::*;
 use crate::route::STATUS_TIME_MAX;

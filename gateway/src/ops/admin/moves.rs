@@ -1,6 +1,6 @@
 //! Moves of slots and tenants between shards.
 
-use waggle_memory::placement::moves::MoveState;
+use waggle_domain::cluster::placement::moves::MoveState;
 
 use crate::ops::prelude::*;
 

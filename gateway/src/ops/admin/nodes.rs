@@ -1,7 +1,7 @@
 //! Admits nodes to the cluster and changes their state.
 
-use waggle_memory::meta::{ClusterId, NodeId, NodeState};
-use waggle_memory::time::Millis;
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::{ClusterId, NodeId, NodeState};
 
 use crate::join_token::{self, Token};
 use crate::ops::prelude::*;

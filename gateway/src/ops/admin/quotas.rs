@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use waggle_memory::id::TenantId;
-use waggle_memory::quota::{Resource, UNLIMITED};
+use waggle_domain::base::id::TenantId;
+use waggle_domain::governance::quota::{Resource, UNLIMITED};
 
 use super::erase::{send_to, target};
 use crate::ops::prelude::*;

@@ -2,10 +2,10 @@
 
 use axum::Json;
 use axum::response::IntoResponse as _;
-use waggle_memory::erasure::retention::{Retention, Run};
-use waggle_memory::id::TenantId;
-use waggle_memory::tables::Row;
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::base::time::Millis;
+use waggle_domain::governance::erasure::retention::{Retention, Run};
+use waggle_domain::state::tables::Row;
 use waggle_proto::log::{RowKind, decode_row};
 use wire::retention_request::{Action, Configure, Prune};
 

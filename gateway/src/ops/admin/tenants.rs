@@ -1,8 +1,8 @@
 //! Creates and lists tenants.
 
 use http::StatusCode;
-use waggle_memory::id::{BadTenantId, TenantId};
-use waggle_memory::meta::Slot;
+use waggle_domain::base::id::{BadTenantId, TenantId};
+use waggle_domain::cluster::meta::Slot;
 
 use crate::ops::prelude::*;
 

@@ -6,8 +6,8 @@ use axum::body::Body;
 use tokio::fs::File;
 use tokio::io::AsyncWriteExt;
 use waggle_config::limits::TRANSFER_TIME_MAX;
-use waggle_memory::meta::NodeId;
-use waggle_memory::time::Millis;
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::NodeId;
 
 use super::{Upload, Uploads, gone, restrict, unwritable};
 use crate::auth::Caller;

@@ -1,4 +1,4 @@
-use waggle_memory::meta::KeyScopes;
+use waggle_domain::cluster::meta::KeyScopes;
 
 use super::*;
 

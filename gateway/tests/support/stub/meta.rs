@@ -3,10 +3,9 @@
 use std::sync::atomic::Ordering;
 
 use tonic::{Request, Response, Status};
-use waggle_memory::meta::Slot;
+use waggle_domain::cluster::meta::Slot;
 use waggle_proto::wire::meta_service_server::MetaService;
-use waggle_proto::wire::*;
-use waggle_proto::wire::{NoteAddressesReply, NoteAddressesRequest};
+use waggle_proto::wire::{NoteAddressesReply, NoteAddressesRequest, *};
 
 use super::*;
 

@@ -3,6 +3,8 @@
 
 use std::cmp::Ordering;
 
+pub use waggle_recall::rank::Parts;
+
 use crate::kind::Confidence;
 use crate::rank::score::{Signals, Similarity, score};
 use crate::rank::tuning::Tuning;
@@ -64,21 +66,6 @@ pub struct Candidate {
 pub struct LaneBounds {
     /// The lowest cosine.
     pub dense_low: f32,
-}
-
-/// What a score is made of.
-#[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub struct Parts {
-    /// [`Similarity::words`].
-    pub lexical: f32,
-    /// [`Similarity::meaning`]; None without a vector.
-    pub dense: Option<f32>,
-    /// Always 0.
-    pub lexical_spread: f32,
-    /// Always 0.
-    pub dense_spread: f32,
-    /// Always 1.
-    pub boost: f32,
 }
 
 /// A candidate with its place in the order.

@@ -6,18 +6,18 @@ use std::ops::Range;
 use std::sync::{Arc, LazyLock};
 
 use moka::sync::Cache;
-use waggle_memory::extract::unextracted_sentences;
-use waggle_memory::kind::Role;
-use waggle_memory::memory::Memory;
-use waggle_memory::rank::durability::MODEL;
-use waggle_memory::tables::Item;
-use waggle_memory::tables::typed::TenantRows;
-use waggle_memory::transcript::Turn;
+use waggle_domain::base::id::Item;
+use waggle_domain::base::kind::Role;
+use waggle_domain::graph::memory::Memory;
+use waggle_domain::graph::transcript::Turn;
+use waggle_domain::state::tables::typed::TenantRows;
+use waggle_language::extract::unextracted_sentences;
 
 use super::quotes::MESSAGE_BYTES_MAX;
 use super::surroundings::Reply;
 use crate::durability::{Rating, is_fragment};
 use crate::index::IndexedTurn;
+use crate::rank::durability::MODEL;
 
 /// Entries of each cache, of about 200 bytes.
 const ENTRIES_MAX: u64 = 32_768;

@@ -7,15 +7,14 @@ mod surroundings;
 
 use std::collections::BTreeSet;
 
-use waggle_memory::curation::TAG;
-use waggle_memory::id::MemoryId;
-use waggle_memory::kind::{Confidence, Kind};
-use waggle_memory::link::Link;
-use waggle_memory::memory::{Memory, State, Vector};
-use waggle_memory::passage::PassageFinder;
-use waggle_memory::tables::Item;
-use waggle_memory::tables::typed::TenantRows;
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::{Item, MemoryId};
+use waggle_domain::base::kind::{Confidence, Kind};
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::link::Link;
+use waggle_domain::graph::memory::{Memory, State, Vector};
+use waggle_domain::state::curation::TAG;
+use waggle_domain::state::tables::typed::TenantRows;
+use waggle_language::passage::PassageFinder;
 
 use crate::graph::{conflicts_at, similar_names};
 use crate::index::Items;

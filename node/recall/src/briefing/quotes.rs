@@ -3,20 +3,19 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use waggle_memory::federation::RecordKey;
-use waggle_memory::id::{Principal, TurnId};
-use waggle_memory::memory::{Memory, Vector};
-use waggle_memory::rank::durability::cosine;
-use waggle_memory::tables::Item;
-use waggle_memory::tables::typed::TenantRows;
-use waggle_memory::time::Millis;
-use waggle_memory::transcript::Turn;
+use waggle_domain::base::id::{Item, Principal, TurnId};
+use waggle_domain::base::time::Millis;
+use waggle_domain::federation::RecordKey;
+use waggle_domain::graph::memory::{Memory, Vector};
+use waggle_domain::graph::transcript::Turn;
+use waggle_domain::state::tables::typed::TenantRows;
 
 use super::surroundings::{reply_weight, work_weight};
 use super::{LINES_MAX, Line, Subject, one_line};
 use crate::durability::Rating;
 use crate::index::Items;
 use crate::pipeline::{Request, Source, is_statement, newest};
+use crate::rank::durability::cosine;
 
 /// Newest turns in scope that are examined.
 const TURNS_MAX: usize = 200;

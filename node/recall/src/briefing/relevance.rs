@@ -2,16 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use waggle_memory::chronology::last_asserted;
-use waggle_memory::curation::{is_curated, is_extracted};
-use waggle_memory::kind::{Confidence, Kind, Role};
-use waggle_memory::memory::{Evidence, Memory};
-use waggle_memory::tables::typed::TenantRows;
-use waggle_memory::time::Millis;
+use waggle_domain::base::kind::{Confidence, Kind, Role};
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::chronology::last_asserted;
+use waggle_domain::graph::memory::{Evidence, Memory};
+use waggle_domain::state::curation::{is_curated, is_extracted};
+use waggle_domain::state::tables::typed::TenantRows;
+use waggle_language::dialogue::is_standing;
 
-use super::surroundings::{
-    REPLY_BYTES_MAX, WORK_WEIGHT, has_answer, is_during_work, is_standing, reply_weight, work_weight,
-};
+use super::surroundings::{REPLY_BYTES_MAX, WORK_WEIGHT, has_answer, is_during_work, reply_weight, work_weight};
 use crate::durability::is_fragment;
 use crate::pipeline::Source;
 

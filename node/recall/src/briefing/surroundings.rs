@@ -2,9 +2,10 @@
 
 use std::ops::RangeInclusive;
 
-use waggle_memory::id::PairId;
-use waggle_memory::kind::Role;
-use waggle_memory::transcript::Turn;
+use waggle_domain::base::id::PairId;
+use waggle_domain::base::kind::Role;
+use waggle_domain::graph::transcript::Turn;
+use waggle_language::dialogue::{is_answer, is_standing, promises, repairs};
 
 use super::memo;
 use crate::index::IndexedTurn;
@@ -14,24 +15,6 @@ use crate::pipeline::Source;
 const FOLLOWING_MAX: i32 = 3;
 /// A longer message says too many things to be about one statement.
 pub(super) const REPLY_BYTES_MAX: usize = 600;
-/// By which a reply promises to keep to a rule, and reports a repair.
-const PROMISES: [&str; 5] = ["from now on", "going forward", "in future", "in the future", "remember"];
-const REPAIRS: [&str; 4] = ["fixed", "the fix", "root cause", "the bug"];
-/// By which a sentence claims to hold beyond the task at hand.
-const STANDING: [&str; 12] = [
-    "always",
-    "never",
-    "must",
-    "unless",
-    "whenever",
-    "every",
-    "prefer",
-    "we",
-    "our",
-    "do not",
-    "from now on",
-    "by default",
-];
 /// Without such a word, what is said while an agent works is nearly always about that work.
 pub(super) const WORK_WEIGHT: i32 = -4;
 const WORK_DISTANCE_MAX: i32 = 6;
@@ -50,8 +33,8 @@ impl Reply {
         let start = turn.text[..turn.text.floor_char_boundary(REPLY_BYTES_MAX)].to_lowercase();
         Self {
             pair: turn.pair,
-            promises: PROMISES.iter().any(|cue| start.contains(cue)),
-            repairs: REPAIRS.iter().any(|cue| start.contains(cue)),
+            promises: promises(&start),
+            repairs: repairs(&start),
             answers: is_answer(&turn.text),
         }
     }
@@ -86,11 +69,6 @@ pub(super) fn is_during_work(source: Source<'_>, turn: &Turn) -> bool {
     near.iter().any(|near| near.is_by_tool)
 }
 
-pub(super) fn is_standing(text: &str) -> bool {
-    let words = format!(" {} ", text.to_lowercase().replace(|c: char| !c.is_alphanumeric(), " "));
-    STANDING.iter().any(|cue| words.contains(&format!(" {cue} ")))
-}
-
 pub(super) fn work_weight(source: Source<'_>, turn: &Turn, text: &str) -> i32 {
     if is_during_work(source, turn) && !(turn.role == Role::User && is_standing(text)) {
         WORK_WEIGHT
@@ -115,29 +93,4 @@ pub(super) fn reply_weight(source: Source<'_>, turn: &Turn, may_be_fault: bool) 
 /// Whether the assistant answered in the same exchange.
 pub(super) fn has_answer(source: Source<'_>, question: &Turn) -> bool {
     replies(source, question, 1).any(|(_, reply)| reply.pair == question.pair && reply.answers)
-}
-
-/// A bare acknowledgement is no answer, and neither is a question in return.
-fn is_answer(reply: &str) -> bool {
-    let reply = reply.trim().to_lowercase();
-    let first_word = reply.split(|c: char| !c.is_alphabetic()).next().unwrap_or_default();
-    let asks_back = reply.matches(['.', '!', '?']).next() == Some("?");
-    matches!(first_word, "yes" | "no") || (!asks_back && reply.split_whitespace().nth(2).is_some())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn answers_are_told_from_other_replies() {
-        for (reply, expected) in [
-            ("No.", true),
-            ("It is in the vault. Need more?", true),
-            ("Noted.", false),
-            ("Which region do you mean?", false),
-        ] {
-            assert_eq!(is_answer(reply), expected, "{reply}");
-        }
-    }
 }

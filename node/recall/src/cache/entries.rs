@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use parking_lot::RwLock;
-use waggle_memory::tables::Item;
+use waggle_domain::base::id::Item;
 
 use super::{Handle, Home};
 use crate::index::TenantIndex;

@@ -1,10 +1,10 @@
 //! The conflicts at a memory.
 
-use waggle_memory::kind::Relationship;
-use waggle_memory::link::{Link, Resolution};
-use waggle_memory::memory::Memory;
-use waggle_memory::tables::typed::TenantRows;
-use waggle_memory::time::Millis;
+use waggle_domain::base::kind::Relationship;
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::link::{Link, Resolution};
+use waggle_domain::graph::memory::Memory;
+use waggle_domain::state::tables::typed::TenantRows;
 
 use super::LINKS_READ_MAX;
 

@@ -2,11 +2,11 @@
 
 /// Up to three known names that are near to a given one.
 pub fn similar_names(given: &str, known: impl Iterator<Item = String>) -> Vec<String> {
-    let given_key = waggle_memory::scope::name_key(given);
+    let given_key = waggle_domain::base::scope::name_key(given);
     let mut near: Vec<(usize, String)> = known
         .filter(|name| !name.is_empty())
         .filter_map(|name| {
-            let key = waggle_memory::scope::name_key(&name);
+            let key = waggle_domain::base::scope::name_key(&name);
             let distance = edit_distance(&given_key, &key);
             let contained =
                 key.len() >= 3 && given_key.len() >= 3 && (key.contains(&given_key) || given_key.contains(&key));

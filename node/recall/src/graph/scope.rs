@@ -1,8 +1,8 @@
 //! A scope as a filter.
 
-use waggle_memory::memory::Memory;
-use waggle_memory::scope::Scope;
-use waggle_memory::tables::typed::TenantRows;
+use waggle_domain::base::scope::Scope;
+use waggle_domain::graph::memory::Memory;
+use waggle_domain::state::tables::typed::TenantRows;
 
 /// Evidence of one memory that is looked through for its agents and sessions.
 const EVIDENCE_READ_MAX: usize = 100;

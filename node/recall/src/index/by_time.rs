@@ -1,8 +1,7 @@
 //! Memories in the order in which they were stored. IDs do not give it, because imported ones can be anything.
 
-use waggle_memory::id::MemoryId;
-use waggle_memory::permissions::Permissions;
-use waggle_memory::tables::Item;
+use waggle_domain::base::id::{Item, MemoryId};
+use waggle_domain::governance::permissions::Permissions;
 
 use super::filter::Compiled;
 use super::query::Filter;

@@ -3,11 +3,10 @@
 //!
 //! The mean is that of a sample of what passes the filter, so it covers nothing that the caller may not read.
 
-use waggle_memory::rank::Tuning;
-
 use super::query::QueryVector;
 use super::{TenantIndex, each_bit};
 use crate::lexical::bit;
+use crate::rank::Tuning;
 
 /// The largest expected sample. Its error moves a meaning by less than 0.01.
 const SAMPLE_MAX: usize = 320;

@@ -1,9 +1,8 @@
 //! What the index knows of each slot beside words and vector: one column for each thing that filters or ranking look at.
 
-use waggle_memory::id::TurnId;
-use waggle_memory::kind::Confidence;
-use waggle_memory::tables::Item;
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::{Item, TurnId};
+use waggle_domain::base::kind::Confidence;
+use waggle_domain::base::time::Millis;
 
 /// Bits of a slot.
 pub(super) mod flag {

@@ -1,11 +1,10 @@
 //! What the index is told about a memory or a turn. It keeps postings, numbers and the vector of it, never its text.
 
-use waggle_memory::id::TurnId;
-use waggle_memory::kind::{Confidence, Kind};
-use waggle_memory::memory::{Memory, Vector};
-use waggle_memory::tables::Item;
-use waggle_memory::time::Millis;
-use waggle_memory::transcript::Turn;
+use waggle_domain::base::id::{Item, TurnId};
+use waggle_domain::base::kind::{Confidence, Kind};
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::memory::{Memory, Vector};
+use waggle_domain::graph::transcript::Turn;
 
 /// A memory or a turn, as the index wants to see it.
 #[derive(Clone, Debug, PartialEq)]

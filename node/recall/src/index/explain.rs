@@ -2,14 +2,13 @@
 
 use std::collections::HashMap;
 
-use crate::lexical::bit;
-use crate::text::QueryTerms;
+use waggle_language::text::QueryTerms;
 
 use super::filter::{Compiled, Verdict};
 use super::query::{Counts, Hit, IndexQuery};
 use super::search::{Found, Scratch};
-use super::top;
-use super::{TenantIndex, each_bit};
+use super::{TenantIndex, each_bit, top};
+use crate::lexical::bit;
 
 impl TenantIndex {
     /// What matches by word or meaning and was left out, by the first reason.

@@ -4,8 +4,8 @@
 use std::cell::RefCell;
 use std::collections::HashMap;
 
-use waggle_memory::memory::Vector;
-use waggle_memory::tables::Item;
+use waggle_domain::base::id::Item;
+use waggle_domain::graph::memory::Vector;
 
 use super::filter::{Compiled, Verdict};
 use super::meaning::Pool;
@@ -175,10 +175,10 @@ fn dots(stored: &Vector, query: QueryVector<'_>) -> (f32, f32) {
 
 #[cfg(test)]
 mod tests {
-    use waggle_memory::id::MemoryId;
-    use waggle_memory::kind::Confidence;
-    use waggle_memory::rank::Tuning;
-    use waggle_memory::time::Millis;
+    use crate::rank::Tuning;
+    use waggle_domain::base::id::MemoryId;
+    use waggle_domain::base::kind::Confidence;
+    use waggle_domain::base::time::Millis;
 
     use super::*;
     use crate::index::{Document, Preferences};

@@ -1,7 +1,7 @@
 //! What may be found, worked out once per query as one bit a slot, before any lane chooses its best.
 
-use waggle_memory::kind::Kind;
-use waggle_memory::permissions::{Permissions, Right};
+use waggle_domain::base::kind::Kind;
+use waggle_domain::governance::permissions::{Permissions, Right};
 
 use super::columns::{Columns, NEVER};
 use super::query::{Filter, Items, StateFilter};

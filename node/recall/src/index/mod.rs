@@ -27,15 +27,13 @@ mod turns;
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
 
-use waggle_memory::handle::Handle;
-use waggle_memory::id::TurnId;
-use waggle_memory::tables::Item;
+use waggle_domain::base::handle::Handle;
+use waggle_domain::base::id::{Item, TurnId};
+use waggle_language::text;
+use waggle_language::text::calendar::Day;
 
 use crate::lexical::Lexicon;
-use crate::text;
-use crate::text::calendar::Day;
 use crate::vectors::{NO_ROW, Vectors};
-
 use chains::{Chains, NO_CHAIN};
 use columns::{Also, Columns, NEVER, Row, flag};
 use names::{Names, Speakers};

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use crate::text::{self, Context, Limits};
+use waggle_language::text::{self, Context, Limits};
 
 use super::interner::Interner;
 

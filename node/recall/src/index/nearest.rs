@@ -1,18 +1,17 @@
 //! Nearest by meaning: what duplicate detection asks before a write.
 
-use waggle_memory::permissions::Permissions;
-use waggle_memory::tables::Item;
-use waggle_memory::time::Millis;
-
-use crate::lexical::bit;
-use crate::text;
-use crate::vectors::NO_ROW;
+use waggle_domain::base::id::Item;
+use waggle_domain::base::time::Millis;
+use waggle_domain::governance::permissions::Permissions;
+use waggle_language::text;
 
 use super::TenantIndex;
 use super::columns::flag;
 use super::filter::{Compiled, Verdict};
 use super::query::Filter;
 use super::top::Top;
+use crate::lexical::bit;
+use crate::vectors::NO_ROW;
 
 /// Up to so many documents all are compared; above, those that share a rare word. So a write costs about the same in a
 /// large tenant as in a small one. What is lost: near duplicates without any rare word in common, which no rule merges

@@ -1,10 +1,10 @@
 //! What is asked of the index, and what it answers.
 
-use waggle_memory::id::TurnId;
-use waggle_memory::kind::Kind;
-use waggle_memory::rank::{Parts, Tuning};
-use waggle_memory::tables::Item;
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::{Item, TurnId};
+use waggle_domain::base::kind::Kind;
+use waggle_domain::base::time::Millis;
+
+use crate::rank::{Parts, Tuning};
 
 /// A question.
 #[derive(Clone, Copy, Debug)]

@@ -3,14 +3,10 @@
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, HashMap};
 
-use waggle_memory::id::TurnId;
-use waggle_memory::kind::Confidence;
-use waggle_memory::rank::Parts;
-use waggle_memory::rank::score::{Signals, Similarity, score};
-use waggle_memory::tables::Item;
-
-use crate::text::QueryTerms;
-use crate::text::cues::asks_about_assistant;
+use waggle_domain::base::id::{Item, TurnId};
+use waggle_domain::base::kind::Confidence;
+use waggle_language::text::QueryTerms;
+use waggle_language::text::cues::asks_about_assistant;
 
 use super::TenantIndex;
 use super::columns::flag;
@@ -18,6 +14,8 @@ use super::filter::Compiled;
 use super::meaning::Pool;
 use super::query::{Hit, IndexQuery};
 use super::search::Scratch;
+use crate::rank::Parts;
+use crate::rank::score::{Signals, Similarity, score};
 
 /// Terms of a document whose vector reflects each of them.
 const SHORT_TERMS_MAX: u16 = 24;

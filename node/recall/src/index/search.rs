@@ -2,12 +2,9 @@
 
 use std::cell::RefCell;
 
-use waggle_memory::permissions::Permissions;
-use waggle_memory::tables::Item;
-
-use crate::lexical::{Collection, Weighted, bit};
-use crate::text::{self, Form, QueryTerms};
-use crate::vectors::NO_ROW;
+use waggle_domain::base::id::Item;
+use waggle_domain::governance::permissions::Permissions;
+use waggle_language::text::{self, Form, QueryTerms};
 
 use super::external::External;
 use super::filter::Compiled;
@@ -15,6 +12,8 @@ use super::query::{Counts, Hit, IndexAnswer, IndexQuery};
 use super::scoring::Scorer;
 use super::top::Top;
 use super::{TenantIndex, each_bit};
+use crate::lexical::{Collection, Weighted, bit};
+use crate::vectors::NO_ROW;
 
 /// Numbers of one search, one place a slot. A thread keeps them for its next search.
 #[derive(Default)]

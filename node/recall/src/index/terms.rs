@@ -1,11 +1,11 @@
 //! Puts a document's terms into the lexicon: a short text as a whole, a long one passage by passage.
 
-use crate::lexical::Lexicon;
-use crate::text::calendar::Day;
-use crate::text::{self, Context, Form, Limits};
+use waggle_language::text::calendar::Day;
+use waggle_language::text::{self, Context, Form, Limits};
 
 use super::columns::flag;
 use super::{Document, TenantIndex};
+use crate::lexical::Lexicon;
 
 /// A passage ends with the first sentence that makes it this long.
 const PASSAGE_BYTES_MIN: usize = 160;

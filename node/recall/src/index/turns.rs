@@ -2,8 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use waggle_memory::id::TurnId;
-use waggle_memory::tables::Item;
+use waggle_domain::base::id::{Item, TurnId};
 
 use super::TenantIndex;
 use super::columns::flag;

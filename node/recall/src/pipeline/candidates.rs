@@ -1,10 +1,10 @@
 //! Searches the index, which finds and scores the candidates, and decides what a period in the query means.
 
-use waggle_memory::rank::Tuning;
+use waggle_language::text::cues::{names_subject, subject_terms};
 
 use super::request::Context;
 use crate::index::{External, Filter, Hit, IndexAnswer, IndexQuery, Preferences, QueryVector};
-use crate::text::cues::{names_subject, subject_terms};
+use crate::rank::Tuning;
 
 /// Hits that are looked at for one page. Memories and turns share a ranking, so it is a good deal more than is shown.
 const HITS_MAX: usize = 800;

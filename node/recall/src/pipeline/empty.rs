@@ -1,7 +1,7 @@
 //! Why a recall found nothing.
 
-use waggle_memory::scope::Scope;
-use waggle_memory::tables::typed::TenantRows;
+use waggle_domain::base::scope::Scope;
+use waggle_domain::state::tables::typed::TenantRows;
 
 use super::request::{Context, touched_by};
 use crate::graph::similar_names;

@@ -2,16 +2,15 @@
 
 use std::ops::Range;
 
-use waggle_memory::id::MemoryId;
-use waggle_memory::kind::Role;
-use waggle_memory::passage::PassageFinder;
-use waggle_memory::tables::Item;
+use waggle_domain::base::id::{Item, MemoryId};
+use waggle_domain::base::kind::Role;
+use waggle_language::passage::PassageFinder;
+use waggle_language::text::cues::asks_about_assistant;
+use waggle_language::text::word_terms;
 
 use super::request::Context;
 use super::result::{Body, Entry, TurnHit};
 use crate::encoder::passages::{passages, sentences};
-use crate::text::cues::asks_about_assistant;
-use crate::text::word_terms;
 
 /// Above this many, a cut turn names only the memories that its excerpt contains.
 const MEMORIES_NAMED_MAX: usize = 1;

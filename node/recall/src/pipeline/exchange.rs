@@ -3,16 +3,16 @@
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
-use waggle_memory::extract::mask_own_output;
-use waggle_memory::id::TurnId;
-use waggle_memory::kind::Role;
-use waggle_memory::memory::{Memory, State};
-use waggle_memory::transcript::Turn;
+use waggle_domain::base::id::TurnId;
+use waggle_domain::base::kind::Role;
+use waggle_domain::graph::memory::{Memory, State};
+use waggle_domain::graph::transcript::Turn;
+use waggle_language::extract::mask_own_output;
+use waggle_language::text::cues::informative_terms;
+use waggle_language::text::{speaker_of, word_terms};
 
 use super::request::Context;
 use super::result::TurnHit;
-use crate::text::cues::informative_terms;
-use crate::text::{speaker_of, word_terms};
 
 /// Memories of one turn, and evidence records of one memory, that are examined.
 const PARTS_MAX: usize = 32;

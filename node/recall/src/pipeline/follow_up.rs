@@ -3,15 +3,15 @@
 
 use std::collections::BTreeSet;
 
-use waggle_memory::kind::Kind;
-use waggle_memory::memory::State;
-use waggle_memory::tables::Item;
+use waggle_domain::base::id::Item;
+use waggle_domain::base::kind::Kind;
+use waggle_domain::graph::memory::State;
+use waggle_language::text::cues::{chosen_terms, gives_up, is_about_sibling, is_change};
+use waggle_language::text::{speaker_of, word_terms};
 
 use super::request::Context;
 use super::updates::Statement;
 use crate::index::Hit;
-use crate::text::cues::{chosen_terms, gives_up, is_about_sibling, is_change};
-use crate::text::{speaker_of, word_terms};
 
 /// A statement with more terms beside the query's is about too many things to tell which one was chosen.
 const NAMES_MAX: usize = 6;

@@ -16,11 +16,11 @@ mod select;
 mod updates;
 
 use parking_lot::RwLock;
-use waggle_memory::rank::Tuning;
-use waggle_memory::tables::Item;
-use waggle_memory::tables::typed::TenantRows;
+use waggle_domain::base::id::Item;
+use waggle_domain::state::tables::typed::TenantRows;
 
 use crate::index::{Candidates, TenantIndex};
+use crate::rank::Tuning;
 
 pub use empty::Empty;
 pub use request::Request;

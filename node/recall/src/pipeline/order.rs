@@ -3,17 +3,16 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use waggle_memory::id::MemoryId;
-use waggle_memory::memory::{Memory, State};
-use waggle_memory::rank::durability::cosine;
-use waggle_memory::rank::score::Similarity;
-use waggle_memory::tables::Item;
-use waggle_memory::time::Millis;
-use waggle_memory::time_words::TimeOrder;
+use waggle_domain::base::id::{Item, MemoryId};
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::memory::{Memory, State};
+use waggle_language::time_words::TimeOrder;
 
 use super::request::Context;
 use super::{follow_up, reported_change, updates};
 use crate::index::{Hit, Items};
+use crate::rank::durability::cosine;
+use crate::rank::score::Similarity;
 
 /// Hits that words about time may reorder.
 const TOPIC_MAX: usize = 50;

@@ -1,15 +1,15 @@
 //! The user may change their mind in words that match no question, while the reply names the subject: "argon from today", then
 //! "Switched password hashing to Argon2". Such a reply is shown beside the earlier answer, and replaces nothing.
 
-use waggle_memory::kind::Role;
-use waggle_memory::rank::durability::cosine;
-use waggle_memory::tables::Item;
-use waggle_memory::transcript::Turn;
+use waggle_domain::base::id::Item;
+use waggle_domain::base::kind::Role;
+use waggle_domain::graph::transcript::Turn;
+use waggle_language::text::cues::{is_change, is_hypothetical};
 
 use super::exchange;
 use super::request::Context;
 use crate::index::{Hit, Items};
-use crate::text::cues::{is_change, is_hypothetical};
+use crate::rank::durability::cosine;
 
 /// Best hits that may be outdated, and hits among which the change is looked for.
 const LEADING_MAX: usize = 4;

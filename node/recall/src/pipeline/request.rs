@@ -2,21 +2,21 @@
 
 use std::collections::BTreeSet;
 
-use waggle_memory::kind::Kind;
-use waggle_memory::memory::{Memory, State, Vector};
-use waggle_memory::passage::PassageFinder;
-use waggle_memory::rank::Tuning;
-use waggle_memory::scope::Scope;
-use waggle_memory::tables::Item;
-use waggle_memory::tables::typed::TenantRows;
-use waggle_memory::time::Millis;
-use waggle_memory::time_words::{TimeIntent, TimeOrder, interpret};
-use waggle_memory::transcript::Counters;
+use waggle_domain::base::id::Item;
+use waggle_domain::base::kind::Kind;
+use waggle_domain::base::scope::Scope;
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::memory::{Memory, State, Vector};
+use waggle_domain::graph::transcript::Counters;
+use waggle_domain::state::tables::typed::TenantRows;
+use waggle_language::passage::PassageFinder;
+use waggle_language::text::query_terms;
+use waggle_language::time_words::{TimeIntent, TimeOrder, interpret};
 
 use super::Source;
 use crate::graph::{Projects, Wanted};
 use crate::index::{Filter, Items, StateFilter};
-use crate::text::query_terms;
+use crate::rank::Tuning;
 
 /// Projects that are looked through for a session that is given without one.
 const PROJECTS_MAX: usize = 10_000;

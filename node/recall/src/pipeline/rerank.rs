@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use waggle_memory::tables::Item;
-use waggle_memory::tables::typed::TenantRows;
-use waggle_memory::time::Millis;
-use waggle_memory::transcript::Turn;
+use waggle_domain::base::id::Item;
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::transcript::Turn;
+use waggle_domain::state::tables::typed::TenantRows;
 
 use super::order::rearrange;
 use super::request::Context;

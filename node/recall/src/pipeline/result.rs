@@ -1,9 +1,9 @@
 //! What recall returns.
 
-use waggle_memory::id::{LinkId, MemoryId};
-use waggle_memory::link::Link;
-use waggle_memory::memory::Memory;
-use waggle_memory::transcript::Turn;
+use waggle_domain::base::id::{LinkId, MemoryId};
+use waggle_domain::graph::link::Link;
+use waggle_domain::graph::memory::Memory;
+use waggle_domain::graph::transcript::Turn;
 
 use super::Empty;
 use crate::index::{Hit, IndexAnswer};

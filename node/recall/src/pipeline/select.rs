@@ -2,12 +2,11 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use waggle_memory::id::{MemoryId, TurnId};
-use waggle_memory::kind::Relationship;
-use waggle_memory::link::Link;
-use waggle_memory::memory::Memory;
-use waggle_memory::tables::Item;
-use waggle_memory::transcript::Turn;
+use waggle_domain::base::id::{Item, MemoryId, TurnId};
+use waggle_domain::base::kind::Relationship;
+use waggle_domain::graph::link::Link;
+use waggle_domain::graph::memory::Memory;
+use waggle_domain::graph::transcript::Turn;
 
 use super::exchange;
 use super::request::Context;

@@ -2,18 +2,18 @@
 
 use std::collections::BTreeSet;
 
-use waggle_memory::kind::{Confidence, Kind, Role};
-use waggle_memory::memory::{Memory, State, Vector};
-use waggle_memory::rank::durability::{cosine, durability};
-use waggle_memory::rank::values::{Value, ValueKind, values};
-use waggle_memory::tables::Item;
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::Item;
+use waggle_domain::base::kind::{Confidence, Kind, Role};
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::memory::{Memory, State, Vector};
+use waggle_language::text::cues::{is_about_sibling, is_change, is_hypothetical, values_asked};
+use waggle_language::text::word_terms;
+use waggle_language::values::{Value, ValueKind, values};
 
 use super::order::rearrange;
 use super::request::Context;
 use crate::index::Hit;
-use crate::text::cues::{is_about_sibling, is_change, is_hypothetical, values_asked};
-use crate::text::word_terms;
+use crate::rank::durability::{cosine, durability};
 
 /// Best hits among which statements are looked for.
 const HITS_MAX: usize = 12;

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use parking_lot::Mutex;
 use waggle_config::identity::{self, Access, IdentityError};
-use waggle_memory::time::Millis;
+use waggle_domain::base::time::Millis;
 
 pub(crate) struct LastBackup {
     file: PathBuf,

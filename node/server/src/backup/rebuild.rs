@@ -10,15 +10,15 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use waggle_config::format::{self, Unsupported};
-use waggle_memory::apply::restore::{self, Replayed, Sweep};
-use waggle_memory::format::FormatVersion;
-use waggle_memory::id::TenantId;
-use waggle_memory::meta::{NodeInfo, NodeState, Placement, ShardId};
-use waggle_memory::moving::Unit;
-use waggle_memory::policy::Policy;
-use waggle_memory::tables::typed::TenantRows;
-use waggle_memory::tables::{Area, Key, ReadTables, Row, ShardKey, Tables, TenantKey, typed};
-use waggle_memory::time::{Millis, Stamp};
+use waggle_domain::apply::restore::{self, Replayed, Sweep};
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::base::time::{Millis, Stamp};
+use waggle_domain::cluster::meta::{NodeInfo, NodeState, Placement, ShardId};
+use waggle_domain::cluster::unit::Unit;
+use waggle_domain::governance::policy::Policy;
+use waggle_domain::state::tables::typed::{self, TenantRows};
+use waggle_domain::state::tables::{Area, Key, ReadTables, Row, ShardKey, Tables, TenantKey};
 use waggle_shard::Member;
 use waggle_store::{Database, Fault, OpenError, ShardTransaction, take_backup_row};
 

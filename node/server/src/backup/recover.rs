@@ -6,13 +6,14 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use waggle_memory::apply::apply;
-use waggle_memory::id::TenantId;
-use waggle_memory::meta::{NodeId, Placement, ReplicaState, ShardId};
-use waggle_memory::moving::{Unit, missing_units};
-use waggle_memory::tables::overlay::Overlay;
-use waggle_memory::tables::{Key, ReadTables, Row, ShardKey, typed};
-use waggle_memory::time::Millis;
+use waggle_domain::apply::apply;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::{NodeId, Placement, ReplicaState, ShardId};
+use waggle_domain::cluster::unit::Unit;
+use waggle_domain::state::moving::missing_units;
+use waggle_domain::state::tables::overlay::Overlay;
+use waggle_domain::state::tables::{Key, ReadTables, Row, ShardKey, typed};
 use waggle_store::{Database, Fault, ShardView, Start, StoreOptions};
 
 use super::rebuild::{BATCH_ROWS, Rebuild, RebuildError};

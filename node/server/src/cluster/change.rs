@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
-use waggle_memory::command::Command;
-use waggle_memory::id::Principal;
-use waggle_memory::meta::{Placement, ShardId};
-use waggle_memory::outcome::Outcome;
+use waggle_domain::base::id::Principal;
+use waggle_domain::cluster::meta::{Placement, ShardId};
+use waggle_domain::state::command::Command;
+use waggle_domain::state::outcome::Outcome;
 use waggle_proto::wire;
 use waggle_shard::Proposal;
 

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::time::Instant;
-use waggle_memory::meta::NodeState;
+use waggle_domain::cluster::meta::NodeState;
 use waggle_proto::wire;
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
 
@@ -92,7 +92,7 @@ fn clock_ahead(mut ahead_of: Vec<i64>) -> i64 {
 mod tests {
     use std::collections::BTreeSet;
 
-    use waggle_memory::meta::{NodeId, Replica, ReplicaState};
+    use waggle_domain::cluster::meta::{NodeId, Replica, ReplicaState};
 
     use super::*;
 

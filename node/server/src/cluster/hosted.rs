@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 
 use waggle_config::identity::{self, Access, IdentityError};
-use waggle_memory::meta::ShardId;
+use waggle_domain::cluster::meta::ShardId;
 
 /// One line of the list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tonic::{Code, Status};
 use waggle_config::format::{self, Unsupported};
-use waggle_memory::meta::{KeyId, NodeId, NodeInfo, NodeState, Placement};
+use waggle_domain::cluster::meta::{KeyId, NodeId, NodeInfo, NodeState, Placement};
 use waggle_proto::introduction::Introduction;
 use waggle_proto::wire;
 use waggle_proto::wire::meta_service_client::MetaServiceClient;

@@ -11,9 +11,9 @@ use tokio::sync::watch::Receiver;
 use tokio::time::Instant;
 use tokio_stream::StreamExt as _;
 use tonic::Status;
-use waggle_memory::meta::{NodeId, NodeState, Placement, ShardId};
-use waggle_memory::placement::{self, growth};
-use waggle_memory::tables::typed;
+use waggle_domain::cluster::meta::{NodeId, NodeState, Placement, ShardId};
+use waggle_domain::cluster::placement::{self, growth};
+use waggle_domain::state::tables::typed;
 use waggle_proto::wire;
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
 use waggle_shard::{Member, Origin, Ports, Position, ReplicaConfig};
@@ -21,8 +21,7 @@ use waggle_store::RaftStore;
 
 use super::change::change_placement;
 use super::{Hosted, Incoming, leading};
-use crate::engine::Engine;
-use crate::engine::fitness;
+use crate::engine::{Engine, fitness};
 use crate::error::CallError;
 use crate::jobs::{Job, Jobs, Round};
 

@@ -8,15 +8,14 @@ use std::time::Duration;
 
 use futures::stream::{self, StreamExt as _};
 use tokio::time::Instant;
-use waggle_memory::meta::{NodeId, NodeState, Placement, ReplicaState, ShardId};
-use waggle_memory::placement::{self, Leading, Membership, Step};
+use waggle_domain::cluster::meta::{NodeId, NodeState, Placement, ReplicaState, ShardId};
+use waggle_domain::cluster::placement::{self, Leading, Membership, Step};
 use waggle_proto::wire;
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
 use waggle_shard::{Follower, Member, Role, ShardHandle, Status};
 
 use super::heir::{READY_TIME_MAX, hand_over};
-use crate::engine::Engine;
-use crate::engine::fitness;
+use crate::engine::{Engine, fitness};
 
 /// Shards that are looked after at the same time.
 const AT_ONCE: usize = 16;

@@ -8,15 +8,16 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 use tonic::{Response, Status};
-use waggle_memory::command::Command;
-use waggle_memory::id::Principal;
-use waggle_memory::meta::ShardId;
-use waggle_memory::moving::{Chunk, Gate, MoveId, MoveStep, MovedRow, Phase, Progress, Step, Unit};
-use waggle_memory::outcome::Outcome;
-use waggle_memory::placement::moves::MoveState;
-use waggle_memory::tables::{Key, ReadTables, Row, ShardKey, typed};
-use waggle_memory::time::{Millis, Stamp};
-use waggle_memory::transcript::storage::decompressed_bytes;
+use waggle_domain::base::id::Principal;
+use waggle_domain::base::time::{Millis, Stamp};
+use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::cluster::placement::moves::MoveState;
+use waggle_domain::cluster::unit::{MoveId, Unit};
+use waggle_domain::query::turns::decompressed_bytes;
+use waggle_domain::state::command::Command;
+use waggle_domain::state::moving::{Chunk, Gate, MoveStep, MovedRow, Phase, Progress, Step};
+use waggle_domain::state::outcome::Outcome;
+use waggle_domain::state::tables::{Key, ReadTables, Row, ShardKey, typed};
 use waggle_proto::log::{decode_chunk, encode_chunk, encode_gate, encode_row};
 use waggle_proto::wire::step_move_request::Step as WireStep;
 use waggle_proto::wire::{

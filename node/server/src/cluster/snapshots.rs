@@ -16,7 +16,7 @@ use tokio::io::{AsyncReadExt as _, AsyncSeekExt as _, AsyncWriteExt as _};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
-use waggle_memory::meta::ShardId;
+use waggle_domain::cluster::meta::ShardId;
 use waggle_proto::wire::snapshot_piece::{FileEnd, FileStart, Install, Piece, SnapshotHead};
 use waggle_proto::wire::{SnapshotPiece, SnapshotProgressReply, SnapshotProgressRequest};
 use waggle_shard::{CallKind, Frame, SnapshotFiles, Target, WireError};

@@ -16,12 +16,11 @@ use tokio_stream::StreamExt as _;
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 use waggle_config::runtime::tasks::{Kind, Tasks};
-use waggle_memory::meta::NodeId;
+use waggle_domain::cluster::meta::NodeId;
 use waggle_proto::wire::{ReplicaAnswer, ReplicaFrame};
 use waggle_shard::{Frame, SnapshotFiles, Target, Wire, WireError};
 
-use super::Peers;
-use super::snapshots;
+use super::{Peers, snapshots};
 
 /// Messages that wait for room in one stream.
 const FRAMES_WAITING_MAX: usize = 4_096;

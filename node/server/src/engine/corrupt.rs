@@ -1,9 +1,8 @@
 //! Loading an index past turns whose compressed text is corrupt.
 
-use waggle_memory::id::{TenantId, TurnId};
-use waggle_memory::meta::ShardId;
-use waggle_memory::tables::Item;
-use waggle_memory::tables::typed::TenantRows;
+use waggle_domain::base::id::{Item, TenantId, TurnId};
+use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_store::{Database, Fault};
 
 /// Reads a page of memories or turns with `read`. The page ends before a corrupt turn, and the next one reports and skips it.

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tokio::time::Instant;
-use waggle_memory::meta::{NodeId, Replica, ReplicaState};
-use waggle_memory::placement::Health;
+use waggle_domain::cluster::meta::{NodeId, Replica, ReplicaState};
+use waggle_domain::cluster::placement::Health;
 
 /// After this nobody copies a shard to a node that does not answer. A restart is shorter.
 const LOST_AFTER: Duration = Duration::from_secs(120);

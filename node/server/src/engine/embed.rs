@@ -11,9 +11,9 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use waggle_config::limits::ENCODER_QUEUE_MAX;
-use waggle_memory::id::{Principal, TenantId};
-use waggle_memory::memory::{Vector, VectorDraft};
-use waggle_memory::meta::NodeId;
+use waggle_domain::base::id::{Principal, TenantId};
+use waggle_domain::cluster::meta::NodeId;
+use waggle_domain::graph::memory::{Vector, VectorDraft};
 use waggle_proto::wire::{EmbedReply, EmbedRequest};
 use waggle_recall::cache::Home;
 use waggle_recall::encoder::folder::ModelFolder;

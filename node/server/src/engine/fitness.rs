@@ -4,8 +4,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::time::Instant;
-use waggle_memory::meta::NodeId;
-use waggle_memory::placement::Health;
+use waggle_domain::cluster::meta::NodeId;
+use waggle_domain::cluster::placement::Health;
 
 use crate::engine::Engine;
 

@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::RwLock;
-use waggle_memory::id::TenantId;
-use waggle_memory::meta::ShardId;
-use waggle_memory::tables::typed::TenantRows;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_recall::cache::{Handle, Home};
 use waggle_recall::index::TenantIndex;
 

@@ -7,8 +7,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use arc_swap::{ArcSwap, Guard};
 use tokio::sync::watch;
 use waggle_config::identity::{self, Access, IdentityError};
-use waggle_memory::meta::{ClusterId, Placement};
-use waggle_memory::tables::Row;
+use waggle_domain::cluster::meta::{ClusterId, Placement};
+use waggle_domain::state::tables::Row;
 use waggle_proto::log::{RowKind, decode_row, encode_row};
 
 /// See the module.

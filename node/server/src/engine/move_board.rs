@@ -4,8 +4,8 @@ use std::collections::HashMap;
 
 use parking_lot::Mutex;
 use tokio::time::Instant;
-use waggle_memory::moving::MoveId;
-use waggle_memory::placement::moves::{Measured, Move};
+use waggle_domain::cluster::placement::moves::{Measured, Move};
+use waggle_domain::cluster::unit::MoveId;
 use waggle_proto::wire::{self, MoveInfo};
 
 /// What is known of the moves that this node drives. For answers, and for measuring time; nothing depends on it that a new

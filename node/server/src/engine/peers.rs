@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use tonic::service::interceptor::InterceptedService;
 use tonic::transport::Channel;
 use tonic::{Response, Status};
-use waggle_memory::meta::{NodeId, NodeState, Placement, ShardId};
+use waggle_domain::cluster::meta::{NodeId, NodeState, Placement, ShardId};
 use waggle_proto::introduction::Introduction;
 use waggle_proto::wire::ErrorDetail;
 use waggle_proto::wire::cluster_service_client::ClusterServiceClient;

@@ -3,13 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use waggle_memory::command::Command;
-use waggle_memory::format::{FormatVersion, upgrade_required};
-use waggle_memory::id::Principal;
-use waggle_memory::meta::{Placement, ShardId};
-use waggle_memory::outcome::Outcome;
-use waggle_memory::placement::upgrade;
-use waggle_memory::tables::typed;
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::Principal;
+use waggle_domain::cluster::meta::{Placement, ShardId};
+use waggle_domain::cluster::placement::upgrade;
+use waggle_domain::state::command::Command;
+use waggle_domain::state::min_format::upgrade_required;
+use waggle_domain::state::outcome::Outcome;
+use waggle_domain::state::tables::typed;
 use waggle_shard::{Proposal, Proposed};
 
 use super::{Engine, SYSTEM};

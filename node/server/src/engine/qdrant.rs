@@ -8,16 +8,15 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
-
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::time::Instant;
-use waggle_memory::id::TenantId;
-use waggle_memory::memory::Vector;
-use waggle_memory::meta::ShardId;
-use waggle_memory::outcome::Effects;
-use waggle_memory::tables::typed::TenantRows;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::graph::memory::Vector;
+use waggle_domain::state::outcome::Effects;
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_recall::cache::Home;
 use waggle_recall::index::Candidates;
 use waggle_shard::ApplyObserver;

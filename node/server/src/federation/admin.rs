@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::cluster::meta::{NodeState, ShardId};
+use waggle_domain::federation::{BATCH_RECORDS_MAX, Peer, Sharing, Sites, check_site_name};
+use waggle_domain::governance::policy::Pattern;
+use waggle_domain::state::command::Command;
+use waggle_domain::state::tables::typed;
 use waggle_federation::{Code, Directory, TENANTS_PER_PEER_MAX, convert};
-use waggle_memory::command::Command;
-use waggle_memory::federation::{BATCH_RECORDS_MAX, Peer, Sharing, Sites, check_site_name};
-use waggle_memory::format::FormatVersion;
-use waggle_memory::id::TenantId;
-use waggle_memory::meta::{NodeState, ShardId};
-use waggle_memory::policy::Pattern;
-use waggle_memory::tables::typed;
 use waggle_proto::wire::federation::call::Kind;
 use waggle_proto::wire::federation::{Call, Deletions, Keys, Reply};
 use waggle_proto::wire::site::request::Action;

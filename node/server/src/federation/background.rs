@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::cluster::meta::ShardId;
 use waggle_federation::telemetry;
-use waggle_memory::format::FormatVersion;
-use waggle_memory::id::TenantId;
-use waggle_memory::meta::ShardId;
 use waggle_proto::wire::federation::call::Kind;
 use waggle_proto::wire::site::Peer;
 

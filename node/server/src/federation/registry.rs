@@ -3,15 +3,15 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::{NodeState, ShardId};
+use waggle_domain::federation::{Peer, Sites, check_site_name};
+use waggle_domain::governance::policy::Policy;
+use waggle_domain::state::command::Command;
+use waggle_domain::state::tables::{Row, typed};
 use waggle_federation::tls::SiteKey;
 use waggle_federation::{Code, Directory, connect, invitation};
-use waggle_memory::command::Command;
-use waggle_memory::federation::{Peer, Sites, check_site_name};
-use waggle_memory::format::FormatVersion;
-use waggle_memory::meta::{NodeState, ShardId};
-use waggle_memory::policy::Policy;
-use waggle_memory::tables::{Row, typed};
-use waggle_memory::time::Millis;
 use waggle_proto::log::{RowKind, decode_row, encode_row};
 use waggle_proto::wire::federation::call::Kind;
 use waggle_proto::wire::federation::{Call, Invitation, Redeem, Reply};

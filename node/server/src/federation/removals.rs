@@ -1,8 +1,8 @@
 //! At the leader of a tenant's shard: evicts a peer's data, and finds the deletions that new rules would send.
 
-use waggle_memory::federation::feed::Outbound;
-use waggle_memory::federation::{Action, Record, RecordKey, Share, Sharing, Terms, Value};
-use waggle_memory::policy::Pattern;
+use waggle_domain::federation::{Action, Record, RecordKey, Share, Sharing, Terms, Value};
+use waggle_domain::governance::policy::Pattern;
+use waggle_domain::query::federation::feed::Outbound;
 use waggle_proto::wire::federation::{Deletions, Reply};
 use waggle_proto::wire::site::{Evict, Evicted};
 

@@ -4,17 +4,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::federation::{Action, Federate, FederationKey, RecordKey, Rules};
+use waggle_domain::governance::policy::Policy;
+use waggle_domain::graph::memory::Vector;
+use waggle_domain::state::command::Command;
+use waggle_domain::state::federation_rows::FederationRow;
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_federation::inbound::{Receiver, compare};
 use waggle_federation::{Code, Directory, convert, outbound, telemetry};
-use waggle_memory::command::Command;
-use waggle_memory::federation::{Action, Federate, FederationKey, FederationRow, RecordKey, Rules};
-use waggle_memory::format::FormatVersion;
-use waggle_memory::id::TenantId;
-use waggle_memory::memory::Vector;
-use waggle_memory::meta::ShardId;
-use waggle_memory::policy::Policy;
-use waggle_memory::tables::typed::TenantRows;
-use waggle_memory::time::Millis;
 use waggle_proto::wire::federation::call::Kind;
 use waggle_proto::wire::federation::{Merge, Reply, Request, request};
 use waggle_recall::encoder::passages::PASSAGES_MAX;
@@ -132,7 +133,7 @@ impl Feed<'_> {
         let read = self.read(|_, rows, peer| (rows.format(), rows.peer_view(peer).receives));
         let (format, rules) = read.await?;
         if format < FormatVersion::THIRD {
-            return Err(waggle_memory::format::upgrade_required(FormatVersion::THIRD, format).into());
+            return Err(waggle_domain::state::min_format::upgrade_required(FormatVersion::THIRD, format).into());
         }
         if is_so == rules.is_some_and(|rules| rules.values().all(|share| !share.receive)) {
             return Ok(());

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::sleep;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::federation::Peer;
 use waggle_federation::telemetry;
-use waggle_memory::federation::Peer;
-use waggle_memory::id::TenantId;
-use waggle_memory::meta::ShardId;
 use waggle_proto::wire::federation::call::Kind;
 use waggle_proto::wire::site::{Verified, Verify};
 

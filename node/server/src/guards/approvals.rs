@@ -1,9 +1,10 @@
 //! What the leader adds to approvals, which apply holds and decides.
 
+use waggle_domain::base::scope::namespace_of;
+use waggle_domain::governance::approval::HOLD;
+use waggle_domain::governance::policy::Policies;
+use waggle_domain::query::approvals::texts;
 use waggle_formats::redaction::Error;
-use waggle_memory::approval::{HOLD, texts};
-use waggle_memory::policy::Policies;
-use waggle_memory::scope::namespace_of;
 
 use super::redaction::{policies, with_pass};
 use crate::call::Call;

@@ -2,11 +2,11 @@
 
 use waggle_compress::{Caps, DECODER_BYTES, Error, Reservation};
 use waggle_config::limits::MESSAGE_BYTES_MAX;
-use waggle_memory::command::Command;
-use waggle_memory::guards::Permission;
-use waggle_memory::id::{TenantId, TurnId};
-use waggle_memory::scope::namespace_of;
-use waggle_memory::transcript::settings;
+use waggle_domain::base::id::{TenantId, TurnId};
+use waggle_domain::base::scope::namespace_of;
+use waggle_domain::graph::transcript::settings;
+use waggle_domain::state::command::Command;
+use waggle_domain::state::guards::Permission;
 
 use crate::call::Call;
 use crate::error::CallError;

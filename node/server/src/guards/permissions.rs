@@ -3,14 +3,14 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use waggle_memory::command::Command;
-use waggle_memory::guards::{Permission, Stored};
-use waggle_memory::id::MemoryId;
-use waggle_memory::outcome::{Outcome, Rejection};
-use waggle_memory::permissions::{Permissions, Right};
-use waggle_memory::scope::namespace_of;
-use waggle_memory::tables::typed::TenantRows;
-use waggle_memory::transcript::{Counters, TenantState};
+use waggle_domain::base::id::MemoryId;
+use waggle_domain::base::scope::namespace_of;
+use waggle_domain::governance::permissions::{Permissions, Right};
+use waggle_domain::graph::transcript::{Counters, TenantState};
+use waggle_domain::state::command::Command;
+use waggle_domain::state::guards::{Permission, Stored};
+use waggle_domain::state::outcome::{Outcome, Rejection};
+use waggle_domain::state::tables::typed::TenantRows;
 
 use crate::call::Call;
 use crate::error::CallError;

@@ -4,9 +4,9 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use waggle_memory::id::TenantId;
-use waggle_memory::policy::Policy;
-use waggle_memory::quota::{Resource, Subject};
+use waggle_domain::base::id::TenantId;
+use waggle_domain::governance::policy::Policy;
+use waggle_domain::governance::quota::{Resource, Subject};
 use waggle_proto::wire::QuotaSetting;
 
 use crate::error::CallError;

@@ -9,13 +9,13 @@ use std::any::Any;
 use std::sync::Arc;
 use std::time::Duration;
 
+use waggle_domain::base::id::MemoryId;
+use waggle_domain::base::scope::namespace_of;
+use waggle_domain::federation::{Batch, Refusal};
+use waggle_domain::governance::policy::Policies;
+use waggle_domain::governance::redaction::SECTION;
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_formats::redaction::{Error, Pass, covers};
-use waggle_memory::federation::{Batch, Refusal};
-use waggle_memory::id::MemoryId;
-use waggle_memory::policy::Policies;
-use waggle_memory::redaction::SECTION;
-use waggle_memory::scope::namespace_of;
-use waggle_memory::tables::typed::TenantRows;
 use waggle_proto::wire::ObserveReply;
 
 use crate::call::Call;

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use waggle_memory::command::Command;
-use waggle_memory::id::{RequestId, TenantId};
-use waggle_memory::meta::ShardId;
-use waggle_memory::tables::{Key, ShardKey};
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::{RequestId, TenantId};
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::state::command::Command;
+use waggle_domain::state::tables::{Key, ShardKey};
 
 use super::{Job, Round, Scope};
 use crate::cluster::Incoming;

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use waggle_memory::id::TenantId;
-use waggle_memory::meta::{ApiKey, KeyId, ShardId};
-use waggle_memory::tables::{Key, ReadTables, Row, ShardKey};
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::{ApiKey, KeyId, ShardId};
+use waggle_domain::state::tables::{Key, ReadTables, Row, ShardKey};
 
 use super::{Job, Round};
 use crate::engine::Engine;
@@ -65,7 +65,7 @@ fn count(keys: impl Iterator<Item = ApiKey>, now: Millis) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use waggle_memory::meta::KeyScopes;
+    use waggle_domain::cluster::meta::KeyScopes;
 
     use super::*;
 

@@ -5,11 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::mpsc;
-use waggle_memory::command::{AttachVectors, Command, LateVector};
-use waggle_memory::id::TenantId;
-use waggle_memory::meta::ShardId;
-use waggle_memory::tables::Item;
-use waggle_memory::tables::typed::TenantRows;
+use waggle_domain::base::id::{Item, TenantId};
+use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::state::command::{AttachVectors, Command, LateVector};
+use waggle_domain::state::tables::typed::TenantRows;
 
 use super::{Job, Round};
 use crate::engine::embed::passages;

@@ -7,10 +7,9 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use uuid::Uuid;
-use waggle_memory::id::{MemoryId, TurnId};
-use waggle_memory::memory::Vector;
-use waggle_memory::tables::Item;
-use waggle_memory::tables::typed::TenantRows;
+use waggle_domain::base::id::{Item, MemoryId, TurnId};
+use waggle_domain::graph::memory::Vector;
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_recall::cache::Home;
 
 use super::{Job, Round};

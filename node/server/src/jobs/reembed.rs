@@ -9,12 +9,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use waggle_config::checked::embedding::EmbeddingConfig;
-use waggle_memory::command::{AttachVectors, Command, RequeueVectors};
-use waggle_memory::format::FormatVersion;
-use waggle_memory::id::TenantId;
-use waggle_memory::meta::ShardId;
-use waggle_memory::tables::Item;
-use waggle_memory::tables::typed::TenantRows;
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::{Item, TenantId};
+use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::state::command::{AttachVectors, Command, RequeueVectors};
+use waggle_domain::state::tables::typed::TenantRows;
 
 use super::{Job, Round, Scope};
 use crate::engine::{Engine, tenants_with};

@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use tokio::sync::Notify;
 use tonic::Status;
-use waggle_memory::command::Command;
-use waggle_memory::erasure::expiry::{self, Plan};
-use waggle_memory::erasure::retention::{Retention, Run, Spared};
-use waggle_memory::erasure::{Erasure, Step};
-use waggle_memory::id::TenantId;
-use waggle_memory::meta::ShardId;
-use waggle_memory::tables::typed::TenantRows;
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::governance::erasure::retention::{Retention, Run, Spared};
+use waggle_domain::governance::erasure::{Erasure, Step};
+use waggle_domain::query::erasure::expiry::{self, Plan};
+use waggle_domain::state::command::Command;
+use waggle_domain::state::tables::typed::TenantRows;
 
 use super::scrub::Scrubs;
 use super::{Job, Round, Scope};

@@ -8,8 +8,8 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use parking_lot::Mutex;
 use tokio::time::sleep;
-use waggle_memory::meta::ShardId;
-use waggle_memory::time::Millis;
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::ShardId;
 
 use crate::error::CallError;
 

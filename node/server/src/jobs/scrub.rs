@@ -12,11 +12,11 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
-use waggle_memory::id::TenantId;
-use waggle_memory::meta::{ShardId, Slot};
-use waggle_memory::moving::Access;
-use waggle_memory::tables::typed::{self, TenantRows};
-use waggle_memory::tables::{Key, ReadTables, TenantKey};
+use waggle_domain::base::id::TenantId;
+use waggle_domain::cluster::meta::{ShardId, Slot};
+use waggle_domain::state::moving::Access;
+use waggle_domain::state::tables::typed::{self, TenantRows};
+use waggle_domain::state::tables::{Key, ReadTables, TenantKey};
 use waggle_proto::wire::{ScrubReply, ScrubRequest};
 use waggle_store::Scrub;
 

@@ -6,12 +6,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use waggle_memory::command::{AttachVectors, Command, LateVector};
-use waggle_memory::format::FormatVersion;
-use waggle_memory::id::TurnId;
-use waggle_memory::kind::Role;
-use waggle_memory::tables::Item;
-use waggle_memory::tables::typed::TenantRows;
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::{Item, TurnId};
+use waggle_domain::base::kind::Role;
+use waggle_domain::state::command::{AttachVectors, Command, LateVector};
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_recall::cache::Home;
 
 use super::{Job, Round, Scope};

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use waggle_memory::time::Millis;
+use waggle_domain::base::time::Millis;
 
 /// More than this is no correction of a clock that drifts.
 const LEAP: i64 = 60 * Millis::SECOND;

@@ -6,15 +6,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
-use waggle_memory::command::Command;
-use waggle_memory::format::FormatVersion;
-use waggle_memory::id::{TenantId, TurnId};
-use waggle_memory::meta::ShardId;
-use waggle_memory::policy::Policies;
-use waggle_memory::tables::typed::{self, TenantRows};
-use waggle_memory::time::Millis;
-use waggle_memory::transcript::settings;
-use waggle_memory::transcript::storage::{Body, COMPRESS_BYTES_MIN, ChangeTurns, Queue, Queued, TurnChange};
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::{TenantId, TurnId};
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::governance::policy::Policies;
+use waggle_domain::graph::transcript::settings;
+use waggle_domain::graph::transcript::storage::{Body, COMPRESS_BYTES_MIN, ChangeTurns, Queue, Queued, TurnChange};
+use waggle_domain::state::command::Command;
+use waggle_domain::state::tables::typed::{self, TenantRows};
 use waggle_proto::wire::{CallContext, SweepReport};
 
 use super::{Job, Round, Scope};

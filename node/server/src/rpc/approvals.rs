@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use tonic::{Request, Response, Status};
+use waggle_domain::governance::approval::Decide;
+use waggle_domain::query::approvals::contents;
+use waggle_domain::state::command::Command;
+use waggle_domain::state::tables::Row;
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_formats::redaction::{Error, Pass};
-use waggle_memory::approval::{Decide, contents};
-use waggle_memory::command::Command;
-use waggle_memory::tables::Row;
-use waggle_memory::tables::typed::TenantRows;
 use waggle_proto::log::encode_row;
 use waggle_proto::wire::approval_service_server::ApprovalService;
 use waggle_proto::wire::approvals_reply::Preview;

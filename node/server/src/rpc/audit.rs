@@ -4,22 +4,22 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use tonic::{Request, Response, Status};
-use waggle_memory::audit::{Audit, AuditRow, BATCH_EVENTS_MAX, Chain, Log, Step};
-use waggle_memory::command::Command;
-use waggle_memory::format::FormatVersion;
-use waggle_memory::id::{Principal, TenantId};
-use waggle_memory::meta::ShardId;
-use waggle_memory::outcome::Outcome;
-use waggle_memory::tables::Row;
-use waggle_memory::time::Millis;
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::{Principal, TenantId};
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::governance::audit::{Audit, AuditRow, BATCH_EVENTS_MAX, Chain, Step};
+use waggle_domain::query::audit_log::Log;
+use waggle_domain::state::command::Command;
+use waggle_domain::state::outcome::Outcome;
+use waggle_domain::state::tables::Row;
 use waggle_proto::log::{decode_audit, encode_row};
 use waggle_proto::wire::audit_service_server::AuditService;
 use waggle_proto::wire::{AuditReply, AuditRequest};
 use waggle_shard::Proposal;
 
 use crate::call::Call;
-use crate::engine::Engine;
-use crate::engine::fitness;
+use crate::engine::{Engine, fitness};
 use crate::error::CallError;
 
 /// AuditService.

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use waggle_memory::command::{Canonicalize, Command};
-use waggle_memory::outcome::Outcome;
+use waggle_domain::state::command::{Canonicalize, Command};
+use waggle_domain::state::outcome::Outcome;
 use waggle_proto::wire::{self, CanonicalizeReply, CanonicalizeRequest};
 
 use super::views;

@@ -6,13 +6,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use waggle_config::limits::CLEAR_ROWS_PER_STEP;
-use waggle_memory::clear::{Clear, ClearTarget, Cleared};
-use waggle_memory::command::Command;
-use waggle_memory::id::LinkId;
-use waggle_memory::memory::Memory;
-use waggle_memory::outcome::Outcome;
-use waggle_memory::scope::{Scope, name_key};
-use waggle_memory::tables::typed::TenantRows;
+use waggle_domain::base::id::LinkId;
+use waggle_domain::base::scope::{Scope, name_key};
+use waggle_domain::graph::memory::Memory;
+use waggle_domain::state::clear::{Clear, ClearTarget, Cleared};
+use waggle_domain::state::command::Command;
+use waggle_domain::state::outcome::Outcome;
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::clear_request::What;
 use waggle_proto::wire::{ClearReply, ClearRequest};
 

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use waggle_memory::id::LinkId;
-use waggle_memory::link::Link;
-use waggle_memory::tables::typed::TenantRows;
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::LinkId;
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::link::Link;
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::{self, Conflict, ListConflictsReply, ListConflictsRequest};
 
 use super::feed::{self, Wanted};

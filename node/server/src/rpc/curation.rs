@@ -6,12 +6,12 @@ mod undo;
 
 use std::sync::Arc;
 
-use waggle_memory::federation::RecordKey;
-use waggle_memory::format::FormatVersion;
-use waggle_memory::kind::Role;
-use waggle_memory::scope::Scope;
-use waggle_memory::tables::typed::TenantRows;
-use waggle_memory::transcript::{Session, Turn};
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::kind::Role;
+use waggle_domain::base::scope::Scope;
+use waggle_domain::federation::RecordKey;
+use waggle_domain::graph::transcript::{Session, Turn};
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::curation_request::Action;
 use waggle_proto::wire::{CurationReply, CurationRequest};
 

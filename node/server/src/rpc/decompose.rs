@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use waggle_memory::command::{Command, NewLink, NewMemory, Remember};
-use waggle_memory::extract::{DraftLink, Extraction, PIECES_MAX, decompose};
-use waggle_memory::kind::{Origin, Relationship};
-use waggle_memory::memory::VectorDraft;
-use waggle_memory::outcome::{Outcome, Rejection, Remembered};
-use waggle_memory::time::Millis;
+use waggle_domain::base::kind::{Origin, Relationship};
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::memory::VectorDraft;
+use waggle_domain::state::command::{Command, NewLink, NewMemory, PIECES_MAX, Remember};
+use waggle_domain::state::outcome::{Outcome, Rejection, Remembered};
+use waggle_language::extract::{DraftLink, Extraction, decompose};
 use waggle_proto::wire::{self, DecomposeReply, DecomposeRequest};
 
 use super::observe::new_link;
@@ -161,7 +161,7 @@ async fn answer(
 
 #[cfg(test)]
 mod tests {
-    use waggle_memory::kind::Confidence;
+    use waggle_domain::base::kind::Confidence;
 
     use super::*;
 

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use waggle_memory::change::{Change, ChangeKind};
-use waggle_memory::id::{LinkId, MemoryId};
-use waggle_memory::tables::typed::TenantRows;
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::{LinkId, MemoryId};
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::change::{Change, ChangeKind};
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::{self, DiffCounts, DiffReply, DiffRequest};
 
 use super::feed::{self, Wanted};

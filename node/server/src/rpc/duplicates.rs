@@ -5,13 +5,12 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use waggle_memory::id::MemoryId;
-use waggle_memory::kind::Relationship;
-use waggle_memory::memory::{Memory, State, VectorDraft};
-use waggle_memory::read::{Gate, StatementInput, blocking_gates};
-use waggle_memory::tables::Item;
-use waggle_memory::tables::typed::TenantRows;
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::{Item, MemoryId};
+use waggle_domain::base::kind::Relationship;
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::memory::{Memory, State, VectorDraft};
+use waggle_domain::state::tables::typed::TenantRows;
+use waggle_language::read::{Gate, StatementInput, blocking_gates};
 use waggle_proto::wire::{self, DuplicatePair, DuplicatesReply, DuplicatesRequest};
 
 use super::scoped::Scoped;

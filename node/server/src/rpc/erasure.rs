@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use tokio::sync::Notify;
 use tonic::{Request, Response, Status};
-use waggle_memory::federation::feed::Outbound;
-use waggle_memory::format::FormatVersion;
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::query::federation::feed::Outbound;
 use waggle_proto::wire::erasure_service_server::ErasureService;
 use waggle_proto::wire::{
     CallContext, EraseReply, EraseRequest, ErasureStatusReply, ErasureStatusRequest, RetentionReply, RetentionRequest,

@@ -1,14 +1,14 @@
 //! Which of the statements that the rules found become memories. The others are still in their turns.
 
-use waggle_memory::command::{NewLink, NewMemory};
-use waggle_memory::deleted::is_deleted;
-use waggle_memory::extract::DraftLink;
-use waggle_memory::kind::Kind;
-use waggle_memory::memory::VectorDraft;
-use waggle_memory::rank::Tuning;
-use waggle_memory::scope::Scope;
-use waggle_memory::time::Millis;
+use waggle_domain::base::kind::Kind;
+use waggle_domain::base::scope::Scope;
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::memory::VectorDraft;
+use waggle_domain::state::command::{NewLink, NewMemory};
+use waggle_language::deleted::is_deleted;
+use waggle_language::extract::DraftLink;
 use waggle_recall::durability::{Rating, is_fragment};
+use waggle_recall::rank::Tuning;
 
 use crate::call::Call;
 use crate::error::CallError;

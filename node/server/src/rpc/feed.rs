@@ -1,9 +1,9 @@
 //! What the calls about the past share: which scopes are asked for, texts cut to what lists show, tombstones.
 
-use waggle_memory::id::MemoryId;
-use waggle_memory::memory::{Memory, Tombstone};
-use waggle_memory::tables::typed::TenantRows;
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::MemoryId;
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::memory::{Memory, Tombstone};
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire;
 pub(super) use waggle_recall::graph::Wanted;
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use waggle_memory::meta::{NodeId, ShardId};
+use waggle_domain::cluster::meta::{NodeId, ShardId};
 use waggle_proto::wire::{ReadIndexReply, ReadIndexRequest};
 use waggle_recall::cache::Home;
 

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use waggle_config::limits::IDS_PER_CALL_MAX;
-use waggle_memory::handle::Handle;
-use waggle_memory::tables::Item;
+use waggle_domain::base::handle::Handle;
+use waggle_domain::base::id::Item;
 use waggle_proto::wire::{ResolveHandlesReply, ResolveHandlesRequest};
 
 use crate::call::Call;

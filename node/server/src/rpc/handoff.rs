@@ -9,11 +9,11 @@ mod sequence;
 use std::sync::Arc;
 use std::time::Duration;
 
-use waggle_memory::command::{Command, NewTurn};
-use waggle_memory::handoff::{NewMessage, StoreMessages, Windows, windows};
-use waggle_memory::memory::VectorDraft;
-use waggle_memory::outcome::Outcome;
-use waggle_memory::scope::Scope;
+use waggle_domain::base::scope::Scope;
+use waggle_domain::graph::memory::VectorDraft;
+use waggle_domain::state::command::{Command, NewTurn};
+use waggle_domain::state::handoff::{NewMessage, StoreMessages, Windows, windows};
+use waggle_domain::state::outcome::Outcome;
 use waggle_proto::wire::{self, HandoffReply, HandoffRequest};
 
 use crate::call::Call;

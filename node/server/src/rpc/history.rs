@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use waggle_memory::memory::Memory;
-use waggle_memory::tables::typed::TenantRows;
+use waggle_domain::graph::memory::Memory;
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::{self, HistoryReply, HistoryRequest, Version};
 use waggle_recall::graph::{Projects, Walk};
 
@@ -131,7 +131,7 @@ fn current(memory: &Memory) -> Version {
     }
 }
 
-fn former(version: &waggle_memory::memory::Version) -> Version {
+fn former(version: &waggle_domain::graph::memory::Version) -> Version {
     Version {
         version: version.version,
         recorded_at: version.recorded_at.0,

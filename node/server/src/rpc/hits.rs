@@ -1,11 +1,11 @@
 //! The results of recall as wire messages.
 
-use waggle_memory::federation::RecordKey;
-use waggle_memory::link::Link;
-use waggle_memory::memory::Memory;
-use waggle_memory::meta::ShardId;
-use waggle_memory::tables::typed::TenantRows;
-use waggle_memory::time_words::TimeOrder;
+use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::federation::RecordKey;
+use waggle_domain::graph::link::Link;
+use waggle_domain::graph::memory::Memory;
+use waggle_domain::state::tables::typed::TenantRows;
+use waggle_language::time_words::TimeOrder;
 use waggle_proto::wire::{self, AnswerExplain, FusionHit, HitExplain, Interpretation, QueryReply, ReadPoint};
 use waggle_recall::index::Hit;
 use waggle_recall::pipeline::{Body, Entry, MemoryHit, Recall, Request, TurnHit};

@@ -1,9 +1,9 @@
 //! Pages of tenants and keys, for people who look through all of them.
 
-use waggle_memory::id::TenantId;
-use waggle_memory::meta::{ApiKey, KeyId, Tenant};
-use waggle_memory::tables::{Key, ReadTables, Row, ShardKey, typed};
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::{ApiKey, KeyId, Tenant};
+use waggle_domain::state::tables::{Key, ReadTables, Row, ShardKey, typed};
 
 /// Most tenants or keys of one answer.
 const LISTED_MAX: usize = 10_000;

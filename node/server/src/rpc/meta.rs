@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tonic::{Request, Response, Status};
-use waggle_memory::command::Command;
-use waggle_memory::id::{Principal, TenantId};
-use waggle_memory::meta::{ApiKey, KeyId, ShardId, Tenant};
-use waggle_memory::outcome::Outcome;
-use waggle_memory::tables::{ReadTables, typed};
+use waggle_domain::base::id::{Principal, TenantId};
+use waggle_domain::cluster::meta::{ApiKey, KeyId, ShardId, Tenant};
+use waggle_domain::state::command::Command;
+use waggle_domain::state::outcome::Outcome;
+use waggle_domain::state::tables::{ReadTables, typed};
 use waggle_proto::wire::meta_service_server::MetaService;
 use waggle_proto::wire::{
     self, AbortMoveRequest, CreateJoinTokenReply, CreateJoinTokenRequest, CreateKeyRequest, CreateTenantRequest,
@@ -372,7 +372,7 @@ impl MetaService for MetaCalls {
         let command = Command::RotateKey {
             new,
             old: old_id.clone(),
-            old_expires_at: waggle_memory::time::Millis(request.old_expires_at),
+            old_expires_at: waggle_domain::base::time::Millis(request.old_expires_at),
         };
         self.propose(successor.principal, command).await?;
         let (new, old) = (self.key(new_id).await?, self.key(old_id).await?);

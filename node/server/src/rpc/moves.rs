@@ -3,14 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use waggle_memory::command::Command;
-use waggle_memory::id::Principal;
-use waggle_memory::meta::{Placement, ShardId};
-use waggle_memory::moving::{MoveId, Unit};
-use waggle_memory::outcome::{Outcome, Rejection};
-use waggle_memory::placement::Refused;
-use waggle_memory::placement::moves::{self, MoveState};
-use waggle_memory::tables::typed;
+use waggle_domain::base::id::Principal;
+use waggle_domain::cluster::meta::{Placement, ShardId};
+use waggle_domain::cluster::placement::Refused;
+use waggle_domain::cluster::placement::moves::{self, MoveState};
+use waggle_domain::cluster::unit::{MoveId, Unit};
+use waggle_domain::state::command::Command;
+use waggle_domain::state::outcome::{Outcome, Rejection};
+use waggle_domain::state::tables::typed;
 use waggle_proto::wire::{self, AbortMoveRequest, ListMovesReply, MoveInfo, StartMoveRequest};
 use waggle_shard::Proposal;
 

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use waggle_memory::command::{Command, NoteUse};
-use waggle_memory::id::MemoryId;
-use waggle_memory::outcome::Outcome;
+use waggle_domain::base::id::MemoryId;
+use waggle_domain::state::command::{Command, NoteUse};
+use waggle_domain::state::outcome::Outcome;
 use waggle_proto::wire::{self, NoteUseReply, NoteUseRequest};
 
 use crate::call::Call;

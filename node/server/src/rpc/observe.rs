@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use waggle_config::limits::MESSAGE_BYTES_MAX;
-use waggle_memory::command::{Command, NewLink, NewTurn, Remember};
-use waggle_memory::extract::{ExtractInput, Extraction, Speaker, extract};
-use waggle_memory::kind::{Origin, Role};
-use waggle_memory::memory::VectorDraft;
-use waggle_memory::outcome::{Outcome, Remembered};
-use waggle_memory::time::Millis;
+use waggle_domain::base::kind::{Origin, Role};
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::memory::VectorDraft;
+use waggle_domain::state::command::{Command, NewLink, NewTurn, Remember};
+use waggle_domain::state::outcome::{Outcome, Remembered};
+use waggle_language::extract::{ExtractInput, Extraction, Speaker, extract};
 use waggle_proto::wire::{self, ObserveReply, ObserveRequest};
 
 use super::views;
@@ -155,7 +155,7 @@ pub(super) async fn extracted(
 }
 
 /// The command form of a link between drafts.
-pub(super) fn new_link(link: &waggle_memory::extract::DraftLink) -> Option<NewLink> {
+pub(super) fn new_link(link: &waggle_language::extract::DraftLink) -> Option<NewLink> {
     Some(NewLink {
         id: plan::new_link_id(),
         source: u32::try_from(link.source).ok()?,

@@ -6,13 +6,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::{Stream, StreamExt as _};
-use waggle_memory::command::Command;
-use waggle_memory::id::Principal;
-use waggle_memory::meta::{JoinToken, KeyId, NodeId, NodeState, Placement, ShardId};
-use waggle_memory::outcome::{Outcome, Rejection};
-use waggle_memory::placement::{self, growth};
-use waggle_memory::tables::typed;
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::Principal;
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::{JoinToken, KeyId, NodeId, NodeState, Placement, ShardId};
+use waggle_domain::cluster::placement::{self, growth};
+use waggle_domain::state::command::Command;
+use waggle_domain::state::outcome::{Outcome, Rejection};
+use waggle_domain::state::tables::typed;
 use waggle_proto::wire::{
     self, CreateJoinTokenReply, CreateJoinTokenRequest, FinalizeUpgradeReply, FinalizeUpgradeRequest, PlanClusterReply,
     PlanClusterRequest, SetNodeStateRequest, ShardDigestReply, ShardDigestRequest, TransferLeaderReply,
@@ -21,8 +21,7 @@ use waggle_proto::wire::{
 use waggle_shard::Proposal;
 
 use crate::cluster::{READY_TIME_MAX, best_of, hand_over};
-use crate::engine::Engine;
-use crate::engine::fitness;
+use crate::engine::{Engine, fitness};
 use crate::error::CallError;
 
 /// Tries when somebody else changes the placement at the same time.

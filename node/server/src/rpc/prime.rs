@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use waggle_memory::id::Principal;
-use waggle_memory::kind::Role;
-use waggle_memory::memory::Vector;
-use waggle_memory::rank::durability::MODEL;
-use waggle_memory::tables::typed::TenantRows;
+use waggle_domain::base::id::Principal;
+use waggle_domain::base::kind::Role;
+use waggle_domain::graph::memory::Vector;
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::{self, NodeHit, PrimeItem, PrimeReply, PrimeRequest, PrimeSection, QueryRequest, ReadPoint};
 use waggle_recall::briefing::{self, Briefing, Line, Quote, Subject};
 use waggle_recall::pipeline::Request;
+use waggle_recall::rank::durability::MODEL;
 
 use super::hits::View;
 use super::query::{self, Fetched};

@@ -5,11 +5,12 @@ use std::sync::Arc;
 
 use parking_lot::RwLock;
 use waggle_config::limits::{DEPTH_MAX, EXPAND_DEPTH_MAX, NODES_MAX, QUERY_BYTES_MAX};
-use waggle_memory::meta::ShardId;
-use waggle_memory::tables::Item;
-use waggle_memory::tables::typed::TenantRows;
-use waggle_memory::time::Millis;
-use waggle_proto::wire::{self, QueryReply, QueryRequest, query_request::Mode};
+use waggle_domain::base::id::Item;
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::state::tables::typed::TenantRows;
+use waggle_proto::wire::query_request::Mode;
+use waggle_proto::wire::{self, QueryReply, QueryRequest};
 use waggle_recall::index::{Candidates, Items, TenantIndex};
 use waggle_recall::pipeline::{self, Recall, Request, Source};
 

@@ -4,8 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tonic::{Request, Response, Status};
-use waggle_memory::quota::{self, Resource};
-use waggle_memory::tables::typed::TenantRows;
+use waggle_domain::governance::quota::{self, Resource};
+use waggle_domain::query::usage;
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::quota_service_server::QuotaService;
 use waggle_proto::wire::quotas_reply::Usage;
 use waggle_proto::wire::{QuotaSetting, QuotasReply, QuotasRequest, ShareRatesReply, ShareRatesRequest};
@@ -48,7 +49,7 @@ impl QuotaService for QuotaCalls {
 }
 
 fn report(rows: TenantRows<'_>) -> QuotasReply {
-    let (policy, subjects) = (rows.policy(), quota::subjects(rows));
+    let (policy, subjects) = (rows.policy(), usage::subjects(rows));
     let mut reply = QuotasReply {
         omitted: subjects.len().saturating_sub(SUBJECTS_MAX) as u64,
         ..QuotasReply::default()

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use waggle_config::limits::NODES_MAX;
-use waggle_memory::id::MemoryId;
-use waggle_memory::memory::Memory;
-use waggle_memory::tables::typed::TenantRows;
+use waggle_domain::base::id::MemoryId;
+use waggle_domain::graph::memory::Memory;
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::{self, RelatedNode, RelatedReply, RelatedRequest};
 use waggle_recall::graph::{Projects, Reached, Walk};
 

@@ -3,16 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use waggle_memory::id::{MemoryId, TurnId};
-use waggle_memory::kind::Relationship;
-use waggle_memory::memory::{Evidence, TurnSpan};
-use waggle_memory::meta::ShardId;
-use waggle_memory::policy::Policies;
-use waggle_memory::scope::namespace_of;
-use waggle_memory::tables::typed::TenantRows;
-use waggle_memory::time::Millis;
-use waggle_memory::transcript::storage::Codec;
-use waggle_memory::transcript::{Turn, settings};
+use waggle_domain::base::id::{MemoryId, TurnId};
+use waggle_domain::base::kind::Relationship;
+use waggle_domain::base::scope::namespace_of;
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::governance::policy::Policies;
+use waggle_domain::graph::memory::{Evidence, TurnSpan};
+use waggle_domain::graph::transcript::storage::Codec;
+use waggle_domain::graph::transcript::{Turn, settings};
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::{self, ReplayEntry, ReplayReply, ReplayRequest, ReplaySpan};
 use waggle_store::Fault;
 

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use waggle_config::limits::NOTE_BYTES_MAX;
-use waggle_memory::command::{Command, ResolveConflict};
-use waggle_memory::outcome::Outcome;
-use waggle_memory::time::Millis;
+use waggle_domain::base::time::Millis;
+use waggle_domain::state::command::{Command, ResolveConflict};
+use waggle_domain::state::outcome::Outcome;
 use waggle_proto::wire::{self, ResolveConflictReply, ResolveConflictRequest};
 
 use super::views;

@@ -1,9 +1,9 @@
 //! Which memories a listing is about: exactly the project, the session and the agent that were given.
 
-use waggle_memory::id::MemoryId;
-use waggle_memory::memory::{Evidence, Memory};
-use waggle_memory::scope::{Scope, name_key};
-use waggle_memory::tables::typed::TenantRows;
+use waggle_domain::base::id::MemoryId;
+use waggle_domain::base::scope::{Scope, name_key};
+use waggle_domain::graph::memory::{Evidence, Memory};
+use waggle_domain::state::tables::typed::TenantRows;
 
 /// Rows read at once.
 const PAGE: usize = 256;

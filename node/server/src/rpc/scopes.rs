@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use waggle_memory::extract::secrets::find_secrets;
-use waggle_memory::scope::name_key;
-use waggle_memory::tables::typed::TenantRows;
-use waggle_memory::transcript::{Project, Session};
+use waggle_domain::base::scope::name_key;
+use waggle_domain::graph::transcript::{Project, Session};
+use waggle_domain::state::tables::typed::TenantRows;
+use waggle_language::extract::secrets::find_secrets;
 use waggle_proto::wire::{AgentInfo, ListScopesReply, ListScopesRequest, ProjectInfo, SessionInfo};
 
 use crate::call::Call;

@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
-use waggle_memory::command::Command;
-use waggle_memory::format::FormatVersion;
-use waggle_memory::outcome::Outcome;
-use waggle_memory::recheck::SplitAlias;
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::state::command::{Command, SplitAlias};
+use waggle_domain::state::outcome::Outcome;
 use waggle_proto::wire::{self, SplitAliasReply, SplitAliasRequest};
 
 use super::store_memory::{CONTENT_BYTES_MAX, check_text};

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use waggle_memory::kind::{Confidence, Relationship};
-use waggle_memory::memory::{Memory, State};
-use waggle_memory::meta::ShardId;
-use waggle_memory::tables::typed::TenantRows;
-use waggle_memory::time::Millis;
+use waggle_domain::base::kind::{Confidence, Relationship};
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::graph::memory::{Memory, State};
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::{ConnectedMemory, LinkCount, StatsReply, StatsRequest};
 
 use super::views;
@@ -38,7 +38,7 @@ fn counted(engine: &Engine, shard: ShardId, rows: TenantRows<'_>, project: &str)
     } else {
         project_row.clone().unwrap_or_default().counters
     };
-    let project_key = waggle_memory::scope::name_key(project);
+    let project_key = waggle_domain::base::scope::name_key(project);
     let in_project = |key: &str| all || key == project_key;
     if rows.permissions().is_some() {
         state.most_connected = crate::guards::permissions::count_links(rows, in_project, &mut counters);

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use waggle_memory::command::{Command, StoreLink};
-use waggle_memory::kind::Relationship;
-use waggle_memory::outcome::Outcome;
+use waggle_domain::base::kind::Relationship;
+use waggle_domain::state::command::{Command, StoreLink};
+use waggle_domain::state::outcome::Outcome;
 use waggle_proto::wire::{self, StoreLinkReply, StoreLinkRequest};
 
 use super::views;

@@ -5,14 +5,14 @@ pub(super) mod supersede;
 use std::sync::Arc;
 
 use waggle_config::limits::{METADATA_BYTES_MAX, SOURCE_PROMPT_BYTES_MAX};
-use waggle_memory::command::Remember;
-use waggle_memory::deleted::{is_deleted, unused_id};
-use waggle_memory::kind::{Kind, Origin};
-use waggle_memory::memory::VectorDraft;
-use waggle_memory::outcome::{Outcome, StoredMemory};
-pub(crate) use waggle_memory::scope::namespace_of;
-use waggle_memory::tables::typed::TenantRows;
-use waggle_memory::time::Millis;
+use waggle_domain::base::kind::{Kind, Origin};
+pub(crate) use waggle_domain::base::scope::namespace_of;
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::memory::VectorDraft;
+use waggle_domain::state::command::Remember;
+use waggle_domain::state::outcome::{Outcome, StoredMemory};
+use waggle_domain::state::tables::typed::TenantRows;
+use waggle_language::deleted::{is_deleted, unused_id};
 use waggle_proto::wire::{self, PossibleDuplicate, StoreMemoryReply, StoreMemoryRequest};
 
 use super::views;

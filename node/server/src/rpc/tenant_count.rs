@@ -2,9 +2,9 @@
 //! any in that term, it needs to count no more.
 
 use parking_lot::Mutex;
-use waggle_memory::id::TenantId;
-use waggle_memory::meta::KeyId;
-use waggle_memory::tables::{Key, ReadTables, ShardKey};
+use waggle_domain::base::id::TenantId;
+use waggle_domain::cluster::meta::KeyId;
+use waggle_domain::state::tables::{Key, ReadTables, ShardKey};
 
 /// Rows in one step of a count.
 const STEP: usize = 1_000;

@@ -4,12 +4,12 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use waggle_memory::change::{Change, ChangeKind};
-use waggle_memory::id::{LinkId, MemoryId};
-use waggle_memory::link::Link;
-use waggle_memory::memory::{ChangeReason, Memory};
-use waggle_memory::tables::typed::TenantRows;
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::{LinkId, MemoryId};
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::change::{Change, ChangeKind};
+use waggle_domain::graph::link::Link;
+use waggle_domain::graph::memory::{ChangeReason, Memory};
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::query_request::Mode;
 use waggle_proto::wire::{self, QueryRequest, TimelineItem, TimelineReply, TimelineRequest};
 use waggle_recall::graph::{Projects, Walk};

@@ -4,14 +4,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use waggle_memory::id::{MemoryId, TenantId};
-use waggle_memory::kind::Kind;
-use waggle_memory::memory::State;
-use waggle_memory::meta::ShardId;
-use waggle_memory::tables::typed::TenantRows;
-use waggle_memory::time::Millis;
-use waggle_memory::topics::{Group, Tie, groups, words_of};
+use waggle_domain::base::id::{MemoryId, TenantId};
+use waggle_domain::base::kind::Kind;
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::graph::memory::State;
+use waggle_domain::state::tables::typed::TenantRows;
+use waggle_language::content_words::words_of;
 use waggle_proto::wire::{self, Topic, TopicMemory, TopicsReply, TopicsRequest};
+use waggle_recall::topics::{Group, Tie, groups};
 
 use super::scoped::Scoped;
 use super::views::LINKS_READ_MAX;

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
-use waggle_memory::meta::ShardId;
+use waggle_domain::cluster::meta::ShardId;
 use waggle_proto::rests_on;
 use waggle_proto::wire::transfer_service_server::TransferService;
 use waggle_proto::wire::{

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use waggle_memory::command::{Command, UpdateMemory};
-use waggle_memory::extract::RULES_VERSION;
-use waggle_memory::id::MemoryId;
-use waggle_memory::memory::Memory;
-use waggle_memory::outcome::Outcome;
-use waggle_memory::read::{StatementInput, read_statement};
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::MemoryId;
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::memory::Memory;
+use waggle_domain::state::command::{Command, UpdateMemory};
+use waggle_domain::state::outcome::Outcome;
+use waggle_language::extract::RULES_VERSION;
+use waggle_language::read::{StatementInput, read_statement};
 use waggle_proto::wire::{self, UpdateMemoryReply, UpdateMemoryRequest};
 
 use super::store_memory::{

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use waggle_memory::command::{Command, UpdateLink};
-use waggle_memory::outcome::Outcome;
+use waggle_domain::state::command::{Command, UpdateLink};
+use waggle_domain::state::outcome::Outcome;
 use waggle_proto::wire::{self, UpdateLinkReply, UpdateLinkRequest};
 
 use super::views;

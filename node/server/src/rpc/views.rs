@@ -2,15 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use waggle_memory::curation::is_curated;
-use waggle_memory::federation::RecordKey;
-use waggle_memory::id::{LinkId, MemoryId};
-use waggle_memory::kind::Relationship;
-use waggle_memory::link::Link;
-use waggle_memory::memory::Memory;
-use waggle_memory::tables::Item;
-use waggle_memory::tables::typed::TenantRows;
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::{Item, LinkId, MemoryId};
+use waggle_domain::base::kind::Relationship;
+use waggle_domain::base::time::Millis;
+use waggle_domain::federation::RecordKey;
+use waggle_domain::graph::link::Link;
+use waggle_domain::graph::memory::Memory;
+use waggle_domain::state::curation::is_curated;
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire;
 pub(super) use waggle_recall::graph::{LINKS_READ_MAX, conflicts_at, similar_names};
 

@@ -16,7 +16,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 use tonic::transport::{Channel, Endpoint, Server};
 use waggle_config::runtime::clock::{Clock, System};
-use waggle_memory::meta::{ClusterId, NodeId, NodeInfo, ShardId};
+use waggle_domain::cluster::meta::{ClusterId, NodeId, NodeInfo, ShardId};
 use waggle_node::{ClusterOrigin, EngineOptions, Identity, NoPeers, Node, NodeOptions};
 use waggle_proto::wire::CallContext;
 use waggle_shard::Settings;

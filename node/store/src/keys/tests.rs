@@ -1,7 +1,7 @@
 //! Byte order is the order of keys wherever a scan goes, and nothing but a key is read as one.
 
 use proptest::prelude::*;
-use waggle_memory::id::TenantId;
+use waggle_domain::base::id::TenantId;
 
 use super::*;
 use generate::Draw;

@@ -1,8 +1,8 @@
 //! Reads the log of a replica that is not running, for recovery after the loss of a quorum.
 
 use openraft::EntryPayload;
-use waggle_memory::command::Entry;
-use waggle_memory::meta::ShardId;
+use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::state::command::Entry;
 use waggle_proto::log::decode_entry;
 use waggle_shard::{LogId, Position};
 

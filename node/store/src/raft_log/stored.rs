@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use rocksdb::ReadOptions;
-use waggle_memory::meta::ShardId;
+use waggle_domain::cluster::meta::ShardId;
 use waggle_shard::{LogEntry, LogId, Position, decode_log_id, decode_record, decode_vote, payload_bytes};
 
 use super::tail::Tail;

@@ -3,7 +3,7 @@
 use openraft::EntryPayload;
 use openraft::type_config::TypeConfigExt;
 use openraft::vote::RaftLeaderId;
-use waggle_memory::meta::{ClusterId, NodeId};
+use waggle_domain::cluster::meta::{ClusterId, NodeId};
 use waggle_shard::{Command, LeaderId};
 
 use super::*;

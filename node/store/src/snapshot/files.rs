@@ -7,7 +7,7 @@ use std::path::Path;
 use rocksdb::{ReadOptions, Snapshot};
 use serde::{Deserialize, Serialize};
 use waggle_compress::{Caps, DECODER_BYTES, Reservation, zstd_reader};
-use waggle_memory::meta::ShardId;
+use waggle_domain::cluster::meta::ShardId;
 use waggle_shard::Position;
 
 use crate::fault::Fault;

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use openraft::vote::RaftLeaderId;
-use waggle_memory::meta::{ClusterId, NodeId, Tenant};
-use waggle_memory::tables::{Key, Row, ShardKey, Tables};
-use waggle_memory::time::Millis;
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::{ClusterId, NodeId, Tenant};
+use waggle_domain::state::tables::{Key, Row, ShardKey, Tables};
 use waggle_shard::{LeaderId, LogId, StoredMembership};
 
 use super::*;
@@ -32,7 +32,7 @@ fn position(index: u64) -> Position {
 fn fill(database: &Database, index: u64, tenants: std::ops::Range<u64>) {
     let mut transaction = database.transaction(SHARD);
     for number in tenants {
-        let id: waggle_memory::id::TenantId = format!("tenant-{number:05}").parse().unwrap();
+        let id: waggle_domain::base::id::TenantId = format!("tenant-{number:05}").parse().unwrap();
         let tenant = Tenant {
             id: id.clone(),
             name: format!("Tenant {number}"),

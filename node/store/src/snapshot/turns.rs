@@ -7,7 +7,7 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use waggle_memory::meta::ShardId;
+use waggle_domain::cluster::meta::ShardId;
 
 /// How long it is remembered that somebody read a directory.
 const REMEMBERED: Duration = Duration::from_secs(3_600);

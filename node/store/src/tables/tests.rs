@@ -1,10 +1,10 @@
 //! What cannot be read or does not belong becomes a fault, never a panic and never an answer.
 
 use rocksdb::WriteBatch;
-use waggle_memory::id::{MemoryId, RequestId, TenantId};
-use waggle_memory::meta::{ClusterId, NodeId};
-use waggle_memory::tables::{ShardKey, Tables, TenantKey};
-use waggle_memory::time::{Millis, Stamp};
+use waggle_domain::base::id::{MemoryId, RequestId, TenantId};
+use waggle_domain::base::time::{Millis, Stamp};
+use waggle_domain::cluster::meta::{ClusterId, NodeId};
+use waggle_domain::state::tables::{ShardKey, Tables, TenantKey};
 use waggle_proto::log::encode_row;
 
 use super::*;

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::OnceLock;
 
 use rocksdb::WriteBatch;
-use waggle_memory::meta::ShardId;
-use waggle_memory::tables::{Area, Key, ReadTables, Row, Tables};
+use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::state::tables::{Area, Key, ReadTables, Row, Tables};
 use waggle_proto::log::{RowKind, encode_row};
 
 use super::{Direction, StoredRows, kept};

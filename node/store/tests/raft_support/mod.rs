@@ -12,14 +12,14 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use waggle_memory::command::{Command, NewTurn, Remember};
-use waggle_memory::id::{PairId, Principal, TurnId};
-use waggle_memory::kind::Role;
-use waggle_memory::memory::VectorDraft;
-use waggle_memory::meta::{ClusterId, NodeId, ShardId, Tenant};
-use waggle_memory::scope::Scope;
-use waggle_memory::tables::{Key, TenantKey};
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::{PairId, Principal, TurnId};
+use waggle_domain::base::kind::Role;
+use waggle_domain::base::scope::Scope;
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::{ClusterId, NodeId, ShardId, Tenant};
+use waggle_domain::graph::memory::VectorDraft;
+use waggle_domain::state::command::{Command, NewTurn, Remember};
+use waggle_domain::state::tables::{Key, TenantKey};
 use waggle_shard::{
     ApplyObserver, Clock, Config, Member, NoObserver, NoRemote, Origin, Ports, Proposal, ReplicaConfig, Settings,
     Shards,
@@ -132,7 +132,7 @@ pub(crate) fn store_turn(number: u32) -> Proposal {
             session_id: "s1".to_owned(),
         },
         namespace: "default".to_owned(),
-        origin: waggle_memory::kind::Origin::Observe,
+        origin: waggle_domain::base::kind::Origin::Observe,
         pair: PairId::from_bytes(id(2)),
         turns: vec![turn],
         memories: Vec::new(),

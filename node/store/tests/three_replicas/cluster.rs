@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use waggle_memory::meta::{NodeId, ShardId};
+use waggle_domain::cluster::meta::{NodeId, ShardId};
 use waggle_shard::{Config, Member, NoObserver, Origin, Ports, ReplicaConfig, Settings, ShardHandle, Shards};
 use waggle_store::RaftStore;
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use waggle_memory::meta::ShardId;
+use waggle_domain::cluster::meta::ShardId;
 use waggle_shard::{CallKind, ShardHandle, Unavailable};
 
 use super::cluster::{Cluster, NODES, SOON, node_of, shards, until};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use waggle_memory::meta::ShardId;
+use waggle_domain::cluster::meta::ShardId;
 use waggle_shard::Settings;
 
 use super::cluster::{Cluster, NODES, node_of, settings, until};

@@ -19,13 +19,12 @@ use std::process::ExitCode;
 use std::time::Instant;
 
 use serde_json::Value;
-use waggle_memory::id::TurnId;
-use waggle_memory::kind::Confidence;
-use waggle_memory::memory::Vector;
-use waggle_memory::rank::Tuning;
-use waggle_memory::tables::Item;
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::{Item, TurnId};
+use waggle_domain::base::kind::Confidence;
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::memory::Vector;
 use waggle_recall::index::{Document, Filter, IndexQuery, Preferences, QueryVector, TenantIndex};
+use waggle_recall::rank::Tuning;
 
 mod speed;
 mod vectors;
@@ -236,7 +235,7 @@ fn moment(date: &str) -> Option<Millis> {
     let (hour, minute) = clock.split_once(':')?;
     let hour = hour.parse::<i64>().ok()? % 12 + if half == "pm" { 12 } else { 0 };
     let minutes = hour * 60 + minute.parse::<i64>().ok()?;
-    let days = waggle_recall::text::calendar::Day::of_date(year, month, of_month).number();
+    let days = waggle_language::text::calendar::Day::of_date(year, month, of_month).number();
     Some(Millis(days * Millis::DAY + minutes * 60_000))
 }
 

@@ -2,13 +2,12 @@
 
 use std::time::{Duration, Instant};
 
-use waggle_memory::id::TurnId;
-use waggle_memory::kind::Confidence;
-use waggle_memory::memory::Vector;
-use waggle_memory::rank::Tuning;
-use waggle_memory::tables::Item;
-use waggle_memory::time::Millis;
+use waggle_domain::base::id::{Item, TurnId};
+use waggle_domain::base::kind::Confidence;
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::memory::Vector;
 use waggle_recall::index::{Document, Filter, IndexQuery, Preferences, QueryVector, TenantIndex};
+use waggle_recall::rank::Tuning;
 
 const MODEL: &str = "random";
 const WORDS: u64 = 60_000;

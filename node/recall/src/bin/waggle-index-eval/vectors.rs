@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::fmt::Write as _;
 use std::path::Path;
 
-use waggle_memory::memory::Vector;
+use waggle_domain::graph::memory::Vector;
 use waggle_recall::encoder::Encoder;
 
 use crate::{Failure, lines, text_of, turn_text};

@@ -1,8 +1,8 @@
 //! What must be true of both ends before a unit changes its owner.
 
 use tonic::Status;
-use waggle_memory::placement::moves::Evidence;
-use waggle_memory::time::Millis;
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::placement::moves::Evidence;
 use waggle_proto::wire::ProveMoveReply;
 
 use crate::error::CallError;

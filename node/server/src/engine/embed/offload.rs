@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::time::Instant;
-use waggle_memory::meta::{NodeId, NodeState};
+use waggle_domain::cluster::meta::{NodeId, NodeState};
 use waggle_proto::wire::embed_reply::Embedding;
 use waggle_proto::wire::{EmbedReply, EmbedRequest};
 use waggle_recall::encoder::Vector;

@@ -1,10 +1,10 @@
 //! The vector of an item: one row for its whole text, then one for each passage of a long memory or each sentence of a
 //! user's message.
 
-use waggle_memory::format::FormatVersion;
-use waggle_memory::kind::Role;
-use waggle_memory::memory::{Vector, VectorDraft};
-use waggle_memory::transcript::Turn;
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::kind::Role;
+use waggle_domain::graph::memory::{Vector, VectorDraft};
+use waggle_domain::graph::transcript::Turn;
 use waggle_recall::encoder::passages::{passages, sentences};
 
 use crate::call::Call;

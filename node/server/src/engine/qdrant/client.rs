@@ -15,10 +15,9 @@ use qdrant_client::qdrant::{
 };
 use qdrant_client::{Qdrant, QdrantError};
 use uuid::Uuid;
-use waggle_memory::id::TenantId;
-use waggle_memory::memory::Vector;
-use waggle_memory::meta::ClusterId;
-use waggle_memory::tables::Item;
+use waggle_domain::base::id::{Item, TenantId};
+use waggle_domain::cluster::meta::ClusterId;
+use waggle_domain::graph::memory::Vector;
 use waggle_recall::index::Candidates;
 
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(2);

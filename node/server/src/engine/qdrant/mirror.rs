@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use waggle_memory::id::{MemoryId, TurnId};
-use waggle_memory::tables::Item;
+use waggle_domain::base::id::{Item, MemoryId, TurnId};
 use waggle_proto::wire::read_index_reply::QdrantCopy;
 
 /// With more unsent changes, the list is dropped and the whole copy is compared instead.

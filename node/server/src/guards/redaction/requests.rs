@@ -4,8 +4,8 @@
 //! field must be redacted or explicitly passed over.
 
 use prost::Message;
+use waggle_domain::base::id::{LinkId, MemoryId};
 use waggle_formats::redaction::{Error, Pass};
-use waggle_memory::id::{LinkId, MemoryId};
 use waggle_proto::wire::curation_request::{Action as Curation, Add};
 use waggle_proto::wire::pending_write::Kind;
 use waggle_proto::wire::transcripts_request::{Action, NewTurn, Put};

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use waggle_memory::erasure::Step;
-use waggle_memory::erasure::retention::Retention;
-use waggle_memory::id::TenantId;
-use waggle_memory::meta::{NodeId, NodeState, ShardId};
+use waggle_domain::base::id::TenantId;
+use waggle_domain::cluster::meta::{NodeId, NodeState, ShardId};
+use waggle_domain::governance::erasure::Step;
+use waggle_domain::governance::erasure::retention::Retention;
 use waggle_proto::wire::ScrubRequest;
 use waggle_proto::wire::erasure_status_reply::PendingNode;
 

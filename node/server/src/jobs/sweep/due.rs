@@ -1,11 +1,12 @@
 //! Counts what a sweep would do, without doing it.
 
-use waggle_memory::id::TurnId;
-use waggle_memory::policy::Policies;
-use waggle_memory::tables::typed::TenantRows;
-use waggle_memory::time::Millis;
-use waggle_memory::transcript::settings;
-use waggle_memory::transcript::storage::{Queue, TurnInfo, has_expired};
+use waggle_domain::base::id::TurnId;
+use waggle_domain::base::time::Millis;
+use waggle_domain::governance::policy::Policies;
+use waggle_domain::graph::transcript::settings;
+use waggle_domain::graph::transcript::storage::{Queue, TurnInfo};
+use waggle_domain::query::turns::has_expired;
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::SweepReport;
 
 /// Rows that one count reads in a shard. Beyond it the result is a lower bound.

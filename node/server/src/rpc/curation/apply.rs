@@ -1,17 +1,17 @@
 //! Checks a curator's operations against the stored turns. One that fails is skipped; the others become one command.
 
-use waggle_memory::command::{Command, NewMemory, NewSpan, Remember};
-use waggle_memory::curation::{Curate, CuratedLink, OPERATIONS_MAX, TAG, is_curated, is_extracted};
-use waggle_memory::deleted::{deleted_spans, is_deleted};
-use waggle_memory::extract::first_words;
-use waggle_memory::extract::secrets::find_secrets;
-use waggle_memory::id::MemoryId;
-use waggle_memory::kind::{Confidence, Origin, Relationship, Role};
-use waggle_memory::memory::{Memory, VectorDraft};
-use waggle_memory::outcome::Outcome;
-use waggle_memory::scope::{Scope, namespace_of};
-use waggle_memory::tables::typed::TenantRows;
-use waggle_memory::transcript::Turn;
+use waggle_domain::base::id::MemoryId;
+use waggle_domain::base::kind::{Confidence, Origin, Relationship, Role};
+use waggle_domain::base::scope::{Scope, namespace_of};
+use waggle_domain::graph::memory::{Memory, VectorDraft};
+use waggle_domain::graph::transcript::Turn;
+use waggle_domain::state::command::{Command, NewMemory, NewSpan, Remember};
+use waggle_domain::state::curation::{Curate, CuratedLink, OPERATIONS_MAX, TAG, is_curated, is_extracted};
+use waggle_domain::state::outcome::Outcome;
+use waggle_domain::state::tables::typed::TenantRows;
+use waggle_language::deleted::{deleted_spans, is_deleted};
+use waggle_language::extract::first_words;
+use waggle_language::extract::secrets::find_secrets;
 use waggle_proto::wire::curation_reply::Skipped;
 use waggle_proto::wire::curation_request::{Add, Apply, End};
 use waggle_proto::wire::{self, CurationReply};

@@ -2,20 +2,19 @@
 
 use std::collections::BTreeSet;
 
+use waggle_domain::base::id::{Item, MemoryId};
+use waggle_domain::base::kind::{Kind, Role};
+use waggle_domain::base::scope::{Scope, name_key, namespace_of};
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::memory::{State, Vector};
+use waggle_domain::graph::transcript::Turn;
+use waggle_domain::query::erasure::select::Cursor;
+use waggle_domain::state::curation::TAG;
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_formats::redaction::Pass;
-use waggle_memory::curation::TAG;
-use waggle_memory::deleted::deleted_spans;
-use waggle_memory::erasure::select::Cursor;
-use waggle_memory::extract::mask_own_output;
-use waggle_memory::extract::secrets::masked;
-use waggle_memory::id::MemoryId;
-use waggle_memory::kind::{Kind, Role};
-use waggle_memory::memory::{State, Vector};
-use waggle_memory::scope::{Scope, name_key, namespace_of};
-use waggle_memory::tables::Item;
-use waggle_memory::tables::typed::TenantRows;
-use waggle_memory::time::Millis;
-use waggle_memory::transcript::Turn;
+use waggle_language::deleted::deleted_spans;
+use waggle_language::extract::mask_own_output;
+use waggle_language::extract::secrets::masked;
 use waggle_proto::wire::curation_request::{Pending, Read};
 use waggle_proto::wire::{self, CurationReply, curation_reply};
 use waggle_recall::index::{Filter, Items};
@@ -204,7 +203,7 @@ fn shortened(text: &str) -> String {
 fn neighbours(
     engine: &Engine,
     rows: TenantRows<'_>,
-    shard: waggle_memory::meta::ShardId,
+    shard: waggle_domain::cluster::meta::ShardId,
     scope: &Scope,
     probes: &[(String, Vector)],
 ) -> Result<Vec<MemoryId>, CallError> {

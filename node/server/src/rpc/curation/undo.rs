@@ -1,13 +1,13 @@
 //! Takes a curator's work back, one page at a time: first the memories, then the progress of the sessions.
 
-use waggle_memory::command::Command;
-use waggle_memory::curation::{NOTE, OPERATIONS_MAX, TAG, UndoCuration, is_curated, is_only_curated};
-use waggle_memory::erasure::select::Cursor;
-use waggle_memory::federation::RecordKey;
-use waggle_memory::kind::Confidence;
-use waggle_memory::memory::Memory;
-use waggle_memory::scope::name_key;
-use waggle_memory::tables::typed::TenantRows;
+use waggle_domain::base::kind::Confidence;
+use waggle_domain::base::scope::name_key;
+use waggle_domain::federation::RecordKey;
+use waggle_domain::graph::memory::Memory;
+use waggle_domain::query::erasure::select::Cursor;
+use waggle_domain::state::command::Command;
+use waggle_domain::state::curation::{NOTE, OPERATIONS_MAX, TAG, UndoCuration, is_curated, is_only_curated};
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::CurationReply;
 use waggle_proto::wire::curation_request::Undo;
 

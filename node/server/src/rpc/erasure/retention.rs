@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use tokio::sync::Notify;
 use tokio::time::Instant;
-use waggle_memory::erasure::Step;
-use waggle_memory::erasure::expiry;
-use waggle_memory::erasure::retention::{Retention, Run, RunStatus, check_range};
-use waggle_memory::tables::Row;
+use waggle_domain::governance::erasure::Step;
+use waggle_domain::governance::erasure::retention::{Retention, Run, RunStatus};
+use waggle_domain::query::erasure::expiry;
+use waggle_domain::query::erasure::retention::check_range;
+use waggle_domain::state::tables::Row;
 use waggle_proto::log::encode_row;
 use waggle_proto::wire::RetentionReply;
 use waggle_proto::wire::retention_request::Action;

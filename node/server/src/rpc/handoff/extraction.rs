@@ -1,17 +1,17 @@
 //! From stored messages to memories: exactly what observe_conversation does with two messages, with spans that point to
 //! the real ones.
 
-use waggle_memory::command::{Command, NewMemory, Remember};
-use waggle_memory::extract::{Extraction, Speaker};
-use waggle_memory::handoff::{Joined, RememberMessages};
-use waggle_memory::id::TurnId;
-use waggle_memory::kind::{Origin, Role};
-use waggle_memory::memory::VectorDraft;
-use waggle_memory::outcome::{Outcome, Remembered};
-use waggle_memory::scope::Scope;
-use waggle_memory::tables::typed::TenantRows;
-use waggle_memory::time::Millis;
-use waggle_memory::transcript::Turn;
+use waggle_domain::base::id::TurnId;
+use waggle_domain::base::kind::{Origin, Role};
+use waggle_domain::base::scope::Scope;
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::memory::VectorDraft;
+use waggle_domain::graph::transcript::Turn;
+use waggle_domain::state::command::{Command, NewMemory, Remember};
+use waggle_domain::state::handoff::{Joined, RememberMessages};
+use waggle_domain::state::outcome::{Outcome, Remembered};
+use waggle_domain::state::tables::typed::TenantRows;
+use waggle_language::extract::{Extraction, Speaker};
 
 use crate::call::Call;
 use crate::error::CallError;
@@ -123,7 +123,7 @@ impl Blocks {
         };
         let Some(said) = self.turns.get(turn) else { return };
         let number = |offset: usize| u32::try_from(offset).unwrap_or(u32::MAX);
-        memory.evidence.span = Some(waggle_memory::command::NewSpan {
+        memory.evidence.span = Some(waggle_domain::state::command::NewSpan {
             turn: number(turn),
             start: number(start),
             end: number(end),

@@ -3,13 +3,13 @@
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 
-use waggle_memory::handoff::{
+use waggle_domain::base::id::MessageId;
+use waggle_domain::base::kind::Role;
+use waggle_domain::base::statement::Fingerprint;
+use waggle_domain::base::time::Millis;
+use waggle_domain::state::handoff::{
     Boundary, MESSAGE_BYTES_MAX, MESSAGE_ID_BYTES_MAX, MESSAGES_MAX, Named, content_of, identity_of,
 };
-use waggle_memory::id::MessageId;
-use waggle_memory::kind::Role;
-use waggle_memory::statement::Fingerprint;
-use waggle_memory::time::Millis;
 use waggle_proto::wire::HandoffMessage;
 
 use crate::error::CallError;

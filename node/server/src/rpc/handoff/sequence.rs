@@ -1,11 +1,11 @@
 //! The messages of a hand-off as a part of their session: which of them are stored, what stands before them, and which
 //! logical turns still hold something to extract.
 
-use waggle_memory::handoff::{LogicalTurn, Windows};
-use waggle_memory::id::{ErasedId, PairId, TurnId};
-use waggle_memory::kind::Role;
-use waggle_memory::scope::Scope;
-use waggle_memory::tables::typed::TenantRows;
+use waggle_domain::base::id::{ErasedId, PairId, TurnId};
+use waggle_domain::base::kind::Role;
+use waggle_domain::base::scope::Scope;
+use waggle_domain::state::handoff::{LogicalTurn, Windows};
+use waggle_domain::state::tables::typed::TenantRows;
 
 use super::Given;
 use crate::call::Call;

@@ -1,14 +1,13 @@
 //! What a write replaces: the memories that the caller names, and those that it may want to name.
 
 use waggle_config::limits::IDS_PER_CALL_MAX;
-use waggle_memory::command::{Command, Remember, RememberLinked, ResolveConflict, StoreLink};
-use waggle_memory::format::FormatVersion;
-use waggle_memory::id::{LinkId, MemoryId};
-use waggle_memory::kind::Relationship;
-use waggle_memory::memory::{Memory, State, VectorDraft};
-use waggle_memory::outcome::{Outcome, StoredMemory};
-use waggle_memory::scope::{Scope, namespace_of};
-use waggle_memory::tables::Item;
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::{Item, LinkId, MemoryId};
+use waggle_domain::base::kind::Relationship;
+use waggle_domain::base::scope::{Scope, namespace_of};
+use waggle_domain::graph::memory::{Memory, State, VectorDraft};
+use waggle_domain::state::command::{Command, Remember, RememberLinked, ResolveConflict, StoreLink};
+use waggle_domain::state::outcome::{Outcome, StoredMemory};
 use waggle_proto::wire::{self, PossibleDuplicate};
 use waggle_recall::pipeline::is_statement;
 

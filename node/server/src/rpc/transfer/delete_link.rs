@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use waggle_memory::command::Command;
-use waggle_memory::meta::ShardId;
-use waggle_memory::outcome::Outcome;
+use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::state::command::Command;
+use waggle_domain::state::outcome::Outcome;
 use waggle_proto::wire::{self, DeleteLinkReply, DeleteLinkRequest};
 
 use crate::call::Call;

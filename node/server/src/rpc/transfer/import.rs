@@ -8,13 +8,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tonic::Streaming;
-use waggle_memory::apply::apply;
-use waggle_memory::command::{Command, Entry};
-use waggle_memory::import::{ConflictReason, ImportRecords, Imported, RecordKind};
-use waggle_memory::meta::ShardId;
-use waggle_memory::outcome::Outcome;
-use waggle_memory::tables::overlay::Overlay;
-use waggle_memory::tables::typed;
+use waggle_domain::apply::apply;
+use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::state::command::{Command, Entry};
+use waggle_domain::state::import::{ConflictReason, ImportRecords, Imported, RecordKind};
+use waggle_domain::state::outcome::Outcome;
+use waggle_domain::state::tables::overlay::Overlay;
+use waggle_domain::state::tables::typed;
 use waggle_proto::wire::{self, ImportCount, ImportHead, ImportPart, ImportReply, RenamedMemory};
 
 use crate::call::{Call, Written};
@@ -265,7 +265,7 @@ impl Import {
     }
 
     fn reply(&mut self) -> ImportReply {
-        let count = |counted: waggle_memory::import::Counted| {
+        let count = |counted: waggle_domain::state::import::Counted| {
             Some(ImportCount {
                 created: counted.created,
                 updated: counted.updated,

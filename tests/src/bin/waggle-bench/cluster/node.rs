@@ -13,9 +13,9 @@ use tonic::transport::Channel;
 use waggle_config::certificates::{self, Role, Subject};
 use waggle_config::peer_tls::PeerTls;
 use waggle_config::runtime::clock::System;
-use waggle_memory::id::TenantId;
-use waggle_memory::kind::Kind;
-use waggle_memory::meta::Slot;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::base::kind::Kind;
+use waggle_domain::cluster::meta::Slot;
 use waggle_proto::wire::memory_service_client::MemoryServiceClient;
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
 use waggle_proto::wire::{self, CallContext, KeyInfo};
@@ -379,7 +379,7 @@ impl Nodes {
                 key_id: key.kid().to_owned(),
                 tenant_id: tenant.to_owned(),
                 name: PRINCIPAL.to_owned(),
-                scopes: u32::from(waggle_memory::meta::KeyScopes::ALL.bits()),
+                scopes: u32::from(waggle_domain::cluster::meta::KeyScopes::ALL.bits()),
                 created_by: PRINCIPAL.to_owned(),
                 unlimited: true,
                 ..Default::default()

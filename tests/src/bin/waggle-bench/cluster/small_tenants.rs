@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, ensure};
 use futures::stream::{StreamExt as _, TryStreamExt as _};
 use serde_json::json;
-use waggle_memory::kind::Kind;
+use waggle_domain::base::kind::Kind;
 use waggle_proto::wire::memory_service_client::MemoryServiceClient;
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
 use waggle_proto::wire::{CreateTenantRequest, QueryRequest, StoreMemoryRequest};

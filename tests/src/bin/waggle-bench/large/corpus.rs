@@ -5,7 +5,7 @@ use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
-use waggle_memory::memory::Vector;
+use waggle_domain::graph::memory::Vector;
 use waggle_recall::encoder::{self, DIMENSIONS, Encoder};
 use waggle_tests::texts::Dice;
 

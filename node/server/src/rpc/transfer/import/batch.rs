@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use waggle_memory::id::{LinkId, MemoryId};
-use waggle_memory::import::ImportRecords;
-use waggle_memory::record::{MemoryRecord, Record};
-use waggle_memory::tables::typed::TenantRows;
-use waggle_memory::transcript::Session;
+use waggle_domain::base::id::{LinkId, MemoryId};
+use waggle_domain::graph::record::{MemoryRecord, Record};
+use waggle_domain::graph::transcript::Session;
+use waggle_domain::state::import::ImportRecords;
+use waggle_domain::state::tables::typed::TenantRows;
 
 use crate::error::CallError;
 

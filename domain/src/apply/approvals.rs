@@ -1,0 +1,340 @@
+//! Holding writes, deciding on them, and withdrawing them when what they belong to is erased.
+
+use std::collections::BTreeSet;
+
+use super::policy::check_count;
+use super::transaction::Transaction;
+use super::{audit, quotas, requests};
+use crate::base::format::FormatVersion;
+use crate::base::id::{Principal, TenantId};
+use crate::base::scope::{name_key, namespace_of};
+use crate::base::time::{Millis, Stamp};
+use crate::governance::approval::{Approval, Approvals, Decide, HOLD, SECTION, Status};
+use crate::governance::audit::Activity;
+use crate::query::approvals::quoted_memory;
+use crate::state::clear::ClearTarget;
+use crate::state::command::{Command, Entry};
+use crate::state::guards;
+use crate::state::outcome::{Effects, Outcome, Rejection};
+use crate::state::tables::overlay::Overlay;
+use crate::state::tables::typed::{self, TenantRows};
+use crate::state::tables::{Key, Row, Tables, TenantKey};
+
+/// Executes a command, unless it would change a namespace that holds writes.
+pub(super) fn execute(
+    tables: &mut dyn Tables,
+    stamp: Stamp,
+    entry: &Entry,
+    effects: &mut Effects,
+) -> Result<Outcome, Rejection> {
+    let guard = entry.command.guards().approval;
+    let Some(tenant) = entry.command.tenant().filter(|_| guard != guards::Approval::Immediate) else {
+        return quotas::execute(tables, stamp, entry, effects);
+    };
+    let policies = TenantRows::new(&*tables, tenant).policies();
+    if !policies.has_section(SECTION) {
+        return quotas::execute(tables, stamp, entry, effects);
+    }
+    // A trial shows which projects it changes, and refuses now what would fail once approved.
+    let mut trial = Overlay::new(&*tables);
+    let mut trial_effects = effects.clone();
+    let outcome = quotas::execute(&mut trial, stamp, entry, &mut trial_effects)?;
+    let projects = changed_projects(&trial, tenant);
+    let writes = trial.into_writes();
+    let held_by = projects
+        .iter()
+        .map(|project| namespace_of(project))
+        .find(|namespace| policies.number(HOLD, namespace) == Some(1));
+    let Some(namespace) = held_by else {
+        quotas::commit(tables, writes);
+        *effects = trial_effects;
+        return Ok(outcome);
+    };
+    let guards::Approval::Held(operation) = guard else {
+        let why = format!(
+            "'{namespace}' holds writes for approval, and imports, hand-offs and links to turns cannot be held; store the \
+             items one by one, or use another project"
+        );
+        return Err(Rejection::Invalid {
+            field: "namespace",
+            why,
+        });
+    };
+    let mut ledger = Ledger::open(TenantRows::new(&*tables, tenant), stamp.wall);
+    let id = ledger.request(Approval {
+        id: 0,
+        ended_event: 0,
+        status: Status::Pending,
+        operation: operation.to_owned(),
+        namespace,
+        projects: projects.into_iter().collect(),
+        requester: entry.principal.clone(),
+        created_at: stamp.wall,
+        decided_by: String::new(),
+        note: String::new(),
+        failure: String::new(),
+    })?;
+    let held = Row::Held(Box::new(entry.clone()));
+    tables.put(Key::Tenant(tenant.clone(), TenantKey::Held(id)), held);
+    ledger.save(tables, tenant);
+    Err(Rejection::PendingApproval { id })
+}
+
+fn changed_projects(trial: &Overlay<'_>, tenant: &TenantId) -> BTreeSet<String> {
+    let rows = TenantRows::new(trial, tenant);
+    let mut projects = BTreeSet::new();
+    for entry in trial.written_rows() {
+        match entry {
+            (Key::Tenant(_, TenantKey::Project(key) | TenantKey::Session(key, _)), _) => {
+                projects.insert(key.clone());
+            }
+            (_, Row::Memory(memory)) => {
+                projects.insert(memory.scope.project_key());
+            }
+            (_, Row::Link(link)) => {
+                let ends = [link.source, link.target].into_iter().filter_map(|id| rows.memory(id));
+                projects.extend(ends.map(|memory| memory.scope.project_key()));
+            }
+            _ => {}
+        }
+    }
+    projects
+}
+
+/// The first decision stands. An approved write runs in the same entry, as its requester, so it runs exactly once.
+pub(super) fn decide(
+    tables: &mut dyn Tables,
+    stamp: Stamp,
+    by: &Principal,
+    command: &Decide,
+    effects: &mut Effects,
+) -> Result<Outcome, Rejection> {
+    let (tenant, id) = (&command.tenant, command.id);
+    check_count("bytes in the note", command.note.len(), Approval::NOTE_BYTES_MAX)?;
+    let rows = TenantRows::new(&*tables, tenant);
+    let (mut ledger, held) = (Ledger::open(rows, stamp.wall), rows.held(id));
+    let status = ledger.row.find(id).map(|approval| approval.status);
+    let status = status.ok_or_else(|| Rejection::NotFound {
+        what: "approval",
+        id: id.to_string(),
+    })?;
+    if let Some(held) = held.filter(|_| status == Status::Pending) {
+        if command.approve && held.principal == *by {
+            let why = "a write cannot be approved by its requester; ask another administrator".to_owned();
+            return Err(Rejection::Invalid { field: "id", why });
+        }
+        let result = command.approve.then(|| quotas::execute(tables, stamp, &held, effects));
+        let event_type = if command.approve {
+            "approval.approved"
+        } else {
+            "approval.rejected"
+        };
+        let mut decision = Activity::new(event_type, "update", "approval").on([id]);
+        decision.actor.clone_from(&by.0);
+        if let Some(Err(rejection)) = &result {
+            "failed".clone_into(&mut decision.status);
+            rejection.code().clone_into(&mut decision.error_code);
+        }
+        audit::append(tables, tenant, stamp.wall, decision);
+        if let Some(Ok(outcome)) = &result {
+            audit::record(tables, stamp.wall, &held, outcome, effects);
+            // From now on a retry gets the result of the write.
+            if let Some(request) = held
+                .request
+                .as_ref()
+                .filter(|_| typed::format(&*tables) >= FormatVersion::THIRD)
+            {
+                requests::record(tables, tenant, request, stamp.wall, outcome);
+            }
+        }
+        let (status, failure) = match result {
+            None => (Status::Rejected, String::new()),
+            Some(Ok(_)) => (Status::Executed, String::new()),
+            Some(Err(rejection)) => (Status::Failed, format!("{}: {rejection}", rejection.code())),
+        };
+        if let Some(approval) = ledger.end(id, status) {
+            approval.decided_by.clone_from(&by.0);
+            approval.note.clone_from(&command.note);
+            approval.failure = failure;
+        }
+    }
+    ledger.save(tables, tenant);
+    Ok(Outcome::Done)
+}
+
+/// Withdraws the held writes of a scope that is being cleared, and drops the notes on its approvals.
+pub(super) fn clear(tx: &mut Transaction<'_>, target: &ClearTarget) {
+    withdraw(tx, &|rows, approval| {
+        let is_in = |project: &str| approval.projects.contains(&name_key(project));
+        match target {
+            ClearTarget::All => true,
+            ClearTarget::Project(project) => is_in(project),
+            ClearTarget::Session { project, session } => {
+                project.as_deref().is_none_or(is_in)
+                    && rows.held(approval.id).is_some_and(|held| {
+                        let remember = held.command.as_remember();
+                        remember.is_some_and(|remember| remember.scope.session_id == *session)
+                    })
+            }
+        }
+    });
+}
+
+/// Withdraws the selected held writes, and those that quote a memory or turn which is gone. Selected approvals lose their note.
+pub(super) fn withdraw(tx: &mut Transaction<'_>, is_selected: &dyn Fn(TenantRows<'_>, &Approval) -> bool) {
+    let rows = tx.rows();
+    let mut ledger = Ledger::open(rows, tx.now);
+    if ledger.row.all.is_empty() {
+        return;
+    }
+    let is_orphan = |id: u64| {
+        rows.held(id).is_some_and(|held| match &held.command {
+            Command::Curate(curate) => curate.turns.iter().any(|turn| rows.turn_without_body(*turn).is_none()),
+            command => quoted_memory(command).is_some_and(|memory| rows.resolved(memory).is_none()),
+        })
+    };
+    let mut withdrawn = Vec::new();
+    for approval in &mut ledger.row.all {
+        if is_selected(rows, approval) || is_orphan(approval.id) {
+            approval.note.clear();
+            withdrawn.push(approval.id);
+        }
+    }
+    for id in withdrawn {
+        if let Some(approval) = ledger.end(id, Status::Failed) {
+            "erased before it was decided".clone_into(&mut approval.failure);
+        }
+    }
+    for (key, row) in ledger.into_writes() {
+        match row {
+            Some(row) => tx.put(key, row),
+            None => tx.delete(key),
+        }
+    }
+}
+
+/// A tenant's approvals while a command changes them.
+struct Ledger {
+    row: Approvals,
+    /// Ended by this command; their held writes are deleted.
+    ended: Vec<u64>,
+}
+
+impl Ledger {
+    fn open(rows: TenantRows<'_>, now: Millis) -> Self {
+        let row = rows.approvals();
+        let expired = row.pending().filter(|approval| now >= approval.expires_at());
+        let expired: Vec<u64> = expired.map(|approval| approval.id).collect();
+        let mut ledger = Self { row, ended: Vec::new() };
+        for id in expired {
+            ledger.end(id, Status::Expired);
+        }
+        ledger
+    }
+
+    /// Returns its ID.
+    fn request(&mut self, mut approval: Approval) -> Result<u64, Rejection> {
+        let own = self.row.pending().filter(|other| other.requester == approval.requester);
+        check_count(
+            "writes of this credential would be waiting for approval",
+            own.count() + 1,
+            Approvals::PENDING_PER_REQUESTER_MAX,
+        )?;
+        check_count(
+            "writes of this tenant would be waiting for approval",
+            self.row.pending().count() + 1,
+            Approvals::PENDING_MAX,
+        )?;
+        self.row.last_event = self.row.last_event.saturating_add(1);
+        approval.id = self.row.last_event;
+        self.row.all.push(approval);
+        Ok(self.row.last_event)
+    }
+
+    /// Returns the approval if it was pending.
+    fn end(&mut self, id: u64, status: Status) -> Option<&mut Approval> {
+        let mut all = self.row.all.iter_mut();
+        let approval = all.find(|approval| approval.id == id && approval.status == Status::Pending)?;
+        self.row.last_event = self.row.last_event.saturating_add(1);
+        (approval.status, approval.ended_event) = (status, self.row.last_event);
+        self.ended.push(id);
+        Some(approval)
+    }
+
+    fn into_writes(self) -> Vec<(TenantKey, Option<Row>)> {
+        let Self { mut row, ended } = self;
+        let mut events: Vec<u64> = row.all.iter().map(|approval| approval.ended_event).collect();
+        events.sort_unstable();
+        if let Some(forgotten) = events
+            .into_iter()
+            .rev()
+            .nth(Approvals::ENDED_KEPT)
+            .filter(|event| *event > 0)
+        {
+            row.forgotten_event = forgotten;
+            row.all
+                .retain(|approval| approval.status == Status::Pending || approval.ended_event > forgotten);
+        }
+        let deleted = ended.into_iter().map(|id| (TenantKey::Held(id), None));
+        deleted
+            .chain([(TenantKey::Approvals, Some(Row::Approvals(row)))])
+            .collect()
+    }
+
+    fn save(self, tables: &mut dyn Tables, tenant: &TenantId) {
+        let writes = self.into_writes().into_iter();
+        quotas::commit(tables, writes.map(|(key, row)| (Key::Tenant(tenant.clone(), key), row)));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::apply::restore;
+    use crate::state::tables::model::Model;
+
+    fn pending(now: Millis) -> Approval {
+        Approval {
+            id: 0,
+            ended_event: 0,
+            status: Status::Pending,
+            operation: "store".to_owned(),
+            namespace: "team".to_owned(),
+            projects: Vec::new(),
+            requester: Principal("key:a".to_owned()),
+            created_at: now,
+            decided_by: String::new(),
+            note: String::new(),
+            failure: String::new(),
+        }
+    }
+
+    #[test]
+    fn a_restore_brings_back_no_held_write() {
+        let (mut model, tenant): (Model, TenantId) = (Model::default(), "acme".parse().unwrap());
+        let mut ledger = Ledger::open(TenantRows::new(&model, &tenant), Millis(0));
+        let id = ledger.request(pending(Millis(0))).unwrap();
+        let key = |key: TenantKey| Key::Tenant(tenant.clone(), key);
+        assert!(!restore::is_backed_up(&key(TenantKey::Held(id)), &Row::Mark, None));
+        restore::load(&mut model, key(TenantKey::Approvals), Row::Approvals(ledger.row));
+        let row = TenantRows::new(&model, &tenant).approvals();
+        let restored = row.find(id).unwrap();
+        assert_eq!((restored.status, restored.ended_event), (Status::Failed, 2));
+    }
+
+    #[test]
+    fn approvals_are_bounded_and_expire() {
+        let (mut model, tenant): (Model, TenantId) = (Model::default(), "acme".parse().unwrap());
+        for day in 0..6 {
+            let now = Millis(day * Millis::DAY);
+            let mut ledger = Ledger::open(TenantRows::new(&model, &tenant), now);
+            assert_eq!(ledger.row.pending().count(), 0, "yesterday's have expired");
+            let accepted = (0..60).filter(|_| ledger.request(pending(now)).is_ok());
+            assert_eq!(accepted.count(), Approvals::PENDING_PER_REQUESTER_MAX);
+            ledger.save(&mut model, &tenant);
+        }
+        let row = TenantRows::new(&model, &tenant).approvals();
+        assert_eq!((row.pending().count(), row.all.len()), (50, 250));
+        assert_eq!((row.forgotten_event, row.last_event), (100, 550));
+    }
+}

@@ -1,0 +1,174 @@
+//! Federation in apply: capturing local changes into records, merging records from peers, and projecting them to the graph.
+//!
+//! Whenever the projection has to decide something (a cycle of merges, a duplicate, a contradiction), it writes the decision
+//! to a record. The graph therefore depends on the records alone, whatever order they arrived in.
+
+mod capture;
+mod compare;
+mod evidence;
+mod history;
+mod links;
+mod losers;
+mod memories;
+mod peers;
+mod reach;
+mod records;
+mod rename;
+mod turns;
+
+use std::collections::BTreeSet;
+
+use super::Body;
+use super::policy::check_count;
+use super::transaction::Transaction;
+use crate::base::format::FormatVersion;
+use crate::base::id::Principal;
+use crate::base::time::Stamp;
+use crate::federation::{
+    Action, BATCH_RECORDS_MAX, Batch, Federate, FederationKey, PeerState, QUARANTINE_MAX, Quarantined, RecordKey,
+    Refusal, Sharing, check_site_name,
+};
+use crate::query::federation::admission::check;
+use crate::state::federation_rows::FederationRow;
+use crate::state::outcome::{Effects, Outcome, Rejection};
+use crate::state::tables::{Key, Row, ShardKey, Tables, TenantKey};
+pub(super) use reach::Cause;
+use records::Records;
+
+/// Runs a local command and records what it changed in tracked namespaces.
+pub(super) fn capturing(
+    tx: &mut Transaction<'_>,
+    stamp: Stamp,
+    cause: Cause,
+    body: Body<'_>,
+) -> Result<Outcome, Rejection> {
+    let state = (tx.format >= FormatVersion::SECOND).then(|| tx.rows().feed_state());
+    let Some(state) = state.flatten() else { return body(tx) };
+    tx.before = Some(Default::default());
+    let outcome = body(tx)?;
+    let before = tx.before.take().unwrap_or_default();
+    let mut records = Records::new(tx, state, stamp, cause);
+    match (cause, &outcome) {
+        _ if !records.is_format_3() => {}
+        (Cause::Split, Outcome::Updated { id, .. }) => records.keep_apart(*id),
+        (Cause::Rules, _) => records
+            .tx
+            .rows()
+            .known_peers()
+            .iter()
+            .for_each(|peer| records.note_skipped(peer)),
+        _ => {}
+    }
+    records.capture(before);
+    for id in std::mem::take(&mut records.tx.erased_late) {
+        records.send_again(RecordKey::Memory(id));
+    }
+    records.finish();
+    Ok(outcome)
+}
+
+pub(super) fn apply(
+    tables: &mut dyn Tables,
+    stamp: Stamp,
+    command: &Federate,
+    effects: &mut Effects,
+) -> Result<Outcome, Rejection> {
+    let site = command.site.as_str();
+    check_site_name(site).map_err(|why| Rejection::Invalid { field: "site", why })?;
+    let principal = Principal(format!("site:{site}"));
+    let mut tx = Transaction::begin(tables, &command.tenant, stamp.wall, &principal, effects);
+    let state = tx.rows().feed_state().unwrap_or_default();
+    let mut peer = tx.rows().peer_state(site);
+    let mut records = Records::new(&mut tx, state, stamp, Cause::Projection);
+    match &command.action {
+        Action::Scan => records.scan(site)?,
+        Action::Merge(batch) => records.merge(site, &mut peer, batch)?,
+        Action::Acknowledge(sequence) => {
+            (peer.acknowledged, peer.acknowledged_at) = (*sequence, stamp.wall);
+            records.confirm_skipped(site, *sequence);
+        }
+        Action::NoteRules(rules) => records.note_rules(site, rules.clone()),
+        Action::NotePull(pull) => records.note_pull(site, pull),
+        Action::Evict(keys) => records.evict(site, keys),
+        Action::Withhold(keys) => records.withhold(keys),
+        Action::Drop(keys) => keys
+            .iter()
+            .for_each(|key| records.set_quarantine(site, &mut peer, *key, None)),
+    }
+    if command.action != Action::Scan {
+        records.put(FederationKey::Peer(site.to_owned()), FederationRow::Peer(peer));
+    }
+    let clock = records.finish();
+    tx.finish();
+    tables.put(Key::Shard(ShardKey::LastStamp), Row::Stamp(clock));
+    Ok(Outcome::Done)
+}
+
+impl Records<'_, '_> {
+    /// Merges a batch and advances the checkpoint, both or neither.
+    fn merge(&mut self, site: &str, peer: &mut PeerState, batch: &Batch) -> Result<(), Rejection> {
+        check_count(
+            "records in a batch",
+            batch.records.len() + batch.refused.len(),
+            BATCH_RECORDS_MAX,
+        )?;
+        let rows = self.tx.rows();
+        let is_stale = batch.advance.is_some_and(|(from, _)| from != peer.checkpoint);
+        // Until the scan ends, a record could overwrite local data that has no record of its own yet.
+        if is_stale || rows.needs_scan() {
+            return Err(Rejection::VersionConflict { current: 0 });
+        }
+        if peer.quarantined >= QUARANTINE_MAX && batch.advance.is_some() {
+            let why = format!(
+                "the quarantine is full; see `waggle site quarantine list {site}`, then retry or drop its records"
+            );
+            return Err(Rejection::LimitExceeded { why });
+        }
+        let sharing = Sharing::new(rows.policy(), site);
+        let mut arrived = BTreeSet::new();
+        for shipped in &batch.records {
+            let record = &shipped.record;
+            let refusal = check(self.tx.rows(), &self.state.site, site, &sharing, record).err();
+            self.set_quarantine(site, peer, record.key, refusal);
+            if refusal.is_none()
+                && self.receive(site, shipped)
+                && let RecordKey::Memory(id) = record.key
+            {
+                arrived.insert(id);
+            }
+        }
+        for (key, refusal) in &batch.refused {
+            self.set_quarantine(site, peer, *key, Some(*refusal));
+        }
+        self.project();
+        for id in arrived {
+            self.compare_across_sites(id);
+            self.project();
+        }
+        if let Some((_, to)) = batch.advance {
+            (peer.checkpoint, peer.head) = (to, batch.head);
+        }
+        Ok(())
+    }
+
+    fn set_quarantine(&mut self, site: &str, peer: &mut PeerState, key: RecordKey, refusal: Option<Refusal>) {
+        let key = FederationKey::Quarantine(site.to_owned(), key);
+        let is_listed = peer.quarantined > 0 && self.tx.rows().federation(key.clone()).is_some();
+        if let Some(reason) = refusal {
+            // The batch that fills the quarantine may overshoot it. Repairs may not add to that.
+            if is_listed || peer.quarantined < QUARANTINE_MAX + BATCH_RECORDS_MAX as u32 {
+                peer.quarantined += u32::from(!is_listed);
+                self.put(
+                    key,
+                    FederationRow::Quarantine(Quarantined {
+                        reason,
+                        at: self.tx.now,
+                    }),
+                );
+            }
+        } else if is_listed {
+            peer.quarantined -= 1;
+            self.tx.delete(TenantKey::Federation(key));
+        }
+    }
+}

@@ -1,0 +1,137 @@
+//! Compares an arriving memory with those written at other sites, which its origin may not have seen.
+
+use std::collections::BTreeSet;
+
+use super::records::{Projects, Records};
+use crate::apply::conflicts::{conflict_link, has_conflict, in_slot, opposes, periods_overlap, reason_of};
+use crate::apply::duplicates::united;
+use crate::apply::transaction::is_open;
+use crate::base::id::{LinkId, MemoryId, Principal, derived_uuid};
+use crate::base::kind::{Modality, Relationship};
+use crate::base::time::Millis;
+use crate::federation::{Attributes, RecordKey, Value};
+use crate::graph::link::Link;
+use crate::graph::memory::Memory;
+use crate::state::tables::Form;
+
+/// Fingerprints made by earlier rules ignore operators and order, so they do not prove that two wordings agree.
+const TRUSTED_RULES_MIN: u32 = 5;
+
+impl Records<'_, '_> {
+    pub(super) fn compare_across_sites(&mut self, id: MemoryId) {
+        let Some(memory) = self.tx.rows().memory(id).filter(|memory| is_open(memory, self.tx.now)) else {
+            return;
+        };
+        let origin_of = |id| Some(self.get(RecordKey::Memory(id))?.heads.pop()?.id.site);
+        let is_unrelated = |other: &Memory| {
+            other.id != id
+                && is_open(other, self.tx.now)
+                && origin_of(other.id) != origin_of(id)
+                && !has_conflict(self.tx, id, other.id)
+        };
+        let (project, statement) = (memory.scope.project_key(), &memory.statement);
+        let (form, fingerprint) = statement
+            .canonical
+            .map_or((Form::Exact, statement.exact), |form| (Form::Canonical, form));
+        let is_twin = |other: &Memory| is_same_fact(&memory, other) && is_unrelated(other);
+        let twin = self
+            .tx
+            .rows()
+            .newest_with_fingerprint(&project, form, fingerprint, 1, is_twin)
+            .pop();
+        let slots: BTreeSet<_> = statement
+            .claims
+            .iter()
+            .map(|claim| claim.slot)
+            .chain(statement.ends.iter().map(|end| end.slot))
+            .collect();
+        let opposed: BTreeSet<MemoryId> = slots
+            .into_iter()
+            .flat_map(|slot| in_slot(self.tx, &memory, slot))
+            .filter(|other| {
+                periods_overlap(&memory, other) && disagreement(&memory, other).is_some() && is_unrelated(other)
+            })
+            .map(|other| other.id)
+            .collect();
+        match twin {
+            Some(twin) if twin.id < id => self.merge_twin(&memory, &twin),
+            Some(twin) => self.merge_twin(&twin, &memory),
+            None => {
+                for other in opposed {
+                    self.open_conflict(id.max(other), id.min(other), [project.clone()].into());
+                }
+            }
+        }
+    }
+
+    /// Merges as if both had been stored at one site. Every site picks the lower id as the survivor.
+    fn merge_twin(&mut self, twin: &Memory, survivor: &Memory) {
+        let is_decided = |memory: &Memory| self.get(RecordKey::Merge(memory.id)).is_some();
+        if is_decided(twin) || self.is_format_3() && is_decided(survivor) {
+            return;
+        }
+        let projects = Projects::from([twin.scope.project_key()]);
+        let tags = united(&survivor.tags, &twin.tags);
+        if tags != survivor.tags {
+            let attributes = Attributes {
+                tags,
+                ..Attributes::of(survivor)
+            };
+            self.write(
+                RecordKey::Attributes(survivor.id),
+                projects.clone(),
+                Value::Attributes(attributes),
+            );
+        }
+        self.write_merge(twin.id, survivor.id, projects);
+    }
+
+    /// Records that a memory was split off another, so that no site merges the two again.
+    pub(super) fn keep_apart(&mut self, id: MemoryId) {
+        if let Some(projects) = self.projects_of(id) {
+            self.write(RecordKey::Merge(id), projects, Value::Removed);
+        }
+    }
+
+    /// Opens a conflict, under the same link id at every site that finds it.
+    pub(super) fn open_conflict(&mut self, source: MemoryId, target: MemoryId, projects: Projects) {
+        let relationship = Relationship::Contradicts;
+        let key = RecordKey::link(source, relationship, target);
+        // Conflicts are listed in id order, so the id takes the time of the newer end's UUIDv7.
+        let time = i64::try_from(source.max(target).uuid().as_u128() >> 80).unwrap_or_default();
+        let link = Link {
+            id: LinkId::from_bytes(derived_uuid(Millis(time), &[&key.to_bytes()])),
+            author: Principal("system".to_owned()),
+            ..conflict_link(self.tx, relationship, source, target, String::new())
+        };
+        self.create(key, projects, Value::of_link(link));
+    }
+}
+
+fn is_same_fact(a: &Memory, b: &Memory) -> bool {
+    let is_trusted = a.statement.canonical.is_some() && a.rules_version.min(b.rules_version) >= TRUSTED_RULES_MIN;
+    let start = |memory: &Memory| memory.valid_from_stated.then_some(memory.valid_from);
+    (a.content == b.content || is_trusted)
+        && a.statement.canonical == b.statement.canonical
+        && a.statement.modality == b.statement.modality
+        && a.kind.may_merge_with(b.kind)
+        && (start(a), a.valid_to, &a.metadata) == (start(b), b.valid_to, &b.metadata)
+}
+
+/// Why `a` and `b` cannot both hold, if `a` says so.
+pub(super) fn disagreement(a: &Memory, b: &Memory) -> Option<String> {
+    let (a, b) = (&a.statement, &b.statement);
+    let both_meant = a.modality == b.modality && matches!(a.modality, Modality::Asserted | Modality::Planned);
+    b.claims.iter().find_map(|against| {
+        let ended = a
+            .ends
+            .iter()
+            .find(|end| (end.slot, end.value) == (against.slot, against.value) && !against.negated);
+        let opposed = a
+            .claims
+            .iter()
+            .find(|claim| both_meant && claim.slot == against.slot && opposes(claim, against));
+        let ended = ended.map(|end| format!("'{}' is stated to have ended", end.value_text));
+        ended.or_else(|| opposed.map(|claim| reason_of(claim, against)))
+    })
+}

@@ -1,0 +1,89 @@
+//! A write together with what it supersedes and the memories that its turns support: all of it or nothing.
+
+use super::transaction::Transaction;
+use super::{federation, links, quotas, remember, resolve, transcripts};
+use crate::base::id::{LinkId, MemoryId};
+use crate::base::kind::Relationship;
+use crate::base::time::Stamp;
+use crate::graph::transcript::storage::TurnChange;
+use crate::state::command::{Entry, RememberLinked, ResolveConflict, StoreLink};
+use crate::state::outcome::{Effects, Outcome, Rejection};
+use crate::state::tables::Tables;
+use crate::state::tables::overlay::Overlay;
+
+/// The links can be checked only once the write is done, so all of it runs on an overlay.
+pub(super) fn apply_linked(
+    tables: &mut dyn Tables,
+    stamp: Stamp,
+    entry: &Entry,
+    command: &RememberLinked,
+    effects: &mut Effects,
+) -> Result<Outcome, Rejection> {
+    let (mut trial, mut trial_effects) = (Overlay::new(&*tables), effects.clone());
+    let tenant = &command.remember.tenant;
+    let mut tx = Transaction::begin(&mut trial, tenant, stamp.wall, &entry.principal, &mut trial_effects);
+    let cause = federation::Cause::of(&entry.command);
+    let outcome = federation::capturing(&mut tx, stamp, cause, &|tx| write(tx, command))?;
+    tx.finish();
+    let writes = trial.into_writes();
+    quotas::commit(tables, writes);
+    *effects = trial_effects;
+    Ok(outcome)
+}
+
+fn write(tx: &mut Transaction<'_>, command: &RememberLinked) -> Result<Outcome, Rejection> {
+    let outcome = remember::apply_remember(tx, &command.remember)?;
+    if let Outcome::Remembered(stored) = &outcome
+        && let Some(new) = stored.memories.first()
+    {
+        for (old, link) in &command.supersedes {
+            supersede(tx, command, new.id, *old, *link)?;
+        }
+    }
+    let is_new = |turn| command.remember.turns.iter().any(|new| new.id == turn);
+    if !command.turn_links.iter().all(|link| is_new(link.turn)) {
+        let why = "must start at a turn of the same write".to_owned();
+        return Err(Rejection::Invalid { field: "links", why });
+    }
+    transcripts::apply_change(tx, &TurnChange::Link(command.turn_links.clone()))?;
+    Ok(outcome)
+}
+
+/// A memory that has been deleted or replaced since the call was checked is left alone.
+fn supersede(
+    tx: &mut Transaction<'_>,
+    command: &RememberLinked,
+    new: MemoryId,
+    old: MemoryId,
+    id: LinkId,
+) -> Result<(), Rejection> {
+    let project = command.remember.scope.project_key();
+    let Some(old) = tx
+        .rows()
+        .resolved(old)
+        .filter(|old| old.id != new && old.superseded_by.is_none() && old.scope.project_key() == project)
+    else {
+        return Ok(());
+    };
+    let tenant = command.remember.tenant.clone();
+    let existing = tx.rows().conflict_between(new, old.id);
+    if existing.is_none() {
+        let link = StoreLink {
+            tenant: tenant.clone(),
+            id,
+            source: new,
+            target: old.id,
+            relationship: Relationship::Updates,
+            weight_thousandths: 1_000,
+        };
+        links::apply_store_link(tx, &link)?;
+    }
+    let resolution = ResolveConflict {
+        tenant,
+        link: existing.unwrap_or(id),
+        winner: Some(new),
+        note: RememberLinked::NOTE.to_owned(),
+        valid_to: None,
+    };
+    resolve::apply_resolve(tx, &resolution).map(drop)
+}

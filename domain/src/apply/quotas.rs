@@ -1,0 +1,127 @@
+//! Enforces quotas around a command.
+//!
+//! What a command adds is known only once it has run, because a duplicate adds nothing. It therefore runs on an overlay, which
+//! is kept only if no usage grew beyond its limit.
+
+use std::collections::BTreeSet;
+
+use crate::base::id::{Item, TenantId};
+use crate::base::scope::namespace_of;
+use crate::base::time::Stamp;
+use crate::governance::policy::Policy;
+use crate::governance::quota::{self, Charge, Resource, Subject};
+use crate::state::command::Entry;
+use crate::state::guards::Quota;
+use crate::state::outcome::{Effects, Outcome, Rejection};
+use crate::state::tables::overlay::Overlay;
+use crate::state::tables::typed::TenantRows;
+use crate::state::tables::{Key, Row, Tables, TenantKey};
+
+pub(super) fn execute(
+    tables: &mut dyn Tables,
+    stamp: Stamp,
+    entry: &Entry,
+    effects: &mut Effects,
+) -> Result<Outcome, Rejection> {
+    let Some(tenant) = entry.command.tenant() else {
+        return super::execute(tables, stamp, entry, effects);
+    };
+    let policy = TenantRows::new(&*tables, tenant).policy();
+    if !quota::is_set(&policy) || entry.command.guards().quota == Quota::Free {
+        let outcome = super::execute(tables, stamp, entry, effects)?;
+        if quota::counts_agents(&policy) {
+            update_charges(tables, tenant, &effects.changed, &|_| None);
+        }
+        return Ok(outcome);
+    }
+    let before = TenantRows::new(&*tables, tenant);
+    let mut trial = Overlay::new(&*tables);
+    let mut trial_effects = effects.clone();
+    let outcome = super::execute(&mut trial, stamp, entry, &mut trial_effects)?;
+    if quota::counts_agents(&policy) {
+        let agent = entry.principal.0.as_str();
+        let payer = |item: Item| {
+            Charge::for_item(before, item, agent)
+                .is_none()
+                .then(|| agent.to_owned())
+        };
+        update_charges(&mut trial, tenant, &trial_effects.changed, &payer);
+    }
+    check(&policy, before, &trial)?;
+    let writes = trial.into_writes();
+    commit(tables, writes);
+    *effects = trial_effects;
+    Ok(outcome)
+}
+
+/// Writes rows, and deletes those that are `None`.
+pub(super) fn commit(tables: &mut dyn Tables, writes: impl IntoIterator<Item = (Key, Option<Row>)>) {
+    for (key, row) in writes {
+        match row {
+            Some(row) => tables.put(key, row),
+            None => tables.delete(key),
+        }
+    }
+}
+
+/// Usage that is above a lowered limit may stay there or fall.
+fn check(policy: &Policy, before: TenantRows<'_>, trial: &Overlay<'_>) -> Result<(), Rejection> {
+    let after = TenantRows::new(trial, before.tenant());
+    let mut subjects = BTreeSet::from([Subject::Tenant]);
+    subjects.extend(trial.written_rows().filter_map(|(key, _)| match key {
+        Key::Tenant(_, TenantKey::Project(project)) => Some(Subject::Namespace(namespace_of(project))),
+        Key::Tenant(_, TenantKey::AgentUsage(agent)) => Some(Subject::Agent(agent.clone())),
+        _ => None,
+    }));
+    for subject in subjects.iter().rev() {
+        for resource in Resource::ALL {
+            let Some(max) = subject.limit(policy, resource) else {
+                continue;
+            };
+            let wanted = subject.used(after, resource);
+            if wanted <= max {
+                continue;
+            }
+            let current = subject.used(before, resource);
+            if wanted > current {
+                let why = format!(
+                    "{subject} would exceed its quota of {} (current={current}, requested={}, max={max}); delete \
+                     something, or ask an operator to raise the quota",
+                    resource.word(),
+                    wanted - current
+                );
+                return Err(Rejection::QuotaExceeded { why });
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Brings the charges of these items up to date. An item stays with the agent that was first charged for it; `payer` names
+/// the agent for an item without a charge.
+fn update_charges(tables: &mut dyn Tables, tenant: &TenantId, items: &[Item], payer: &dyn Fn(Item) -> Option<String>) {
+    for item in items.iter().copied().collect::<BTreeSet<Item>>() {
+        let rows = TenantRows::new(&*tables, tenant);
+        let old = rows.charge(TenantKey::Charge(item));
+        let Some(agent) = old.as_ref().map(|old| old.agent.clone()).or_else(|| payer(item)) else {
+            continue;
+        };
+        let new = Charge::for_item(rows, item, &agent);
+        if new == old {
+            continue;
+        }
+        let mut sum = rows.charge(TenantKey::AgentUsage(agent.clone())).unwrap_or_default();
+        sum.count(&old.unwrap_or_default(), u64::saturating_sub);
+        if let Some(new) = &new {
+            sum.count(new, u64::saturating_add);
+        }
+        let sum = (sum != Charge::default()).then_some(sum);
+        for (key, charge) in [(TenantKey::Charge(item), new), (TenantKey::AgentUsage(agent), sum)] {
+            let key = Key::Tenant(tenant.clone(), key);
+            match charge {
+                Some(charge) => tables.put(key, Row::Charge(charge)),
+                None => tables.delete(key),
+            }
+        }
+    }
+}

@@ -1,0 +1,315 @@
+//! The rules of a restore: which rows a backup holds, which of them record erasures, and how later erasures are replayed.
+//!
+//! These functions run on the tables of a cluster that has not started yet, so they are not commands of any log.
+
+use std::collections::BTreeSet;
+
+use super::clear::erase_turn;
+use super::delete::{erase, unname};
+use super::remember::prefix;
+use super::transaction::Transaction;
+use super::{federation, moving, next_stamp};
+use crate::base::format::FormatVersion;
+use crate::base::id::{ErasedId, LinkId, MemoryId, Principal, TenantId, TurnId};
+use crate::base::time::{Millis, Stamp};
+use crate::cluster::meta::ApiKey;
+use crate::governance::approval::Status;
+use crate::graph::memory::{Evidence, Memory};
+use crate::graph::transcript::Session;
+use crate::state::moving::MovedRow;
+use crate::state::outcome::{Effects, Outcome};
+use crate::state::tables::typed::{self, TenantRows};
+use crate::state::tables::{Key, ReadTables, Row, ShardKey, Tables, TenantKey};
+
+/// Erasure records or memories read at once.
+const PAGE: usize = 256;
+/// Sessions swept in one step, each with all its turns.
+const SESSIONS_PER_STEP: usize = 16;
+
+/// Whether a row belongs in a backup of the whole cluster, or of `only` that tenant. Unlisted kinds of meta rows belong to
+/// the cluster as a whole.
+pub fn is_backed_up(key: &Key, row: &Row, only: Option<&TenantId>) -> bool {
+    let owner = match (key, row) {
+        (Key::Shard(ShardKey::LastStamp), _) => return true,
+        // A later erasure or rejection of a held write leaves no record that a restore could replay.
+        (Key::Tenant(_, TenantKey::Held(_)), _) => return false,
+        // These describe the old nodes and shards.
+        (
+            Key::Shard(
+                ShardKey::Placement
+                | ShardKey::JoinToken(_)
+                | ShardKey::Format
+                | ShardKey::RequestAge(..)
+                | ShardKey::Gate(_)
+                | ShardKey::MoveNote(..),
+            ),
+            _,
+        ) => return false,
+        (
+            Key::Tenant(tenant, _)
+            | Key::Shard(ShardKey::TenantInfo(tenant) | ShardKey::KeyOfTenant(tenant, _) | ShardKey::Policy(tenant)),
+            _,
+        ) => Some(tenant),
+        (Key::Shard(ShardKey::Audit(tenant, _)), _) => Some(tenant),
+        (_, Row::ApiKey(key)) => Some(&key.tenant),
+        _ => None,
+    };
+    only.is_none() || only == owner
+}
+
+/// Whether a meta row must override its state in an older backup. A rotation ends a key by moving its expiry.
+pub fn is_revocation(row: &Row) -> bool {
+    matches!(row, Row::ApiKey(key) if key.revoked_at.is_some() || key.expires_at.is_some())
+        || matches!(row, Row::Policy(policy) if policy.is_deleted())
+}
+
+/// Visits the erasure records of a tenant. They never expire, so the newest set replaces all earlier ones.
+pub fn erasures<E>(
+    tables: &dyn ReadTables,
+    tenant: &TenantId,
+    visit: &mut dyn FnMut(Key, Row) -> Result<(), E>,
+) -> Result<(), E> {
+    let rows = TenantRows::new(tables, tenant);
+    let kinds: [fn([u8; 16]) -> TenantKey; 3] = [
+        |id| TenantKey::Tombstone(MemoryId::from_bytes(id)),
+        |id| TenantKey::Redirect(MemoryId::from_bytes(id)),
+        |id| TenantKey::Erased(ErasedId::from_bytes(id)),
+    ];
+    for kind in kinds {
+        let mut next = Some(kind([0; 16]));
+        while let Some(from) = next.take() {
+            let mut page = rows.range(from, kind([0xff; 16]), PAGE + 1);
+            if page.len() > PAGE {
+                next = page.pop().map(|(key, _)| key);
+            }
+            for (key, row) in page {
+                let (key, row) = match key {
+                    // An older backup may hold this memory unmerged.
+                    TenantKey::Redirect(id) => match rows.tombstone(rows.follow(id)) {
+                        Some(tombstone) => (TenantKey::Tombstone(id), Row::Tombstone(tombstone)),
+                        None => continue,
+                    },
+                    key => (key, row),
+                };
+                visit(Key::Tenant(tenant.clone(), key), row)?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Writes a row of a backup.
+pub fn load(tables: &mut dyn Tables, key: Key, mut row: Row) {
+    if let Row::Sites(sites) = &mut row {
+        // The original site may still be running, and peers must not hear from two sites with one key.
+        sites.peers.iter_mut().for_each(|peer| peer.paused = true);
+    }
+    if let Row::Approvals(approvals) = &mut row {
+        for approval in &mut approvals.all {
+            if approval.status == Status::Pending {
+                approvals.last_event = approvals.last_event.saturating_add(1);
+                (approval.status, approval.ended_event) = (Status::Failed, approvals.last_event);
+                "held writes are not restored from a backup".clone_into(&mut approval.failure);
+            }
+        }
+    }
+    match key {
+        Key::Tenant(tenant, key) => {
+            let row = Some(row);
+            moving::write(tables, &MovedRow { tenant, key, row });
+        }
+        Key::Shard(_) => tables.put(key, row),
+    }
+}
+
+/// The effect of one erasure record.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Replayed {
+    /// Nothing that was restored is affected.
+    Nothing,
+    /// A memory was erased.
+    Memory,
+    /// A key was revoked or rotated.
+    Key,
+    /// The tenant needs a [`sweep`] once all records are in.
+    Marked(TenantId),
+    /// A tenant was deleted in the meta shard. The caller removes the rows of its data shard.
+    Tenant(TenantId),
+}
+
+/// Applies a record from [`erasures`], or a revoked key, to restored tables.
+pub fn replay(tables: &mut dyn Tables, now: Stamp, key: Key, row: Row) -> Replayed {
+    if let (Key::Shard(ShardKey::Policy(tenant)), Row::Policy(policy)) = (&key, &row) {
+        if !policy.is_deleted() || super::tenant::delete(tables, tenant).is_err() {
+            return Replayed::Nothing;
+        }
+        let tenant = tenant.clone();
+        if typed::format(&*tables) < FormatVersion::THIRD {
+            // An earlier format has no tombstone.
+            tables.delete(key);
+        }
+        return Replayed::Tenant(tenant);
+    }
+    let Key::Tenant(tenant, place) = key.clone() else {
+        return end_key(tables, key, &row);
+    };
+    let rows = TenantRows::new(&*tables, &tenant);
+    if rows.get(TenantKey::State).is_none() || rows.get(place.clone()).is_some() {
+        return Replayed::Nothing;
+    }
+    match place {
+        TenantKey::Tombstone(id) if rows.redirect(id).is_none() => {
+            let memory = rows.memory(id);
+            if let Some(memory) = &memory {
+                change(tables, &tenant, now, &|tx| {
+                    erase(tx, memory);
+                });
+            }
+            // The original tombstone has the receipt that the caller was given.
+            tables.put(key, row);
+            memory.map_or(Replayed::Nothing, |_| Replayed::Memory)
+        }
+        TenantKey::Erased(id) => {
+            if let Some(link) = rows.link(LinkId::from_bytes(id.bytes())) {
+                change(tables, &tenant, now, &|tx| tx.cut_link(&link));
+            }
+            tables.put(key, row);
+            Replayed::Marked(tenant)
+        }
+        _ => Replayed::Nothing,
+    }
+}
+
+/// Ends a restored key no later than a newer backup says.
+fn end_key(tables: &mut dyn Tables, key: Key, later: &Row) -> Replayed {
+    let (Some(Row::ApiKey(restored)), Row::ApiKey(later)) = (tables.get(&key), later) else {
+        return Replayed::Nothing;
+    };
+    let earliest = |one: Option<Millis>, other: Option<Millis>| one.into_iter().chain(other).min();
+    let ended = ApiKey {
+        revoked_at: earliest(restored.revoked_at, later.revoked_at),
+        expires_at: earliest(restored.expires_at, later.expires_at),
+        ..restored.clone()
+    };
+    if ended == restored {
+        return Replayed::Nothing;
+    }
+    tables.put(key, Row::ApiKey(ended));
+    Replayed::Key
+}
+
+/// Where a sweep continues.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Sweep {
+    /// The evidence of the memories after this one.
+    Evidence(Option<MemoryId>),
+    /// The turns of the sessions after this project key and session.
+    Turns(Option<(String, String)>),
+}
+
+impl Sweep {
+    /// The first step.
+    pub const START: Self = Self::Evidence(None);
+}
+
+/// One step of removing the evidence, turns and sessions that are marked as erased. Returns the next step, if any.
+pub fn sweep(tables: &mut dyn Tables, now: Stamp, tenant: &TenantId, at: &Sweep) -> Option<Sweep> {
+    let rows = TenantRows::new(&*tables, tenant);
+    match at {
+        Sweep::Evidence(after) => {
+            let memories = rows.memories_after(*after, PAGE);
+            change(tables, tenant, now, &|tx| {
+                memories.iter().for_each(|memory| sweep_evidence(tx, memory));
+            });
+            let last = memories.last();
+            Some(last.map_or(Sweep::Turns(None), |last| Sweep::Evidence(Some(last.id))))
+        }
+        Sweep::Turns(after) => {
+            let sessions = rows.sessions_after(after.as_ref(), SESSIONS_PER_STEP);
+            change(tables, tenant, now, &|tx| {
+                for (project, session) in &sessions {
+                    sweep_session(tx, project, session.clone());
+                }
+            });
+            let (project, last) = sessions.last()?;
+            Some(Sweep::Turns(Some((project.clone(), last.session_id.clone()))))
+        }
+    }
+}
+
+/// Changes a tenant as a command would, so that federation records lose their copies of the text, too.
+fn change(tables: &mut dyn Tables, tenant: &TenantId, now: Stamp, body: &dyn Fn(&mut Transaction<'_>)) {
+    let stamp = next_stamp(typed::last_stamp(&*tables), now);
+    tables.put(Key::Shard(ShardKey::LastStamp), Row::Stamp(stamp));
+    let (principal, mut effects) = (Principal("system".to_owned()), Effects::default());
+    let mut tx = Transaction::begin(tables, tenant, stamp.wall, &principal, &mut effects);
+    // Only the body could reject, and this one does not.
+    let _ = federation::capturing(&mut tx, stamp, federation::Cause::Projection, &|tx| {
+        body(tx);
+        Ok(Outcome::Done)
+    });
+    tx.finish();
+}
+
+fn sweep_evidence(tx: &mut Transaction<'_>, memory: &Memory) {
+    let rows = tx.rows();
+    let turn_of = |evidence: &Evidence| evidence.turn.as_ref().map(|span| span.turn);
+    let is_going = |turn: TurnId| rows.is_erased(turn) && rows.turn(turn).is_some();
+    let (erased, kept): (Vec<_>, Vec<_>) = rows
+        .evidence_of(memory, Memory::EVIDENCE_KEPT_MAX as usize + 1)
+        .into_iter()
+        .partition(|(_, evidence)| rows.is_erased(evidence.id) || turn_of(evidence).is_some_and(is_going));
+    if erased.is_empty() {
+        return;
+    }
+    for (number, _) in &erased {
+        tx.delete(TenantKey::Evidence(memory.id, *number));
+    }
+    let turns = |all: &[(u32, Evidence)]| -> BTreeSet<TurnId> {
+        all.iter().filter_map(|(_, evidence)| turn_of(evidence)).collect()
+    };
+    unname(tx, &(&turns(&erased) - &turns(&kept)), memory.id);
+    if kept.is_empty() {
+        // It rests on its author alone (I-22).
+        tx.rewrite_memory(Memory {
+            evidence_count: 0,
+            ..memory.clone()
+        });
+    }
+    let versions = tx.rows().versions(memory.id, Memory::VERSIONS_KEPT_MAX as usize);
+    let numbers = versions.iter().map(|version| version.version);
+    let merges: Vec<u32> = numbers
+        .filter(|number| tx.rows().is_erased(ErasedId::of_merge(memory.id, *number)))
+        .collect();
+    super::duplicates::undo(tx, memory.id, &merges);
+}
+
+fn sweep_session(tx: &mut Transaction<'_>, project: &str, mut session: Session) {
+    let name = session.session_id.clone();
+    let rows = tx.rows();
+    let (erased, kept): (Vec<_>, Vec<_>) = rows
+        .turns_of_session(project, &name, usize::MAX)
+        .into_iter()
+        .partition(|(_, id)| rows.is_erased(*id));
+    let is_marked = rows.is_erased(ErasedId::of_session(project, &name));
+    if erased.is_empty() && !is_marked {
+        return;
+    }
+    for (index, id) in &erased {
+        erase_turn(tx, project, &name, *index, *id);
+    }
+    let key = TenantKey::Session(project.to_owned(), name.clone());
+    if is_marked && kept.is_empty() && !erased.is_empty() {
+        if !name.is_empty() {
+            tx.count(project, |c| c.sessions = c.sessions.saturating_sub(1));
+        }
+        tx.delete(key);
+        return;
+    }
+    // The title quotes the first turn.
+    let first = kept.first().and_then(|(_, id)| tx.rows().turn(*id));
+    session.title = first.map_or_else(String::new, |turn| {
+        prefix(&turn.text, Session::TITLE_BYTES_MAX).to_owned()
+    });
+    tx.put(key, Row::Session(session));
+}

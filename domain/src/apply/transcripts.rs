@@ -1,0 +1,209 @@
+//! Compressing, linking, archiving and removing turns, and the index rows that follow every write of a turn.
+
+use std::collections::BTreeSet;
+
+use super::erasure::{delete_turn, expire_turn};
+use super::remember::prefix;
+use super::transaction::Transaction;
+use crate::base::format::FormatVersion;
+use crate::base::id::{Item, MemoryId, TurnId};
+use crate::graph::memory::{Evidence, TurnSpan};
+use crate::graph::transcript::storage::{
+    Body, Codec, Queue, TranscriptKey, TranscriptRow, TurnChange, TurnInfo, TurnLink,
+};
+use crate::graph::transcript::{Turn, span_of};
+use crate::query::turns::has_expired;
+use crate::state::outcome::{Outcome, Rejection};
+use crate::state::tables::{Row, TenantKey};
+
+pub(super) fn apply_change(tx: &mut Transaction<'_>, change: &TurnChange) -> Result<Outcome, Rejection> {
+    match change {
+        TurnChange::Compress(turns) => turns.iter().for_each(|(id, body)| compress(tx, *id, body.as_ref())),
+        TurnChange::Archive(ids) => {
+            for (id, mut info) in still_due(tx, Queue::Archive, ids) {
+                info.archived_at = Some(tx.now);
+                set_info(tx, id, Some(info));
+            }
+        }
+        TurnChange::ArchiveExpired(ids) => {
+            for id in ids {
+                if let Some(mut info) = tx.rows().turn_info(*id).filter(|_| is_expired(tx, *id)) {
+                    info.archived_at = info.archived_at.or(Some(tx.now));
+                    set_info(tx, *id, Some(info));
+                }
+            }
+        }
+        TurnChange::Prune(ids) => {
+            for (id, mut info) in still_due(tx, Queue::Prune, ids) {
+                // A memory was reopened, or the policy changed, during the grace period.
+                if info.linked && !is_expired(tx, id) {
+                    info.archived_at = None;
+                    set_info(tx, id, Some(info));
+                } else {
+                    expire_turn(tx, id);
+                }
+            }
+        }
+        TurnChange::Delete(ids) => ids.iter().for_each(|id| delete_turn(tx, *id)),
+        TurnChange::Link(links) => {
+            check_links(tx, links)?;
+            links.iter().for_each(|link| add_link(tx, link));
+        }
+    }
+    Ok(Outcome::Done)
+}
+
+/// Called before every write of a row. For a turn it updates the index, and leaves out a text that is stored compressed.
+pub(super) fn before_put(tx: &mut Transaction<'_>, row: &mut Row) {
+    let Row::Turn(turn) = row else { return };
+    if tx.format < FormatVersion::SECOND {
+        return;
+    }
+    // The text of a turn never changes.
+    let mut info = tx.rows().turn_info(turn.id).unwrap_or_else(|| TurnInfo::of(turn));
+    info.linked = !turn.memories.is_empty();
+    if info.linked {
+        info.archived_at = None;
+    }
+    if info.codec == Codec::Zstd {
+        turn.text = String::new();
+    }
+    set_info(tx, turn.id, Some(info));
+}
+
+/// Called before every deletion of a row. A turn takes its body and index rows with it.
+pub(super) fn before_delete(tx: &mut Transaction<'_>, key: &TenantKey) {
+    if let TenantKey::Turn(id) = key
+        && tx.format >= FormatVersion::SECOND
+    {
+        set_info(tx, *id, None);
+    }
+}
+
+fn write(tx: &mut Transaction<'_>, key: TranscriptKey, row: Option<TranscriptRow>) {
+    match row {
+        Some(row) => tx.put(TenantKey::Transcript(key), Row::Transcript(Box::new(row))),
+        None => tx.delete(TenantKey::Transcript(key)),
+    }
+}
+
+/// The only writer of a turn's state, so that queues and totals always agree with it.
+fn set_info(tx: &mut Transaction<'_>, id: TurnId, new: Option<TurnInfo>) {
+    let old = tx.rows().turn_info(id);
+    let Some(known) = new.as_ref().or(old.as_ref()).filter(|_| old != new).cloned() else {
+        return;
+    };
+    let queues = |info: Option<&TurnInfo>| info.into_iter().flat_map(TurnInfo::queues).collect::<BTreeSet<_>>();
+    let (before, after) = (queues(old.as_ref()), queues(new.as_ref()));
+    for entry in before.symmetric_difference(&after) {
+        let key = TranscriptKey::Queued(entry.0, known.namespace.clone(), entry.1, id);
+        let row = TranscriptRow::Queued(known.original_size);
+        write(tx, key, after.contains(entry).then_some(row));
+    }
+    let mut totals = tx.rows().transcript_totals_of(&known.namespace);
+    if let Some(old) = &old {
+        totals.count(old, u64::saturating_sub);
+    }
+    match &new {
+        Some(new) => totals.count(new, u64::saturating_add),
+        None if known.codec == Codec::Zstd => write(tx, TranscriptKey::Body(id), None),
+        None => {}
+    }
+    let row = (totals.rows > 0).then_some(TranscriptRow::Totals(totals));
+    write(tx, TranscriptKey::Totals(known.namespace), row);
+    write(tx, TranscriptKey::Info(id), new.map(TranscriptRow::Info));
+}
+
+fn compress(tx: &mut Transaction<'_>, id: TurnId, body: Option<&Body>) {
+    let Some((turn, mut info)) = tx.rows().turn_without_body(id) else {
+        return;
+    };
+    if info.codec == Codec::Zstd {
+        return;
+    }
+    // The plain text is dropped only for a frame that decodes to exactly that text.
+    let Some(body) = body.filter(|body| body.text == turn.text) else {
+        info.codec = Codec::Raw;
+        return set_info(tx, id, Some(info));
+    };
+    (info.codec, info.compressed_size) = (Codec::Zstd, body.frame.len() as u64);
+    set_info(tx, id, Some(info));
+    write(tx, TranscriptKey::Body(id), Some(TranscriptRow::Body(body.clone())));
+    tx.put(TenantKey::Turn(id), Row::Turn(Box::new(turn)));
+}
+
+fn is_expired(tx: &Transaction<'_>, id: TurnId) -> bool {
+    let rows = tx.rows();
+    let turn = rows.turn_without_body(id);
+    turn.is_some_and(|(turn, _)| has_expired(rows, &rows.policies(), &turn, tx.now))
+}
+
+fn still_due(tx: &Transaction<'_>, queue: Queue, ids: &[TurnId]) -> Vec<(TurnId, TurnInfo)> {
+    let rows = tx.rows();
+    let policies = rows.policies();
+    ids.iter()
+        .filter_map(|id| Some((*id, rows.turn_info(*id)?)))
+        .filter(|(_, info)| info.is_due(queue, &policies, tx.now))
+        .collect()
+}
+
+fn check_links(tx: &Transaction<'_>, links: &[TurnLink]) -> Result<(), Rejection> {
+    let rows = tx.rows();
+    let invalid = |why: String| Err(Rejection::Invalid { field: "links", why });
+    let missing = |what, id: String| Rejection::NotFound { what, id };
+    for of_turn in links.chunk_by(|one, other| one.turn == other.turn) {
+        let Some(id) = of_turn.first().map(|link| link.turn) else {
+            continue;
+        };
+        let turn = rows.turn(id).ok_or_else(|| missing("turn", id.to_string()))?;
+        let mut memories: BTreeSet<MemoryId> = turn.memories.iter().copied().collect();
+        for link in of_turn {
+            let memory = rows.resolved(link.memory);
+            let memory = memory.ok_or_else(|| missing("memory", link.memory.to_string()))?;
+            if memory.scope.project_key() != turn.scope.project_key() {
+                return invalid(format!("memory {} belongs to another project", link.memory));
+            }
+            if let Err(why) = span_of(&turn.text, link.start, link.end) {
+                return invalid(why);
+            }
+            memories.insert(memory.id);
+        }
+        if memories.len() > Turn::MEMORIES_MAX {
+            return invalid(format!("at most {} memories can rest on one turn", Turn::MEMORIES_MAX));
+        }
+    }
+    Ok(())
+}
+
+fn add_link(tx: &mut Transaction<'_>, link: &TurnLink) {
+    let (Some(mut memory), Some(turn)) = (tx.rows().resolved(link.memory), tx.rows().turn(link.turn)) else {
+        return;
+    };
+    let evidence = Evidence {
+        id: link.evidence,
+        turn: Some(TurnSpan {
+            turn: turn.id,
+            turn_index: turn.turn_index,
+            role: turn.role,
+            start: link.start,
+            end: link.end,
+        }),
+        scope: turn.scope.clone(),
+        text: prefix(
+            span_of(&turn.text, link.start, link.end).unwrap_or_default(),
+            Evidence::TEXT_BYTES_MAX,
+        )
+        .to_owned(),
+        observed_at: turn.observed_at,
+        author: tx.principal.clone(),
+    };
+    let id = memory.id;
+    tx.add_evidence(&mut memory, evidence);
+    tx.rewrite_memory(memory);
+    // Read again: evicting the memory's oldest evidence may have changed the turn.
+    if let Some(mut turn) = tx.rows().turn(link.turn).filter(|turn| !turn.memories.contains(&id)) {
+        turn.memories.push(id);
+        tx.changed(Item::Turn(turn.id));
+        tx.put(TenantKey::Turn(turn.id), Row::Turn(Box::new(turn)));
+    }
+}

@@ -1,0 +1,62 @@
+//! Format versions: what the nodes of a cluster store and send each other, as one number. A cluster has one *active*
+//! version; a release reads and writes a range of them. The active one is raised by an operator, when every node supports
+//! the next, and never goes back ([`crate::cluster::placement::upgrade`]).
+
+use std::fmt;
+
+/// One version.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct FormatVersion(pub u32);
+
+impl FormatVersion {
+    /// That of a cluster from before versions were kept.
+    pub const FIRST: Self = Self(1);
+    /// Adds replicated policies and federation.
+    pub const SECOND: Self = Self(2);
+    /// A statement never closes a later one, a stored vector can gain rows in place, a deletion names the peers it is for, a
+    /// call is one command, and a tenant can be deleted.
+    pub const THIRD: Self = Self(3);
+}
+
+impl fmt::Display for FormatVersion {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+/// What a release works with.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FormatRange {
+    /// The oldest.
+    pub lowest: FormatVersion,
+    /// The newest.
+    pub highest: FormatVersion,
+}
+
+impl FormatRange {
+    /// That of this release. `highest` is raised by the release that brings a new format; `lowest` a release later at the
+    /// earliest, so that neighbouring releases work together.
+    pub const SUPPORTED: Self = Self {
+        lowest: FormatVersion::FIRST,
+        highest: FormatVersion::THIRD,
+    };
+    /// Of a node from before ranges were told.
+    pub const FIRST: Self = Self {
+        lowest: FormatVersion::FIRST,
+        highest: FormatVersion::FIRST,
+    };
+
+    /// Whether a process of this release may take part in a cluster of that version.
+    pub fn contains(self, version: FormatVersion) -> bool {
+        self.lowest <= version && version <= self.highest
+    }
+}
+
+impl fmt::Display for FormatRange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.lowest == self.highest {
+            return self.lowest.fmt(f);
+        }
+        write!(f, "{} to {}", self.lowest, self.highest)
+    }
+}

@@ -1,0 +1,5 @@
+//! What the meta shard stores, and the decisions that change a placement.
+
+pub mod meta;
+pub mod placement;
+pub mod unit;

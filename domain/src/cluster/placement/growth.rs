@@ -1,0 +1,201 @@
+//! Adds data shards to a running cluster and spreads the slots over them with ordinary moves.
+//!
+//! Nothing records that growth is under way. Each call of [`grow`] takes the next step from the placement alone, so an
+//! interrupted change continues when it is asked for again.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::moves::{self, MoveState};
+use super::{Health, Refused, best_node, wanted_replicas};
+use crate::base::format::FormatVersion;
+use crate::base::time::Millis;
+use crate::cluster::meta::{NodeId, Placement, Replica, ReplicaState, ShardId, ShardPlacement, Slot};
+use crate::cluster::unit::Unit;
+
+/// Most data shards.
+pub const SHARDS_MAX: u32 = 1_024;
+/// Most unfinished moves. A committed move only waits to drop the source's rows, so it does not hold up the next one.
+const UNFINISHED_MAX: usize = 256;
+
+/// The number of data shards.
+pub fn data_shards(placement: &Placement) -> u32 {
+    u32::try_from(placement.shards.len().saturating_sub(1)).unwrap_or(u32::MAX)
+}
+
+/// Adds the missing shards, or else starts the next moves. Returns whether anything changed; the caller raises the version.
+pub fn grow(next: &mut Placement, shards: u32, health: &dyn Fn(NodeId) -> Health, at: Millis) -> Result<bool, Refused> {
+    let before = data_shards(next);
+    if !(before..=SHARDS_MAX).contains(&shards) {
+        return Err(Refused(format!(
+            "must be {before} to {SHARDS_MAX}; for fewer shards, restore a backup into a new cluster"
+        )));
+    }
+    // A node of format 1 would not start a new shard.
+    if !next.may_use(FormatVersion::SECOND) {
+        return Err(Refused(
+            "adding shards needs format 2; run `waggle cluster finalize-upgrade` first".to_owned(),
+        ));
+    }
+    if shards == before {
+        return Ok(start_moves(next, at));
+    }
+    for number in before + 1..=shards {
+        let mut shard = ShardPlacement {
+            shard: ShardId(number),
+            replicas: Vec::new(),
+        };
+        let node = best_node(next, health, &shard, &[]).filter(|node| health(*node) == Health::Able);
+        let node = node.ok_or_else(|| Refused("no active node can take a new shard".to_owned()))?;
+        shard.replicas.push(Replica {
+            id: next.next_replica,
+            node,
+            state: ReplicaState::Voting,
+        });
+        next.next_replica += 1;
+        next.shards.push(shard);
+    }
+    Ok(true)
+}
+
+/// Whether an empty replica starts its shard instead of waiting for a leader: it is the only voter, and nothing lives there.
+pub fn is_founder(placement: &Placement, shard: ShardId, replica: u64) -> bool {
+    let is_unused = shard != ShardId::META
+        && !placement.slots.contains(&shard)
+        && placement.pins.iter().all(|(_, owner)| *owner != shard);
+    is_unused
+        && placement.shard(shard).is_some_and(|known| {
+            let voters = known.replicas.iter().filter(|it| it.state != ReplicaState::Joining);
+            voters.map(|it| it.id).eq([replica])
+        })
+}
+
+/// The slots that have yet to change their owner before all shards have an equal share.
+pub fn slots_to_move(placement: &Placement) -> usize {
+    planned(placement).len() + undecided(placement)
+}
+
+/// Moves that are still copying, or being undone.
+fn undecided(placement: &Placement) -> usize {
+    let states = placement.moves.iter().map(|known| known.state);
+    states
+        .filter(|state| matches!(state, MoveState::Copying | MoveState::Aborting))
+        .count()
+}
+
+fn start_moves(next: &mut Placement, at: Millis) -> bool {
+    let unfinished = next.moves.iter().filter(|known| !known.state.is_over()).count();
+    let room = moves::ACTIVE_MAX
+        .saturating_sub(undecided(next))
+        .min(UNFINISHED_MAX.saturating_sub(unfinished));
+    // Data must not land in a shard that has fewer copies than it should.
+    let is_replicated = |shard: &&ShardPlacement| {
+        let voters = shard.replicas.iter().filter(|it| it.state == ReplicaState::Voting);
+        voters.count() >= wanted_replicas(next)
+    };
+    let ready: BTreeSet<ShardId> = next.shards.iter().filter(is_replicated).map(|it| it.shard).collect();
+    let mut chosen = planned(next);
+    chosen.retain(|(_, _, target)| ready.contains(target));
+    chosen.truncate(room);
+    for &(slot, source, target) in &chosen {
+        moves::add(next, Unit::Slot(slot), source, target, at);
+    }
+    !chosen.is_empty()
+}
+
+/// Slot, source and target of each move that would even out the shards, counting running moves as done.
+fn planned(placement: &Placement) -> Vec<(Slot, ShardId, ShardId)> {
+    let mut owners = placement.slots.clone();
+    let mut fixed: BTreeSet<Slot> = placement.pins.iter().map(|(tenant, _)| Slot::of(tenant)).collect();
+    for known in placement.moves.iter().filter(|known| !known.state.is_over()) {
+        fixed.insert(known.unit.slot());
+        if let (Unit::Slot(slot), MoveState::Copying) = (&known.unit, known.state)
+            && let Some(owner) = owners.get_mut(usize::from(slot.0))
+        {
+            *owner = known.target;
+        }
+    }
+    // For each shard, how many slots it owns and which of them can move.
+    let all = placement.shards.iter().filter(|known| known.shard != ShardId::META);
+    let mut shares: BTreeMap<ShardId, (usize, Vec<Slot>)> = all.map(|known| (known.shard, (0, Vec::new()))).collect();
+    let mut slots: Vec<(Slot, ShardId)> = (0..Slot::COUNT).map(Slot).zip(owners).collect();
+    // The order changes with every move, so a slot that is too large to move is not tried forever.
+    slots.sort_by_cached_key(|(slot, _)| {
+        xxhash_rust::xxh3::xxh3_64_with_seed(&slot.0.to_be_bytes(), placement.next_move)
+    });
+    for (slot, owner) in slots {
+        if let Some((count, movable)) = shares.get_mut(&owner) {
+            *count += 1;
+            if !fixed.contains(&slot) {
+                movable.push(slot);
+            }
+        }
+    }
+    std::iter::from_fn(|| {
+        let (&target, &(fewest, _)) = shares.iter().min_by_key(|(_, (count, _))| *count)?;
+        let (&source, (count, movable)) = shares
+            .iter_mut()
+            .filter(|(_, (count, movable))| *count > fewest + 1 && !movable.is_empty())
+            .max_by_key(|(_, (count, _))| *count)?;
+        *count -= 1;
+        let slot = movable.pop()?;
+        shares.get_mut(&target)?.0 += 1;
+        Some((slot, source, target))
+    })
+    .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::placement::check;
+    use crate::cluster::placement::moves::Evidence;
+    use crate::cluster::placement::tests::{able, cluster, settle};
+
+    fn step(now: &Placement, shards: u32) -> Option<Placement> {
+        let mut next = now.clone();
+        next.version += 1;
+        let changed = grow(&mut next, shards, &able, Millis(1)).expect("growth is allowed");
+        check(now, &next).expect("an allowed step");
+        changed.then_some(next)
+    }
+
+    #[test]
+    fn slots_move_to_a_new_shard_once_it_is_replicated_and_until_shares_are_equal() {
+        let before = settle(cluster(31, 3, &[(2, "b"), (3, "c")]));
+        let added = step(&before, 32).expect("a new shard");
+        assert!(is_founder(&added, ShardId(32), before.next_replica));
+        assert!(!is_founder(&cluster(2, 1, &[]), ShardId(1), 1), "it owns slots");
+        assert_eq!(slots_to_move(&added), 128);
+        assert_eq!(step(&added, 32), None, "the new shard has one replica");
+
+        let mut now = settle(added);
+        assert!(!is_founder(&now, ShardId(32), before.next_replica));
+        let evidence = Evidence {
+            frozen: true,
+            fenced: true,
+            at_source: ([0; 32], 0),
+            at_target: ([0; 32], 0),
+            sealed: true,
+        };
+        while let Some(next) = step(&now, 32) {
+            assert!(undecided(&next) <= moves::ACTIVE_MAX);
+            now = next.clone();
+            for known in next.moves.iter().filter(|known| known.state == MoveState::Copying) {
+                now = moves::commit(&now, known.id, &evidence, Millis(2)).expect("a commit");
+            }
+        }
+        assert_eq!((slots_to_move(&now), now.next_move), (0, 129));
+        for shard in (1..=32).map(ShardId) {
+            assert_eq!(now.slots.iter().filter(|owner| **owner == shard).count(), 128);
+        }
+    }
+
+    #[test]
+    fn fewer_shards_too_many_and_format_1_are_refused() {
+        for (shards, format) in [(3, 2), (SHARDS_MAX + 1, 2), (5, 1)] {
+            let mut placement = cluster(4, 1, &[]);
+            placement.format = FormatVersion(format);
+            assert!(grow(&mut placement, shards, &able, Millis(1)).is_err(), "{shards}");
+        }
+    }
+}

@@ -1,0 +1,81 @@
+//! The data model of federation (docs/develop/design/federation.md).
+//!
+//! Everything in a shared namespace has a [`Record`], a state-based CRDT that sites exchange and merge in any order. The
+//! graph is a view of the records: local commands are captured into them, and merged records are projected back.
+
+mod check;
+mod key;
+mod peer;
+mod record;
+mod rows;
+mod share;
+mod sites;
+mod value;
+
+pub use check::Refusal;
+pub use key::{FederationKey, RecordKey};
+pub use peer::{Coverage, PeerView, Pulled, Reach, Rules, Terms};
+pub use record::{Record, Revision, RevisionId};
+pub use rows::{Checkpoint, PeerState, Quarantined};
+pub use share::{Share, Sharing};
+pub use sites::{Peer, Sites, check_site_name};
+pub use value::{Attributes, Validity, Value, site_of};
+
+use crate::base::id::TenantId;
+use crate::graph::memory::VectorDraft;
+
+/// Maximum number of records in one batch.
+pub const BATCH_RECORDS_MAX: usize = 1_000;
+/// Maximum number of quarantined records per tenant and peer. At the limit, the feed stops.
+pub const QUARANTINE_MAX: u32 = 10_000;
+
+/// A federation command for one tenant.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Federate {
+    pub tenant: TenantId,
+    /// The peer; for [`Action::Scan`], this site.
+    pub site: String,
+    pub action: Action,
+}
+
+/// What a [`Federate`] command does.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Action {
+    /// Tracks the namespaces that the installed policy shares, and makes records for one page of their existing data.
+    Scan,
+    /// Merges records from the peer.
+    Merge(Batch),
+    /// Notes the sequence of our feed up to which the peer has committed.
+    Acknowledge(u64),
+    /// Removes entries from the peer's quarantine.
+    Drop(Vec<RecordKey>),
+    /// Notes the peer's rules for receiving, or that they are unknown. From format 3, like the following.
+    NoteRules(Option<Rules>),
+    /// Notes a pull of the peer.
+    NotePull(Box<Pulled>),
+    /// Removes this site's copy of records that the peer wrote.
+    Evict(Vec<RecordKey>),
+    /// Limits deletions from before format 3 to the peers that receive them now.
+    Withhold(Vec<RecordKey>),
+}
+
+/// Records from a peer.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Batch {
+    /// The checkpoint before and after. `None` for a repair, which leaves the checkpoint alone.
+    pub advance: Option<(Checkpoint, Checkpoint)>,
+    /// The newest sequence of the peer's feed.
+    pub head: u64,
+    pub records: Vec<Shipped>,
+    /// Records that the leader refused before proposing.
+    pub refused: Vec<(RecordKey, Refusal)>,
+}
+
+/// A record in transit, with the vector of its winning revision.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Shipped {
+    pub record: Record,
+    pub vector: VectorDraft,
+    /// The record is the tombstone of a memory or turn that was erased on request. Needs format 3.
+    pub erased: bool,
+}

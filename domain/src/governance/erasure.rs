@@ -1,0 +1,59 @@
+//! Erasure on request and by age. The leader selects what to remove, and the command carries only IDs: a pattern never
+//! reaches the log.
+
+pub mod literal;
+pub mod retention;
+
+use crate::base::id::{EvidenceId, Item, LinkId, MemoryId, TenantId, TurnId};
+use crate::base::time::Millis;
+use retention::Spared;
+
+/// One step of an erasure or a retention run. Needs format 2.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Erasure {
+    pub tenant: TenantId,
+    pub step: Step,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Step {
+    /// Removes the targets that still exist, and requests a scrub of every node's files even if there are none.
+    Remove(Vec<Target>),
+    /// Every node has scrubbed its files after the removal with this number.
+    ConfirmScrub(u64),
+    /// Changes the retention policy. `None` keeps a setting.
+    Configure {
+        enabled: Option<bool>,
+        days: Option<u32>,
+        interval_hours: Option<u32>,
+    },
+    /// Starts a retention run unless one is in progress. Records a skipped run if retention is disabled.
+    BeginRun { now: Millis, batch_size: u32 },
+    /// Removes the items that are still expired. Rejected once the run has ended.
+    Prune { run: u64, items: Vec<Item> },
+    /// Ends a run. It failed if `error` is not empty.
+    FinishRun { run: u64, spared: Spared, error: String },
+}
+
+/// Something that an erasure removes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Target {
+    /// With its versions, aliases, evidence and links.
+    Memory(MemoryId),
+    /// Evidence of a memory that stays.
+    Evidence(MemoryId, Vec<EvidenceId>),
+    /// With the evidence that quotes it and the title of its session.
+    Turn(TurnId),
+    Link(LinkId),
+    /// The title of a session, by project key and session ID.
+    Title(String, String),
+    /// A session without turns, by project key and session ID. One that has new turns only loses its title.
+    Session(String, String),
+    /// The held write and the note of an approval.
+    Approval(u64),
+    /// The tags and metadata that duplicate writes merged into a memory that stays, by the versions that they replaced. Needs
+    /// format 3.
+    Merges(MemoryId, Vec<u32>),
+    /// Every memory deleted so far, whose text can no longer be searched: none is undeleted. Needs format 3.
+    EarlierDeletions,
+}

@@ -1,0 +1,195 @@
+//! Namespace permissions: what a restricted credential may read and write inside its tenant.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use crate::base::scope::namespace_of;
+use crate::governance::policy::Pattern;
+
+/// What a rule allows. Every right includes [`Right::Read`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Right {
+    /// Reading memories and links.
+    Read,
+    /// Storing, changing and deleting.
+    Write,
+    /// Reading transcripts.
+    Transcripts,
+}
+
+impl Right {
+    const ALL: [Self; 3] = [Self::Read, Self::Write, Self::Transcripts];
+
+    /// Its name in a rule.
+    pub const fn word(self) -> &'static str {
+        match self {
+            Self::Read => "read",
+            Self::Write => "write",
+            Self::Transcripts => "transcripts",
+        }
+    }
+}
+
+/// Rules of the form `RIGHT=PATTERN`. What no rule allows is denied; an unrestricted credential has no `Permissions` at all.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Permissions(Arc<[(Right, String)]>);
+
+impl Permissions {
+    /// The most rules of one key or grant.
+    pub const RULES_MAX: usize = 64;
+
+    /// Reads and normalises rules that a user wrote.
+    pub fn parse<S: AsRef<str>>(rules: &[S]) -> Result<Self, String> {
+        if !(1..=Self::RULES_MAX).contains(&rules.len()) {
+            return Err(format!("{} rules; give 1 to {}", rules.len(), Self::RULES_MAX));
+        }
+        let mut parsed = Vec::new();
+        for rule in rules {
+            let (right, pattern) = split(rule.as_ref())?;
+            parsed.push((right, pattern.parse::<Pattern>()?.to_string()));
+        }
+        Ok(Self::of(parsed))
+    }
+
+    /// Reads the output of [`Self::words`]. Patterns are not validated again: that depends on Unicode tables, which change.
+    pub fn from_stored(rules: &[String]) -> Result<Self, String> {
+        let mut parsed = Vec::new();
+        for rule in rules {
+            let (right, pattern) = split(rule)?;
+            parsed.push((right, pattern.to_owned()));
+        }
+        Ok(Self::of(parsed))
+    }
+
+    /// These rights in every namespace.
+    pub fn everywhere(rights: impl IntoIterator<Item = Right>) -> Self {
+        Self::of(rights.into_iter().map(|right| (right, "*".to_owned())))
+    }
+
+    fn of(rules: impl IntoIterator<Item = (Right, String)>) -> Self {
+        let sorted: BTreeSet<(Right, String)> = rules.into_iter().collect();
+        Self(sorted.into_iter().collect())
+    }
+
+    /// The rules as text, sorted.
+    pub fn words(&self) -> Vec<String> {
+        let word = |(right, pattern): &(Right, String)| format!("{}={pattern}", right.word());
+        self.0.iter().map(word).collect()
+    }
+
+    /// Whether a rule names exactly this right.
+    pub fn names(&self, right: Right) -> bool {
+        self.0.iter().any(|(named, _)| *named == right)
+    }
+
+    /// Whether `right` is granted in a namespace.
+    pub fn allows(&self, right: Right, namespace: &str) -> bool {
+        self.0
+            .iter()
+            .any(|(granted, pattern)| (right == Right::Read || *granted == right) && covers(pattern, namespace))
+    }
+
+    /// Whether `right` is granted in the namespace of a project.
+    pub fn allows_project(&self, right: Right, project: &str) -> bool {
+        self.allows(right, &namespace_of(project))
+    }
+
+    /// Whether these rules allow everything that `other` allows.
+    pub fn includes(&self, other: &Self) -> bool {
+        // A pattern covers the text of another exactly if it covers all of that one's namespaces.
+        other.0.iter().all(|(right, pattern)| self.allows(*right, pattern))
+    }
+
+    /// What either allows.
+    pub fn union(&self, other: &Self) -> Self {
+        Self::of(self.0.iter().chain(other.0.iter()).cloned())
+    }
+
+    /// Adds the transcripts of every writable namespace.
+    pub fn with_writable_transcripts(&self) -> Self {
+        let writable = self.0.iter().filter(|(right, _)| *right == Right::Write);
+        self.union(&Self::of(
+            writable.map(|(_, pattern)| (Right::Transcripts, pattern.clone())),
+        ))
+    }
+}
+
+fn split(rule: &str) -> Result<(Right, &str), String> {
+    let known = rule.split_once('=').and_then(|(word, pattern)| {
+        let right = Right::ALL.into_iter().find(|right| right.word() == word)?;
+        Some((right, pattern))
+    });
+    known.ok_or_else(|| {
+        format!(
+            "'{}' is not a rule; write read=PATTERN, write=PATTERN or transcripts=PATTERN",
+            rule.escape_debug()
+        )
+    })
+}
+
+fn covers(pattern: &str, namespace: &str) -> bool {
+    match pattern.strip_suffix("/*") {
+        Some(prefix) => namespace
+            .strip_prefix(prefix)
+            .is_some_and(|rest| rest.is_empty() || rest.starts_with('/')),
+        None => pattern == "*" || pattern == namespace,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn rules(text: &str) -> Permissions {
+        Permissions::parse(&text.split(' ').collect::<Vec<_>>()).expect(text)
+    }
+
+    #[test]
+    fn a_rule_covers_its_namespaces_and_includes_reading() {
+        let permissions = rules("read=Team/* write=ops transcripts=team/a");
+        for (right, project, expected) in [
+            (Right::Read, "team", true),
+            (Right::Read, " TEAM/b/c", true),
+            (Right::Read, "teams", false),
+            (Right::Read, "team/../hr", false),
+            (Right::Read, "", false),
+            (Right::Read, "ops", true),
+            (Right::Read, "ops/secret", false),
+            (Right::Write, "ops", true),
+            (Right::Write, "team/a", false),
+            (Right::Transcripts, "team/a", true),
+            (Right::Transcripts, "ops", false),
+        ] {
+            assert_eq!(
+                permissions.allows_project(right, project),
+                expected,
+                "{right:?} {project}"
+            );
+        }
+        assert_eq!(Permissions::from_stored(&permissions.words()), Ok(permissions));
+    }
+
+    #[test]
+    fn permissions_include_only_what_they_allow() {
+        for (own, wanted, expected) in [
+            ("write=team/*", "read=team write=team/a/*", true),
+            ("read=*", "read=*", true),
+            ("read=team", "read=team/*", false),
+            ("read=team/a/*", "read=team/*", false),
+            ("read=team/*", "read=*", false),
+            ("read=team/*", "write=team/a", false),
+            ("write=team/*", "transcripts=team/a", false),
+        ] {
+            assert_eq!(rules(own).includes(&rules(wanted)), expected, "{own} / {wanted}");
+        }
+    }
+
+    #[test]
+    fn bad_rules_are_refused() {
+        for rule in ["team", "admin=team", "read=", "read=a b", "read=*/a", "read=a/*/b"] {
+            assert!(Permissions::parse(&[rule]).is_err(), "{rule}");
+        }
+        assert!(Permissions::parse::<&str>(&[]).is_err());
+        assert!(Permissions::parse(&["read=a"; Permissions::RULES_MAX + 1]).is_err());
+    }
+}

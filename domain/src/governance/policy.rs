@@ -1,0 +1,195 @@
+//! Versioned settings per tenant and namespace pattern.
+//!
+//! The meta shard holds each tenant's policy. A log entry installs a copy in the tenant's data shard, and apply reads only
+//! that copy. Every shard also has a copy of the cluster's policy, which applies where the tenant's sets nothing. Features own
+//! the setting names under their prefix, such as `share.`.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::str::FromStr;
+
+use crate::base::scope::{name_key, namespace_of};
+
+/// A set of namespaces: `name`, `prefix/*` (the prefix itself and everything below it), or `*`.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Pattern(String);
+
+impl Pattern {
+    /// A pattern that was validated before it was stored. Validation depends on Unicode tables, which change.
+    pub const fn from_stored(text: String) -> Self {
+        Self(text)
+    }
+
+    /// The level below `*`: the values in a section's own table of a policy file.
+    pub const fn document() -> Self {
+        Self(String::new())
+    }
+
+    /// Every pattern that covers a namespace, the most specific first.
+    pub fn covering(namespace: &str) -> impl Iterator<Item = Self> {
+        let prefixes = std::iter::successors(Some(namespace), |path| Some(path.rsplit_once('/')?.0));
+        std::iter::once(namespace.to_owned())
+            .chain(prefixes.map(|prefix| format!("{prefix}/*")))
+            .chain(["*".to_owned()])
+            .map(Self)
+    }
+}
+
+impl FromStr for Pattern {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let key = name_key(text);
+        let path = key.strip_suffix("/*").unwrap_or(&key);
+        if key == "*" || namespace_of(path) == path {
+            return Ok(Self(key));
+        }
+        Err(format!(
+            "'{}' is not a namespace pattern; use NAME, PREFIX/* or *, with up to 8 segments of letters, digits, '-', '_' and '.'",
+            text.escape_debug()
+        ))
+    }
+}
+
+impl fmt::Display for Pattern {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+/// The settings of one tenant.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Policy {
+    /// Counts changes; 0 for a tenant that never had a policy.
+    pub version: u64,
+    /// Values by setting name and pattern.
+    pub settings: BTreeMap<String, BTreeMap<Pattern, i64>>,
+    /// Lists of strings by setting name and pattern.
+    pub texts: BTreeMap<String, BTreeMap<Pattern, Vec<String>>>,
+}
+
+fn most_specific<'a, T>(values: &'a BTreeMap<Pattern, T>, namespace: &str) -> Option<(&'a Pattern, &'a T)> {
+    Pattern::covering(namespace)
+        .chain([Pattern::document()])
+        .find_map(|pattern| values.get_key_value(&pattern))
+}
+
+impl Policy {
+    /// Maximum number of values in one policy.
+    pub const VALUES_MAX: usize = 256;
+
+    /// No policy file can set it.
+    const DELETED: &str = "tenant.deleted";
+
+    /// The next version: the tombstone of a deleted tenant.
+    #[must_use]
+    pub fn deleted(&self) -> Self {
+        let mut tombstone = Self {
+            version: self.version.saturating_add(1),
+            ..Self::default()
+        };
+        tombstone.set(Self::DELETED, Pattern::document(), Some(1));
+        tombstone
+    }
+
+    /// Whether it is the tombstone of a deleted tenant.
+    pub fn is_deleted(&self) -> bool {
+        self.settings.contains_key(Self::DELETED)
+    }
+
+    /// The value of the most specific pattern that sets `name` for this namespace.
+    pub fn resolve(&self, name: &str, namespace: &str) -> Option<i64> {
+        self.find_number(name, namespace).map(|(_, value)| *value)
+    }
+
+    /// Like [`Self::resolve`], with the pattern that decided.
+    pub fn find_number(&self, name: &str, namespace: &str) -> Option<(&Pattern, &i64)> {
+        most_specific(self.settings.get(name)?, namespace)
+    }
+
+    /// The list of the most specific pattern that sets `name` for this namespace.
+    pub fn find_texts(&self, name: &str, namespace: &str) -> Option<(&Pattern, &Vec<String>)> {
+        most_specific(self.texts.get(name)?, namespace)
+    }
+
+    /// Whether the policy file had this section, even an empty one. The section's bare name is stored as a setting.
+    pub fn has_section(&self, section: &str) -> bool {
+        self.settings.contains_key(section)
+    }
+
+    /// The number of values, which [`Self::VALUES_MAX`] limits.
+    pub fn value_count(&self) -> usize {
+        self.settings.values().flatten().count() + self.texts.values().flatten().count()
+    }
+
+    /// Sets or removes one value.
+    pub fn set(&mut self, name: &str, pattern: Pattern, value: Option<i64>) {
+        let values = self.settings.entry(name.to_owned()).or_default();
+        match value {
+            Some(value) => values.insert(pattern, value),
+            None => values.remove(&pattern),
+        };
+        self.settings.retain(|_, values| !values.is_empty());
+    }
+}
+
+/// The policies that apply to one tenant. The tenant's is searched through all its levels before the cluster's.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Policies {
+    /// The tenant's own.
+    pub tenant: Policy,
+    /// The cluster's.
+    pub cluster: Policy,
+}
+
+impl Policies {
+    /// A number, or a flag as 0 or 1.
+    pub fn number(&self, name: &str, namespace: &str) -> Option<i64> {
+        let own = self.tenant.resolve(name, namespace);
+        own.or_else(|| self.cluster.resolve(name, namespace))
+    }
+
+    /// A list of strings.
+    pub fn texts(&self, name: &str, namespace: &str) -> Option<&[String]> {
+        let own = self.tenant.find_texts(name, namespace);
+        let (_, texts) = own.or_else(|| self.cluster.find_texts(name, namespace))?;
+        Some(texts.as_slice())
+    }
+
+    /// Whether either policy has this section.
+    pub fn has_section(&self, section: &str) -> bool {
+        self.tenant.has_section(section) || self.cluster.has_section(section)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_most_specific_pattern_wins_for_each_setting() {
+        let mut policy = Policy::default();
+        for (pattern, value) in [("*", 1), ("team/*", 2), ("team/eng/*", 3), ("team/eng/secret", 4)] {
+            policy.set("a", pattern.parse().unwrap(), Some(value));
+        }
+        policy.set("b", "team/*".parse().unwrap(), Some(9));
+        for (namespace, value) in [
+            ("teams", 1),
+            ("team", 2),
+            ("team/eng/x/y", 3),
+            ("team/eng/secret", 4),
+            ("team/eng/secret/x", 3),
+        ] {
+            assert_eq!(policy.resolve("a", namespace), Some(value), "{namespace}");
+        }
+        assert_eq!(policy.resolve("b", "team/eng/secret"), Some(9));
+        assert_eq!(policy.resolve("b", "ops"), None);
+    }
+
+    #[test]
+    fn malformed_patterns_are_refused() {
+        for text in ["", "te*m", "/a", "a/", "a/*/b", "a//b", "/*", "a b"] {
+            assert!(text.parse::<Pattern>().is_err(), "{text}");
+        }
+    }
+}

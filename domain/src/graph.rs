@@ -1,0 +1,8 @@
+//! What a tenant stores: memories, links, evidence and turns.
+
+pub mod change;
+pub mod chronology;
+pub mod link;
+pub mod memory;
+pub mod record;
+pub mod transcript;

@@ -1,0 +1,12 @@
+//! Questions about the tables. Nothing here writes.
+
+pub mod approvals;
+pub mod audit_log;
+pub mod erased;
+pub mod erasure;
+pub mod export;
+pub mod federation;
+pub mod invariant;
+pub mod turns;
+pub mod undelete;
+pub mod usage;

@@ -1,0 +1,79 @@
+//! What a memory owes to something that is erased, although it does not contain it.
+
+use crate::base::id::Principal;
+use crate::governance::erasure::literal::{Literal, is_unspaced_sentence};
+use crate::graph::memory::{ChangeReason, Evidence, Memory, Version};
+use crate::state::tables::typed::TenantRows;
+
+/// A shorter part of an erased text could have been said anywhere.
+const FRAGMENT_WORDS_MIN: usize = 3;
+/// How many times longer than the literal its stored form can be.
+const EXPANSION_MAX: usize = 4;
+
+fn words(text: &str) -> impl DoubleEndedIterator<Item = &str> {
+    text.split(|c: char| !c.is_alphanumeric())
+        .filter(|word| !word.is_empty())
+}
+
+fn is_fragment(literal: &Literal, text: &str) -> bool {
+    (words(text).count() >= FRAGMENT_WORDS_MIN || is_unspaced_sentence(text)) && literal.contains(text)
+}
+
+/// Whether a piece of evidence quotes an occurrence of the literal, or a part of one.
+pub(super) fn quotes(rows: TenantRows<'_>, literal: &Literal, evidence: &Evidence) -> bool {
+    if literal.is_in(&evidence.text) {
+        return true;
+    }
+    // A quote that overlaps the literal begins or ends inside it. That saves reading most turns.
+    let ends = [words(&evidence.text).next(), words(&evidence.text).next_back()];
+    if !ends.into_iter().flatten().any(|word| literal.contains(word)) {
+        return false;
+    }
+    let Some((span, turn)) = evidence
+        .turn
+        .as_ref()
+        .and_then(|span| Some((span, rows.turn(span.turn)?)))
+    else {
+        // A short statement that was stored by itself may have nothing to do with a long text that also makes it.
+        let is_most_of_it = 2 * evidence.text.len() > literal.len();
+        return (evidence.turn.is_some() || is_most_of_it) && is_fragment(literal, &evidence.text);
+    };
+    let (start, end, reach) = (span.start as usize, span.end as usize, literal.len() * EXPANSION_MAX);
+    let from = turn.text.floor_char_boundary(start.saturating_sub(reach));
+    let to = turn.text.floor_char_boundary(end.saturating_add(reach));
+    let count = |range| literal.count_in(turn.text.get(range).unwrap_or_default());
+    count(from..to) > count(from..start) + count(end..to)
+}
+
+/// Whether a memory was made from the literal. `quoting` is the part of its `evidence` that [`quotes`] it. A memory that only
+/// stood beside the literal, or has another source too, is not.
+pub(super) fn is_made_from(literal: &Literal, memory: &Memory, evidence: &[Evidence], quoting: &[&Evidence]) -> bool {
+    // The text that was decomposed is not stored, so its pieces are all there is to go by.
+    let is_piece = |evidence: &Evidence| evidence.turn.is_none() && is_fragment(literal, &evidence.text);
+    if memory.tags.iter().any(|tag| tag == "decomposed") && !evidence.is_empty() && evidence.iter().all(is_piece) {
+        return true;
+    }
+    if quoting.is_empty() || quoting.len() < evidence.len() {
+        return false;
+    }
+    let shared = words(&memory.content).filter(|word| word.len() > 2 && literal.contains(word));
+    let restates = 2 * shared.count() >= words(&memory.content).count();
+    restates || is_fragment(literal, &memory.content) || quoting.iter().any(|evidence| literal.contains(&evidence.text))
+}
+
+/// The versions that were replaced by a duplicate write which added tags or metadata, and whose evidence is `selected`.
+/// A version does not record its session, so it counts unless evidence that stays was given at that very moment.
+pub(super) fn merges(memory: &Memory, versions: &[Version], evidence: &[Evidence], selected: &[&Evidence]) -> Vec<u32> {
+    let spoke = |author: &Principal| selected.iter().any(|evidence| evidence.author == *author);
+    let is_of_another = |version: &Version| {
+        let same_moment = evidence.iter().filter(|one| one.observed_at == version.replaced_at);
+        same_moment.map(|one| selected.contains(&one)).max() == Some(false)
+    };
+    let merged = versions.iter().filter(|version| {
+        version.reason == ChangeReason::Merge
+            && spoke(&version.replaced_by)
+            && !is_of_another(version)
+            && (version.note == Version::ADDED_METADATA || !version.added_tags(memory, versions).is_empty())
+    });
+    merged.map(|version| version.version).collect()
+}

@@ -1,0 +1,135 @@
+//! The search that ends an erasure. Selection follows the graph; this looks at every stored row, so it also finds what
+//! selection missed, what was written meanwhile, and names, which cannot be erased.
+
+use crate::federation::{Record, Value};
+use crate::graph::link::Link;
+use crate::graph::memory::{ChangeReason, Memory, Version};
+use crate::graph::transcript::storage::TranscriptRow;
+use crate::query::approvals::texts;
+use crate::query::erasure::select::{HISTORY_MAX, Selector};
+use crate::state::federation_rows::FederationRow;
+use crate::state::tables::Row;
+use crate::state::tables::typed::TenantRows;
+
+impl Selector<'_> {
+    /// The kind of a row that still holds something selected.
+    pub fn residue_in(self, rows: TenantRows<'_>, row: &Row) -> Option<&'static str> {
+        if self.is_textual() {
+            return self.text_in(row);
+        }
+        let (kind, is_left) = match row {
+            Row::Memory(memory) => {
+                let evidence = rows.evidence(memory.id, HISTORY_MAX).into_iter();
+                let evidence: Vec<_> = evidence.map(|(_, evidence)| evidence).collect();
+                ("memory", !self.memory_targets(rows, memory, &evidence).is_empty())
+            }
+            Row::Turn(turn) => ("turn", self.origin(&turn.scope, &turn.author)),
+            Row::Link(link) => ("link", self.link(link)),
+            _ => return None,
+        };
+        is_left.then_some(kind)
+    }
+
+    #[deny(
+        clippy::wildcard_enum_match_arm,
+        reason = "a new kind of row must say whether it holds text"
+    )]
+    fn text_in(self, row: &Row) -> Option<&'static str> {
+        let any = |kind, texts: Vec<&str>| texts.into_iter().any(|text| self.matches(text)).then_some(kind);
+        // A pattern describes content, and may match a name by chance.
+        let name = |kind, name: &str| (matches!(self, Self::Literal(_)) && self.matches(name)).then_some(kind);
+        match row {
+            Row::Memory(memory) => any("memory", of_memory(memory).collect()),
+            Row::Version(version) => any("memory", of_version(version).collect()),
+            Row::Evidence(evidence) => any("evidence", vec![&evidence.text]),
+            Row::Link(link) => any("link", of_link(link).collect()),
+            Row::Turn(turn) => any("turn", vec![&turn.text]),
+            Row::Transcript(stored) => match &**stored {
+                TranscriptRow::Body(body) => any("turn", vec![&body.text]),
+                TranscriptRow::Info(_) | TranscriptRow::Totals(_) | TranscriptRow::Queued(_) => None,
+            },
+            Row::Session(session) => {
+                any("session_title", vec![&session.title]).or(name("session_id", &session.session_id))
+            }
+            Row::Project(project) => name("project_name", &project.name),
+            Row::Agent(agent) => name("agent_id", &agent.name),
+            Row::Approvals(approvals) => any("approval", approvals.all.iter().map(|one| one.note.as_str()).collect()),
+            Row::Held(held) => any(
+                "approval",
+                texts(&held.command).iter().map(|(_, text)| text.as_str()).collect(),
+            ),
+            Row::Federation(stored) => {
+                let FederationRow::Record(_, record) = &**stored else {
+                    return None;
+                };
+                any("federation_record", of_record(record))
+            }
+            // Settings, and rows of IDs, numbers and fixed words.
+            Row::Policy(_)
+            | Row::Audit(_)
+            | Row::Request(_)
+            | Row::Change(_)
+            | Row::Tombstone(_)
+            | Row::Vector(_)
+            | Row::State(_)
+            | Row::LinkId(_)
+            | Row::TurnId(_)
+            | Row::Redirect(_)
+            | Row::Message(_)
+            | Row::Usage(_)
+            | Row::Retention(_)
+            | Row::Charge(_)
+            | Row::Mark => None,
+            // No tenant has these.
+            Row::Stamp(_)
+            | Row::Placement(_)
+            | Row::TenantInfo(_)
+            | Row::ApiKey(_)
+            | Row::JoinToken(_)
+            | Row::Gate(_)
+            | Row::MoveNote(..)
+            | Row::Format(_)
+            | Row::Sites(_) => None,
+        }
+    }
+}
+
+pub(super) fn of_memory(memory: &Memory) -> impl Iterator<Item = &str> {
+    let own = [&memory.label, &memory.content, &memory.source_prompt, &memory.metadata];
+    let aliases = memory.aliases.iter().map(|alias| &alias.text);
+    own.into_iter().chain(&memory.tags).chain(aliases).map(String::as_str)
+}
+
+/// The note of a merge is ours.
+pub(super) fn of_version(version: &Version) -> impl Iterator<Item = &str> {
+    let note = (version.reason != ChangeReason::Merge).then_some(&version.note);
+    let own = [&version.label, &version.content].into_iter().chain(note);
+    own.chain(&version.tags).map(String::as_str)
+}
+
+fn of_link(link: &Link) -> impl Iterator<Item = &str> {
+    let note = link.resolution.iter().map(|resolution| &resolution.note);
+    link.shared_terms
+        .iter()
+        .chain([&link.reason])
+        .chain(note)
+        .map(String::as_str)
+}
+
+pub(super) fn of_record(record: &Record) -> Vec<&str> {
+    let mut texts: Vec<&str> = Vec::new();
+    for head in &record.heads {
+        match &head.value {
+            Value::Memory(memory) => texts.extend(of_memory(memory)),
+            Value::Link(link) => texts.extend(of_link(link)),
+            Value::Turn(turn) => texts.push(&turn.text),
+            Value::Evidence(_, evidence) => texts.push(&evidence.text),
+            Value::Attributes(attributes) => {
+                let aliases = attributes.aliases.iter().map(|alias| &alias.text);
+                texts.extend(aliases.chain(&attributes.tags).map(String::as_str));
+            }
+            Value::Validity(_) | Value::Merged { .. } | Value::Removed => {}
+        }
+    }
+    texts
+}

@@ -1,0 +1,327 @@
+//! Finding what an erasure removes, one page of a tenant's rows at a time.
+
+use std::fmt;
+use std::str::FromStr;
+
+use crate::base::id::{EvidenceId, LinkId, MemoryId, Principal, TurnId};
+use crate::base::scope::Scope;
+use crate::federation::RecordKey;
+use crate::governance::approval::Approval;
+use crate::governance::erasure::Target;
+use crate::governance::erasure::literal::Literal;
+use crate::graph::link::Link;
+use crate::graph::memory::{ChangeReason, Evidence, Memory};
+use crate::graph::transcript::{Session, Turn};
+use crate::query::approvals::contents;
+use crate::query::erasure::derived;
+use crate::state::tables::typed::TenantRows;
+
+const PAGE: usize = 64;
+/// More than the versions, or the evidence, that one memory keeps.
+pub(super) const HISTORY_MAX: usize = (Memory::VERSIONS_KEPT_MAX + Memory::EVIDENCE_KEPT_MAX) as usize;
+
+/// Whether a text contains what is to be erased.
+pub type Matcher<'a> = &'a dyn Fn(&str) -> bool;
+
+/// What to erase.
+#[derive(Clone, Copy)]
+pub enum Selector<'a> {
+    /// A session of one project, given by its key, or of any.
+    Session {
+        project: Option<&'a str>,
+        id: &'a str,
+    },
+    Author(&'a Principal),
+    Text(Matcher<'a>),
+    /// What contains a text, and what was derived from it.
+    Literal(&'a Literal),
+}
+
+/// The position of a scan: the kind of rows, in scan order, and the last one that was read.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Cursor {
+    Links(Option<LinkId>),
+    Memories(Option<MemoryId>),
+    Turns(Option<TurnId>),
+    Sessions(Option<(String, String)>),
+}
+
+/// A memory and the turns that it is derived from. Empty if it was erased before; `None` if it never existed.
+pub fn memory_with_turns(rows: TenantRows<'_>, id: MemoryId) -> Option<Vec<Target>> {
+    let Some(memory) = rows.resolved(id).or_else(|| crate::query::undelete::returned(rows, id)) else {
+        return rows.tombstone(rows.follow(id)).map(|_| Vec::new());
+    };
+    let evidence = rows.evidence(memory.id, HISTORY_MAX).into_iter();
+    let mut turns: Vec<TurnId> = evidence.filter_map(|(_, evidence)| Some(evidence.turn?.turn)).collect();
+    turns.sort_unstable();
+    turns.dedup();
+    turns.retain(|turn| rows.turn_without_body(*turn).is_some());
+    let turns = turns.into_iter().map(Target::Turn);
+    Some(std::iter::once(Target::Memory(memory.id)).chain(turns).collect())
+}
+
+impl Selector<'_> {
+    /// Adds the targets in the page after `cursor`. Returns where to continue, or `None` at the end.
+    pub fn scan_page(self, rows: TenantRows<'_>, cursor: Cursor, targets: &mut Vec<Target>) -> Option<Cursor> {
+        match cursor {
+            Cursor::Links(after) => {
+                if after.is_none() {
+                    let approvals = rows.approvals();
+                    let selected = approvals.all.iter().filter(|approval| self.approval(rows, approval));
+                    targets.extend(selected.map(|approval| Target::Approval(approval.id)));
+                }
+                let page = rows.links_after(after, PAGE);
+                let selected = page.iter().filter(|link| self.link(link));
+                targets.extend(selected.map(|link| Target::Link(link.id)));
+                Some(
+                    page.last()
+                        .map_or(Cursor::Memories(None), |last| Cursor::Links(Some(last.id))),
+                )
+            }
+            Cursor::Memories(after) => {
+                let page = rows.memories_after(after, PAGE);
+                for (memory, evidence) in page.iter().zip(rows.evidence_of_neighbours(&page, HISTORY_MAX)) {
+                    targets.extend(self.memory_targets(rows, memory, &evidence));
+                }
+                Some(
+                    page.last()
+                        .map_or(Cursor::Turns(None), |last| Cursor::Memories(Some(last.id))),
+                )
+            }
+            Cursor::Turns(after) => {
+                let page: Vec<Turn> = if self.is_textual() {
+                    rows.turns_after(after, PAGE)
+                } else {
+                    let page = rows.turns_without_body(after, PAGE);
+                    page.into_iter().map(|(turn, _)| turn).collect()
+                };
+                let selected = page.iter().filter(|turn| self.turn(turn));
+                targets.extend(selected.map(|turn| Target::Turn(turn.id)));
+                Some(
+                    page.last()
+                        .map_or(Cursor::Sessions(None), |last| Cursor::Turns(Some(last.id))),
+                )
+            }
+            Cursor::Sessions(after) => {
+                let mut page = rows.sessions_after(after.as_ref(), PAGE);
+                targets.extend(
+                    page.iter()
+                        .filter_map(|(key, session)| self.session_target(key, session)),
+                );
+                let (project, last) = page.pop()?;
+                Some(Cursor::Sessions(Some((project, last.session_id))))
+            }
+        }
+    }
+
+    pub(super) const fn is_textual(self) -> bool {
+        matches!(self, Self::Text(_) | Self::Literal(_))
+    }
+
+    pub(super) fn matches(self, text: &str) -> bool {
+        match self {
+            Self::Text(matcher) => matcher(text),
+            Self::Literal(literal) => literal.is_in(text),
+            Self::Session { .. } | Self::Author(_) => false,
+        }
+    }
+
+    /// Whether something written in this scope by this author is selected.
+    pub(super) fn origin(self, scope: &Scope, author: &Principal) -> bool {
+        match self {
+            Self::Session { project, id } => {
+                scope.session_id == id && project.is_none_or(|project| scope.project_key() == project)
+            }
+            Self::Author(selected) => author == selected,
+            Self::Text(_) | Self::Literal(_) => false,
+        }
+    }
+
+    /// A memory goes if its own text is selected, and otherwise loses the evidence and the merges that are.
+    pub(super) fn memory_targets(self, rows: TenantRows<'_>, memory: &Memory, evidence: &[Evidence]) -> Vec<Target> {
+        let selected: Vec<&Evidence> = evidence.iter().filter(|one| self.evidence(rows, one)).collect();
+        let versions = || (memory.version > 1).then(|| rows.versions(memory.id, HISTORY_MAX));
+        let matcher = &|text: &str| self.matches(text);
+        let has_selected_text = match self {
+            // An alias does not record its session, so any from an author who spoke there counts.
+            Self::Session { .. } => {
+                let spoke = |author: &Principal| selected.iter().any(|evidence| evidence.author == *author);
+                memory.aliases.iter().any(|alias| spoke(&alias.author))
+            }
+            Self::Author(author) => {
+                memory.aliases.iter().any(|alias| alias.author == *author)
+                    || versions().iter().flatten().any(|version| {
+                        version.replaced_by == *author
+                            && version.reason != ChangeReason::Merge
+                            && (version.reason == ChangeReason::Update || !version.note.is_empty())
+                    })
+            }
+            Self::Literal(literal) if derived::is_made_from(literal, memory, evidence, &selected) => true,
+            Self::Text(_) | Self::Literal(_) => {
+                memory_matches(matcher, memory)
+                    || revision_matches(matcher, rows, memory.id)
+                    || versions()
+                        .iter()
+                        .flatten()
+                        .any(|version| crate::query::erasure::residue::of_version(version).any(matcher))
+            }
+        };
+        if has_selected_text || self.origin(&memory.scope, &memory.author) {
+            return vec![Target::Memory(memory.id)];
+        }
+        if selected.is_empty() {
+            return Vec::new();
+        }
+        let ids: Vec<EvidenceId> = selected.iter().map(|evidence| evidence.id).collect();
+        let merges = match versions().filter(|_| !self.is_textual()) {
+            Some(versions) => derived::merges(memory, &versions, evidence, &selected),
+            None => Vec::new(),
+        };
+        let merges = (!merges.is_empty()).then_some(Target::Merges(memory.id, merges));
+        merges.into_iter().chain([Target::Evidence(memory.id, ids)]).collect()
+    }
+
+    fn approval(self, rows: TenantRows<'_>, approval: &Approval) -> bool {
+        let held = rows.held(approval.id);
+        let (by_note, by_write) = match self {
+            Self::Session { .. } => {
+                let by_write = held.is_some_and(|held| {
+                    let remember = held.command.as_remember();
+                    remember.is_some_and(|remember| self.origin(&remember.scope, &held.principal))
+                });
+                (false, by_write)
+            }
+            Self::Author(author) => (
+                approval.decided_by == author.0,
+                held.is_some_and(|held| held.principal == *author),
+            ),
+            Self::Text(_) | Self::Literal(_) => (
+                self.matches(&approval.note),
+                held.is_some_and(|held| contents(&held.command).iter().any(|(_, text)| self.matches(text))),
+            ),
+        };
+        by_write || (by_note && !approval.note.is_empty())
+    }
+
+    fn evidence(self, rows: TenantRows<'_>, evidence: &Evidence) -> bool {
+        match self {
+            Self::Literal(literal) => derived::quotes(rows, literal, evidence),
+            Self::Text(matcher) => matcher(&evidence.text),
+            Self::Session { .. } | Self::Author(_) => self.origin(&evidence.scope, &evidence.author),
+        }
+    }
+
+    fn turn(self, turn: &Turn) -> bool {
+        self.matches(&turn.text) || self.origin(&turn.scope, &turn.author)
+    }
+
+    pub(super) fn link(self, link: &Link) -> bool {
+        let resolution = link.resolution.as_ref();
+        match self {
+            Self::Session { .. } => false,
+            Self::Author(author) => {
+                link.author == *author
+                    || resolution
+                        .is_some_and(|resolved| resolved.by.as_ref() == Some(author) && !resolved.note.is_empty())
+            }
+            Self::Text(_) | Self::Literal(_) => {
+                let note = resolution.map(|resolved| &resolved.note);
+                let mut texts = link.shared_terms.iter().chain([&link.reason]).chain(note);
+                texts.any(|text| self.matches(text))
+            }
+        }
+    }
+
+    fn session_target(self, key: &str, session: &Session) -> Option<Target> {
+        let name = &session.session_id;
+        match self {
+            Self::Session { project, id } if name == id && project.is_none_or(|project| project == key) => {
+                Some(Target::Session(key.to_owned(), name.clone()))
+            }
+            _ if self.matches(&session.title) => Some(Target::Title(key.to_owned(), name.clone())),
+            _ => None,
+        }
+    }
+}
+
+fn memory_matches(matcher: Matcher<'_>, memory: &Memory) -> bool {
+    crate::query::erasure::residue::of_memory(memory).any(matcher)
+}
+
+/// The federation records of a memory also keep the texts that lost to a concurrent edit.
+fn revision_matches(matcher: Matcher<'_>, rows: TenantRows<'_>, id: MemoryId) -> bool {
+    let mut records = [RecordKey::Memory(id), RecordKey::Attributes(id)]
+        .into_iter()
+        .filter_map(|key| rows.record(key));
+    records.any(|record| {
+        crate::query::erasure::residue::of_record(&record)
+            .into_iter()
+            .any(matcher)
+    })
+}
+
+impl fmt::Display for Cursor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (kind, after) = match self {
+            Self::Links(id) => ("links", id.map(|id| id.to_string())),
+            Self::Memories(id) => ("memories", id.map(|id| id.to_string())),
+            Self::Turns(id) => ("turns", id.map(|id| id.to_string())),
+            Self::Sessions(key) => (
+                "sessions",
+                key.as_ref()
+                    .map(|(project, id)| format!("{}:{project}{id}", project.len())),
+            ),
+        };
+        write!(f, "{kind}:{}", after.unwrap_or_default())
+    }
+}
+
+impl Cursor {
+    /// Reads the displayed form. The empty string is the start of a scan.
+    pub fn parse(text: &str) -> Option<Self> {
+        fn id<T: FromStr>(text: &str) -> Option<Option<T>> {
+            if text.is_empty() {
+                Some(None)
+            } else {
+                text.parse().ok().map(Some)
+            }
+        }
+        if text.is_empty() {
+            return Some(Self::Links(None));
+        }
+        match text.split_once(':')? {
+            ("links", after) => id(after).map(Self::Links),
+            ("memories", after) => id(after).map(Self::Memories),
+            ("turns", after) => id(after).map(Self::Turns),
+            ("sessions", "") => Some(Self::Sessions(None)),
+            ("sessions", after) => {
+                let (length, names) = after.split_once(':')?;
+                let (project, session) = names.split_at_checked(length.parse().ok()?)?;
+                Some(Self::Sessions(Some((project.to_owned(), session.to_owned()))))
+            }
+            _ => None,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cursors_round_trip_and_malformed_ones_are_refused() {
+        for cursor in [
+            Cursor::Links(Some(LinkId::from_bytes([1; 16]))),
+            Cursor::Memories(None),
+            Cursor::Turns(Some(TurnId::from_bytes([2; 16]))),
+            Cursor::Sessions(None),
+            Cursor::Sessions(Some((String::new(), String::new()))),
+            Cursor::Sessions(Some(("a:é".to_owned(), "1:b".to_owned()))),
+        ] {
+            assert_eq!(Cursor::parse(&cursor.to_string()), Some(cursor));
+        }
+        for text in ["links", "rows:", "turns:7", "sessions:9:ab", "sessions:1:é"] {
+            assert_eq!(Cursor::parse(text), None, "{text}");
+        }
+    }
+}

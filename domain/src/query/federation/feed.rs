@@ -1,0 +1,381 @@
+//! Reading a tenant's feed for one peer.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::rc::Rc;
+
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::base::format::FormatVersion;
+use crate::base::id::{Item, MemoryId};
+use crate::base::time::Millis;
+use crate::federation::{
+    BATCH_RECORDS_MAX, Checkpoint, FederationKey, PeerView, Pulled, Record, RecordKey, Revision, RevisionId, Sharing,
+    Shipped, Terms, Value, site_of,
+};
+use crate::graph::memory::{Memory, VectorDraft};
+use crate::query::federation::wording;
+use crate::state::federation_rows::FederationRow;
+use crate::state::tables::typed::TenantRows;
+
+/// Maximum number of feed entries that [`Outbound::backlog`] examines.
+pub const BACKLOG_MAX: usize = 20_000;
+
+/// A record without its content: enough to tell whether a site has it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Summary {
+    pub key: RecordKey,
+    /// Empty for a deleted record.
+    pub heads: Vec<RevisionId>,
+}
+
+impl Summary {
+    pub fn of(record: &Record) -> Self {
+        Self {
+            key: record.key,
+            heads: record.heads.iter().map(|head| head.id.clone()).collect(),
+        }
+    }
+
+    /// Whether these rows have that state of the record or a later one.
+    pub fn is_known(&self, rows: TenantRows<'_>) -> bool {
+        rows.record(self.key).is_some_and(|record| {
+            record.is_deleted() || (!self.heads.is_empty() && self.heads.iter().all(|id| record.knows(id)))
+        })
+    }
+}
+
+/// What a peer has not acknowledged.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Backlog {
+    pub records: u64,
+    /// Deleted memories and turns, and removed links.
+    pub deletions: Vec<RecordKey>,
+    pub oldest: Option<Millis>,
+    /// More than [`BACKLOG_MAX`] entries are waiting, so the counts are lower bounds.
+    pub truncated: bool,
+}
+
+/// The records that this site may send to a peer and that the peer accepts.
+pub struct Outbound<'a> {
+    rows: TenantRows<'a>,
+    site: String,
+    peer: &'a str,
+    ours: Sharing,
+    theirs: Option<Sharing>,
+    sources: Option<BTreeSet<String>>,
+    is_format_3: bool,
+    last_read: RefCell<Option<Rc<Memory>>>,
+    /// Up to this sequence, the peer has what this feed allows.
+    earlier: Option<(u64, Box<Self>)>,
+}
+
+impl<'a> Outbound<'a> {
+    /// `theirs` holds the peer's own rules, where they are known.
+    pub fn new(rows: TenantRows<'a>, peer: &'a str, theirs: Option<&'a Sharing>) -> Self {
+        let site = rows.feed_state().unwrap_or_default().site;
+        Self {
+            rows,
+            site,
+            peer,
+            ours: Sharing::new(rows.policy(), peer),
+            theirs: theirs.cloned(),
+            sources: None,
+            last_read: RefCell::default(),
+            is_format_3: rows.format() >= FormatVersion::THIRD,
+            earlier: None,
+        }
+    }
+
+    /// The feed as it would be under other terms.
+    pub fn under(rows: TenantRows<'a>, peer: &'a str, terms: &Terms) -> Self {
+        Self {
+            ours: Sharing::from_rules(terms.ours.clone()),
+            theirs: Some(Sharing::from_rules(terms.theirs.clone())),
+            ..Self::new(rows, peer, None).with_sources(terms.sources.clone())
+        }
+    }
+
+    /// Names the other sites that the peer receives from. Without transit, it gets no text of any further site.
+    #[must_use]
+    pub fn with_sources(mut self, sources: Option<BTreeSet<String>>) -> Self {
+        self.sources = sources.filter(|_| self.is_format_3);
+        self
+    }
+
+    /// Leaves out what a peer at this checkpoint already got under earlier rules.
+    #[must_use]
+    pub fn continuing(mut self, from: Checkpoint) -> Self {
+        let earlier = self.view_at(from).earlier;
+        self.earlier = earlier.map(|earlier| {
+            (
+                earlier.until,
+                Box::new(Self::under(self.rows, self.peer, &earlier.terms)),
+            )
+        });
+        self
+    }
+
+    fn terms(&self) -> Terms {
+        Terms {
+            ours: self.ours.to_rules(),
+            theirs: self.theirs.as_ref().map(Sharing::to_rules).unwrap_or_default(),
+            sources: self.sources.clone(),
+        }
+    }
+
+    fn view_at(&self, from: Checkpoint) -> PeerView {
+        let (mut view, state) = (self.rows.peer_view(self.peer), self.rows.peer_state(self.peer));
+        view.note_pull(self.terms(), self.has_entry(from).then_some(from), state.acknowledged);
+        view
+    }
+
+    /// What this site knows of a peer once it has noted this pull.
+    pub fn view_after(rows: TenantRows<'a>, peer: &'a str, pull: &Pulled) -> PeerView {
+        let feed = Self {
+            theirs: Some(Sharing::from_rules(pull.rules.clone())),
+            ..Self::new(rows, peer, None).with_sources(pull.sources.clone())
+        };
+        PeerView {
+            refused: pull.refused,
+            ..feed.view_at(pull.from)
+        }
+    }
+
+    fn has_entry(&self, at: Checkpoint) -> bool {
+        let entry = self.rows.federation(FederationKey::Feed(at.sequence));
+        matches!(entry, Some(FederationRow::Feed(_, stamp)) if stamp == at.stamp)
+    }
+
+    /// Whether any namespace may be sent.
+    pub fn sends(&self) -> bool {
+        self.ours.rules().any(|(_, share)| share.send)
+    }
+
+    /// Where to continue: at `checkpoint` if it belongs to this feed and these rules, else at the start.
+    pub fn resume(&self, checkpoint: Checkpoint) -> Checkpoint {
+        let rules = self.terms().hash();
+        if rules == checkpoint.rules && self.has_entry(checkpoint) {
+            return checkpoint;
+        }
+        Checkpoint {
+            rules,
+            ..Checkpoint::default()
+        }
+    }
+
+    /// Offers the records that changed after `from` until `take` declines one. Returns the position reached.
+    ///
+    /// Each record is offered in its current state at its first entry, so it follows the records that it refers to.
+    pub fn read(&self, from: Checkpoint, mut take: impl FnMut(Record) -> bool) -> Checkpoint {
+        let mut entries = self.rows.feed_entries(from.sequence, BATCH_RECORDS_MAX);
+        // Keep the changes of one command together where they fit.
+        if entries.len() == BATCH_RECORDS_MAX
+            && let Some((_, _, last)) = entries.last()
+            && let Some(end) = entries.iter().rposition(|(_, _, stamp)| stamp != last)
+        {
+            entries.truncate(end + 1);
+        }
+        let (mut reached, mut seen) = (from, BTreeSet::new());
+        for (sequence, key, stamp) in entries {
+            if seen.insert(key) && self.unsent(key).is_some_and(|record| !take(record)) {
+                break;
+            }
+            reached = Checkpoint {
+                sequence,
+                stamp,
+                ..from
+            };
+        }
+        reached
+    }
+
+    fn unsent(&self, key: RecordKey) -> Option<Record> {
+        let (latest, record) = self.rows.sequenced_record(key)?;
+        let earlier = self.earlier.as_ref().filter(|(until, _)| latest <= *until);
+        let sent = earlier.and_then(|(_, feed)| feed.allowed(record.clone()));
+        self.allowed(record).filter(|record| sent.as_ref() != Some(record))
+    }
+
+    /// The part of a record that may cross. Deletions have no content and no origin, so they need no transit.
+    pub fn record(&self, key: RecordKey) -> Option<Record> {
+        self.allowed(self.rows.record(key)?)
+    }
+
+    /// The part of this state of a record that may cross.
+    pub fn allowed(&self, mut record: Record) -> Option<Record> {
+        let ours = self.ours.of_record(&record);
+        let theirs = self.theirs.as_ref().map(|theirs| theirs.of_record(&record));
+        if !ours.send || record.is_derived_tombstone() || theirs.is_some_and(|theirs| !theirs.receive) {
+            return None;
+        }
+        let is_removed = record.value().is_none_or(|value| *value == Value::Removed);
+        if is_removed
+            && self
+                .rows
+                .reach(record.key)
+                .is_some_and(|reach| !reach.includes(self.peer))
+        {
+            return None;
+        }
+        if !record.is_deleted() {
+            let transit = ours.transit && theirs.is_none_or(|theirs| theirs.transit);
+            let turns = ours.turns && theirs.is_none_or(|theirs| theirs.turns);
+            record.heads.retain_mut(|head| self.admit(head, transit, turns));
+            let newest = &record.heads.last()?.id;
+            record.superseded.retain(|id| id < newest);
+        }
+        Some(record)
+    }
+
+    /// Whether a revision may cross. This site's own first loses the wordings that stay here.
+    fn admit(&self, head: &mut Revision, transit: bool, turns: bool) -> bool {
+        let is_ours = head.id.site == self.site;
+        if head.id.site == self.peer || !self.is_format_3 {
+            return head.id.site == self.peer || is_ours || transit;
+        }
+        let mut quoted = None;
+        if let Value::Evidence(of, evidence) = &head.value
+            && (evidence.turn.is_none() || !turns)
+        {
+            quoted = self.resolved(*of);
+            if quoted
+                .as_ref()
+                .is_some_and(|memory| wording::quotes_earlier(self.rows, memory, *of, evidence))
+            {
+                return false;
+            }
+        }
+        if !is_ours {
+            return transit;
+        }
+        head.value.retain_aliases(|alias| !wording::is_earlier(alias));
+        self.sources.as_ref().filter(|_| !transit).is_none_or(|sources| {
+            let is_foreign = |site: &str| site != self.site && site != self.peer && !sources.contains(site);
+            wording::remove_foreign(self.rows, head, quoted.as_deref(), is_foreign)
+        })
+    }
+
+    /// A memory's records follow each other in the feed, so its row is read once for all of them.
+    fn resolved(&self, id: MemoryId) -> Option<Rc<Memory>> {
+        let last = self.last_read.take().filter(|memory| memory.id == id);
+        let memory = last.or_else(|| self.rows.resolved(id).map(Rc::new));
+        self.last_read.replace(memory.clone());
+        memory
+    }
+
+    /// Whether the peer wrote all of it, and needs it back only if it lost data.
+    pub fn is_echo(&self, record: &Record) -> bool {
+        !record.is_deleted() && record.heads.iter().all(|head| head.id.site == self.peer)
+    }
+
+    /// Adds what records do not store themselves: the text of a turn, and the vector.
+    pub fn ship(&self, mut record: Record) -> Shipped {
+        let item = match (record.key, record.value()) {
+            (RecordKey::Memory(id), Some(Value::Memory(sent))) => {
+                let is_shown = self
+                    .resolved(id)
+                    .is_some_and(|shown| shown.id == id && shown.label == sent.label && shown.content == sent.content);
+                is_shown.then_some(Item::Memory(id))
+            }
+            (RecordKey::Turn(id), Some(_)) => Some(Item::Turn(id)),
+            _ => None,
+        };
+        for head in &mut record.heads {
+            if let Value::Turn(turn) = &mut head.value {
+                turn.text = self.rows.turn(turn.id).map(|stored| stored.text).unwrap_or_default();
+            }
+        }
+        let vector = item.and_then(|item| self.rows.vector(item));
+        let mark = record.erasure_mark();
+        Shipped {
+            erased: mark.is_some_and(|mark| self.rows.is_erased(mark)),
+            record,
+            vector: vector.map_or(VectorDraft::Pending, VectorDraft::Ready),
+        }
+    }
+
+    /// Lists each record once, at its latest entry after `after`. Returns the sequence reached, or `None` at the end.
+    pub fn inventory(&self, after: u64) -> (Vec<Summary>, Option<u64>) {
+        let (records, next) = self.rows.records_after(after);
+        // Whether this evidence crossed depends on the wording when it was offered, so a peer may rightly lack it.
+        let is_optional = |record: &Record| match record.value() {
+            Some(Value::Evidence(of, _)) if self.is_format_3 => self
+                .resolved(*of)
+                .is_some_and(|memory| wording::is_reworded(&memory, *of)),
+            _ => false,
+        };
+        let required = records.into_iter().filter(|record| !is_optional(record));
+        let allowed = required.filter_map(|record| self.allowed(record));
+        (allowed.map(|record| Summary::of(&record)).collect(), next)
+    }
+
+    pub fn backlog(&self) -> Backlog {
+        if !self.sends() {
+            return Backlog::default();
+        }
+        let entries = self
+            .rows
+            .feed_entries(self.rows.peer_state(self.peer).acknowledged, BACKLOG_MAX);
+        let mut backlog = Backlog {
+            truncated: entries.len() == BACKLOG_MAX,
+            ..Backlog::default()
+        };
+        let mut seen = BTreeSet::new();
+        for (_, key, stamp) in entries.into_iter().filter(|(_, key, _)| seen.insert(*key)) {
+            let Some(record) = self.record(key).filter(|record| !self.is_echo(record)) else {
+                continue;
+            };
+            backlog.records += 1;
+            backlog.oldest.get_or_insert(stamp.wall);
+            if let (RecordKey::Memory(_) | RecordKey::Turn(_), None) | (RecordKey::Link(..), Some(Value::Removed)) =
+                (key, record.value())
+            {
+                backlog.deletions.push(key);
+            }
+        }
+        backlog
+    }
+}
+
+/// Whether a memory has aliases that peers may not get, so that its attributes need not be equal there.
+pub fn has_local_aliases(rows: TenantRows<'_>, key: RecordKey) -> bool {
+    let RecordKey::Attributes(id) = key else { return false };
+    let aliases = rows.memory(id).map(|memory| memory.aliases).unwrap_or_default();
+    let mut aliases = aliases.iter();
+    rows.format() >= FormatVersion::THIRD
+        && aliases.any(|alias| wording::is_earlier(alias) || site_of(&alias.author).is_some())
+}
+
+/// A digest of what the graph shows for a record, or 0 if it shows nothing. Sites with equal records have equal digests.
+pub fn digest(rows: TenantRows<'_>, key: RecordKey) -> u64 {
+    let shown = || {
+        Some(match key {
+            RecordKey::Turn(id) => rows.turn(id)?.text,
+            RecordKey::Memory(id) => rows.memory(id).map(|m| [m.label, m.content, m.metadata].join("\0"))?,
+            RecordKey::Attributes(id) => {
+                let memory = rows.memory(id)?;
+                let aliases: Vec<String> = memory.aliases.into_iter().map(|alias| alias.text).collect();
+                [memory.tags, aliases, vec![memory.kind.to_string()]]
+                    .concat()
+                    .join("\0")
+            }
+            RecordKey::Validity(id) => rows
+                .memory(id)
+                .map(|m| format!("{} {}", m.valid_from, m.valid_to.unwrap_or_default()))?,
+            RecordKey::Merge(id) => rows.redirect(id)?.to_string(),
+            // From the record: finding its row would mean reading all of the memory's evidence.
+            RecordKey::Evidence(_) => match rows.record(key)?.value()? {
+                Value::Evidence(memory, evidence) => format!("{memory} {}", evidence.text),
+                _ => return None,
+            },
+            RecordKey::Link(source, relationship, target) => {
+                let link = rows.link_of(source, relationship, target)?;
+                let winner = link.resolution.as_ref().and_then(|resolution| resolution.winner);
+                let winner = winner.map(|id| id.to_string()).unwrap_or_default();
+                format!("{} {} {winner}", link.weight_thousandths, link.is_open_conflict())
+            }
+        })
+    };
+    shown().map_or(0, |text| xxh3_64(text.as_bytes()))
+}

@@ -1,0 +1,93 @@
+//! What a curator, a language model that reads stored conversations, may do to a project. Needs format 3.
+
+use crate::base::id::{LinkId, MemoryId, TenantId, TurnId};
+use crate::base::kind::{Confidence, Relationship};
+use crate::graph::memory::{ChangeReason, Memory, Version};
+use crate::state::command::Remember;
+use crate::state::tables::typed::TenantRows;
+use crate::state::tables::{Row, TenantKey};
+
+/// The tag of a curator's memories, and the reason of its links.
+pub const TAG: &str = "curated";
+/// The note on the versions and resolutions by which a curator closed a memory.
+pub const NOTE: &str = "closed by the curator";
+/// Most memories, links and retirements of one command, each.
+pub const OPERATIONS_MAX: usize = 256;
+
+/// The operations for a run of turns of one session: all of them or nothing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Curate {
+    /// The new memories, without turns or links. Their spans point into `turns`.
+    pub remember: Remember,
+    /// The stored turns that the curator read.
+    pub turns: Vec<TurnId>,
+    /// The session's `curated_turns` before and after. If it is not the first, another curator was faster, and nothing
+    /// happens. `None` in a write that waits for approval.
+    pub progress: Option<(u32, u32)>,
+    /// Between new and stored memories. `updates` closes an extracted or curated target, and only contradicts an explicit one.
+    pub links: Vec<CuratedLink>,
+    /// Memories that were extracted from `turns`, to be closed.
+    pub retired: Vec<MemoryId>,
+}
+
+impl Curate {
+    /// Whether it only records progress.
+    pub fn is_empty(&self) -> bool {
+        self.remember.memories.is_empty() && self.links.is_empty() && self.retired.is_empty()
+    }
+}
+
+/// A link that a curator proposes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CuratedLink {
+    /// Its identity.
+    pub id: LinkId,
+    /// From.
+    pub source: MemoryId,
+    /// To.
+    pub target: MemoryId,
+    /// What it says.
+    pub relationship: Relationship,
+}
+
+/// One step of taking a curator's work back.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UndoCuration {
+    /// Whose.
+    pub tenant: TenantId,
+    /// Anything outside it is left alone.
+    pub project: String,
+    /// Curated memories to delete, retired ones to reopen, and the sources of curated links.
+    pub memories: Vec<MemoryId>,
+    /// Sessions that become uncurated.
+    pub sessions: Vec<String>,
+}
+
+fn has_tag(memory: &Memory, tag: &str) -> bool {
+    memory.confidence != Confidence::Explicit && memory.tags.iter().any(|own| own == tag)
+}
+
+/// Whether a curator wrote it. One that a person has edited is explicit instead.
+pub fn is_curated(memory: &Memory) -> bool {
+    has_tag(memory, TAG)
+}
+
+/// Whether the rules found it in a turn.
+pub fn is_extracted(memory: &Memory) -> bool {
+    has_tag(memory, "observed")
+}
+
+/// Whether it is curated, and has not been said in these words since.
+pub fn is_only_curated(memory: &Memory) -> bool {
+    is_curated(memory) && !is_extracted(memory)
+}
+
+impl TenantRows<'_> {
+    /// The previous version of a memory whose last change was its retirement.
+    pub fn before_retirement(&self, memory: &Memory) -> Option<Version> {
+        match self.get(TenantKey::Version(memory.id, memory.version.checked_sub(1)?))? {
+            Row::Version(version) if version.reason == ChangeReason::Ended && version.note == NOTE => Some(*version),
+            _ => None,
+        }
+    }
+}

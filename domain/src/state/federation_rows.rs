@@ -1,0 +1,44 @@
+//! The rows that federation keeps for a tenant.
+
+use std::collections::BTreeSet;
+
+use crate::base::scope::namespace_of;
+use crate::base::time::Stamp;
+use crate::federation::{PeerState, PeerView, Quarantined, Reach, Record, RecordKey};
+use crate::governance::policy::Pattern;
+use crate::state::tables::TenantKey;
+
+/// The row under a [`FederationKey`] of the same name.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum FederationRow {
+    State(FeedState),
+    /// With the sequence of its latest change.
+    Record(u64, Record),
+    /// Which record changed, and when.
+    Feed(RecordKey, Stamp),
+    Dependent,
+    Peer(PeerState),
+    Quarantine(Quarantined),
+    Reach(Reach),
+    View(PeerView),
+    FormerName(String),
+}
+
+/// Present once a tenant has shared anything.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct FeedState {
+    /// The name of this site.
+    pub site: String,
+    /// The newest sequence.
+    pub head: u64,
+    /// The namespaces that have records. Only grows, so that changes made while unshared are known when sharing resumes.
+    pub tracked: BTreeSet<Pattern>,
+    /// The next row of the initial scan, while one runs.
+    pub scan: Option<TenantKey>,
+}
+
+impl FeedState {
+    pub fn tracks(&self, project: &str) -> bool {
+        Pattern::covering(&namespace_of(project)).any(|pattern| self.tracked.contains(&pattern))
+    }
+}

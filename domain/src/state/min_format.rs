@@ -1,0 +1,94 @@
+//! The format that each command needs.
+
+use crate::base::format::FormatVersion;
+use crate::federation::Action;
+use crate::governance::erasure;
+use crate::graph::transcript::storage::TurnChange;
+use crate::state::command::{Command, UpdateMemory};
+use crate::state::moving::Step;
+use crate::state::outcome::Rejection;
+use crate::state::tables::TenantKey;
+
+impl Command {
+    /// The lowest format in which every replica decodes this command completely and applies it identically.
+    ///
+    /// A command that gains a field must return the new format whenever that field is set: an older replica would drop it.
+    pub fn min_format(&self) -> FormatVersion {
+        match self {
+            Self::CreateKey(key) if key.permissions.is_some() => FormatVersion::SECOND,
+            Self::UpdateMemory(update) if update.valid_to == Some(UpdateMemory::NO_END) => FormatVersion::THIRD,
+            Self::Remember(_)
+            | Self::UpdateMemory(_)
+            | Self::DeleteMemory { .. }
+            | Self::StoreLink(_)
+            | Self::UpdateLink(_)
+            | Self::DeleteLink { .. }
+            | Self::ResolveConflict(_)
+            | Self::AttachVectors(_)
+            | Self::ImportRecords(_)
+            | Self::ExpireRequests { .. }
+            | Self::InitCluster(_)
+            | Self::ChangePlacement(_)
+            | Self::CreateJoinToken(_)
+            | Self::JoinNode(_)
+            | Self::CreateTenant(_)
+            | Self::CreateKey(_)
+            | Self::RevokeKey { .. }
+            | Self::StoreMessages(_)
+            | Self::RememberMessages(_)
+            | Self::Canonicalize(_)
+            | Self::Clear(_)
+            | Self::NoteUse(_) => FormatVersion::FIRST,
+            Self::RememberLinked(_) | Self::DeleteTenant(_) | Self::Curate(_) | Self::UndoCuration(_) => {
+                FormatVersion::THIRD
+            }
+            Self::InstallPolicy(_, policy) if policy.is_deleted() => FormatVersion::THIRD,
+            Self::ChangeTurns(turns) if matches!(turns.change, TurnChange::ArchiveExpired(_)) => FormatVersion::THIRD,
+            Self::Erasure(erasure) if has_target_of_format_3(&erasure.step) => FormatVersion::THIRD,
+            Self::SetSites(sites) if !sites.removed.is_empty() || !sites.first_key.is_empty() => FormatVersion::THIRD,
+            Self::Federate(command) if is_of_format_3(&command.action) => FormatVersion::THIRD,
+            Self::SetSites(_) | Self::SetPolicy(..) | Self::InstallPolicy(..) | Self::Federate(_) => {
+                FormatVersion::SECOND
+            }
+            Self::SetClusterPolicy(_) | Self::ChangeTurns(_) => FormatVersion::SECOND,
+            Self::Erasure(_) | Self::Decide(_) => FormatVersion::SECOND,
+            Self::MoveStep(step) => match &step.step {
+                // Key kinds are declared in the order of their introduction.
+                Step::Import(chunk) if chunk.rows.iter().any(|row| row.key >= TenantKey::Policy) => {
+                    FormatVersion::SECOND
+                }
+                _ => FormatVersion::FIRST,
+            },
+            Self::RotateKey { .. } => FormatVersion::SECOND,
+            Self::Audit(_) => FormatVersion::SECOND,
+            Self::ActivateFormat(version) => FormatVersion::SECOND.max(*version),
+            Self::RequeueVectors(_) => FormatVersion::SECOND,
+            Self::SplitAlias(_) => FormatVersion::SECOND,
+        }
+    }
+}
+
+fn has_target_of_format_3(step: &erasure::Step) -> bool {
+    let is_new =
+        |target: &erasure::Target| matches!(target, erasure::Target::Merges(..) | erasure::Target::EarlierDeletions);
+    matches!(step, erasure::Step::Remove(targets) if targets.iter().any(is_new))
+}
+
+fn is_of_format_3(action: &Action) -> bool {
+    match action {
+        Action::Merge(batch) => batch.records.iter().any(|shipped| shipped.erased),
+        Action::Scan | Action::Acknowledge(_) | Action::Drop(_) => false,
+        Action::NoteRules(_) | Action::NotePull(_) | Action::Evict(_) | Action::Withhold(_) => true,
+    }
+}
+
+/// The error for a command that needs a format which is not active yet.
+pub fn upgrade_required(needed: FormatVersion, active: FormatVersion) -> Rejection {
+    Rejection::Invalid {
+        field: "format_version",
+        why: format!(
+            "this operation needs format {needed} and the cluster uses format {active}; upgrade every node and gateway, then \
+             run `waggle cluster finalize-upgrade`"
+        ),
+    }
+}

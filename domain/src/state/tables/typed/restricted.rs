@@ -1,0 +1,331 @@
+//! A tenant's rows as a caller with namespace permissions sees them. Every read of such a caller goes through this view.
+//!
+//! A kind of row that is not listed here is hidden.
+
+use std::cell::{OnceCell, RefCell};
+use std::collections::BTreeMap;
+
+use super::{ID_MIN, TenantRows};
+use crate::base::id::{Item, MemoryId, Principal, TurnId};
+use crate::base::scope::{Scope, name_key};
+use crate::base::time::Millis;
+use crate::governance::permissions::{Permissions, Right};
+use crate::graph::change::{Change, ChangeKind};
+use crate::graph::link::Link;
+use crate::graph::transcript::storage::TranscriptKey;
+use crate::graph::transcript::{Agent, Counters, Project, TenantState};
+use crate::state::tables::{Key, ReadTables, Row, ShardKey, TenantKey};
+
+/// Rows that a scan reads at a time to replace hidden ones.
+const REFILL_ROWS: usize = 256;
+/// Memories whose visibility one view remembers.
+const CACHED_MAX: usize = 65_536;
+
+/// The filtered view.
+pub struct Restricted<'a> {
+    all: TenantRows<'a>,
+    permissions: &'a Permissions,
+    memories: RefCell<BTreeMap<MemoryId, bool>>,
+    counters: OnceCell<Counters>,
+    /// The agents of readable sessions by key, with their last use there.
+    agents: OnceCell<BTreeMap<String, Millis>>,
+}
+
+impl<'a> TenantRows<'a> {
+    /// Runs `read` on the rows that `permissions` allow; without any, on all rows.
+    pub fn permitted<T>(self, permissions: Option<&Permissions>, read: impl FnOnce(TenantRows<'_>) -> T) -> T {
+        let Some(permissions) = permissions else {
+            return read(self);
+        };
+        let view = Restricted::new(self, permissions);
+        read(view.rows())
+    }
+
+    /// What these rows are filtered by. Data from elsewhere, such as the recall index, needs the same filter.
+    pub fn permissions(&self) -> Option<&'a Permissions> {
+        self.permissions
+    }
+}
+
+impl<'a> Restricted<'a> {
+    /// The part of `all` that `permissions` allow.
+    pub fn new(all: TenantRows<'a>, permissions: &'a Permissions) -> Self {
+        Self {
+            all,
+            permissions,
+            memories: RefCell::default(),
+            counters: OnceCell::new(),
+            agents: OnceCell::new(),
+        }
+    }
+
+    /// Typed access to the view.
+    pub fn rows(&self) -> TenantRows<'_> {
+        TenantRows {
+            tables: self,
+            tenant: self.all.tenant,
+            permissions: Some(self.permissions),
+        }
+    }
+
+    fn reads(&self, project: &str) -> bool {
+        self.permissions.allows_project(Right::Read, project)
+    }
+
+    fn reads_transcripts(&self, project: &str) -> bool {
+        self.permissions.allows_project(Right::Transcripts, project)
+    }
+
+    /// Also decides for a memory that was merged or deleted.
+    fn sees_memory(&self, id: MemoryId) -> bool {
+        if let Some(known) = self.memories.borrow().get(&id) {
+            return *known;
+        }
+        let scope = match self.all.resolved(id) {
+            Some(memory) => Some(memory.scope),
+            None => {
+                let tombstone = self.all.tombstone(self.all.follow(id));
+                tombstone.and_then(|tombstone| tombstone.of).map(|erased| erased.scope)
+            }
+        };
+        let is_visible = scope.is_some_and(|scope| self.reads(&scope.project));
+        let mut memories = self.memories.borrow_mut();
+        if memories.len() >= CACHED_MAX {
+            memories.clear();
+        }
+        memories.insert(id, is_visible);
+        is_visible
+    }
+
+    fn sees_link(&self, link: &Link) -> bool {
+        self.sees_memory(link.source) && self.sees_memory(link.target)
+    }
+
+    fn sees_turn(&self, id: TurnId) -> bool {
+        matches!(self.all.get(TenantKey::Turn(id)), Some(Row::Turn(turn)) if self.reads_transcripts(&turn.scope.project))
+    }
+
+    fn sees_change(&self, change: &Change) -> bool {
+        self.reads(&change.scope.project)
+            && change
+                .other
+                .is_none_or(|other| self.sees_memory(other) && self.sees_memory(change.memory))
+    }
+
+    /// For rows that are shown whole or not at all.
+    fn sees_key(&self, key: &TenantKey) -> bool {
+        match key {
+            TenantKey::Usage(id)
+            | TenantKey::Redirect(id)
+            | TenantKey::Tombstone(id)
+            | TenantKey::Vector(Item::Memory(id))
+            | TenantKey::AwaitsVector(Item::Memory(id)) => self.sees_memory(*id),
+            TenantKey::LinkFrom(one, _, other) | TenantKey::LinkTo(one, _, other) => {
+                self.sees_memory(*one) && self.sees_memory(*other)
+            }
+            TenantKey::Conflict(_, id) => self.all.link(*id).is_some_and(|link| self.sees_link(&link)),
+            TenantKey::Fingerprint(project, ..) => self.reads(project),
+            TenantKey::TurnAt(project, ..) | TenantKey::Message(project, ..) => self.reads_transcripts(project),
+            TenantKey::MessageOf(id)
+            | TenantKey::Vector(Item::Turn(id))
+            | TenantKey::AwaitsVector(Item::Turn(id))
+            | TenantKey::Transcript(TranscriptKey::Info(id) | TranscriptKey::Body(id)) => self.sees_turn(*id),
+            TenantKey::Transcript(TranscriptKey::Totals(namespace) | TranscriptKey::Queued(_, namespace, ..)) => {
+                self.permissions.allows(Right::Transcripts, namespace)
+            }
+            _ => false,
+        }
+    }
+
+    fn filter(&self, key: &TenantKey, row: Row) -> Option<Row> {
+        match (key, row) {
+            (_, Row::State(state)) => Some(Row::State(TenantState {
+                counters: self.counters.get_or_init(|| self.sum_of_projects()).clone(),
+                changes: state.changes,
+                ..TenantState::default()
+            })),
+            (_, Row::Memory(mut memory)) if self.reads(&memory.scope.project) => {
+                memory.superseded_by = memory.superseded_by.filter(|id| self.sees_memory(*id));
+                Some(Row::Memory(memory))
+            }
+            (TenantKey::Version(id, _), Row::Version(mut version)) if self.sees_memory(*id) => {
+                version.superseded_by = version.superseded_by.filter(|id| self.sees_memory(*id));
+                Some(Row::Version(version))
+            }
+            (TenantKey::Evidence(id, _), Row::Evidence(mut evidence))
+                if self.sees_memory(*id) && self.reads(&evidence.scope.project) =>
+            {
+                // Its text quotes the turn.
+                if !self.reads_transcripts(&evidence.scope.project) && evidence.turn.take().is_some() {
+                    evidence.text.clear();
+                }
+                Some(Row::Evidence(evidence))
+            }
+            (_, Row::Link(link)) if self.sees_link(&link) => Some(Row::Link(link)),
+            (_, Row::Change(change)) if self.sees_change(&change) => Some(Row::Change(change)),
+            (_, Row::Turn(mut turn)) if self.reads_transcripts(&turn.scope.project) => {
+                turn.memories.retain(|id| self.sees_memory(*id));
+                Some(Row::Turn(turn))
+            }
+            (TenantKey::Session(project, _), Row::Session(mut session)) if self.reads(project) => {
+                if !self.reads_transcripts(project) {
+                    session.title.clear();
+                    session.turn_count = 0;
+                }
+                Some(Row::Session(session))
+            }
+            (TenantKey::Project(name), Row::Project(project)) if self.reads(name) => {
+                Some(Row::Project(self.project(name, project)))
+            }
+            // An agent's counters span namespaces.
+            (TenantKey::Agent(name), Row::Agent(agent)) => Some(Row::Agent(Agent {
+                name: agent.name,
+                last_used_at: *self.agents.get_or_init(|| self.agents_of_sessions()).get(name)?,
+                ..Agent::default()
+            })),
+            (_, row) => self.sees_key(key).then_some(row),
+        }
+    }
+
+    /// Link counters include links to hidden memories, so they are left out.
+    fn project(&self, name: &str, mut project: Project) -> Project {
+        project.counters.links = Default::default();
+        project.counters.open_conflicts = 0;
+        if !self.reads_transcripts(name) {
+            project.counters.turns = 0;
+            project.counters.text_bytes = 0;
+        }
+        project
+    }
+
+    fn sum_of_projects(&self) -> Counters {
+        let mut sum = Counters::default();
+        for Project { counters, .. } in self.rows().projects(usize::MAX) {
+            for (total, count) in sum.memories_by_kind.iter_mut().zip(counters.memories_by_kind) {
+                *total += count;
+            }
+            sum.memories_closed += counters.memories_closed;
+            sum.sessions += counters.sessions;
+            sum.turns += counters.turns;
+            sum.text_bytes += counters.text_bytes;
+        }
+        sum
+    }
+
+    fn agents_of_sessions(&self) -> BTreeMap<String, Millis> {
+        let mut agents = BTreeMap::new();
+        for session in self.rows().sessions(None, usize::MAX) {
+            for agent in &session.agents {
+                let last = agents.entry(name_key(agent)).or_insert(session.last_used_at);
+                *last = session.last_used_at.max(*last);
+            }
+        }
+        agents
+    }
+
+    /// Reads on until `limit` rows are visible: callers take a short page for the end.
+    fn page(&self, from: &Key, to: &Key, limit: usize, is_backwards: bool) -> Vec<(Key, Row)> {
+        let mut found = Vec::new();
+        let (mut batch, mut reached): (usize, Option<Key>) = (limit, None);
+        while found.len() < limit {
+            let rows = if is_backwards {
+                self.all.tables.scan_back(from, reached.as_ref().unwrap_or(to), batch)
+            } else {
+                self.all.tables.scan(reached.as_ref().unwrap_or(from), to, batch)
+            };
+            let next = rows.last().filter(|_| rows.len() >= batch).map(|(key, _)| key.clone());
+            for (key, row) in rows {
+                if found.len() < limit
+                    && reached.as_ref() != Some(&key)
+                    && let Key::Tenant(_, own) = &key
+                    && let Some(row) = self.filter(own, row)
+                {
+                    found.push((key, row));
+                }
+            }
+            if next.is_none() {
+                break;
+            }
+            (batch, reached) = (REFILL_ROWS, next);
+        }
+        found
+    }
+}
+
+impl ReadTables for Restricted<'_> {
+    fn get(&self, key: &Key) -> Option<Row> {
+        match (key, self.all.tables.get(key)?) {
+            // Needed to serve a call, and found only by their exact key.
+            (
+                Key::Shard(ShardKey::LastStamp | ShardKey::Format | ShardKey::ClusterPolicy)
+                | Key::Tenant(_, TenantKey::Policy | TenantKey::Request(_) | TenantKey::Erased(_)),
+                row,
+            ) => Some(row),
+            // The feed is bisected by time, so a hidden change keeps that much.
+            (_, Row::Change(change)) if !self.sees_change(&change) => Some(Row::Change(Box::new(blank(change.at)))),
+            (Key::Tenant(_, own), row) => self.filter(own, row),
+            (Key::Shard(_), _) => None,
+        }
+    }
+
+    fn scan(&self, from: &Key, to: &Key, limit: usize) -> Vec<(Key, Row)> {
+        self.page(from, to, limit, false)
+    }
+
+    fn scan_back(&self, from: &Key, to: &Key, limit: usize) -> Vec<(Key, Row)> {
+        self.page(from, to, limit, true)
+    }
+}
+
+fn blank(at: Millis) -> Change {
+    Change {
+        at,
+        author: Principal(String::new()),
+        kind: ChangeKind::Created,
+        memory: MemoryId::from_bytes(ID_MIN),
+        other: None,
+        link: None,
+        relationship: None,
+        version: 0,
+        scope: Scope::default(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::id::TenantId;
+    use crate::state::tables::Tables;
+    use crate::state::tables::model::Model;
+
+    #[test]
+    fn scans_fill_their_limit_past_hidden_rows() {
+        let tenant: TenantId = "acme".parse().expect("a tenant");
+        let mut tables = Model::default();
+        for number in 1..=1_000_u64 {
+            let mut change = blank(Millis(i64::try_from(number).expect("small")));
+            change.scope.project = if [1, 2, 600].contains(&number) {
+                "open"
+            } else {
+                "closed"
+            }
+            .to_owned();
+            let key = Key::Tenant(tenant.clone(), TenantKey::Change(number));
+            tables.put(key, Row::Change(Box::new(change)));
+        }
+        let state = TenantState {
+            changes: 1_000,
+            ..TenantState::default()
+        };
+        tables.put(Key::Tenant(tenant.clone(), TenantKey::State), Row::State(state));
+        let permissions = Permissions::parse(&["read=open"]).expect("a rule");
+        let view = Restricted::new(TenantRows::new(&tables, &tenant), &permissions);
+        let rows = view.rows();
+        let newest = |limit| -> Vec<u64> { rows.changes_back(1_000, limit).iter().map(|found| found.0).collect() };
+        assert_eq!(newest(1), [600]);
+        assert_eq!(newest(2), [600, 2]);
+        assert_eq!(newest(usize::MAX), [600, 2, 1]);
+        assert_eq!(rows.range(TenantKey::Change(2), TenantKey::Change(1_000), 5).len(), 2);
+        assert_eq!(rows.last_change_by(Millis(300)), 300);
+    }
+}

@@ -1,0 +1,54 @@
+//! Recognises what a user deleted, so that it does not return by way of a note or of the assistant quoting it. Clearing a
+//! project and retention leave no such record. Written from format 3 on.
+
+use waggle_domain::base::id::{ErasedId, MemoryId, derived_uuid};
+use waggle_domain::base::kind::Role;
+use waggle_domain::base::statement::Statement;
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::transcript::Turn;
+use waggle_domain::state::tables::typed::TenantRows;
+
+use crate::extract::{ExtractInput, extract};
+
+/// How often one note can be cleared or removed and imported again under a derived ID.
+const GENERATIONS_MAX: usize = 64;
+
+/// Whether a memory with this text was deleted from the project.
+pub fn is_deleted(rows: TenantRows<'_>, project_key: &str, statement: &Statement) -> bool {
+    rows.is_erased(ErasedId::of_statement(project_key, statement.exact))
+}
+
+/// The byte ranges of a turn from which deleted memories were extracted.
+pub fn deleted_spans(rows: TenantRows<'_>, turn: &Turn) -> Vec<(usize, usize)> {
+    let said_by = |role: Role| if turn.role == role { turn.text.as_str() } else { "" };
+    let extraction = extract(&ExtractInput {
+        user_message: said_by(Role::User),
+        assistant_response: said_by(Role::Assistant),
+        author: &turn.author.0,
+        observed_at: turn.observed_at,
+    });
+    let project_key = turn.scope.project_key();
+    let drafts = extraction.drafts.iter();
+    let deleted = drafts.filter(|draft| is_deleted(rows, &project_key, &draft.statement));
+    deleted.map(|draft| draft.span).collect()
+}
+
+/// The IDs that the successive memories of one note get.
+pub fn generations(first: MemoryId) -> impl Iterator<Item = MemoryId> {
+    let next = |id: &MemoryId| Some(MemoryId::from_bytes(derived_uuid(Millis(0), &[&id.bytes(), b"note"])));
+    std::iter::successors(Some(first), next).take(GENERATIONS_MAX)
+}
+
+/// The first unused ID of those that follow from `stable`, else `fresh`. `None` if one of them was deleted or erased.
+pub fn unused_id(rows: TenantRows<'_>, stable: MemoryId, fresh: MemoryId) -> Option<MemoryId> {
+    for id in generations(stable) {
+        let last = rows.follow(id);
+        if rows.is_erased(ErasedId::on_request(last)) || rows.is_erased(ErasedId::of_deletion(last)) {
+            return None;
+        }
+        if rows.resolved(id).is_none() && rows.tombstone(last).is_none() {
+            return Some(id);
+        }
+    }
+    Some(fresh)
+}
