@@ -1,25 +1,22 @@
 //! The `waggle` binary: every role and every command. Arguments and output only; the work is done by the crates below.
 
-mod bridge;
-mod client;
 mod commands;
-mod connect;
-mod context;
+mod config_file;
 #[cfg(test)]
 mod documented;
-mod failure;
 mod help;
-mod oauth;
-mod output;
-mod project;
+mod progress;
 #[cfg(test)]
 mod reference_page;
 mod roles;
+mod start_failure;
 
 use std::process::ExitCode;
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use commands::retention::run_as_json;
+use waggle_client::commands as client;
+use waggle_client::failure;
 
 // A server's resident bytes are what its users see: freed pages go back to the system within a second, by a thread of
 // the allocator, and few arenas keep few half-used pages.
@@ -77,9 +74,9 @@ enum Command {
     Key(commands::key::Verb),
     /// Add, search, list, edit and delete memories.
     #[command(subcommand)]
-    Memory(commands::memory::Verb),
+    Memory(client::memory::Verb),
     /// Let a language model turn stored conversations into memories.
-    Curate(Box<commands::curate::Args>),
+    Curate(Box<client::curate::Args>),
     /// Erase a memory, session, author or pattern from every node's files.
     Erase(commands::erase::Args),
     /// Delete a tenant's unused memories after a number of days.
@@ -103,38 +100,38 @@ enum Command {
     #[command(subcommand)]
     Policy(commands::policy::Verb),
     /// Export the graph of a scope to a file.
-    Export(commands::transfer::Export),
+    Export(client::transfer::Export),
     /// Import a backup, vault, conversation or another product's export.
-    Import(commands::transfer::Import),
+    Import(client::transfer::Import),
     /// Export an .abhi file and upload it to Google Drive, S3 or a directory.
-    Push(Box<commands::transfer::remote::Push>),
+    Push(Box<commands::remote::Push>),
     /// Download an .abhi file and import it.
-    Pull(Box<commands::transfer::remote::Pull>),
+    Pull(Box<commands::remote::Pull>),
     /// Let anyone with the link read a file in Google Drive.
-    Share(commands::transfer::remote::Share),
+    Share(commands::remote::Share),
     /// Store a complete transcript and extract memories from it.
     #[command(name = "ingest-transcript-handoff")]
-    IngestTranscriptHandoff(Box<commands::handoff::Args>),
+    IngestTranscriptHandoff(Box<client::handoff::Args>),
     /// Sign in with the gateway's identity provider, instead of using an API key.
-    Login(commands::login::Login),
+    Login(client::login::Login),
     /// End the sign-in.
     Logout,
     /// Configure MCP clients to use a gateway. Their configuration files are backed up first.
-    Connect(commands::connect::Connect),
+    Connect(client::connect::Connect),
     /// Connect every installed client through the stdio bridge, and write the rules for agents.
-    Setup(commands::connect::setup::Setup),
+    Setup(client::connect::setup::Setup),
     /// Like `setup`, but ask which clients to connect.
-    Init(commands::connect::setup::Setup),
+    Init(client::connect::setup::Setup),
     /// Remove Waggle Cluster from the configuration of MCP clients.
-    Disconnect(commands::connect::Disconnect),
+    Disconnect(client::connect::Disconnect),
     /// Handle one lifecycle event of a client; `waggle connect --hooks` installs it.
-    AgentHook(commands::agent_hook::Args),
+    AgentHook(client::agent_hook::Args),
     /// Run the stdio bridge between an MCP client and a gateway.
-    Mcp(commands::mcp::Args),
+    Mcp(client::mcp::Args),
     /// The original Waggle's name for `waggle mcp`.
-    Serve(commands::serve::Serve),
+    Serve(client::serve::Serve),
     /// Diagnose the connection to the gateway. Exits with 9 if a check fails.
-    Doctor(commands::doctor::Args),
+    Doctor(client::doctor::Args),
     /// List the features of this build.
     Features(commands::features::Args),
     /// Load a small example into a running server and show recall, a conflict and history.
@@ -190,16 +187,16 @@ enum Command {
     #[command(name = "list-audit-events", hide = true)]
     ListAuditEvents(Box<commands::audit::List>),
     #[command(name = "migrate-sqlite", hide = true)]
-    MigrateSqlite(commands::migrate::Args),
+    MigrateSqlite(client::migrate::Args),
 }
 
 fn main() -> ExitCode {
     // First of all: TLS without a provider would panic later.
     waggle_config::certificates::install_provider();
-    let matches = help::grouped(Cli::command()).try_get_matches_from(commands::serve::arguments());
+    let matches = help::grouped(Cli::command()).try_get_matches_from(client::serve::arguments());
     let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => cli,
-        Err(error) => return commands::handoff::wrong_arguments(&error),
+        Err(error) => return client::handoff::wrong_arguments(&error),
     };
     let outcome = match cli.command {
         Command::Dev(args) => roles::dev::run(args),
@@ -213,8 +210,8 @@ fn main() -> ExitCode {
         Command::Status(args) => commands::status::run(args),
         Command::Tenant(verb) => commands::tenant::run(verb),
         Command::Key(verb) => commands::key::run(verb),
-        Command::Memory(verb) => commands::memory::run(verb),
-        Command::Curate(args) => commands::curate::run(&args),
+        Command::Memory(verb) => client::memory::run(verb),
+        Command::Curate(args) => client::curate::run(&args),
         Command::Erase(args) => commands::erase::run(&args),
         Command::Retention(verb) => commands::retention::run(&verb),
         Command::Quota(verb) => commands::quota::run(&verb),
@@ -223,22 +220,22 @@ fn main() -> ExitCode {
         Command::Replay(args) => commands::replay::run(args),
         Command::Transcript(verb) => commands::transcript::run(verb),
         Command::Policy(verb) => commands::policy::run(verb),
-        Command::Export(args) => commands::transfer::export(args),
-        Command::Import(args) => commands::transfer::import(args),
-        Command::Push(args) => commands::transfer::remote::push(&args),
-        Command::Pull(args) => commands::transfer::remote::pull(*args),
-        Command::Share(args) => commands::transfer::remote::share(&args),
-        Command::IngestTranscriptHandoff(args) => return commands::handoff::run(&args),
-        Command::Login(args) => commands::login::login(&args),
-        Command::Logout => commands::login::logout(),
-        Command::Connect(args) => commands::connect::connect(args),
-        Command::Setup(args) => commands::connect::setup::setup(args),
-        Command::Init(args) => commands::connect::setup::init(args),
-        Command::Disconnect(args) => commands::connect::disconnect(args),
-        Command::AgentHook(args) => commands::agent_hook::run(&args),
-        Command::Mcp(args) => commands::mcp::run(args),
-        Command::Serve(args) => commands::serve::run(args),
-        Command::Doctor(args) => commands::doctor::run(args),
+        Command::Export(args) => client::transfer::export(args),
+        Command::Import(args) => client::transfer::import(args),
+        Command::Push(args) => commands::remote::push(&args),
+        Command::Pull(args) => commands::remote::pull(*args),
+        Command::Share(args) => commands::remote::share(&args),
+        Command::IngestTranscriptHandoff(args) => return client::handoff::run(&args),
+        Command::Login(args) => client::login::login(&args),
+        Command::Logout => client::login::logout(),
+        Command::Connect(args) => client::connect::connect(args),
+        Command::Setup(args) => client::connect::setup::setup(args),
+        Command::Init(args) => client::connect::setup::init(args),
+        Command::Disconnect(args) => client::connect::disconnect(args),
+        Command::AgentHook(args) => client::agent_hook::run(&args),
+        Command::Mcp(args) => client::mcp::run(args),
+        Command::Serve(args) => client::serve::run(args),
+        Command::Doctor(args) => client::doctor::run(args),
         Command::Features(args) => commands::features::run(args, &Cli::command()),
         Command::Demo(args) => commands::demo::run(args),
         Command::Abhi(verb) => commands::abhi::run(verb),
@@ -261,11 +258,11 @@ fn main() -> ExitCode {
         Command::PruneRetention(args) => with_plain_exit(run_as_json(&commands::retention::Verb::Prune(args))),
         Command::ListRetentionRuns(args) => with_plain_exit(run_as_json(&commands::retention::Verb::Runs(args))),
         Command::ListAuditEvents(args) => with_plain_exit(commands::audit::list_as_json(&args)),
-        Command::MigrateSqlite(args) => with_plain_exit(commands::migrate::run(args)),
+        Command::MigrateSqlite(args) => with_plain_exit(client::migrate::run(args)),
     };
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
-        Err(error) => failure::report(&error),
+        Err(error) => failure::report(&start_failure::classify(&error).into()),
     }
 }
 

@@ -5,10 +5,10 @@ use std::fmt::Write as _;
 use std::{env, fs};
 
 use clap::{Arg, Args as _, Command, CommandFactory as _};
+use waggle_client::client::ClientArgs;
+use waggle_client::output::OutputArgs;
 
 use crate::Cli;
-use crate::client::ClientArgs;
-use crate::output::OutputArgs;
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/cli.md");
 

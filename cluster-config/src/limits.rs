@@ -67,7 +67,7 @@ bounds! {
     /// Body of a hand-off, a whole transcript at once.
     Bytes HANDOFF_BYTES_MAX = 16 * MIB, costs "twice that many bytes for each hand-off in flight";
     /// Messages of a hand-off.
-    Count HANDOFF_MESSAGES_MAX = 100_000, costs "about 200 bytes each while the hand-off runs, besides their texts";
+    Count HANDOFF_MESSAGES_MAX = waggle_domain::state::handoff::MESSAGES_MAX, costs "about 200 bytes each while the hand-off runs, besides their texts";
     /// A user or assistant message, or a text to decompose.
     Bytes MESSAGE_BYTES_MAX = check::TURN_BYTES_MAX, costs "one log entry of this size, kept by every replica";
     /// Content of a memory.

@@ -17,7 +17,9 @@ pub mod abhi;
 pub mod backup;
 pub mod foreign;
 pub mod graphml;
+pub mod handoff;
 pub mod json_text;
+pub mod mcp;
 pub mod text;
 pub mod waggle_json;
 

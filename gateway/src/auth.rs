@@ -24,6 +24,7 @@ use waggle_domain::base::id::TenantId;
 use waggle_domain::cluster::meta::KeyScopes;
 use waggle_domain::governance::permissions::Permissions;
 use waggle_domain::state::min_format::upgrade_required;
+pub(crate) use waggle_formats::handoff::names_tenant;
 use waggle_proto::wire;
 
 use crate::fault::Fault;
@@ -119,13 +120,6 @@ impl Caller {
             ),
         ))
     }
-}
-
-/// Whether an argument would select a tenant.
-pub(crate) fn names_tenant(argument: &str) -> bool {
-    ["tenant_id", "tenant", "tenantId"]
-        .iter()
-        .any(|name| name.eq_ignore_ascii_case(argument))
 }
 
 /// Outside the admin API, a request that names a tenant is refused, so that no caller believes it has selected one.

@@ -6,12 +6,11 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
+use waggle_client::failure::{self, Failure};
+use waggle_client::output::OutputArgs;
 use waggle_config::runtime::clock::{Clock as _, System};
 use waggle_domain::base::id::Principal;
 use waggle_formats::abhi::{self, Document, FieldChange, Importer, Info, Prefer, Reader, Writer};
-
-use crate::failure::{self, Failure};
-use crate::output::OutputArgs;
 
 /// The passphrase of an encrypted file; never an argument, which other users of the machine can see.
 const PASSPHRASE: &str = "WAGGLE_ABHI_PASSPHRASE";

@@ -2,10 +2,9 @@
 
 use anyhow::Result;
 use serde_json::{Value, json};
-
-use crate::client::{Client, ClientArgs};
-use crate::failure::{self, Failure};
-use crate::output::{OutputArgs, cell, table};
+use waggle_client::client::{Client, ClientArgs};
+use waggle_client::failure::{self, Failure};
+use waggle_client::output::{OutputArgs, cell, table};
 
 const PATH: &str = "/api/approvals";
 const SUMMARY_CHARS_MAX: usize = 60;

@@ -8,11 +8,11 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
+use waggle_client::client::ClientArgs;
+use waggle_client::output::{OutputArgs, cell, print, print_error, table};
 use waggle_config::limits::AUDIT_PAGE_MAX;
 use waggle_domain::base::id::TenantId;
 
-use crate::client::ClientArgs;
-use crate::output::{OutputArgs, cell, print, print_error, table};
 use source::Line;
 
 #[derive(clap::Subcommand)]

@@ -4,25 +4,26 @@ mod create;
 mod encryption;
 pub(super) mod location;
 mod manifest;
+mod report;
 mod restore;
 mod restore_tenant;
 mod scratch;
-
-use std::time::{Duration, Instant};
+mod selection;
 
 use anyhow::Result;
 use serde_json::{Value, json};
-use waggle_domain::base::id::TenantId;
-use waggle_domain::base::time::Millis;
+use waggle_client::failure::{self, Failure};
+use waggle_client::output::{OutputArgs, cell, table};
 
-use crate::failure::{self, Failure};
-use crate::output::{OutputArgs, cell, print_error, table};
+use crate::progress::Progress;
 use crate::roles::rebuild::NewCluster;
 pub(crate) use create::interval;
 pub(crate) use encryption::IdentityArgs;
 use location::Location;
-use manifest::{Found, Manifest};
+use manifest::Found;
+use report::{describe, summary};
 pub(crate) use restore::restore_unattended;
+use selection::Selection;
 
 #[derive(clap::Subcommand)]
 pub(crate) enum Verb {
@@ -58,54 +59,6 @@ pub(crate) struct Verify {
     restore: bool,
     #[command(flatten)]
     output: OutputArgs,
-}
-
-#[derive(clap::Args)]
-struct Selection {
-    /// The backup [default: the newest of the whole cluster, or with --tenant the newest that covers that tenant].
-    id: Option<String>,
-    /// A directory, or s3://BUCKET/PREFIX.
-    #[arg(long, value_name = "LOCATION")]
-    from: String,
-    /// Only this tenant.
-    #[arg(long, value_name = "ID")]
-    tenant: Option<TenantId>,
-    #[command(flatten)]
-    identity: IdentityArgs,
-}
-
-impl Selection {
-    fn choose<'a>(&self, catalog: &'a [(String, Found)]) -> Result<&'a Manifest> {
-        let tenant = self.tenant.as_ref().map(TenantId::as_str);
-        let is_named = self.id.is_some();
-        let fits = |backup: &Manifest| {
-            !backup.erasures_only && (backup.tenant.is_none() || backup.tenant.as_deref() == tenant)
-        };
-        for (id, found) in catalog {
-            if self.id.as_ref().is_some_and(|named| named != id) {
-                continue;
-            }
-            let problem = match found {
-                Found::Complete(backup) if is_named || fits(backup) => return Ok(&**backup),
-                Found::Complete(_) => continue,
-                Found::Incomplete if is_named => format!("{id}/manifest.json is missing"),
-                Found::Incomplete => {
-                    print_error(&format!("warning: skipping {id}, whose manifest.json is missing"));
-                    continue;
-                }
-                Found::Unreadable(error) => format!("{error:#}"),
-            };
-            return Err(Failure::new(failure::CHECK_FAILED, problem).into());
-        }
-        let what = match (&self.id, tenant) {
-            (Some(id), _) => format!("{} has no backup {id}", self.from),
-            (None, Some(tenant)) => format!("{} has no complete backup that covers '{tenant}'", self.from),
-            (None, None) => format!("{} has no complete backup of a whole cluster", self.from),
-        };
-        Err(Failure::new(failure::NOT_FOUND, what)
-            .next("see `waggle backup list`, then name a backup or pass --tenant")
-            .into())
-    }
 }
 
 pub(crate) fn run(verb: Verb) -> Result<()> {
@@ -201,45 +154,4 @@ fn verify(args: &Verify) -> Result<()> {
         backup.id
     );
     Err(Failure::new(failure::CHECK_FAILED, what).into())
-}
-
-fn describe(backup: &Manifest) -> Value {
-    json!({
-        "id": backup.id,
-        "state": "complete",
-        "kind": if backup.erasures_only { "erasures" } else { "full" },
-        "cluster_id": backup.cluster_id,
-        "tenant": backup.tenant,
-        "started_at": Millis(backup.started_at).to_string(),
-        "finished_at": Millis(backup.finished_at).to_string(),
-        "rows": backup.row_count,
-        "bytes": backup.bytes(),
-        "recipients": backup.recipients,
-    })
-}
-
-fn summary(backup: &Manifest) -> String {
-    let kind = if backup.erasures_only { "erasures of " } else { "" };
-    let scope = match &backup.tenant {
-        Some(tenant) => format!("tenant {tenant}"),
-        None => "the whole cluster".to_owned(),
-    };
-    let (rows, bytes) = (backup.row_count, backup.bytes());
-    format!("backup {} ({kind}{scope}, {rows} rows, {bytes} bytes)", backup.id)
-}
-
-/// Progress lines on stderr, at most one every two seconds.
-pub(super) struct Progress(Instant);
-
-impl Progress {
-    pub(super) fn new() -> Self {
-        Self(Instant::now())
-    }
-
-    pub(super) fn show(&mut self, line: impl FnOnce() -> String) {
-        if self.0.elapsed() >= Duration::from_secs(2) {
-            self.0 = Instant::now();
-            print_error(&line());
-        }
-    }
 }

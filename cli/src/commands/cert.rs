@@ -4,11 +4,10 @@ use std::path::PathBuf;
 
 use anyhow::Result;
 use serde_json::{Value, json};
+use waggle_client::output::{OutputArgs, table};
 use waggle_config::certificates::{self, Described, Life, Role, Subject};
 use waggle_config::runtime::clock::{Clock as _, System};
 use waggle_domain::base::time::Millis;
-
-use crate::output::{OutputArgs, table};
 
 mod renew;
 

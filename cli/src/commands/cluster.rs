@@ -1,5 +1,6 @@
 //! `waggle cluster`: making a cluster and letting nodes into it.
 
+mod bootstrap;
 mod grow;
 mod recover;
 
@@ -8,14 +9,15 @@ use std::sync::Arc;
 
 use anyhow::Result;
 use serde_json::{Value, json};
+use waggle_client::client::ClientArgs;
+use waggle_client::output::OutputArgs;
 use waggle_config::certificates::Role;
 use waggle_config::checked;
 use waggle_config::peer_tls::PeerTls;
 use waggle_config::runtime::clock::{Clock, System};
 
-use crate::client::ClientArgs;
-use crate::output::OutputArgs;
 use crate::roles;
+use crate::roles::init::replication;
 
 #[derive(clap::Subcommand)]
 pub(crate) enum Verb {
@@ -23,7 +25,7 @@ pub(crate) enum Verb {
     Init(Init),
     /// Prepare a node or gateway from a shared seed before each start: certificates, secrets, and creating or joining
     /// the cluster. For Helm, Compose and similar tools.
-    Bootstrap(roles::provision::Args),
+    Bootstrap(bootstrap::Args),
     /// Issue a single-use token with which a new node can join. It is shown once.
     JoinToken(JoinToken),
     /// Create an operator key if the last one is lost, revoked or expired. Run it on a gateway's host; it needs no API
@@ -105,19 +107,12 @@ pub(crate) struct JoinToken {
     output: OutputArgs,
 }
 
-pub(crate) fn replication(text: &str) -> Result<u32, String> {
-    match text.parse() {
-        Ok(number @ (1 | 3 | 5)) => Ok(number),
-        _ => Err("must be 1, 3 or 5".to_owned()),
-    }
-}
-
 pub(crate) fn run(verb: Verb) -> Result<()> {
     match verb {
         Verb::Init(args) => init(&args),
-        Verb::Bootstrap(args) => roles::provision::run(&args),
+        Verb::Bootstrap(args) => bootstrap::run(&args),
         Verb::OperatorKey(args) => {
-            let config = checked::gateway(&super::config::load(&args.config))?;
+            let config = checked::gateway(&crate::config_file::load(&args.config))?;
             roles::operator_key::run(&config, &args.cluster, &args.out)?;
             let fields = json!({"operator_key_file": args.out});
             args.output.show(&fields, || {
@@ -244,7 +239,7 @@ fn finalize_upgrade(args: &FinalizeUpgrade) -> Result<()> {
 }
 
 fn init(args: &Init) -> Result<()> {
-    let config = checked::node(&super::config::load(&args.config))?;
+    let config = checked::node(&crate::config_file::load(&args.config))?;
     let clock: Arc<dyn Clock> = Arc::new(System::new());
     let tls = PeerTls::load(config.tls().clone(), Role::Node, Arc::clone(&clock))?;
     let made = roles::init::run(&config, tls.subject(), args.shards, args.replication, clock)?;

@@ -1,18 +1,18 @@
 //! `waggle config`: what a configuration says, before it is used.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use anyhow::Result;
 use clap::ValueEnum;
 use serde_json::{Value, json};
-use waggle_config::checked;
-use waggle_config::explain;
+use waggle_client::failure::{self, Failure};
+use waggle_client::output::{OutputArgs, cell, table};
 use waggle_config::keys::{self, Role};
 use waggle_config::problem::{Problem, Problems};
 use waggle_config::raw::Raw;
+use waggle_config::{checked, explain};
 
-use crate::failure::{self, Failure};
-use crate::output::{OutputArgs, cell, table};
+use crate::config_file::{load, variables};
 
 #[derive(clap::Subcommand)]
 pub(crate) enum Verb {
@@ -78,18 +78,6 @@ pub(crate) fn run(verb: Verb) -> Result<()> {
         Verb::Show(args) => show(&args),
         Verb::Env(args) => env(&args),
     }
-}
-
-/// A file with the environment over it: what a start would see.
-pub(crate) fn load(file: &Path) -> Raw {
-    let mut raw = Raw::load(file);
-    raw.overlay_environment(variables());
-    raw
-}
-
-/// What of the environment is text; a variable of ours that is not would be unreadable anyway.
-fn variables() -> impl Iterator<Item = (String, String)> {
-    std::env::vars_os().filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
 }
 
 fn check(args: &Check) -> Result<()> {

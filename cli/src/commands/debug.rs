@@ -6,16 +6,15 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
+use waggle_client::client::{Client, ClientArgs, block_on, http_for_third_party};
+use waggle_client::commands::transfer::progress::Progress;
+use waggle_client::failure::{self, Failure};
+use waggle_client::output::print;
 use waggle_config::explain;
 use waggle_config::keys::Role;
 use waggle_domain::base::encoding::{LineEndings, decode};
 use waggle_language::extract::secrets::masked;
 use zip::write::SimpleFileOptions;
-
-use super::transfer::progress::Progress;
-use crate::client::{Client, ClientArgs, block_on, http_for_third_party};
-use crate::failure::{self, Failure};
-use crate::output::print;
 
 /// Files of the bundle, and the routes of the admin listener that they come from.
 const ROUTES: [(&str, &str); 5] = [
@@ -120,7 +119,7 @@ fn settings(path: &Path) -> Result<String> {
     // The parser's own error would quote the file.
     let is_valid = decode(&bytes, LineEndings::Keep).is_ok_and(|text| text.parse::<toml_edit::DocumentMut>().is_ok());
     anyhow::ensure!(is_valid, "it is not valid TOML; run `waggle config check`");
-    let raw = super::config::load(path);
+    let raw = crate::config_file::load(path);
     let rows = explain::rows(&raw, raw.role().unwrap_or(Role::Node)).into_iter();
     let values = rows.map(|row| {
         (

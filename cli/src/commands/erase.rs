@@ -5,11 +5,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
+use waggle_client::client::{Client, ClientArgs, block_on};
+use waggle_client::failure::{self, Failure};
+use waggle_client::output::{OutputArgs, cell, print_error, table};
 use waggle_domain::base::id::{MemoryId, TenantId};
-
-use crate::client::{Client, ClientArgs, block_on};
-use crate::failure::{self, Failure};
-use crate::output::{OutputArgs, cell, print_error, table};
 
 const PATH: &str = "/api/admin/erasures";
 const COUNTS: [&str; 5] = ["memories", "evidence", "turns", "links", "sessions"];

@@ -4,10 +4,9 @@ use std::fmt::Write as _;
 
 use anyhow::Result;
 use serde_json::{Value, json};
-
-use crate::connect::clients::ALL;
-use crate::connect::target::Reference;
-use crate::output::{OutputArgs, cell, table};
+use waggle_client::connect::clients::ALL;
+use waggle_client::connect::target::Reference;
+use waggle_client::output::{OutputArgs, cell, table};
 
 #[derive(clap::Args)]
 pub(crate) struct Args {

@@ -5,10 +5,9 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
+use waggle_client::failure::{self, Failure};
+use waggle_client::output::{OutputArgs, print};
 use waggle_gateway::hooks::{Attach, Hooks, extract_transcript};
-
-use crate::failure::{self, Failure};
-use crate::output::{OutputArgs, print};
 
 /// More than any event that a gateway sends.
 const EVENT_BYTES_MAX: u64 = 128 << 20;

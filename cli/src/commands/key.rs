@@ -2,12 +2,11 @@
 
 use anyhow::{Result, bail};
 use serde_json::{Value, json};
+use waggle_client::client::ClientArgs;
+use waggle_client::output::{JsonArgs, OutputArgs, decode, row, table};
 use waggle_config::runtime::clock::{Clock as _, System};
 use waggle_domain::governance::permissions::Right;
 use waggle_gateway::api::{CreatedKey, Key, KeyPage, RevokedKey, RotatedKey};
-
-use crate::client::ClientArgs;
-use crate::output::{JsonArgs, OutputArgs, decode, row, table};
 
 #[derive(clap::Subcommand)]
 pub(crate) enum Verb {
@@ -243,8 +242,8 @@ fn check_id(flag: &str, id: &str) -> Result<()> {
     if !id.is_empty() && id.len() <= 64 && id.bytes().all(plain) {
         return Ok(());
     }
-    Err(crate::failure::Failure::new(
-        crate::failure::USAGE,
+    Err(waggle_client::failure::Failure::new(
+        waggle_client::failure::USAGE,
         format!("--{flag}: '{}' is no id", id.escape_debug()),
     )
     .next("`waggle key list` shows ids")

@@ -5,9 +5,8 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, Result};
 use clap_complete::Shell;
-
-use crate::failure::{self, Failure};
-use crate::output::print;
+use waggle_client::failure::{self, Failure};
+use waggle_client::output::print;
 
 /// Name and Markdown text; see build.rs.
 const PAGES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/pages.rs"));

@@ -1,41 +1,31 @@
-//! Client commands, one module for each noun.
+//! The commands of operators, one module for each noun. Those of a person's machine are in `waggle-client`.
 
 pub(crate) mod abhi;
-pub(crate) mod agent_hook;
 pub(crate) mod approval;
 pub(crate) mod audit;
 pub(crate) mod backup;
 pub(crate) mod cert;
 pub(crate) mod cluster;
 pub(crate) mod config;
-pub(crate) mod connect;
-pub(crate) mod curate;
 pub(crate) mod debug;
 pub(crate) mod demo;
-pub(crate) mod doctor;
 pub(crate) mod erase;
 pub(crate) mod features;
-pub(crate) mod handoff;
 pub(crate) mod hooks;
 pub(crate) mod key;
-pub(crate) mod login;
 pub(crate) mod manual;
-pub(crate) mod mcp;
-pub(crate) mod memory;
-pub(crate) mod migrate;
 pub(crate) mod model;
 pub(crate) mod nodes;
 mod numbers;
 pub(crate) mod policy;
 pub(crate) mod quota;
 pub(crate) mod redaction;
+pub(crate) mod remote;
 pub(crate) mod replay;
 pub(crate) mod retention;
-pub(crate) mod serve;
 pub(crate) mod shard;
 pub(crate) mod site;
 pub(crate) mod status;
 pub(crate) mod tenant;
 pub(crate) mod transcript;
-pub(crate) mod transfer;
 pub(crate) mod version;

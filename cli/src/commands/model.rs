@@ -8,12 +8,11 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
 use serde_json::json;
+use waggle_client::failure::{self, Failure};
+use waggle_client::output::{OutputArgs, print_error};
 use waggle_recall::encoder::folder::{ModelFolder, short_name};
 use waggle_recall::encoder::pack::{PackOptions, pack_directory};
 use waggle_recall::encoder::{Encoder, KernelChoice};
-
-use crate::failure::{self, Failure};
-use crate::output::{OutputArgs, print_error};
 
 #[derive(clap::Subcommand)]
 pub(crate) enum Verb {

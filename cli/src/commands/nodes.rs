@@ -2,12 +2,12 @@
 
 use anyhow::{Result, bail};
 use serde_json::json;
+use waggle_client::client::ClientArgs;
+use waggle_client::failure::{self, Failure};
+use waggle_client::output::{OutputArgs, decode, row, table};
 use waggle_gateway::api::{ClusterStatus, NodeStatus, ReplicaStatus};
 
 use super::numbers;
-use crate::client::ClientArgs;
-use crate::failure::{self, Failure};
-use crate::output::{OutputArgs, decode, row, table};
 
 #[derive(clap::Subcommand)]
 pub(crate) enum Verb {

@@ -4,11 +4,11 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Result;
 use serde_json::{Value, json};
+use waggle_client::client::ClientArgs;
+use waggle_client::output::{OutputArgs, cell, print_error, table};
 use waggle_config::policy_file::FILE_BYTES_MAX;
 
 use super::transcript::{query, read_text, rows_of};
-use crate::client::ClientArgs;
-use crate::output::{OutputArgs, cell, print_error, table};
 
 const PATH: &str = "/api/admin/policy";
 

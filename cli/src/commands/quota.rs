@@ -3,10 +3,9 @@
 use anyhow::Result;
 use clap::builder::NonEmptyStringValueParser;
 use serde_json::{Value, json};
+use waggle_client::client::ClientArgs;
+use waggle_client::output::{OutputArgs, cell, table};
 use waggle_domain::base::id::TenantId;
-
-use crate::client::ClientArgs;
-use crate::output::{OutputArgs, cell, table};
 
 #[derive(clap::Subcommand)]
 pub(crate) enum Verb {

@@ -7,6 +7,9 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use serde_json::{Value, json};
+use waggle_client::client::ClientArgs;
+use waggle_client::failure::{self, Failure};
+use waggle_client::output::{OutputArgs, cell, print_error, table};
 use waggle_config::policy_file::{self, FILE_BYTES_MAX, Owner};
 use waggle_domain::base::encoding::{LineEndings, decode};
 use waggle_domain::base::scope::namespace_of;
@@ -14,10 +17,6 @@ use waggle_domain::governance::policy::{Pattern, Policies, Policy};
 use waggle_domain::governance::redaction::Action;
 use waggle_formats::redaction::{ImportRedactor, Pass, covers};
 use waggle_formats::{backup, check};
-
-use crate::client::ClientArgs;
-use crate::failure::{self, Failure};
-use crate::output::{OutputArgs, cell, print_error, table};
 
 const SAMPLE_BYTES_MAX: usize = 16 << 20;
 /// How many records a scan names.

@@ -2,9 +2,8 @@
 
 use anyhow::Result;
 use serde_json::{Map, Value, json};
-
-use crate::client::{Client, ClientArgs};
-use crate::output::{OutputArgs, print};
+use waggle_client::client::{Client, ClientArgs};
+use waggle_client::output::{OutputArgs, print};
 
 /// A page holds up to 200 entries; this many pages are more than any walk has.
 const PAGES_MAX: usize = 1_000;
@@ -40,8 +39,8 @@ pub(crate) fn run(args: Args) -> Result<()> {
     body.insert("full".into(), json!(args.full));
     let replay = all_pages(&client, body)?;
     match args.output.format() {
-        crate::output::Format::Json => print(&format!("{replay:#}\n")),
-        crate::output::Format::Table => print(&readable(&replay)),
+        waggle_client::output::Format::Json => print(&format!("{replay:#}\n")),
+        waggle_client::output::Format::Table => print(&readable(&replay)),
     }
 }
 

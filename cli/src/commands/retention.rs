@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
+use waggle_client::client::{Client, ClientArgs};
+use waggle_client::failure::{self, Failure};
+use waggle_client::output::{Format, OutputArgs, cell, print, table};
 use waggle_domain::base::id::TenantId;
 
 use super::erase::pause;
-use crate::client::{Client, ClientArgs};
-use crate::failure::{self, Failure};
-use crate::output::{Format, OutputArgs, cell, print, table};
 
 const PATH: &str = "/api/admin/retention";
 const POLL_EVERY: Duration = Duration::from_secs(2);

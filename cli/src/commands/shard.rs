@@ -4,12 +4,12 @@ mod moves;
 
 use anyhow::{Context as _, Result};
 use serde_json::json;
+use waggle_client::client::ClientArgs;
+use waggle_client::failure::{self, Failure};
+use waggle_client::output::{OutputArgs, decode, row, table};
 use waggle_gateway::api::{self, ClusterStatus, ReplicaComparison, ReplicaDigest, ReplicaStatus, ShardStatus};
 
 use super::numbers;
-use crate::client::ClientArgs;
-use crate::failure::{self, Failure};
-use crate::output::{OutputArgs, decode, row, table};
 
 #[derive(clap::Subcommand)]
 pub(crate) enum Verb {

@@ -1,7 +1,6 @@
 //! `waggle site`: federation, for operators.
 
 mod evict;
-pub(crate) mod health;
 mod tables;
 mod verify;
 
@@ -11,14 +10,13 @@ use anyhow::{Context, Result};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
+use waggle_client::client::{Client, ClientArgs};
+use waggle_client::failure::{self, Failure};
+use waggle_client::output::{OutputArgs, print_error};
+use waggle_client::peers::SITES;
 use waggle_domain::federation::check_site_name;
 use waggle_proto::wire::site::{Accept, Empty, Invite, Invited, Overview, Rule, Selection, Share, Shared, Unshare};
 
-use crate::client::{Client, ClientArgs};
-use crate::failure::{self, Failure};
-use crate::output::{OutputArgs, print_error};
-
-pub(crate) const SITES: &str = "/api/admin/sites";
 const INVITATION_BYTES_MAX: u64 = 16 * 1024;
 
 #[derive(clap::Subcommand, Debug)]

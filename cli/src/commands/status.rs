@@ -4,10 +4,9 @@ use std::fmt::Write as _;
 
 use anyhow::Result;
 use serde_json::Value;
-
-use super::site::health;
-use crate::client::ClientArgs;
-use crate::output::{OutputArgs, cell, table};
+use waggle_client::client::ClientArgs;
+use waggle_client::output::{OutputArgs, cell, table};
+use waggle_client::peers as health;
 
 #[derive(clap::Args)]
 pub(crate) struct Args {

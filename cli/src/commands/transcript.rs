@@ -6,13 +6,12 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
+use waggle_client::client::ClientArgs;
+use waggle_client::failure::{self, Failure};
+use waggle_client::output::{OutputArgs, cell, print_error, table};
 use waggle_config::limits::MESSAGE_BYTES_MAX;
 use waggle_domain::base::encoding::{LineEndings, decode};
 use waggle_domain::base::id::{MemoryId, TurnId};
-
-use crate::client::ClientArgs;
-use crate::failure::{self, Failure};
-use crate::output::{OutputArgs, cell, print_error, table};
 
 const PATH: &str = "/api/transcripts";
 const PAGE_MAX: usize = 1_000;

@@ -2,8 +2,7 @@
 
 use anyhow::Result;
 use serde_json::json;
-
-use crate::output::OutputArgs;
+use waggle_client::output::OutputArgs;
 
 #[derive(clap::Args)]
 pub(crate) struct Args {

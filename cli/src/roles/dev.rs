@@ -11,6 +11,9 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use tonic::transport::Channel;
+use waggle_client::context::{self, Context};
+use waggle_client::failure::{self, Failure};
+use waggle_client::output::print;
 use waggle_config::checked::LogFormat;
 use waggle_config::identity::{self, DataDir};
 use waggle_config::keys;
@@ -28,11 +31,8 @@ use super::dev_cluster::{self, Wanted};
 use super::node::{self, Place};
 use super::prepare::{self, Claimed, FIRST_NODE, WhenNew};
 use super::{channel, logging, observe, open_files, shutdown};
-use crate::context::{self, Context};
-use crate::failure::{self, Failure};
-use crate::output::print;
 
-pub(crate) const TENANT: &str = "dev";
+pub(crate) const TENANT: &str = context::DEV_TENANT;
 
 /// More than one, so that a laptop runs the same routing as a cluster; each costs about 200 KB resident.
 const DATA_SHARDS: u32 = 4;
@@ -167,12 +167,12 @@ fn refuse_what_one_process_has(args: &Args) -> Result<()> {
 }
 
 /// Whatever a server writes is for its own user, also in a directory that others may enter.
-pub(super) fn keep_files_private() {
+pub(crate) fn keep_files_private() {
     rustix::process::umask(rustix::fs::Mode::from_raw_mode(0o077));
 }
 
 /// The runtime of a server.
-pub(super) fn runtime() -> Result<tokio::runtime::Runtime> {
+pub(crate) fn runtime() -> Result<tokio::runtime::Runtime> {
     open_files::raise();
     tokio::runtime::Builder::new_multi_thread()
         .enable_all()

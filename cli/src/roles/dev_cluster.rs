@@ -12,6 +12,9 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, bail};
 use serde_json::{Value, json};
 use tokio::time::Instant;
+use waggle_client::client::Client;
+use waggle_client::failure::{self, Failure};
+use waggle_client::output::print;
 use waggle_config::certificates::Role;
 use waggle_config::checked::TlsFiles;
 use waggle_config::identity::DataDir;
@@ -25,9 +28,6 @@ use waggle_proto::wire::meta_service_client::MetaServiceClient;
 
 use super::bootstrap::Bootstrap;
 use super::{dev, prepare, shutdown};
-use crate::client::Client;
-use crate::failure::{self, Failure};
-use crate::output::print;
 use files::{Layout, Ports};
 use processes::Processes;
 

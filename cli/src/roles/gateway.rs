@@ -17,7 +17,6 @@ use waggle_gateway::{Connect, Gateway, GatewayOptions, Listen, Secret};
 use waggle_node::{Dial as _, TlsDial};
 
 use super::{dev, logging, metrics_listener, observe, shutdown};
-use crate::commands;
 
 #[derive(clap::Args)]
 pub(crate) struct Args {
@@ -30,7 +29,7 @@ pub(crate) struct Args {
 }
 
 pub(crate) fn run(args: Args) -> Result<()> {
-    let config = checked::gateway(&commands::config::load(&args.config))?;
+    let config = checked::gateway(&crate::config_file::load(&args.config))?;
     let clock: Arc<dyn Clock> = Arc::new(System::new());
     let tls = PeerTls::load(config.tls().clone(), Role::Gateway, Arc::clone(&clock))?;
     let pepper = secret(config.pepper_file())?;

@@ -5,10 +5,9 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, Result};
 use tokio::signal::unix::{SignalKind, signal};
+use waggle_client::failure::{self, Failure};
 use waggle_config::runtime::tasks::{Kind, Tasks};
 use waggle_gateway::hooks::Hooks;
-
-use crate::failure::{self, Failure};
 
 /// Fails if the file has problems now. Later problems are logged, and leave the loaded hooks in force.
 pub(super) fn load_and_watch(hooks: Arc<Hooks>, file: Option<PathBuf>, tasks: &Tasks) -> Result<()> {

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, bail};
+use waggle_client::failure::{self, Failure};
 use waggle_config::certificates::Subject;
 use waggle_config::limits::DRAIN_TIME_MAX;
 use waggle_config::runtime::clock::Clock;
@@ -16,7 +17,6 @@ use waggle_node::{ClusterOrigin, NoPeers, Node};
 use super::node::{self, Place};
 use super::prepare::{self, WhenNew};
 use super::{dev, logging};
-use crate::failure::{self, Failure};
 
 /// What is there now.
 pub(crate) struct Made {
@@ -107,4 +107,11 @@ pub(crate) fn run(
         pepper: claimed.dir.pepper(),
         cluster_secret: claimed.dir.cluster_secret(),
     })
+}
+
+pub(crate) fn replication(text: &str) -> Result<u32, String> {
+    match text.parse() {
+        Ok(number @ (1 | 3 | 5)) => Ok(number),
+        _ => Err("must be 1, 3 or 5".to_owned()),
+    }
 }

@@ -10,10 +10,9 @@ use tokio::net::{UnixListener, UnixStream};
 use tokio_stream::StreamExt as _;
 use tokio_stream::wrappers::UnixListenerStream;
 use tonic::transport::{Channel, Endpoint, Server, Uri};
+use waggle_client::failure::{self, Failure};
 use waggle_config::runtime::tasks::{Kind, Tasks};
 use waggle_node::Node;
-
-use crate::failure::{self, Failure};
 
 /// On Linux it is an abstract name: a file would get in the way of copying the directory.
 fn address(dir: &Path) -> Result<PathBuf> {

@@ -8,6 +8,7 @@ use anyhow::{Context as _, Result, bail};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 use tonic::transport::Server;
+use waggle_client::failure::{self, Failure};
 use waggle_config::NodeConfig;
 use waggle_config::certificates::{Role, Subject};
 use waggle_config::checked::{self, RaftConfig, RecallConfig};
@@ -26,8 +27,6 @@ use waggle_proto::wire::meta_service_client::MetaServiceClient;
 use super::bootstrap::Bootstrap;
 use super::prepare::{self, Claimed, WhenNew};
 use super::{channel, dev, listen, logging, metrics_listener, observe, open_files, shutdown};
-use crate::commands;
-use crate::failure::{self, Failure};
 
 /// Connections that wait to be accepted.
 const BACKLOG: u32 = 1_024;
@@ -53,7 +52,7 @@ pub(crate) struct Args {
 
 pub(crate) fn run(args: Args) -> Result<()> {
     dev::keep_files_private();
-    let config = checked::node(&commands::config::load(&args.config))?;
+    let config = checked::node(&crate::config_file::load(&args.config))?;
     let clock: Arc<dyn Clock> = Arc::new(System::new());
     // Before anything is opened: without certificates there is no service.
     let tls = PeerTls::load(config.tls().clone(), Role::Node, Arc::clone(&clock))?;

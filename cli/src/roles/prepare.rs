@@ -6,12 +6,11 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
+use waggle_client::failure::{self, Failure};
 use waggle_config::certificates::{self, Role, Subject};
 use waggle_config::identity::{self, Access, DataDir, Identity, IdentityError};
 use waggle_config::runtime::clock::Clock;
 use waggle_domain::cluster::meta::{ClusterId, NodeId};
-
-use crate::failure::{self, Failure};
 
 pub(crate) const FIRST_NODE: NodeId = NodeId(1);
 const SECRET_BYTES: usize = 32;

@@ -5,6 +5,8 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, Result, anyhow, bail};
 use serde_json::{Value, json};
+use waggle_client::failure::{self, Failure};
+use waggle_client::output::OutputArgs;
 use waggle_config::certificates::Role;
 use waggle_config::checked::{self, LogFormat};
 use waggle_config::identity::{self, Access};
@@ -18,9 +20,6 @@ use waggle_node::{ClusterOrigin, NoPeers, Node, NodeOptions, Rebuild, Shape, Sta
 use super::node::{self, Place};
 use super::prepare::{self, Claimed, FIRST_NODE, WhenNew};
 use super::{dev, logging};
-use crate::commands;
-use crate::failure::{self, Failure};
-use crate::output::OutputArgs;
 
 #[derive(clap::Args, Default)]
 pub(crate) struct NewCluster {
@@ -43,13 +42,13 @@ pub(crate) struct NewCluster {
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..=1024))]
     shards: Option<u32>,
     /// Replicas of each shard: 1, 3 or 5 [default: as before].
-    #[arg(long, value_name = "NUMBER", value_parser = commands::cluster::replication)]
+    #[arg(long, value_name = "NUMBER", value_parser = crate::roles::init::replication)]
     replication: Option<u32>,
 }
 
 impl NewCluster {
     /// For the first node of a bootstrapped cluster.
-    pub(super) fn of_node(config: &Path, pepper_file: PathBuf, cluster_secret_file: PathBuf) -> Self {
+    pub(crate) fn of_node(config: &Path, pepper_file: PathBuf, cluster_secret_file: PathBuf) -> Self {
         Self {
             config: Some(config.to_owned()),
             pepper_file: Some(pepper_file),
@@ -72,7 +71,7 @@ impl NewCluster {
         let config = self
             .config
             .as_deref()
-            .map(|path| checked::node(&commands::config::load(path)))
+            .map(|path| checked::node(&crate::config_file::load(path)))
             .transpose()?;
         let (root, id) = match &config {
             Some(config) => {

@@ -9,6 +9,7 @@ use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::transport::Channel;
+use waggle_client::failure::{self, Failure};
 use waggle_config::GatewayConfig;
 use waggle_config::certificates::Role;
 use waggle_config::peer_tls::PeerTls;
@@ -18,8 +19,6 @@ use waggle_node::{Dial, TlsDial};
 use waggle_proto::seeds::{may_be_stray, most_told, votes};
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
 use waggle_proto::wire::{self, GetPlacementRequest};
-
-use crate::failure::{self, Failure};
 
 const ATTEMPT_TIME_MAX: Duration = Duration::from_secs(10);
 const SEARCH_TIME_MAX: Duration = Duration::from_secs(30);

@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tonic::service::interceptor::InterceptedService;
 use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
+use waggle_client::failure::{self, Failure};
 use waggle_config::GatewayConfig;
 use waggle_domain::cluster::meta::{NodeId, Placement, ShardId};
 use waggle_node::NoPeers;
@@ -22,7 +23,6 @@ use waggle_proto::wire::{self, BackupPage, BeginBackupRequest, FinishBackupReque
 use super::prepare::FIRST_NODE;
 use super::seeds::{Expected, Found};
 use super::{dev, local_socket};
-use crate::failure::{self, Failure};
 
 /// Its calls are refused by a node of another cluster.
 type Client = BackupServiceClient<InterceptedService<Channel, Introduction>>;

@@ -12,7 +12,7 @@ pub fn overview() -> Value {
         .map(|tool| {
             let sets: Vec<_> = ToolSet::ALL
                 .into_iter()
-                .filter(|set| set.has(tool))
+                .filter(|set| tool.is_in(*set))
                 .map(ToolSet::path)
                 .collect();
             // A tool that reads or writes files says which forms in a field of this name.
@@ -34,7 +34,7 @@ pub fn overview() -> Value {
     let sets: Vec<Value> = ToolSet::ALL
         .into_iter()
         .map(|set| {
-            let count = registry::tools().filter(|tool| set.has(tool)).count();
+            let count = registry::tools().filter(|tool| tool.is_in(set)).count();
             json!({"path": set.path(), "tools": count, "tokens": tool_list_bytes(set).div_ceil(4)})
         })
         .collect();

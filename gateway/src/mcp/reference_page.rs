@@ -114,7 +114,10 @@ fn render() -> String {
 }
 
 fn describe(page: &mut String, tool: &Entry) {
-    let paths = ToolSet::ALL.into_iter().filter(|set| set.has(tool)).map(ToolSet::path);
+    let paths = ToolSet::ALL
+        .into_iter()
+        .filter(|set| tool.is_in(*set))
+        .map(ToolSet::path);
     write!(
         page,
         "\n## {}\n\n{}. {}\n\nOn {}.",

@@ -79,7 +79,7 @@ fn compact(kind: &FieldKind) -> Value {
 /// The tools of a path that a credential may call.
 pub(crate) fn list_tools(set: ToolSet, is_allowed: impl Fn(&Entry) -> bool) -> Vec<Tool> {
     let tools = registry::tools().zip(DEFINITIONS.iter());
-    let allowed = tools.filter(|(entry, _)| set.has(entry) && is_allowed(entry));
+    let allowed = tools.filter(|(entry, _)| entry.is_in(set) && is_allowed(entry));
     allowed.map(|(_, tool)| tool.clone()).collect()
 }
 

@@ -236,7 +236,7 @@ impl ServerHandler for Mcp {
                 None,
             ));
         };
-        if !self.set.has(tool) {
+        if !tool.is_in(self.set) {
             let what = format!("tool '{}' is not on {}; call it on /mcp", tool.name, self.set.path());
             return Err(ErrorData::invalid_params(what, None));
         }

@@ -9,6 +9,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use waggle_domain::cluster::meta::KeyScopes;
+pub use waggle_formats::mcp::ToolSet;
 
 use super::context::Context;
 use crate::arguments::{Arguments, Field, fields_of};
@@ -185,34 +186,12 @@ impl Entry {
     }
 }
 
-/// Which tools a path shows.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ToolSet {
-    /// Everything.
-    All,
-    /// The few that an agent needs every day.
-    Core,
-    /// What changes nothing.
-    ReadOnly,
-}
-
-impl ToolSet {
-    pub const ALL: [Self; 3] = [Self::All, Self::Core, Self::ReadOnly];
-
-    /// Where it is served; its twin is under `/k`.
-    pub const fn path(self) -> &'static str {
-        match self {
-            Self::All => "/mcp",
-            Self::Core => "/mcp/core",
-            Self::ReadOnly => "/mcp/readonly",
-        }
-    }
-
-    pub(crate) fn has(self, tool: &Entry) -> bool {
-        match self {
-            Self::All => true,
-            Self::Core => tool.is_core,
-            Self::ReadOnly => tool.is_read_only(),
+impl Entry {
+    pub(crate) fn is_in(&self, set: ToolSet) -> bool {
+        match set {
+            ToolSet::All => true,
+            ToolSet::Core => self.is_core,
+            ToolSet::ReadOnly => self.is_read_only(),
         }
     }
 }

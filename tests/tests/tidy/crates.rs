@@ -67,10 +67,15 @@ const ARROWS: &[(&str, &[&str])] = &[
             "waggle-formats",
         ],
     ),
+    (
+        "waggle-client",
+        &["waggle-domain", "waggle-language", "waggle-config", "waggle-formats"],
+    ),
     // Recall for `waggle model`, memory and proto for the admin commands.
     (
         "waggle",
         &[
+            "waggle-client",
             "waggle-language",
             "waggle-gateway",
             "waggle-formats",
@@ -114,8 +119,8 @@ const KEPT: &[(&str, &[&str])] = &[
     ("quinn", &["waggle-federation"]),
     ("rmcp", &["waggle-gateway"]),
     ("tokenizers", &["waggle-recall"]),
-    ("clap", &["waggle"]),
-    ("rusqlite", &["waggle"]),
+    ("clap", &["waggle", "waggle-client"]),
+    ("rusqlite", &["waggle", "waggle-client"]),
 ];
 
 /// What would let time, chance, IO or the wire into the pure domain.
@@ -199,6 +204,55 @@ fn one_tls_provider_and_no_banned_crate_on_any_platform() -> Result<()> {
         if !names.contains("ring") {
             problems.push(format!("{target}: ring, our TLS provider, is missing"));
         }
+    }
+    report(problems)
+}
+
+/// What `cargo tree` lists for a package, without the dependencies of its tests.
+fn linked(package: &str) -> Result<Vec<String>> {
+    let output = std::process::Command::new(env!("CARGO"))
+        .args([
+            "tree",
+            "--locked",
+            "--edges",
+            "normal",
+            "--prefix",
+            "none",
+            "--package",
+            package,
+        ])
+        .output()?;
+    anyhow::ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let tree = String::from_utf8(output.stdout)?;
+    Ok(tree
+        .lines()
+        .filter_map(|line| Some(line.split_once(' ')?.0.to_owned()))
+        .collect())
+}
+
+#[test]
+fn the_domain_links_no_language_rule_and_the_client_no_server() -> Result<()> {
+    let server = [
+        "rocksdb",
+        "openraft",
+        "tokenizers",
+        "rmcp",
+        "waggle-recall",
+        "waggle-gateway",
+    ];
+    let mut problems = Vec::new();
+    for (package, banned) in [
+        (
+            "waggle-domain",
+            &[NOT_IN_MEMORY, &["waggle-language", "rust-stemmers"]].concat()[..],
+        ),
+        ("waggle-client", &server),
+        ("waggle", &["waggle-memory"]),
+    ] {
+        let linked = linked(package)?;
+        assert!(linked.iter().any(|name| name == "uuid"), "{linked:?}");
+        let found = linked.iter().filter(|name| banned.contains(&name.as_str()));
+        problems.extend(found.map(|name| format!("{package} links {name}")));
     }
     report(problems)
 }

@@ -40,3 +40,15 @@ fn the_domain_imports_only_modules_that_are_declared_earlier() -> Result<()> {
     }
     report(problems)
 }
+
+#[test]
+fn cluster_commands_use_backups_and_both_use_roles() -> Result<()> {
+    let above = ["commands::cluster", "commands::backup"].map(str::to_owned);
+    report(
+        [
+            imports("cli/src/roles", &above)?,
+            imports("cli/src/commands/backup", &above[..1])?,
+        ]
+        .concat(),
+    )
+}

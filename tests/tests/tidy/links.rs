@@ -11,7 +11,7 @@ use super::repository::{read, report, tracked_files};
 
 /// Files whose documentation paths are test data or belong to another project.
 const FOREIGN_PATHS: [&str; 3] = [
-    "cli/src/connect/clients/pi.rs",
+    "client/src/connect/clients/pi.rs",
     "language/tests/rows",
     "tests/tests/tidy/links.rs",
 ];

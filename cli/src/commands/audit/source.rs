@@ -6,12 +6,12 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
 use serde::{Deserialize, Serialize};
+use waggle_client::failure::{self, Failure};
+use waggle_client::output::{decode, print_error};
 use waggle_domain::governance::audit::Chain;
 use waggle_gateway::audit::{AuditEvent, AuditHead, ChainPage};
 
 use super::Common;
-use crate::failure::{self, Failure};
-use crate::output::{decode, print_error};
 
 const LINE_BYTES_MAX: u64 = 1 << 20;
 const PAGES_PER_PROGRESS_LINE: u64 = 200;

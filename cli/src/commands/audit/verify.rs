@@ -4,13 +4,13 @@ use std::path::PathBuf;
 
 use anyhow::Result;
 use serde_json::{Value, json};
+use waggle_client::failure::{self, Failure};
+use waggle_client::output::{cell, print_error, table};
 use waggle_domain::governance::audit::Chain;
 use waggle_gateway::audit::{AuditEvent, AuditHead, ChainBreak, Verifier};
 
 use super::Common;
 use super::source::{self, Line};
-use crate::failure::{self, Failure};
-use crate::output::{cell, print_error, table};
 
 #[derive(clap::Args)]
 pub(crate) struct Args {

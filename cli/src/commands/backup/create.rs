@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
+use waggle_client::output::{OutputArgs, print_error};
 use waggle_config::runtime::clock::{Clock as _, System};
 use waggle_config::{GatewayConfig, checked};
 use waggle_domain::base::id::TenantId;
@@ -12,9 +13,8 @@ use waggle_domain::cluster::meta::ShardId;
 use super::encryption::{self, Recipient};
 use super::location::Location;
 use super::manifest::{self, Found, Manifest, Part};
-use super::{Progress, describe, summary};
-use crate::commands;
-use crate::output::{OutputArgs, print_error};
+use super::report::{describe, summary};
+use crate::progress::Progress;
 use crate::roles::seeds::Expected;
 use crate::roles::shard_reader::{Interrupted, ShardReader, Source};
 
@@ -83,7 +83,7 @@ pub(super) fn run(args: &Args) -> Result<()> {
 }
 
 fn gateway_config(args: &Args) -> Result<Option<GatewayConfig>> {
-    let raw = args.config.as_deref().map(commands::config::load);
+    let raw = args.config.as_deref().map(crate::config_file::load);
     Ok(raw.as_ref().map(checked::gateway).transpose()?)
 }
 

@@ -10,9 +10,8 @@ use std::path::{Path, PathBuf};
 
 use age::x25519::Identity;
 use anyhow::{Context as _, Result};
+use waggle_client::failure::{self, Failure};
 use waggle_domain::base::encoding::{LineEndings, decode};
-
-use crate::failure::{self, Failure};
 
 pub(super) type Recipient = age::x25519::Recipient;
 
@@ -132,5 +131,5 @@ pub(super) fn keygen(args: &Keygen) -> Result<()> {
     created
         .and_then(|mut file| file.write_all(text.as_bytes()).and_then(|()| file.sync_all()))
         .with_context(|| format!("create {}", args.out.display()))?;
-    crate::output::print(&format!("{}\n", key.to_public()))
+    waggle_client::output::print(&format!("{}\n", key.to_public()))
 }

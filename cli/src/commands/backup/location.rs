@@ -8,8 +8,7 @@ use object_store::local::LocalFileSystem;
 use object_store::path::Path;
 use object_store::{Certificate, ClientOptions, ListResult, ObjectStore, ObjectStoreExt as _, PutPayload, RetryConfig};
 use tokio::runtime::Runtime;
-
-use crate::failure::{self, Failure};
+use waggle_client::failure::{self, Failure};
 
 /// Longest time for one request, which moves one file.
 const REQUEST_TIME_MAX: Duration = Duration::from_secs(300);

@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context as _, Result, ensure};
+use waggle_client::failure::{self, Failure};
+use waggle_client::output::{OutputArgs, print_error};
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::time::Millis;
 use waggle_node::Shape;
@@ -10,9 +12,9 @@ use waggle_node::Shape;
 use super::encryption::IdentityArgs;
 use super::location::Location;
 use super::manifest::{self, Found, Manifest, Part};
-use super::{Progress, Selection, summary};
-use crate::failure::{self, Failure};
-use crate::output::{OutputArgs, print_error};
+use super::report::summary;
+use super::selection::Selection;
+use crate::progress::Progress;
 use crate::roles::rebuild::{Built, NewCluster};
 
 /// Well below the 90 days after which a cluster may forget an ended key.

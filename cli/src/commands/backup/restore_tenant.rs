@@ -9,15 +9,17 @@ use std::time::Duration;
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
+use waggle_client::client::{Client, ClientArgs, percent};
+use waggle_client::commands::transfer::report::{check_complete, lines};
+use waggle_client::failure::{self, Failure};
+use waggle_client::output::{OutputArgs, print_error};
 use waggle_config::limits::UPLOAD_BYTES_MAX;
 use waggle_domain::base::id::TenantId;
 
+use super::restore;
 use super::scratch::{self, Server};
-use super::{Progress, Selection, restore};
-use crate::client::{Client, ClientArgs, percent};
-use crate::commands::transfer::report::{check_complete, lines};
-use crate::failure::{self, Failure};
-use crate::output::{OutputArgs, print_error};
+use super::selection::Selection;
+use crate::progress::Progress;
 use crate::roles::rebuild::NewCluster;
 
 /// Attempts of a call that meets the rate limit, a second apart.

@@ -7,10 +7,9 @@ use std::process::{Child, Command, Stdio};
 use anyhow::{Context as _, Result};
 use serde_json::Value;
 use tempfile::TempDir;
+use waggle_client::client::{Client, without_mcp};
+use waggle_client::output::print_error;
 use waggle_config::identity::DataDir;
-
-use crate::client::{Client, without_mcp};
-use crate::output::print_error;
 
 pub(super) fn directory() -> Result<TempDir> {
     let dir = tempfile::tempdir().context("create a temporary directory")?;

@@ -5,12 +5,11 @@ use std::path::PathBuf;
 use anyhow::Result;
 use clap::ValueEnum;
 use serde_json::json;
+use waggle_client::failure::{self, Failure};
+use waggle_client::output::OutputArgs;
 use waggle_config::certificates::{self, Described, Role, Subject};
 use waggle_config::runtime::clock::{Clock as _, System};
 use waggle_domain::base::time::Millis;
-
-use crate::failure::{self, Failure};
-use crate::output::OutputArgs;
 
 #[derive(clap::Args)]
 #[command(group(clap::ArgGroup::new("which").required(true).args(["role", "all"])))]

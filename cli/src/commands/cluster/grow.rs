@@ -4,10 +4,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use serde_json::json;
+use waggle_client::client::Client;
+use waggle_client::failure::{self, Failure};
 
-use crate::client::Client;
-use crate::commands::backup::Progress;
-use crate::failure::{self, Failure};
+use crate::progress::Progress;
 
 const POLL: Duration = Duration::from_millis(100);
 /// How long requests may fail, as they do while the meta shard changes its leader.

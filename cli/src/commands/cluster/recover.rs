@@ -4,13 +4,13 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
+use waggle_client::failure::{self, Failure};
+use waggle_client::output::{OutputArgs, cell, print_error, table};
 use waggle_config::identity::DataDir;
 use waggle_domain::base::id::TenantId;
 use waggle_node::{Shape, ShardSalvage, Survivors};
 
-use crate::commands::backup::Progress;
-use crate::failure::{self, Failure};
-use crate::output::{OutputArgs, cell, print_error, table};
+use crate::progress::Progress;
 use crate::roles::rebuild::NewCluster;
 
 /// What the operator types to go ahead.

@@ -6,11 +6,11 @@ use std::fmt::Write as _;
 
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
+use waggle_client::client::{Client, ClientArgs};
+use waggle_client::commands::memory::KINDS;
+use waggle_client::failure::{self, Failure};
+use waggle_client::output::OutputArgs;
 
-use super::memory::KINDS;
-use crate::client::{Client, ClientArgs};
-use crate::failure::{self, Failure};
-use crate::output::OutputArgs;
 use conversation::{FIRST_CHOICE, MARK, QUESTIONS, SECOND_CHOICE, TURNS};
 
 /// The conversation of the demo.

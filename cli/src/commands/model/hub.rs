@@ -7,11 +7,10 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use reqwest::StatusCode;
+use waggle_client::client::is_loopback;
+use waggle_client::failure::{self, Failure};
+use waggle_client::output::print_error;
 use waggle_recall::encoder::folder::short_name;
-
-use crate::client::is_loopback;
-use crate::failure::{self, Failure};
-use crate::output::print_error;
 
 const DEFAULT_ENDPOINT: &str = "https://huggingface.co";
 /// The owner of a name without one, as in the sentence-transformers library.

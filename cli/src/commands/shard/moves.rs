@@ -5,12 +5,12 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use serde_json::json;
+use waggle_client::client::{Client, ClientArgs};
+use waggle_client::failure::{self, Failure};
+use waggle_client::output::{OutputArgs, decode, row, table};
 use waggle_gateway::api;
 
 use super::numbers;
-use crate::client::{Client, ClientArgs};
-use crate::failure::{self, Failure};
-use crate::output::{OutputArgs, decode, row, table};
 
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 

@@ -4,10 +4,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use serde_json::json;
+use waggle_client::output::print_error;
 use waggle_proto::wire::site::{Evict, Evicted};
 
 use super::FeedArgs;
-use crate::output::print_error;
 
 const PROGRESS_EVERY: Duration = Duration::from_secs(2);
 

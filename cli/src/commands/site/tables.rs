@@ -1,8 +1,7 @@
 //! The output of `waggle site` for people.
 
+use waggle_client::output::table;
 use waggle_proto::wire::site::{Feed, Overview, Peer, Planned, Quarantine, Rule, Shared};
-
-use crate::output::table;
 
 pub(super) fn joined(overview: Overview) -> String {
     let line = |peer: &Peer| {

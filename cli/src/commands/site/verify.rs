@@ -4,12 +4,12 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use serde_json::{Value, json};
+use waggle_client::client::Client;
+use waggle_client::failure::{self, Failure};
+use waggle_client::output::{cell, print_error, table};
 use waggle_proto::wire::site::{Overview, Verified, Verify};
 
 use super::FeedArgs;
-use crate::client::Client;
-use crate::failure::{self, Failure};
-use crate::output::{cell, print_error, table};
 
 const PROGRESS_EVERY: Duration = Duration::from_secs(2);
 

@@ -4,12 +4,12 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result};
 use tonic::transport::Channel;
+use waggle_client::failure::{self, Failure};
 use waggle_config::policy_file::{self, Owner};
 use waggle_proto::wire::PolicyRequest;
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
 
 use crate::commands::policy::read_file;
-use crate::failure::{self, Failure};
 
 /// Reads and checks the file before anything starts.
 pub(super) fn read(path: &Path) -> Result<String> {

@@ -8,16 +8,16 @@ use anyhow::{Context as _, Result, bail};
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, Command};
+use waggle_client::client::Client;
+use waggle_client::context::{self, Context};
+use waggle_client::failure::{self, Failure};
+use waggle_client::output::{cell, print, table};
+use waggle_client::peers::SITES;
 use waggle_config::identity::DataDir;
 use waggle_config::runtime::tasks::Tasks;
 use waggle_proto::wire::site::Overview;
 
 use super::{Args, TENANT, admin_address, ended_well, program_as_called, refuse_what_one_process_has};
-use crate::client::Client;
-use crate::commands::site::SITES;
-use crate::context::{self, Context};
-use crate::failure::{self, Failure};
-use crate::output::{cell, print, table};
 use crate::roles::{prepare, shutdown};
 
 const PATTERN: &str = "shared/*";

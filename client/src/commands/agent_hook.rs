@@ -1,0 +1,230 @@
+//! `waggle agent-hook`: what a client runs at the events that `waggle connect --hooks` registers.
+//!
+//! Messages are written to a local spool before any request is made. The command always prints valid JSON and succeeds,
+//! and it abandons the gateway when its timeout ends.
+
+mod context;
+mod conversation;
+mod recorder;
+pub(super) mod spool;
+
+use std::io::{self, Read as _};
+use std::path::PathBuf;
+use std::sync::mpsc;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result, anyhow, ensure};
+use serde_json::{Value, json};
+use waggle_config::limits::{QUERY_BYTES_MAX, SCOPE_PART_BYTES_MAX};
+use waggle_domain::base::encoding::{LineEndings, decode};
+use waggle_formats::foreign::typed_text;
+use waggle_formats::json_text::replace_lone_surrogates;
+
+use crate::client::{ClientArgs, finish_refresh, variable_text};
+use crate::connect::hooks::{Event, Hooks};
+use crate::output::{print, print_error};
+use crate::project::Project;
+use context::Recalled;
+use conversation::Conversation;
+use recorder::Recorder;
+use spool::Spool;
+
+/// With the default timeout, this stays below the 15 s after which a client stops a hook.
+const REFRESH_TIME_MAX: Duration = Duration::from_secs(10);
+/// While this is set, hooks neither record nor recall.
+pub(super) const DISABLING_VARIABLE: &str = "WAGGLE_NO_HOOKS";
+const PAYLOAD_BYTES_MAX: usize = 16 * 1024 * 1024;
+
+#[derive(clap::Args)]
+pub struct Args {
+    /// The client whose payload is on the standard input: claude-code, codex, cursor, gemini, opencode or pi.
+    #[arg(value_name = "CLIENT")]
+    name: String,
+    /// Default: the project that .waggle.toml names, else the Git remote, else the name of the repository or directory.
+    #[arg(long, env = "WAGGLE_PROJECT")]
+    project: Option<String>,
+    /// Longest wait for the gateway.
+    #[arg(
+        long,
+        env = "WAGGLE_HOOK_TIMEOUT_SECONDS",
+        value_name = "SECONDS",
+        default_value_t = 3
+    )]
+    timeout_seconds: u16,
+    #[command(flatten)]
+    client: ClientArgs,
+}
+
+pub fn run(args: &Args) -> Result<()> {
+    let output = respond(args).unwrap_or_else(|error| {
+        warn(&error);
+        json!({})
+    });
+    print(&format!("{output}\n"))
+}
+
+fn warn(error: &anyhow::Error) {
+    print_error(&format!("waggle: {error:#}"));
+}
+
+fn respond(args: &Args) -> Result<Value> {
+    let hooks = Hooks::find(&args.name).with_context(|| format!("no hooks are known for '{}'", args.name))?;
+    let payload = read_payload().context("read the hook's payload")?;
+    let name = string(&payload, &["hook_event_name"]);
+    // A subagent's prompts are the model's words, and its report reaches the user through the model.
+    let event = hooks.event(name).filter(|_| string(&payload, &["agent_id"]).is_empty());
+    let event = event.filter(|_| variable_text(DISABLING_VARIABLE).is_none());
+    let mut reply = Reply::default();
+    if let Some(event) = event
+        && let Err(error) = handle(args, hooks, event, &payload, &mut reply)
+    {
+        warn(&error);
+        if event == Event::Start {
+            reply.problems.push(format!("{error:#}"));
+        }
+    }
+    let notice =
+        (!reply.problems.is_empty()).then(|| format!("Waggle: {}. Run `waggle doctor`.", reply.problems.join("; ")));
+    let context: Vec<&str> = reply.context.iter().chain(&notice).map(String::as_str).collect();
+    let context = Some(context.join("\n")).filter(|context| !context.is_empty());
+    Ok(hooks.output(name, context.as_deref(), notice.as_deref()))
+}
+
+/// What a hook tells the model, and at the start of a conversation the user.
+#[derive(Default)]
+struct Reply {
+    context: Vec<String>,
+    problems: Vec<String>,
+}
+
+fn read_payload() -> Result<Value> {
+    let mut bytes = Vec::new();
+    io::stdin().take(PAYLOAD_BYTES_MAX as u64 + 1).read_to_end(&mut bytes)?;
+    ensure!(
+        bytes.len() <= PAYLOAD_BYTES_MAX,
+        "it has more than {PAYLOAD_BYTES_MAX} bytes"
+    );
+    let mut json = decode(&bytes, LineEndings::Keep)?.into_bytes();
+    replace_lone_surrogates(&mut json);
+    Ok(serde_json::from_slice(&json)?)
+}
+
+/// The first of these members that is a string and not blank.
+fn string<'a>(payload: &'a Value, names: &[&str]) -> &'a str {
+    let mut texts = names.iter().filter_map(|name| payload[*name].as_str());
+    texts.find(|text| !text.trim().is_empty()).unwrap_or_default()
+}
+
+fn prefix(text: &str, bytes_max: usize) -> &str {
+    text.split_at(text.floor_char_boundary(bytes_max)).0
+}
+
+/// Records what the event says, and recalls.
+fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut Reply) -> Result<()> {
+    let given = payload["workspace_roots"][0].as_str().or(payload["cwd"].as_str());
+    let here = Project::of(&given.map_or_else(|| std::env::current_dir().unwrap_or_default(), PathBuf::from))?;
+    let spool = Spool::open(&args.client.known()?)?;
+    let session = prefix(
+        string(payload, &["conversation_id", "session_id"]),
+        SCOPE_PART_BYTES_MAX,
+    );
+    if event == Event::Start {
+        spool.prune();
+    }
+    let mut conversation = Conversation::load(spool.session_file(&format!("conversation {} {session}", hooks.client)));
+    conversation.is_seen_from_start |= !conversation.has_begun && recorder::sees_start(hooks.client, event, payload);
+    // Conversations without an ID share their state, so only a turn keeps its project.
+    let is_unnamed_turn = session.is_empty() && matches!(event, Event::Start | Event::Prompt);
+    // Entering a directory that has opted out ends the recording permanently: the log and later answers would repeat it.
+    if is_unnamed_turn || !conversation.has_begun || (here.is_none() && conversation.project.is_some()) {
+        (conversation.project, conversation.has_begun) = (here, true);
+        conversation.save()?;
+    }
+    let Some(project) = conversation.project.clone() else {
+        return Ok(());
+    };
+    let project = args.project.clone().map_or(project, |name| Project {
+        name,
+        former_name: None,
+    });
+
+    let prompt = typed_text(string(payload, &["prompt"]));
+    let scope = json!({"project": project.name, "agent_id": hooks.client, "session_id": session});
+    // The logs of these two can restore a count that was lost.
+    let shares_ids =
+        !session.is_empty() && (conversation.is_seen_from_start || matches!(hooks.client, "claude-code" | "codex"));
+    // A full disk or spool must not prevent recall or delivery.
+    if let Err(error) = Recorder::new(&spool, scope, project.former_name.as_deref(), shares_ids).record(event, payload)
+    {
+        warn(&error);
+        spool.note_failure(&error);
+    }
+    if hooks.replaces_context(event) || session.is_empty() {
+        conversation.forget();
+    }
+    conversation.read(&prompt);
+    conversation.read(recorder::response(payload));
+
+    let mut names = Vec::new();
+    if hooks.takes_context(event) && (event == Event::Start || !prompt.is_empty()) {
+        names.push(project.name.clone());
+        names.extend(project.former_name.filter(|_| !conversation.lacks_former_project));
+    }
+    if event == Event::Start {
+        reply.context.push(context::introduction(&project.name));
+    }
+    let mut result = Ok(());
+    if conversation.may_wait(event) {
+        let query = (event == Event::Prompt).then(|| prefix(prompt.trim(), QUERY_BYTES_MAX).to_owned());
+        match call_gateway(args, spool.clone(), event, names, query)? {
+            Some(Ok(recalled)) => {
+                conversation.lacks_former_project |= recalled.get(1).is_some_and(|former| former.is_unknown_project);
+                reply.context.extend(context::render(&recalled, &mut conversation));
+            }
+            Some(Err(error)) => result = Err(error),
+            None => {
+                conversation.note_timeout(event);
+                let error = anyhow!("the gateway did not answer within {} s", args.timeout_seconds);
+                if spool.has_pending() {
+                    spool.note_failure(&error);
+                }
+                result = Err(error);
+            }
+        }
+    }
+    if event == Event::Start {
+        reply.problems.extend(spool.problems());
+    }
+    if let Err(error) = conversation.save() {
+        warn(&error);
+    }
+    result
+}
+
+/// Delivers the spool, and recalls from these projects. `None` after the timeout.
+fn call_gateway(
+    args: &Args,
+    spool: Spool,
+    event: Event,
+    projects: Vec<String>,
+    query: Option<String>,
+) -> Result<Option<Result<Vec<Recalled>>>> {
+    let client = args.client.public()?;
+    let timeout = Duration::from_secs(args.timeout_seconds.into());
+    let (sender, result) = mpsc::sync_channel(1);
+    // After a timeout the process ends without this thread. Whatever it was sending is still in the spool.
+    std::thread::spawn(move || {
+        // The user is waiting at a prompt, and the next response delivers it anyway.
+        if event != Event::Prompt
+            && let Err(error) = spool.deliver(&client, Instant::now() + timeout / 2)
+        {
+            spool.note_failure(&error);
+            warn(&error.context("messages stay in the spool"));
+        }
+        let recall = |(number, name): (usize, &String)| context::recall(&client, name, number > 0, query.as_deref());
+        drop(sender.send(projects.iter().enumerate().map(recall).collect()));
+    });
+    let recalled = result.recv_timeout(timeout).ok();
+    finish_refresh(REFRESH_TIME_MAX);
+    Ok(recalled)
+}

@@ -1,0 +1,294 @@
+//! `waggle login` and `waggle logout`: a sign-in with the gateway's OpenID Connect provider, for commands, the bridge and hooks.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
+
+use crate::client::{Client, ClientArgs, SignIn, block_on, variable_text, without_mcp};
+use crate::commands::connect::mcp_url;
+use crate::context::{self, Context};
+use crate::failure::{self, Failure};
+use crate::oauth::{Callback, endpoint, send};
+use crate::output::{OutputArgs, print, print_error};
+
+const DEVICE_GRANT: &str = "urn:ietf:params:oauth:grant-type:device_code";
+/// RFC 8628: the default pause between two polls, and what `slow_down` adds to it.
+const POLL_SECONDS: u64 = 5;
+const DEVICE_SECONDS_MAX: u64 = 1_800;
+
+#[derive(clap::Args)]
+pub struct Login {
+    /// The gateway's URL. Default: WAGGLE_URL, then that of the last sign-in.
+    #[arg(long, value_name = "URL")]
+    url: Option<String>,
+    /// Its admin listener, for admin commands. Default: WAGGLE_ADMIN_URL.
+    #[arg(long, value_name = "URL")]
+    admin_url: Option<String>,
+    /// Show a code to enter on another device, for a machine without a browser.
+    #[arg(long)]
+    device: bool,
+    /// Only print the sign-in URL.
+    #[arg(long)]
+    no_open_browser: bool,
+    /// The loopback port that the browser returns to; 0 takes a free one.
+    #[arg(long, value_name = "PORT", default_value_t = 0)]
+    callback_port: u16,
+    /// A public client at the provider. Default: the gateway's oidc.client_id, or a dynamic registration.
+    #[arg(long, value_name = "ID")]
+    client_id: Option<String>,
+    /// A scope to request beside the gateway's oidc.scopes, such as admin:read. May be repeated.
+    #[arg(long = "scope", value_name = "SCOPE")]
+    scopes: Vec<String>,
+    /// PEM file of CAs to trust for the gateway and the provider. Default: WAGGLE_CA_FILE.
+    #[arg(long, value_name = "FILE")]
+    ca_file: Option<PathBuf>,
+    #[command(flatten)]
+    output: OutputArgs,
+}
+
+/// The `oidc` of the gateway's `/api/auth/config`.
+#[derive(Deserialize)]
+struct Settings {
+    issuer: String,
+    client_id: Option<String>,
+    scopes: Vec<String>,
+    resource: String,
+}
+
+/// The provider's discovery document.
+#[derive(Deserialize)]
+struct Provider {
+    issuer: String,
+    authorization_endpoint: String,
+    token_endpoint: String,
+    device_authorization_endpoint: Option<String>,
+    registration_endpoint: Option<String>,
+    revocation_endpoint: Option<String>,
+    #[serde(default)]
+    scopes_supported: Vec<String>,
+}
+
+pub fn login(args: &Login) -> Result<()> {
+    let last = || Some(Context::load(context::LOGIN).ok()??.mcp_url);
+    let url = args.url.clone().or_else(|| variable_text("WAGGLE_URL")).or_else(last);
+    let url = mcp_url(&url.ok_or_else(|| Failure::new(failure::USAGE, "no gateway is named").next("pass --url"))?)?;
+    let gateway = without_mcp(&url).to_owned();
+    let ca_file = args
+        .ca_file
+        .clone()
+        .or_else(|| variable_text("WAGGLE_CA_FILE").map(PathBuf::from));
+    let mut sign_in = SignIn {
+        gateway: gateway.clone(),
+        ca_file: ca_file.map(std::path::absolute).transpose()?,
+        ..SignIn::default()
+    };
+    block_on(authenticate(args, &mut sign_in))?;
+
+    // One file for each gateway: installed hooks name it together with their URL.
+    let home = context::config_home().context("find a home directory for the sign-in; set WAGGLE_CONFIG_HOME")?;
+    let file = home.join(format!("sign-ins/{}.json", hex::encode(&Sha256::digest(&gateway)[..8])));
+    let client = ClientArgs::with_token(&gateway, &sign_in.access_token, sign_in.ca_file.as_deref())?;
+    let user = who(&client)?;
+    sign_in.user = json!([user["tenant_id"], user["author"]]).to_string();
+    sign_in.save(&file)?;
+    let context = Context {
+        admin_url: args
+            .admin_url
+            .clone()
+            .or_else(|| variable_text("WAGGLE_ADMIN_URL"))
+            .unwrap_or(gateway),
+        mcp_url: url,
+        tenant: user["tenant_id"].as_str().unwrap_or_default().to_owned(),
+        key_file: file.clone(),
+        operator_key_file: file,
+        data_dir: PathBuf::new(),
+    };
+    context.save(context::LOGIN)?;
+    if sign_in.refresh_token.is_none() {
+        print_error("warning: the provider issued no refresh token, so this sign-in ends when its token expires");
+    }
+    let report = json!({"url": context.mcp_url, "tenant_id": context.tenant, "author": user["author"], "scopes": user["scopes"]});
+    args.output.show(&report, || {
+        let author = user["author"].as_str().unwrap_or_default();
+        format!(
+            "Signed in to {} as {author}.\nNext: `waggle connect CLIENT --hooks`\n",
+            context.tenant
+        )
+    })
+}
+
+/// Asks the gateway, which also shows whether it accepts the token.
+fn who(client: &Client) -> Result<Value> {
+    client.post("/api/tools/memory_capabilities", &json!({}))
+}
+
+async fn get(sign_in: &SignIn, url: &str) -> Result<Value> {
+    let target = endpoint(url)?;
+    match send(sign_in.http(&target)?.get(target)).await {
+        Ok((status, body)) if status.is_success() => Ok(body),
+        Ok((status, _)) => Err(Failure::new(failure::UNAVAILABLE, format!("{url} returned {status}")).into()),
+        Err(error) => Err(Failure::new(failure::UNAVAILABLE, format!("reach {url}: {error:#}")).into()),
+    }
+}
+
+async fn authenticate(args: &Login, sign_in: &mut SignIn) -> Result<()> {
+    let mut config = get(sign_in, &format!("{}/api/auth/config", sign_in.gateway)).await?;
+    let Ok(settings) = serde_json::from_value::<Settings>(config.get_mut("oidc").map(Value::take).unwrap_or_default())
+    else {
+        let what = format!("{} has no identity provider", sign_in.gateway);
+        return Err(Failure::new(failure::CONFIGURATION, what)
+            .next("use an API key, or have oidc.issuer set")
+            .into());
+    };
+    // Otherwise a server could collect tokens for another one (RFC 9728).
+    if without_mcp(&settings.resource) != sign_in.gateway {
+        let what = format!("this gateway calls itself {}", settings.resource);
+        return Err(Failure::new(failure::CONFIGURATION, what)
+            .next("sign in with that URL if you trust it")
+            .into());
+    }
+    let discovery = format!(
+        "{}/.well-known/openid-configuration",
+        settings.issuer.trim_end_matches('/')
+    );
+    let provider: Provider =
+        serde_json::from_value(get(sign_in, &discovery).await?).with_context(|| format!("read {discovery}"))?;
+    anyhow::ensure!(
+        provider.issuer == settings.issuer,
+        "{discovery} describes another issuer"
+    );
+    let offline = provider
+        .scopes_supported
+        .iter()
+        .filter(|scope| *scope == "offline_access");
+    let scopes: Vec<&str> = settings
+        .scopes
+        .iter()
+        .chain(&args.scopes)
+        .chain(offline)
+        .map(String::as_str)
+        .collect();
+    let scope = scopes.join(" ");
+    let callback = if args.device {
+        None
+    } else {
+        Some(Callback::listen(args.callback_port).await?)
+    };
+    sign_in.client_id = match args
+        .client_id
+        .clone()
+        .or(settings.client_id)
+        .filter(|id| !id.is_empty())
+    {
+        Some(id) => id,
+        None => register(sign_in, &provider, callback.as_ref()).await?,
+    };
+    sign_in.resource = settings.resource;
+    sign_in.token_endpoint.clone_from(&provider.token_endpoint);
+    sign_in.revocation_endpoint.clone_from(&provider.revocation_endpoint);
+    let Some(callback) = callback else {
+        let response = device_flow(sign_in, &provider, &scope).await?;
+        return sign_in.accept(&response);
+    };
+    let mut url = endpoint(&provider.authorization_endpoint)?;
+    // OpenID Connect grants offline access only with a consent prompt. In Entra ID that prompt locks out every user who may
+    // not consent, and is not needed.
+    let asks_consent = scopes.contains(&"offline_access") && url.host_str() != Some("login.microsoftonline.com");
+    url.query_pairs_mut()
+        .extend_pairs([
+            ("client_id", &sign_in.client_id),
+            ("scope", &scope),
+            ("resource", &sign_in.resource),
+        ])
+        .extend_pairs(asks_consent.then_some(("prompt", "consent")));
+    let code = callback.authorize(url, &sign_in.gateway, !args.no_open_browser).await?;
+    let response = sign_in.post(&sign_in.token_endpoint, &code.grant()).await?;
+    sign_in.accept(&response)
+}
+
+/// Registers a public client (RFC 7591), and returns its ID.
+async fn register(sign_in: &SignIn, provider: &Provider, callback: Option<&Callback>) -> Result<String> {
+    let next = "pass --client-id, or have oidc.client_id set";
+    let Some(url) = &provider.registration_endpoint else {
+        return Err(Failure::new(
+            failure::CONFIGURATION,
+            "the provider has no dynamic client registration",
+        )
+        .next(next)
+        .into());
+    };
+    let client = json!({
+        "client_name": "waggle",
+        "application_type": "native",
+        "token_endpoint_auth_method": "none",
+        "grant_types": [callback.map_or(DEVICE_GRANT, |_| "authorization_code"), "refresh_token"],
+        "response_types": Vec::from_iter(callback.map(|_| "code")),
+        "redirect_uris": Vec::from_iter(callback.map(|callback| &callback.redirect)),
+    });
+    let url = endpoint(url)?;
+    let (_, response) = send(sign_in.http(&url)?.post(url).json(&client))
+        .await
+        .context("register a client")?;
+    let id = response["client_id"].as_str().map(str::to_owned);
+    id.ok_or_else(|| {
+        SignIn::refusal("the provider did not register a client", &response)
+            .next(next)
+            .into()
+    })
+}
+
+/// RFC 8628. Returns the last response of the token endpoint.
+async fn device_flow(sign_in: &SignIn, provider: &Provider, scope: &str) -> Result<Value> {
+    let Some(url) = &provider.device_authorization_endpoint else {
+        let next = "leave out --device, and forward --callback-port from a machine with a browser";
+        return Err(Failure::new(failure::CONFIGURATION, "the provider has no device flow")
+            .next(next)
+            .into());
+    };
+    let started = sign_in.post(url, &[("scope", scope)]).await?;
+    let [Some(device_code), Some(user_code), Some(page)] =
+        ["device_code", "user_code", "verification_uri"].map(|name| started[name].as_str())
+    else {
+        return Err(SignIn::refusal("the provider did not start the device flow", &started).into());
+    };
+    let lifetime = started["expires_in"]
+        .as_u64()
+        .unwrap_or(DEVICE_SECONDS_MAX)
+        .min(DEVICE_SECONDS_MAX);
+    print_error(&format!(
+        "Within {lifetime} s, open {page} and enter the code {user_code}"
+    ));
+    let (mut pause, mut waited) = (started["interval"].as_u64().unwrap_or(POLL_SECONDS).clamp(1, 60), 0);
+    while waited < lifetime {
+        tokio::time::sleep(Duration::from_secs(pause)).await;
+        waited += pause;
+        let grant = [("grant_type", DEVICE_GRANT), ("device_code", device_code)];
+        let response = sign_in.post(&sign_in.token_endpoint, &grant).await?;
+        match response["error"].as_str() {
+            Some("authorization_pending") => {}
+            Some("slow_down") => pause += POLL_SECONDS,
+            _ => return Ok(response),
+        }
+    }
+    Err(Failure::new(failure::TIME_OUT, format!("the sign-in timed out after {lifetime} s")).into())
+}
+
+pub fn logout() -> Result<()> {
+    let Some(context) = Context::load(context::LOGIN)? else {
+        return print("No user is signed in.\n");
+    };
+    if let Ok(sign_in) = SignIn::load(&context.key_file) {
+        if let Some((url, token)) = sign_in.revocation_endpoint.as_ref().zip(sign_in.refresh_token.as_ref())
+            && let Err(error) = block_on(sign_in.post(url, &[("token", token), ("token_type_hint", "refresh_token")]))
+        {
+            print_error(&format!("warning: the provider has not revoked the sign-in: {error:#}"));
+        }
+        std::fs::remove_file(&context.key_file).with_context(|| format!("remove {}", context.key_file.display()))?;
+    }
+    Context::remove(context::LOGIN).context("remove the context")?;
+    print(&format!("Signed out of {}.\n", context.mcp_url))
+}

@@ -1,0 +1,335 @@
+//! `waggle memory`: a small client of the same tools that agents use.
+
+mod change;
+mod list;
+mod recheck;
+
+use std::io::IsTerminal as _;
+
+use anyhow::Result;
+use serde_json::{Map, Value, json};
+
+use crate::client::ClientArgs;
+use crate::output::{Format, OutputArgs, cell, print, table};
+
+/// A label of ours is a line of the content; the gateway's bound is in bytes.
+const LABEL_CHARS_MAX: usize = 80;
+/// Of a memory's text in a list; `waggle memory show` has all of it.
+const CELL_CHARS_MAX: usize = 100;
+pub const KINDS: [&str; 7] = [
+    "fact",
+    "entity",
+    "concept",
+    "preference",
+    "decision",
+    "question",
+    "note",
+];
+
+#[derive(clap::Subcommand)]
+pub enum Verb {
+    /// Store a memory.
+    Add(Add),
+    /// Search memories, best match first.
+    Search(Search),
+    /// List memories, oldest first.
+    List(list::Args),
+    /// Show one memory.
+    Show(Show),
+    /// Change a memory or retire it. Earlier versions are kept.
+    Edit(change::Edit),
+    /// Delete a memory with its history. Its source turns stay; see `waggle erase`.
+    Delete(change::Delete),
+    /// List stored merges and closures that the current rules would reject, and optionally undo them.
+    Recheck(recheck::Args),
+}
+
+#[derive(clap::Args)]
+pub struct Add {
+    /// The text to store.
+    content: String,
+    /// A short title. Default: the beginning of the content.
+    #[arg(long)]
+    label: Option<String>,
+    #[arg(long, default_value = "fact", value_parser = KINDS)]
+    kind: String,
+    /// A tag. May be repeated.
+    #[arg(long = "tag")]
+    tags: Vec<String>,
+    #[command(flatten)]
+    scope: Scope,
+    #[command(flatten)]
+    client: ClientArgs,
+    #[command(flatten)]
+    output: OutputArgs,
+}
+
+#[derive(clap::Args)]
+pub struct Search {
+    /// The question, or words to look for.
+    query: String,
+    /// Maximum number of results.
+    #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u16).range(1..=200))]
+    limit: u16,
+    #[command(flatten)]
+    scope: Scope,
+    #[command(flatten)]
+    client: ClientArgs,
+    #[command(flatten)]
+    output: OutputArgs,
+}
+
+#[derive(clap::Args)]
+pub struct Show {
+    /// The memory ID, as printed by `search` and `add`.
+    id: String,
+    #[command(flatten)]
+    client: ClientArgs,
+    #[command(flatten)]
+    output: OutputArgs,
+}
+
+#[derive(clap::Args)]
+struct Scope {
+    /// The project.
+    #[arg(long)]
+    project: Option<String>,
+    /// The agent ID.
+    #[arg(long)]
+    agent_id: Option<String>,
+    /// The session ID.
+    #[arg(long)]
+    session_id: Option<String>,
+}
+
+impl Scope {
+    fn put_into(&self, arguments: &mut Map<String, Value>) {
+        for (name, value) in [
+            ("project", &self.project),
+            ("agent_id", &self.agent_id),
+            ("session_id", &self.session_id),
+        ] {
+            if let Some(value) = value {
+                arguments.insert(name.to_owned(), json!(value));
+            }
+        }
+    }
+}
+
+pub fn run(verb: Verb) -> Result<()> {
+    match verb {
+        Verb::Recheck(args) => recheck::run(&args),
+        Verb::List(args) => list::run(&args),
+        Verb::Edit(args) => change::edit(&args),
+        Verb::Delete(args) => change::delete(&args),
+        Verb::Add(args) => {
+            let mut arguments = Map::new();
+            let label = args.label.clone().unwrap_or_else(|| label_of(&args.content));
+            arguments.insert("label".into(), json!(label));
+            arguments.insert("content".into(), json!(args.content));
+            arguments.insert("node_type".into(), json!(args.kind));
+            if !args.tags.is_empty() {
+                arguments.insert("tags".into(), json!(args.tags));
+            }
+            args.scope.put_into(&mut arguments);
+            let (data, text) = args.client.public()?.tool("store_node", &Value::Object(arguments))?;
+            // Scripts read the tool's text from a pipe.
+            let is_terminal = std::io::stdout().is_terminal();
+            args.output.show(&data, || {
+                if is_terminal {
+                    stored(&data)
+                } else {
+                    format!("{}\n", text.trim_end())
+                }
+            })
+        }
+        Verb::Search(args) => {
+            let mut arguments = Map::new();
+            arguments.insert("query".into(), json!(args.query));
+            arguments.insert("max_nodes".into(), json!(args.limit));
+            args.scope.put_into(&mut arguments);
+            let data = args.client.public()?.recall(&Value::Object(arguments))?;
+            args.output.show(&data, || found(&data))
+        }
+        Verb::Show(args) => {
+            let mut arguments = Map::new();
+            arguments.insert("node_id".into(), json!(args.id));
+            arguments.insert("max_depth".into(), json!(0));
+            arguments.insert("include_invalidated".into(), json!(true));
+            call(&args.client, args.output, "get_related", arguments)
+        }
+    }
+}
+
+/// The tool's own text is written for readers; programs take the structured form.
+fn call(client: &ClientArgs, output: OutputArgs, tool: &str, arguments: Map<String, Value>) -> Result<()> {
+    let (data, text) = client.public()?.tool(tool, &Value::Object(arguments))?;
+    match output.format() {
+        Format::Json => print(&format!("{data:#}\n")),
+        Format::Table => print(&format!("{}\n", text.trim_end())),
+    }
+}
+
+/// One line for a stored memory.
+fn stored(memory: &Value) -> String {
+    let verb = if memory["created"] == true {
+        "stored"
+    } else {
+        "already stored as"
+    };
+    let conflicts = memory["conflicts"].as_array().into_iter().flatten();
+    let open = conflicts.filter(|conflict| conflict["state"] == "open");
+    let notes: String = open
+        .map(|conflict| format!("; conflicts with {}", cell(&conflict["with"])))
+        .collect();
+    format!("{verb} {}{notes}\n", cell(&memory["id"]))
+}
+
+/// What was recalled as a table, best first, then what the reader must know about it.
+fn found(answer: &Value) -> String {
+    let list = |of: &Value, name: &str| of.get(name).and_then(Value::as_array).cloned().unwrap_or_default();
+    let text = |of: &Value, name: &str| of.get(name).and_then(Value::as_str).unwrap_or_default().to_owned();
+    let mut nodes = list(answer, "nodes");
+    // The best hit may be a turn from which no memory was extracted.
+    let turns = list(answer, "replay_hits");
+    let mut other_sides = 0;
+    for (rank, hit) in list(answer, "fusion_hits").iter().enumerate() {
+        let mut exchanges = turns.chunk_by(|_, next| next["context"] == true);
+        let sides = exchanges
+            .find(|sides| sides[0]["turn_id"] == hit["id"])
+            .unwrap_or_default();
+        for (side, turn) in sides.iter().enumerate() {
+            let mut row = json!({"id": turn["turn_id"], "node_type": "turn", "content": turn["text"], "updated_at": turn["observed_at"]});
+            if let Some(site) = turn.get("origin_site") {
+                row["origin_site"] = site.clone();
+            }
+            other_sides += side;
+            nodes.insert((rank + other_sides).min(nodes.len()), row);
+        }
+    }
+    if nodes.is_empty() {
+        let hint = text(answer, "hint");
+        let closest = list(answer, "closest").into_iter();
+        let closest: String = closest
+            .map(|weak| format!("closest: {}\n", one_line(&text(&weak, "content"))))
+            .collect();
+        return format!(
+            "nothing found{}{hint}\n{closest}",
+            if hint.is_empty() { "" } else { ": " }
+        );
+    }
+    let rows: Vec<Vec<String>> = nodes
+        .iter()
+        .map(|node| {
+            let day = text(node, "updated_at").chars().take(10).collect();
+            vec![
+                cell(node.get("node_type").unwrap_or(&Value::Null)),
+                day,
+                one_line(&text(node, "content")),
+                text(node, "id"),
+                text(node, "origin_site"),
+            ]
+        })
+        .collect();
+    let site = if nodes.iter().any(|node| node.get("origin_site").is_some()) {
+        "SITE"
+    } else {
+        ""
+    };
+    let mut shown = table(&["KIND", "UPDATED", "MEMORY", "ID", site], &rows);
+    // Both ends carry the mark of their conflict.
+    let mut told: Vec<String> = Vec::new();
+    for node in &nodes {
+        for mark in list(node, "conflicts") {
+            let edge = text(&mark, "edge_id");
+            if text(&mark, "state") == "open" && !told.contains(&edge) {
+                let (one, other) = (text(node, "id"), text(&mark, "with"));
+                shown.push_str(&format!("open conflict between {one} and {other}\n"));
+                told.push(edge);
+            }
+        }
+    }
+    for warning in list(answer, "warnings") {
+        shown.push_str(&format!("warning: {}\n", cell(&warning)));
+    }
+    shown
+}
+
+fn one_line(content: &str) -> String {
+    beginning(
+        &content.split_whitespace().collect::<Vec<_>>().join(" "),
+        CELL_CHARS_MAX,
+    )
+}
+
+fn label_of(content: &str) -> String {
+    let line = content
+        .lines()
+        .map(str::trim)
+        .find(|line| !line.is_empty())
+        .unwrap_or_default();
+    beginning(line, LABEL_CHARS_MAX)
+}
+
+/// At most so many characters, with a mark where something was cut.
+fn beginning(line: &str, chars_max: usize) -> String {
+    if line.chars().count() <= chars_max {
+        return line.to_owned();
+    }
+    let cut: String = line.chars().take(chars_max - 1).collect();
+    // Not in the middle of a word, if there is a word to end with.
+    let end = cut.rfind(' ').filter(|end| *end > chars_max / 2).unwrap_or(cut.len());
+    format!("{}…", cut.get(..end).unwrap_or(&cut))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_was_found_is_a_table_with_its_conflicts() {
+        let mark = |with: &str| json!([{"edge_id": "e", "relationship": "contradicts", "with": with, "state": "open"}]);
+        let answer = json!({"nodes": [
+            {"id": "a", "node_type": "fact", "content": "we deploy\non Fridays", "updated_at": "2026-03-01T09:00:00.000Z",
+             "conflicts": mark("b")},
+            {"id": "b", "node_type": "decision", "content": "we deploy on Mondays", "updated_at": "2026-03-02T09:00:00.000Z",
+             "conflicts": mark("a")},
+        ]});
+        let expected = "\
+KIND      UPDATED     MEMORY                ID
+fact      2026-03-01  we deploy on Fridays  a
+decision  2026-03-02  we deploy on Mondays  b
+open conflict between a and b
+";
+        assert_eq!(found(&answer), expected);
+        let turn = json!({"nodes": [answer["nodes"][0]], "fusion_hits": [{"id": "t"}, {"id": "a"}],
+            "replay_hits": [{"turn_id": "t", "text": "make it Mondays", "observed_at": "2026-03-03T09:00:00.000Z"}]});
+        assert_eq!(
+            found(&turn).lines().nth(1),
+            Some("turn  2026-03-03  make it Mondays       t")
+        );
+        let nothing = json!({"nodes": [], "empty_reason": "no_match", "hint": "other words"});
+        assert_eq!(found(&nothing), "nothing found: other words\n");
+    }
+
+    #[test]
+    fn a_stored_memory_is_one_line() {
+        let conflicts = json!([{"with": "b", "state": "open"}, {"with": "c", "state": "resolved"}]);
+        assert_eq!(
+            stored(&json!({"id": "a", "created": true, "conflicts": conflicts})),
+            "stored a; conflicts with b\n"
+        );
+        assert_eq!(stored(&json!({"id": "a", "created": false})), "already stored as a\n");
+    }
+
+    #[test]
+    fn a_label_is_the_beginning_of_the_content() {
+        assert_eq!(label_of("\n  we deploy on Fridays \nalways"), "we deploy on Fridays");
+        let long = label_of(&"word ".repeat(60));
+        assert!(
+            long.ends_with("word…") && long.chars().count() <= LABEL_CHARS_MAX,
+            "{long}"
+        );
+        assert_eq!(label_of(&"ü".repeat(100)).chars().count(), LABEL_CHARS_MAX);
+    }
+}

@@ -1,0 +1,74 @@
+//! `waggle memory edit` and `waggle memory delete`.
+
+use anyhow::Result;
+use serde_json::json;
+
+use super::label_of;
+use crate::client::ClientArgs;
+use crate::output::{OutputArgs, cell};
+
+#[derive(clap::Args)]
+#[command(group = clap::ArgGroup::new("change").required(true).multiple(true))]
+pub struct Edit {
+    /// The memory ID, as printed by `search` and `list`.
+    id: String,
+    /// The new text.
+    #[arg(group = "change")]
+    content: Option<String>,
+    /// The new title. One that was made from the old text follows the new text.
+    #[arg(long, group = "change")]
+    label: Option<String>,
+    /// A tag; the given ones replace all. May be repeated.
+    #[arg(long = "tag", group = "change")]
+    tags: Vec<String>,
+    /// When it stops being true: a date, a time, or `now` to retire it.
+    #[arg(long, group = "change")]
+    valid_to: Option<String>,
+    #[command(flatten)]
+    client: ClientArgs,
+    #[command(flatten)]
+    output: OutputArgs,
+}
+
+#[derive(clap::Args)]
+pub struct Delete {
+    /// The memory ID, as printed by `search` and `list`.
+    id: String,
+    #[command(flatten)]
+    client: ClientArgs,
+    #[command(flatten)]
+    output: OutputArgs,
+}
+
+pub(super) fn edit(args: &Edit) -> Result<()> {
+    let client = args.client.public()?;
+    let mut arguments =
+        json!({"node_id": args.id, "content": args.content, "label": args.label, "valid_to": args.valid_to});
+    if !args.tags.is_empty() {
+        arguments["tags"] = json!(args.tags);
+    }
+    // Otherwise the old wording would still be found, and shown, through the label.
+    if let (Some(content), None) = (&args.content, &args.label) {
+        let asked = json!({"node_id": args.id, "max_depth": 0, "include_invalidated": true});
+        let (found, _) = client.tool("get_related", &asked)?;
+        let old = |field: &str| found["nodes"][0][field].as_str().unwrap_or_default();
+        if old("content")
+            .trim_start()
+            .starts_with(old("label").trim_end_matches('…'))
+        {
+            arguments["label"] = json!(label_of(content));
+        }
+    }
+    let (data, _) = client.tool("update_node", &arguments)?;
+    args.output.show(&data, || {
+        format!("updated {} to version {}\n", cell(&data["id"]), cell(&data["version"]))
+    })
+}
+
+pub(super) fn delete(args: &Delete) -> Result<()> {
+    let (data, _) = args
+        .client
+        .public()?
+        .tool("delete_node", &json!({"node_id": args.id}))?;
+    args.output.show(&data, || format!("deleted {}\n", cell(&data["id"])))
+}

@@ -1,0 +1,13 @@
+//! One module for each command.
+
+pub mod agent_hook;
+pub mod connect;
+pub mod curate;
+pub mod doctor;
+pub mod handoff;
+pub mod login;
+pub mod mcp;
+pub mod memory;
+pub mod migrate;
+pub mod serve;
+pub mod transfer;

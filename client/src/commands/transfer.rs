@@ -1,0 +1,159 @@
+//! `waggle export` and `waggle import`: whole graphs as files, streamed.
+
+use std::fs::File;
+use std::io::{self, IsTerminal as _, Write};
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, Result};
+use waggle_config::limits::UPLOAD_BYTES_MAX;
+
+mod import;
+mod logs;
+pub mod progress;
+pub mod report;
+mod source;
+mod vault;
+
+use crate::client::ClientArgs;
+use crate::output::print;
+pub use import::{Import, import};
+
+#[derive(clap::Args)]
+pub struct Export {
+    /// Output format. Only json contains all data.
+    #[arg(long, default_value = "json", value_parser = ["json", "abhi", "graphml", "html", "bundle", "vault"])]
+    format: String,
+    /// Output file. Default: standard output. An existing file is replaced once the export is complete.
+    #[arg(long, value_name = "FILE")]
+    output: Option<PathBuf>,
+    /// Only this project.
+    #[arg(long)]
+    project: Option<String>,
+    /// Only what this agent wrote or provided evidence for.
+    #[arg(long)]
+    agent_id: Option<String>,
+    /// Only what is derived from this session.
+    #[arg(long)]
+    session_id: Option<String>,
+    /// How to handle text that looks like a credential.
+    #[arg(long, default_value = "refuse", value_parser = ["refuse", "redact", "include"])]
+    secrets: String,
+    /// Include low-confidence links in formats that omit them by default.
+    #[arg(long)]
+    include_low_confidence_edges: bool,
+    #[command(flatten)]
+    client: ClientArgs,
+}
+
+/// Import options.
+#[derive(clap::Args)]
+pub struct How {
+    /// How to handle records that already exist.
+    #[arg(long, default_value = "merge", value_parser = ["merge", "skip-existing", "overwrite", "branch"])]
+    pub strategy: String,
+    /// Import everything into this project.
+    #[arg(long)]
+    project: Option<String>,
+    /// Skip links with a missing endpoint instead of rejecting the file.
+    #[arg(long)]
+    allow_dangling: bool,
+    /// Report what would be imported, and change nothing.
+    #[arg(long)]
+    dry_run: bool,
+    /// Bring deleted memories back, under new IDs. Erased ones never return. Needs admin:write.
+    #[arg(long)]
+    undelete: bool,
+}
+
+impl How {
+    pub fn query(self) -> Vec<(&'static str, String)> {
+        let mut query = vec![("strategy", self.strategy)];
+        query.extend(self.project.map(|project| ("project", project)));
+        for (name, on) in [
+            ("allow_dangling", self.allow_dangling),
+            ("dry_run", self.dry_run),
+            ("undelete", self.undelete),
+        ] {
+            if on {
+                query.push((name, "true".to_owned()));
+            }
+        }
+        query
+    }
+}
+
+pub fn export(args: Export) -> Result<()> {
+    let mut query: Vec<(&str, String)> = vec![("format", args.format), ("secrets", args.secrets)];
+    for (name, value) in [
+        ("project", args.project),
+        ("agent_id", args.agent_id),
+        ("session_id", args.session_id),
+    ] {
+        query.extend(value.map(|value| (name, value)));
+    }
+    if args.include_low_confidence_edges {
+        query.push(("include_low_confidence_edges", "true".to_owned()));
+    }
+    let client = args.client.public()?;
+    match args.output {
+        None if io::stdout().is_terminal() => {
+            let mut bytes = Vec::<u8>::new();
+            client.download("/api/graph/export", &query, &mut bytes)?;
+            print(&String::from_utf8_lossy(&bytes))
+        }
+        None => client.download("/api/graph/export", &query, &mut io::stdout().lock()),
+        Some(path) => {
+            // Under another name until it is complete: an export that breaks off leaves no file that looks like one.
+            let part = part_of(&path);
+            let mut file = create_private(&part).with_context(|| format!("write {}", part.display()))?;
+            let done = client
+                .download("/api/graph/export", &query, &mut file)
+                .and_then(|()| Ok(file.flush()?))
+                .and_then(|()| Ok(file.sync_all()?))
+                .and_then(|()| std::fs::rename(&part, &path).with_context(|| format!("write {}", path.display())));
+            if done.is_err() {
+                let _ = std::fs::remove_file(&part);
+            }
+            done?;
+            if std::fs::metadata(&path).is_ok_and(|file| file.len() > UPLOAD_BYTES_MAX as u64) {
+                eprintln!(
+                    "warning: {} exceeds the import limit of {} MiB; export each project separately (--project)",
+                    path.display(),
+                    UPLOAD_BYTES_MAX >> 20
+                );
+            }
+            Ok(())
+        }
+    }
+}
+
+/// An export has what agents know, with `--secrets include` credentials too: it is for its user only.
+fn create_private(path: &Path) -> io::Result<File> {
+    // What an earlier call left behind keeps the rights that it has.
+    if let Err(error) = std::fs::remove_file(path)
+        && error.kind() != io::ErrorKind::NotFound
+    {
+        return Err(error);
+    }
+    let mut options = File::options();
+    options.write(true).create_new(true);
+    #[cfg(unix)]
+    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
+    options.open(path)
+}
+
+fn part_of(path: &Path) -> PathBuf {
+    let mut name = path.file_name().unwrap_or_default().to_owned();
+    name.push(".part");
+    path.with_file_name(name)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_has_another_name_until_it_is_complete() {
+        assert_eq!(part_of(Path::new("/a/b.json")), Path::new("/a/b.json.part"));
+    }
+}

@@ -1,0 +1,13 @@
+//! The commands that run on a person's machine and reach a gateway over HTTP. This crate links no storage, consensus, encoder
+//! or gateway. Its public items are those that the `waggle` binary needs, and are no stable API.
+
+mod bridge;
+pub mod client;
+pub mod commands;
+pub mod connect;
+pub mod context;
+pub mod failure;
+pub mod oauth;
+pub mod output;
+pub mod peers;
+mod project;
