@@ -277,3 +277,33 @@ async fn a_restore_brings_back_neither_a_deleted_tenant_nor_erased_tags() -> Res
     ensure!(total(&Client::new(&new.mcp_url, key)?).await.is_err());
     new.stop()
 }
+
+/// `backup restore-tenant` reads a backup through such a server.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_on_restored_data_runs_no_retention_or_ageing() -> Result<()> {
+    for (options, runs_jobs) in [(&[][..], true), (&["--no-jobs"], false)] {
+        let folder = tempfile::tempdir()?;
+        let dev = waggle_tests::server::Dev::start_with(&folder.path().join("data"), options)?;
+        waggle_tests::site::Site::of(&dev.ready)?
+            .store("p", "The ferry leaves at dawn")
+            .await?;
+        let url = format!("{}/metrics", dev.ready["admin_url"].as_str().unwrap_or_default());
+        let metrics = reqwest::Client::builder()
+            .no_proxy()
+            .build()?
+            .get(url)
+            .send()
+            .await?
+            .text()
+            .await?;
+        let jobs: Vec<&str> = metrics
+            .lines()
+            .filter(|line| line.starts_with("waggle_job_failures_total"))
+            .collect();
+        for name in ["retention", "sweep"] {
+            assert_eq!(jobs.concat().contains(name), runs_jobs, "{jobs:?}");
+        }
+        dev.stop()?;
+    }
+    Ok(())
+}

@@ -179,7 +179,7 @@ impl NewCluster {
 
         options.store.start = Start::Known(options.identity);
         runtime.block_on(async {
-            let started = Node::start(options, Arc::clone(&clock)).await;
+            let started = Node::start_without_jobs(options, Arc::clone(&clock)).await;
             let started = started.context("start the node")?;
             node::init(&claimed, &started, &*clock).await?;
             let stopped = started.shutdown(DRAIN_TIME_MAX).await;

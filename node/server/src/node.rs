@@ -207,7 +207,16 @@ impl Node {
     /// Opens the data and starts the replicas. With one voter, waits until every shard leads and everything acknowledged is
     /// applied; with several the others may be away, and [`Self::status`] says what is missing.
     pub fn start(options: NodeOptions, clock: Arc<dyn Clock>) -> BoxFuture<'static, Result<Self, StartError>> {
-        Box::pin(Self::open(options, clock))
+        Box::pin(Self::open(options, clock, true))
+    }
+
+    /// Starts a node on data that is being restored or verified. It keeps its replicas running and nothing else: retention
+    /// or ageing would remove what the backup holds, and federation would reach the peers of the original cluster.
+    pub fn start_without_jobs(
+        options: NodeOptions,
+        clock: Arc<dyn Clock>,
+    ) -> BoxFuture<'static, Result<Self, StartError>> {
+        Box::pin(Self::open(options, clock, false))
     }
 
     /// Uses Qdrant for the tenants whose policy enables it. Call it before serving. Fails only on invalid settings.
@@ -215,7 +224,7 @@ impl Node {
         crate::engine::qdrant::connect(&self.engine, url, api_key_file).map_err(std::io::Error::other)
     }
 
-    async fn open(options: NodeOptions, clock: Arc<dyn Clock>) -> Result<Self, StartError> {
+    async fn open(options: NodeOptions, clock: Arc<dyn Clock>, runs_jobs: bool) -> Result<Self, StartError> {
         crate::telemetry::describe();
         let files = KeptFiles::new(options.cluster_dir.join("uploads"));
         let port_file = options.cluster_dir.join("federation-port");
@@ -242,6 +251,9 @@ impl Node {
         let (jobs, engine) = (&node.jobs, || Arc::clone(&node.engine));
         let (incoming, scrubs) = (|| Arc::clone(&node.incoming), || Arc::clone(&node.scrubs));
         keeper.start_jobs(jobs);
+        if !runs_jobs {
+            return Ok(node);
+        }
         node.site.start_jobs(jobs);
         jobs.start(cluster::NodeProbes(engine()));
         jobs.start(cluster::Moves::new(engine()));

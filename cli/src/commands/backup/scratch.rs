@@ -45,6 +45,7 @@ impl Server {
                 "dev",
                 "--json",
                 "--stop-with-stdin",
+                "--no-jobs",
                 "--listen",
                 "127.0.0.1:0",
                 "--data",
