@@ -8,14 +8,14 @@ use waggle_tests::server::Dev;
 use waggle_tests::site::{Site, eventually};
 use waggle_tests::workspace;
 
-#[tokio::test(flavor = "multi_thread")]
-async fn released_data_opens_unchanged_gains_sentence_vectors_and_is_rechecked() -> Result<()> {
+/// Starts a server on a fixture, and checks that it lists what the release listed.
+pub(crate) async fn open_unchanged(name: &str) -> Result<(tempfile::TempDir, Dev, Site)> {
     let folder = tempfile::tempdir()?;
     let mut unpack = Command::new("tar");
     unpack.args(["--no-same-owner", "-xzf"]).current_dir(&folder);
     ensure!(
         unpack
-            .arg(workspace::root().join("tests/fixtures/format-2.tar.gz"))
+            .arg(workspace::root().join(format!("tests/fixtures/{name}.tar.gz")))
             .status()?
             .success()
     );
@@ -34,6 +34,12 @@ async fn released_data_opens_unchanged_gains_sentence_vectors_and_is_rechecked()
             expected[list]
         );
     }
+    Ok((folder, dev, site))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn released_data_opens_unchanged_gains_sentence_vectors_and_is_rechecked() -> Result<()> {
+    let (_folder, dev, site) = open_unchanged("format-2").await?;
 
     // Only the vector of the sentence itself is this close to it.
     let sentence = "My daughter is allergic to walnuts and most other nuts.";

@@ -20,6 +20,7 @@ mod federation;
 mod follower_reads;
 mod format_1;
 mod format_2;
+mod format_3;
 mod growth;
 mod guards;
 mod heavy_calls;

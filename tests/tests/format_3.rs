@@ -1,0 +1,19 @@
+//! A data directory written by the release of format 3 (tests/fixtures/format-3.sh) opens whole.
+
+use anyhow::Result;
+use serde_json::json;
+
+use crate::format_2::open_unchanged;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn released_data_opens_unchanged_and_its_rewording_can_be_cleared() -> Result<()> {
+    let (_folder, dev, site) = open_unchanged("format-3").await?;
+    site.tool(
+        "clear_session",
+        json!({"project": "p", "session_id": "later", "confirm": true}),
+    )
+    .await?;
+    let briefing = site.tool("prime_context", json!({"project": "p"})).await?;
+    assert!(briefing.to_string().contains("We use Redis for sessions"), "{briefing}");
+    dev.stop()
+}
