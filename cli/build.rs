@@ -1,4 +1,4 @@
-//! Embeds the pages that error messages refer to, for `waggle explain`.
+//! Embeds the pages that error messages refer to, for `waggle explain`, and the commit.
 
 use std::error::Error;
 use std::fmt::Write as _;
@@ -12,7 +12,34 @@ const OTHER_PAGES: [&str; 3] = [
     "../docs/operate/startup-errors.md",
 ];
 
+fn git(arguments: &[&str]) -> Option<String> {
+    let output = std::process::Command::new("git").args(arguments).output().ok()?;
+    output
+        .status
+        .success()
+        .then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
+}
+
+/// `WAGGLE_COMMIT` serves builds without a Git directory, such as the container image.
+fn commit() -> Option<String> {
+    println!("cargo:rerun-if-env-changed=WAGGLE_COMMIT");
+    if let Some(given) = env::var("WAGGLE_COMMIT").ok().filter(|given| !given.is_empty()) {
+        return Some(given);
+    }
+    // An unpacked archive may be inside an unrelated repository.
+    git(&["ls-files", "--error-unmatch", "build.rs"])?;
+    let files = git(&["rev-parse", "--git-path", "HEAD", "--git-path", "logs/HEAD"])?;
+    for file in files.lines().filter(|file| Path::new(file).exists()) {
+        println!("cargo:rerun-if-changed={file}");
+    }
+    git(&["rev-parse", "HEAD"])
+}
+
 fn main() -> Result<(), Box<dyn Error>> {
+    println!(
+        "cargo:rustc-env=WAGGLE_BUILD_COMMIT={:.8}",
+        commit().as_deref().unwrap_or("unknown")
+    );
     // The compiler tracks the content of each page; this catches new pages.
     println!("cargo:rerun-if-changed={ERROR_PAGES}");
     let mut pages = Vec::new();

@@ -5,14 +5,14 @@
 #[path = "../proto/tests/generate/mod.rs"]
 mod generate;
 
-use waggle_federation::frame;
-use waggle_federation::inbound::Receiver;
-use waggle_domain::state::command::Command;
+use waggle_domain::base::time::Millis;
 use waggle_domain::federation::{Action, Share, Sharing, Sites};
 use waggle_domain::query::federation::admission::check;
+use waggle_domain::state::command::Command;
 use waggle_domain::state::tables::model::Model;
 use waggle_domain::state::tables::typed::TenantRows;
-use waggle_domain::base::time::Millis;
+use waggle_federation::frame;
+use waggle_federation::inbound::Receiver;
 use waggle_proto::log::{check_entry, encode_shipped};
 use waggle_proto::wire::federation::{Merge, Response};
 

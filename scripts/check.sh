@@ -9,6 +9,6 @@ step "RocksDB" 3600 scripts/rocksdb.sh > /dev/null
 source scripts/env.sh
 step "format" 120 cargo fmt --all --check
 step "script lint" 600 scripts/lint.sh
-step "clippy" 2400 cargo clippy --workspace --all-targets --features tools -- -D warnings
+step "clippy" 2400 cargo clippy --workspace --all-targets --features "$WAGGLE_CHECKED_FEATURES" -- -D warnings
 step "tidy" 1200 cargo test --quiet -p waggle-tests --test integration tidy::
 steps_summary

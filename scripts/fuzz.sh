@@ -5,7 +5,6 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source scripts/env.sh
-cp Cargo.lock fuzz/Cargo.lock
 for target in ${FUZZ_TARGETS:-text files decompress batch}; do
-    cargo fuzz run --dev --sanitizer none --fuzz-dir fuzz "$target" -- -max_total_time="${FUZZ_SECONDS:-60}" -rss_limit_mb=512
+    cargo fuzz run --dev --features libfuzzer --sanitizer none --fuzz-dir fuzz "$target" -- -max_total_time="${FUZZ_SECONDS:-60}" -rss_limit_mb=512
 done

@@ -44,7 +44,7 @@ step() {
 }
 
 skip_step() {
-    STEPS_SKIPPED+=("$1")
+    STEPS_SKIPPED+=("$1: $2")
     say "== $1: skipped, $2"
 }
 

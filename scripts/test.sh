@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# usage: [TEST_STEPS="format lint clippy tests docs mcp studio"] scripts/test.sh
+# usage: [TEST_STEPS="format lint clippy deny tests docs mcp studio"] scripts/test.sh
 # Everything that must be green before a change lands, from set-up to real MCP clients against a real server. Goes on
 # after a failure, so that one run shows all of them; only what cannot work without the failed step is left out.
 # docs/develop/testing.md says what each step is for.
@@ -9,19 +9,42 @@ source "$(dirname "$0")/steps.sh"
 cd "$WAGGLE_ROOT"
 export RUST_LIB_BACKTRACE=0 # an error says where it comes from in words; panics keep their traces
 
-wanted=${TEST_STEPS:-format lint clippy deny tests docs mcp studio}
+all="format lint clippy deny tests docs mcp studio"
+wanted=${TEST_STEPS:-$all}
 wants() { [[ " $wanted " == *" $1 "* ]]; }
 # A change of dependencies belongs into Cargo.lock; where nobody looks, it must not happen by itself.
 locked=()
 [ -n "${CI:-}" ] && locked=(--locked)
 
+# Tests that are ignored, or that return early on this processor.
+list_tests_not_run() {
+    local file reason flag
+    while IFS=: read -r file reason; do
+        skip_step "a test in $file" "$reason"
+    done < <(git grep -E '^ *#\[ignore' -- '*.rs' | sed -E 's/: *#\[ignore( = ")?/:/; s/"?\]$//')
+    for flag in avx2 avx512_vnni asimddp; do
+        grep -qsw $flag /proc/cpuinfo || skip_step "the encoder with $flag" "this processor does not report it"
+    done
+}
+
 finish() {
+    local name
+    for name in $all; do
+        wants "$name" || skip_step "$name" "TEST_STEPS leaves it out"
+    done
+    wants tests && list_tests_not_run
+    skip_step "long suites" "each has its make target: $(sed -nE 's/^(test-[a-z0-9]+|fuzz|kills|chaos):.*/\1/p' Makefile | xargs)"
     steps_summary
     exit $?
 }
 
-step "set-up" 1800 scripts/setup.sh --tests || finish
-step "RocksDB" 3600 scripts/rocksdb.sh || finish
+abandon() {
+    skip_step "$wanted" "the machine could not be set up"
+    finish
+}
+
+step "set-up" 1800 scripts/setup.sh --tests || abandon
+step "RocksDB" 3600 scripts/rocksdb.sh || abandon
 source scripts/env.sh # now with RocksDB's directory
 
 if wants format; then
@@ -31,17 +54,11 @@ if wants lint; then
     step "script lint" 600 scripts/lint.sh
 fi
 if wants deny; then
-    if cargo deny --version > /dev/null 2>&1; then
-        # Advisories need a database from the network: they are a job of their own.
-        step "deny" 300 cargo deny check bans licenses sources
-    elif [ -n "${WAGGLE_DENY:-}" ]; then
-        step "deny" 1800 bash -c 'cargo install --locked cargo-deny && cargo deny check bans licenses sources'
-    else
-        skip_step "deny" "cargo-deny is not installed (WAGGLE_DENY=1 installs it); tests/tests/tidy.rs checks the important bans"
-    fi
+    step "deny" 1800 scripts/cargo-deny.sh --log-level error check bans licenses sources
+    skip_step "advisories" "they need a database from the network: scripts/cargo-deny.sh check advisories"
 fi
 if wants clippy; then
-    step "clippy" 2400 cargo clippy ${locked[@]+"${locked[@]}"} --workspace --all-targets --features tools -- -D warnings
+    step "clippy, with fuzz targets and planted bugs" 2400 cargo clippy ${locked[@]+"${locked[@]}"} --workspace --all-targets --features "$WAGGLE_CHECKED_FEATURES" -- -D warnings
 fi
 built=
 if wants tests || wants mcp || wants studio; then
@@ -83,6 +100,8 @@ if wants mcp; then
             bash -c 'tests/mcp/inspector.sh "$WAGGLE_MCP_URL" "$WAGGLE_MCP_KEY"'
         step "MCP: conformance" 900 scripts/with-dev.sh "$WAGGLE_BIN" --conformance-fixtures -- \
             bash -c 'tests/mcp/conformance.sh "$WAGGLE_MCP_URL" "$WAGGLE_MCP_KEY" "$0"' "$out"
+    else
+        skip_step "MCP and the Python package" "the clients could not be installed"
     fi
 fi
 if wants studio; then

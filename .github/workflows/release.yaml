@@ -4,11 +4,21 @@ on:
   push:
     tags: ["v*"]
 permissions: {}
-env:
-  IMAGE: ghcr.io/${{ github.repository }}
 
 jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    permissions: { contents: read }
+    steps:
+      - uses: actions/checkout@v4
+        with: { persist-credentials: false }
+      - name: Install the toolchain that Cargo.toml names
+        run: rustup default "$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)"
+      - run: .ci/run
+
   build:
+    needs: test
     strategy:
       matrix:
         include:
@@ -21,14 +31,15 @@ jobs:
         with: { persist-credentials: false }
       - name: Build the packages in Debian, whose glibc is the oldest that they support
         run: |
-          docker build -f deploy/Containerfile --target build -t build .
+          docker build -f deploy/Containerfile --build-arg WAGGLE_COMMIT="$GITHUB_SHA" --target build -t build .
           docker run --rm -v "$RUNNER_TEMP/packages:/packages" build /src/scripts/package.sh /waggle /packages
       - name: Build and push the image
         env:
-          TAG: ${{ env.IMAGE }}:${{ github.ref_name }}-${{ matrix.arch }}
+          ARCH: ${{ matrix.arch }}
           TOKEN: ${{ github.token }}
         run: |
-          docker build -f deploy/Containerfile -t "$TAG" .
+          TAG=ghcr.io/${GITHUB_REPOSITORY,,}:$GITHUB_REF_NAME-$ARCH
+          docker build -f deploy/Containerfile --build-arg WAGGLE_COMMIT="$GITHUB_SHA" -t "$TAG" .
           test "$(docker run --rm "$TAG" --version | cut -d ' ' -f 2)" = "${GITHUB_REF_NAME#v}"
           docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$TOKEN"
           docker push "$TAG"
@@ -51,6 +62,11 @@ jobs:
       - name: Join the images under the version, and create the release
         run: |
           docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$GH_TOKEN"
+          IMAGE=ghcr.io/${GITHUB_REPOSITORY,,}
           docker buildx imagetools create --tag "$IMAGE:${GITHUB_REF_NAME#v}" "$IMAGE:$GITHUB_REF_NAME"-{amd64,arm64}
           (cd packages && sha256sum waggle* > SHA256SUMS)
-          gh release create "$GITHUB_REF_NAME" --verify-tag --notes-file CHANGELOG.md packages/* scripts/install-release.sh
+          awk '/^## / { section++; next } section == 1' CHANGELOG.md > notes.md
+          prerelease=false
+          if [[ $GITHUB_REF_NAME == *-* ]]; then prerelease=true; fi
+          gh release create "$GITHUB_REF_NAME" --verify-tag --prerelease="$prerelease" --notes-file notes.md \
+            packages/* scripts/install-release.sh

@@ -14,9 +14,9 @@ mod start_failure;
 use std::process::ExitCode;
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+use waggle_client::{commands as client, failure};
+
 use commands::retention::run_as_json;
-use waggle_client::commands as client;
-use waggle_client::failure;
 
 // A server's resident bytes are what its users see: freed pages go back to the system within a second, by a thread of
 // the allocator, and few arenas keep few half-used pages.
@@ -193,6 +193,7 @@ enum Command {
 fn main() -> ExitCode {
     // First of all: TLS without a provider would panic later.
     waggle_config::certificates::install_provider();
+    waggle_config::release::set_commit(env!("WAGGLE_BUILD_COMMIT"));
     let matches = help::grouped(Cli::command()).try_get_matches_from(client::serve::arguments());
     let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => cli,

@@ -71,6 +71,7 @@ fn the_version_is_data() {
     let output = run(home.path(), &["version", "--json"]);
     let data: serde_json::Value = serde_json::from_str(&stdout(&output)).expect("JSON");
     assert_eq!(data["version"], env!("CARGO_PKG_VERSION"));
+    assert_eq!(data["commit"], env!("WAGGLE_BUILD_COMMIT"));
     assert!(stdout(&run(home.path(), &["--version"])).starts_with("waggle 0."));
 }
 

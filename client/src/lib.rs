@@ -11,3 +11,4 @@ pub mod oauth;
 pub mod output;
 pub mod peers;
 mod project;
+mod responses;

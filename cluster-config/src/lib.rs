@@ -2,7 +2,7 @@
 //! crates above need to run: the clock, the kinds of tasks, the gate of shutdown, and places for long work.
 //!
 //! Configuration goes one way: [`raw`] collects what the file, the environment and the flags say, [`checked`] proves
-//! it by one pure function that reports all problems at once. Nothing here is a global, and nothing here is a secret:
+//! it by one pure function that reports all problems at once. No setting is a global, and nothing here is a secret:
 //! secrets are files that the configuration only names.
 
 pub mod limits;
@@ -20,6 +20,7 @@ pub mod certificates;
 pub mod format;
 pub mod identity;
 pub mod peer_tls;
+pub mod release;
 
 pub mod runtime;
 

@@ -3,10 +3,12 @@
 use std::fmt::Write as _;
 
 use anyhow::Result;
+use serde::Deserialize;
 use serde_json::Value;
 use waggle_client::client::ClientArgs;
-use waggle_client::output::{OutputArgs, cell, table};
+use waggle_client::output::{OutputArgs, cell, decode, table};
 use waggle_client::peers as health;
+use waggle_config::release::describe;
 
 #[derive(clap::Args)]
 pub(crate) struct Args {
@@ -16,11 +18,53 @@ pub(crate) struct Args {
     output: OutputArgs,
 }
 
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Status {
+    cluster_id: Option<String>,
+    version: String,
+    commit: String,
+    draining: bool,
+    degraded: Vec<String>,
+    under_replicated: Option<String>,
+    nodes: Vec<Node>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Node {
+    node: String,
+    answers: bool,
+    version: String,
+    commit: String,
+    read_only: bool,
+    degraded: Vec<String>,
+    disk_free_bytes: Option<u64>,
+    disk_total_bytes: Option<u64>,
+    index_bytes: Option<u64>,
+    encoder: Encoder,
+    shards: Vec<Shard>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Encoder {
+    without_vectors: u64,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Shard {
+    is_leader: bool,
+    is_led: bool,
+}
+
 pub(crate) fn run(args: Args) -> Result<()> {
     let client = args.client.admin()?;
     let mut status = client.get("/status")?;
+    let summary: Status = decode(&status)?;
     // Without a working meta shard, asking for the peers would only time out.
-    let is_sound = status["degraded"].as_array().is_none_or(Vec::is_empty);
+    let is_sound = summary.degraded.is_empty();
     let peers = if is_sound { health::peers(&client) } else { Vec::new() };
     if let Some(fields) = status.as_object_mut().filter(|_| !peers.is_empty()) {
         fields.insert("peers".to_owned(), serde_json::json!(peers));
@@ -30,29 +74,29 @@ pub(crate) fn run(args: Args) -> Result<()> {
         format!("\npeer {} {state}\n", peer.name)
     });
     args.output
-        .show(&status, || screen(&status) + &lines.collect::<String>())
+        .show(&status, || screen(&summary) + &lines.collect::<String>())
 }
 
-fn screen(status: &Value) -> String {
-    let nodes = status["nodes"].as_array().map(Vec::as_slice).unwrap_or_default();
-    let (answering, silent): (Vec<_>, Vec<_>) = nodes.iter().partition(|node| node["answers"] == true);
+fn screen(status: &Status) -> String {
+    let nodes = &status.nodes;
+    let (answering, silent): (Vec<_>, Vec<_>) = nodes.iter().partition(|node| node.answers);
     let mut text = String::new();
     // Writing to a String cannot fail.
-    let _ = writeln!(text, "cluster  {}", cell(&status["cluster_id"]));
-    let draining = if status["draining"] == true { ", draining" } else { "" };
-    let _ = writeln!(text, "gateway  {}{draining}", cell(&status["version"]));
+    let _ = writeln!(text, "cluster  {}", status.cluster_id.as_deref().unwrap_or("-"));
+    let draining = if status.draining { ", draining" } else { "" };
+    let _ = writeln!(text, "gateway  {}{draining}", describe(&status.version, &status.commit));
     let _ = writeln!(text);
     let rows: Vec<_> = answering
         .iter()
         .map(|node| {
-            let shards = node["shards"].as_array().map(Vec::as_slice).unwrap_or_default();
-            let leads = |shard: &&Value| shard["is_leader"] == true && shard["is_led"] == true;
+            let shards = &node.shards;
+            let leads = |shard: &&Shard| shard.is_leader && shard.is_led;
             let led = shards.iter().filter(leads).count();
-            let is_well = node["degraded"].as_array().is_none_or(Vec::is_empty);
+            let is_well = node.degraded.is_empty();
             vec![
-                cell(&node["node"]),
-                cell(&node["version"]),
-                if node["read_only"] == true {
+                node.node.clone(),
+                describe(&node.version, &node.commit),
+                if node.read_only {
                     "read-only".to_owned()
                 } else if is_well {
                     "ok".to_owned()
@@ -61,8 +105,8 @@ fn screen(status: &Value) -> String {
                 },
                 format!("{led}/{}", shards.len()),
                 free(node),
-                bytes(node["index_bytes"].as_u64()),
-                cell(&node["encoder"]["without_vectors"]),
+                bytes(node.index_bytes),
+                node.encoder.without_vectors.to_string(),
             ]
         })
         .collect();
@@ -79,17 +123,17 @@ fn screen(status: &Value) -> String {
         &rows,
     ));
     for node in silent {
-        let _ = writeln!(text, "{}  DOES NOT ANSWER", cell(&node["node"]));
+        let _ = writeln!(text, "{}  DOES NOT ANSWER", node.node);
     }
-    for reason in status["degraded"].as_array().map(Vec::as_slice).unwrap_or_default() {
-        let _ = writeln!(text, "\ndegraded: {}", cell(reason));
+    for reason in &status.degraded {
+        let _ = writeln!(text, "\ndegraded: {reason}");
     }
-    if let Some(reason) = status["under_replicated"].as_str() {
+    if let Some(reason) = &status.under_replicated {
         let _ = writeln!(text, "\nunder-replicated: {reason}; add or replace nodes");
     }
     for node in answering {
-        for reason in node["degraded"].as_array().map(Vec::as_slice).unwrap_or_default() {
-            let _ = writeln!(text, "\n{} degraded: {}", cell(&node["node"]), cell(reason));
+        for reason in &node.degraded {
+            let _ = writeln!(text, "\n{} degraded: {reason}", node.node);
         }
     }
     text
@@ -112,8 +156,8 @@ fn bytes(count: Option<u64>) -> String {
     format!("{amount:.1} TiB")
 }
 
-fn free(node: &Value) -> String {
-    match (node["disk_free_bytes"].as_u64(), node["disk_total_bytes"].as_u64()) {
+fn free(node: &Node) -> String {
+    match (node.disk_free_bytes, node.disk_total_bytes) {
         (Some(free), Some(total)) if total > 0 => {
             format!("{} ({}%)", bytes(Some(free)), free.saturating_mul(100) / total)
         }
@@ -130,7 +174,7 @@ mod tests {
     #[test]
     fn one_screen_shows_who_is_well_and_who_is_not() {
         let status = json!({
-            "cluster_id": "07", "version": "0.1.0", "draining": false, "degraded": ["no node that answers has a replica of shd_3"],
+            "cluster_id": "07", "version": "0.2.0", "commit": "1a2b3c4d", "draining": false, "degraded": ["no node that answers has a replica of shd_3"],
             "nodes": [
                 {"node": "nod_1", "answers": true, "version": "0.1.0", "read_only": false, "degraded": ["disk: 1 %"],
                  "disk_free_bytes": 1_073_741_824_u64, "disk_total_bytes": 4_294_967_296_u64, "index_bytes": 1_572_864,
@@ -139,8 +183,8 @@ mod tests {
             ],
         });
         assert_eq!(
-            screen(&status),
-            "cluster  07\ngateway  0.1.0\n\n\
+            screen(&decode(&status).unwrap()),
+            "cluster  07\ngateway  0.2.0 (1a2b3c4d)\n\n\
              NODE   VERSION  STATE     LEADS  DISK FREE      INDEX    WITHOUT VECTORS\n\
              nod_1  0.1.0    degraded  1/2    1.0 GiB (25%)  1.5 MiB  12\n\
              nod_2  DOES NOT ANSWER\n\n\

@@ -7,14 +7,15 @@ use serde_json::Value;
 
 use super::Client;
 use crate::failure::{self, Failure};
+use crate::output::decode;
+use crate::responses::Recall;
 
 /// Seconds that a large tenant's index may take to load.
 const ATTEMPTS: u32 = 300;
 
 /// Whether a response was computed from an index that is still loading.
 pub(crate) fn is_partial(response: &Value) -> bool {
-    let mut warnings = response["warnings"].as_array().into_iter().flatten();
-    warnings.any(|warning| warning.as_str().is_some_and(|text| text.starts_with("index_warming")))
+    decode(response).is_ok_and(|recall: Recall| recall.warnings.iter().any(|text| text.starts_with("index_warming")))
 }
 
 impl Client {

@@ -13,7 +13,8 @@ use crate::commands::connect::mcp_url;
 use crate::context::{self, Context};
 use crate::failure::{self, Failure};
 use crate::oauth::{Callback, endpoint, send};
-use crate::output::{OutputArgs, print, print_error};
+use crate::output::{OutputArgs, decode, print, print_error};
+use crate::responses::Capabilities;
 
 const DEVICE_GRANT: &str = "urn:ietf:params:oauth:grant-type:device_code";
 /// RFC 8628: the default pause between two polls, and what `slow_down` adds to it.
@@ -92,8 +93,8 @@ pub fn login(args: &Login) -> Result<()> {
     let home = context::config_home().context("find a home directory for the sign-in; set WAGGLE_CONFIG_HOME")?;
     let file = home.join(format!("sign-ins/{}.json", hex::encode(&Sha256::digest(&gateway)[..8])));
     let client = ClientArgs::with_token(&gateway, &sign_in.access_token, sign_in.ca_file.as_deref())?;
-    let user = who(&client)?;
-    sign_in.user = json!([user["tenant_id"], user["author"]]).to_string();
+    let user: Capabilities = decode(&who(&client)?)?;
+    sign_in.user = json!([user.tenant_id, user.author]).to_string();
     sign_in.save(&file)?;
     let context = Context {
         admin_url: args
@@ -102,7 +103,7 @@ pub fn login(args: &Login) -> Result<()> {
             .or_else(|| variable_text("WAGGLE_ADMIN_URL"))
             .unwrap_or(gateway),
         mcp_url: url,
-        tenant: user["tenant_id"].as_str().unwrap_or_default().to_owned(),
+        tenant: user.tenant_id,
         key_file: file.clone(),
         operator_key_file: file,
         data_dir: PathBuf::new(),
@@ -111,9 +112,10 @@ pub fn login(args: &Login) -> Result<()> {
     if sign_in.refresh_token.is_none() {
         print_error("warning: the provider issued no refresh token, so this sign-in ends when its token expires");
     }
-    let report = json!({"url": context.mcp_url, "tenant_id": context.tenant, "author": user["author"], "scopes": user["scopes"]});
+    let report =
+        json!({"url": context.mcp_url, "tenant_id": context.tenant, "author": user.author, "scopes": user.scopes});
     args.output.show(&report, || {
-        let author = user["author"].as_str().unwrap_or_default();
+        let author = &user.author;
         format!(
             "Signed in to {} as {author}.\nNext: `waggle connect CLIENT --hooks`\n",
             context.tenant

@@ -10,7 +10,8 @@ use anyhow::Result;
 use serde_json::{Map, Value, json};
 
 use crate::client::ClientArgs;
-use crate::output::{Format, OutputArgs, cell, print, table};
+use crate::output::{Format, OutputArgs, cell, decode, print, table};
+use crate::responses::{Memory, Recall};
 
 /// A label of ours is a line of the content; the gateway's bound is in bytes.
 const LABEL_CHARS_MAX: usize = 80;
@@ -133,11 +134,12 @@ pub fn run(verb: Verb) -> Result<()> {
             }
             args.scope.put_into(&mut arguments);
             let (data, text) = args.client.public()?.tool("store_node", &Value::Object(arguments))?;
+            let memory = decode(&data)?;
             // Scripts read the tool's text from a pipe.
             let is_terminal = std::io::stdout().is_terminal();
             args.output.show(&data, || {
                 if is_terminal {
-                    stored(&data)
+                    stored(&memory)
                 } else {
                     format!("{}\n", text.trim_end())
                 }
@@ -149,7 +151,8 @@ pub fn run(verb: Verb) -> Result<()> {
             arguments.insert("max_nodes".into(), json!(args.limit));
             args.scope.put_into(&mut arguments);
             let data = args.client.public()?.recall(&Value::Object(arguments))?;
-            args.output.show(&data, || found(&data))
+            let recall = decode(&data)?;
+            args.output.show(&data, || found(&recall))
         }
         Verb::Show(args) => {
             let mut arguments = Map::new();
@@ -171,86 +174,79 @@ fn call(client: &ClientArgs, output: OutputArgs, tool: &str, arguments: Map<Stri
 }
 
 /// One line for a stored memory.
-fn stored(memory: &Value) -> String {
-    let verb = if memory["created"] == true {
-        "stored"
-    } else {
-        "already stored as"
-    };
-    let conflicts = memory["conflicts"].as_array().into_iter().flatten();
-    let open = conflicts.filter(|conflict| conflict["state"] == "open");
+fn stored(memory: &Memory) -> String {
+    let verb = if memory.created { "stored" } else { "already stored as" };
+    let open = memory.conflicts.iter().filter(|conflict| conflict.state == "open");
     let notes: String = open
-        .map(|conflict| format!("; conflicts with {}", cell(&conflict["with"])))
+        .map(|conflict| format!("; conflicts with {}", conflict.with))
         .collect();
-    format!("{verb} {}{notes}\n", cell(&memory["id"]))
+    format!("{verb} {}{notes}\n", memory.id)
 }
 
 /// What was recalled as a table, best first, then what the reader must know about it.
-fn found(answer: &Value) -> String {
-    let list = |of: &Value, name: &str| of.get(name).and_then(Value::as_array).cloned().unwrap_or_default();
-    let text = |of: &Value, name: &str| of.get(name).and_then(Value::as_str).unwrap_or_default().to_owned();
-    let mut nodes = list(answer, "nodes");
+fn found(recall: &Recall) -> String {
+    let mut nodes = recall.nodes.clone();
     // The best hit may be a turn from which no memory was extracted.
-    let turns = list(answer, "replay_hits");
     let mut other_sides = 0;
-    for (rank, hit) in list(answer, "fusion_hits").iter().enumerate() {
-        let mut exchanges = turns.chunk_by(|_, next| next["context"] == true);
-        let sides = exchanges
-            .find(|sides| sides[0]["turn_id"] == hit["id"])
-            .unwrap_or_default();
+    for (rank, hit) in recall.fusion_hits.iter().enumerate() {
+        let mut exchanges = recall.replay_hits.chunk_by(|_, next| next.context);
+        let sides = exchanges.find(|sides| sides[0].turn_id == hit.id).unwrap_or_default();
         for (side, turn) in sides.iter().enumerate() {
-            let mut row = json!({"id": turn["turn_id"], "node_type": "turn", "content": turn["text"], "updated_at": turn["observed_at"]});
-            if let Some(site) = turn.get("origin_site") {
-                row["origin_site"] = site.clone();
-            }
+            let row = Memory {
+                id: turn.turn_id.clone(),
+                node_type: "turn".to_owned(),
+                content: turn.text.clone(),
+                updated_at: turn.observed_at.clone(),
+                origin_site: turn.origin_site.clone(),
+                ..Memory::default()
+            };
             other_sides += side;
             nodes.insert((rank + other_sides).min(nodes.len()), row);
         }
     }
     if nodes.is_empty() {
-        let hint = text(answer, "hint");
-        let closest = list(answer, "closest").into_iter();
-        let closest: String = closest
-            .map(|weak| format!("closest: {}\n", one_line(&text(&weak, "content"))))
-            .collect();
+        let closest = recall
+            .closest
+            .iter()
+            .map(|weak| format!("closest: {}\n", one_line(&weak.content)));
+        let separator = if recall.hint.is_empty() { "" } else { ": " };
         return format!(
-            "nothing found{}{hint}\n{closest}",
-            if hint.is_empty() { "" } else { ": " }
+            "nothing found{separator}{}\n{}",
+            recall.hint,
+            closest.collect::<String>()
         );
     }
-    let rows: Vec<Vec<String>> = nodes
-        .iter()
-        .map(|node| {
-            let day = text(node, "updated_at").chars().take(10).collect();
-            vec![
-                cell(node.get("node_type").unwrap_or(&Value::Null)),
-                day,
-                one_line(&text(node, "content")),
-                text(node, "id"),
-                text(node, "origin_site"),
-            ]
-        })
-        .collect();
-    let site = if nodes.iter().any(|node| node.get("origin_site").is_some()) {
-        "SITE"
-    } else {
-        ""
+    let row = |node: &Memory| {
+        let day = node.updated_at.chars().take(10).collect();
+        vec![
+            node.node_type.clone(),
+            day,
+            one_line(&node.content),
+            node.id.clone(),
+            node.origin_site.clone(),
+        ]
     };
-    let mut shown = table(&["KIND", "UPDATED", "MEMORY", "ID", site], &rows);
+    let site = if nodes.iter().all(|node| node.origin_site.is_empty()) {
+        ""
+    } else {
+        "SITE"
+    };
+    let mut shown = table(
+        &["KIND", "UPDATED", "MEMORY", "ID", site],
+        &nodes.iter().map(row).collect::<Vec<_>>(),
+    );
     // Both ends carry the mark of their conflict.
-    let mut told: Vec<String> = Vec::new();
+    let mut told = Vec::new();
     for node in &nodes {
-        for mark in list(node, "conflicts") {
-            let edge = text(&mark, "edge_id");
-            if text(&mark, "state") == "open" && !told.contains(&edge) {
-                let (one, other) = (text(node, "id"), text(&mark, "with"));
-                shown.push_str(&format!("open conflict between {one} and {other}\n"));
-                told.push(edge);
+        for conflict in &node.conflicts {
+            if conflict.state == "open" && !told.contains(&&conflict.edge_id) {
+                shown.push_str(&format!("open conflict between {} and {}\n", node.id, conflict.with));
+                told.push(&conflict.edge_id);
             }
         }
     }
-    for warning in list(answer, "warnings") {
-        shown.push_str(&format!("warning: {}\n", cell(&warning)));
+    for warning in &recall.warnings {
+        shown.push_str(&format!("warning: {warning}\n"));
     }
     shown
 }
@@ -288,6 +284,7 @@ mod tests {
 
     #[test]
     fn what_was_found_is_a_table_with_its_conflicts() {
+        let found = |response: &Value| found(&decode(response).unwrap());
         let mark = |with: &str| json!([{"edge_id": "e", "relationship": "contradicts", "with": with, "state": "open"}]);
         let answer = json!({"nodes": [
             {"id": "a", "node_type": "fact", "content": "we deploy\non Fridays", "updated_at": "2026-03-01T09:00:00.000Z",
@@ -314,6 +311,7 @@ open conflict between a and b
 
     #[test]
     fn a_stored_memory_is_one_line() {
+        let stored = |response: &Value| stored(&decode(response).unwrap());
         let conflicts = json!([{"with": "b", "state": "open"}, {"with": "c", "state": "resolved"}]);
         assert_eq!(
             stored(&json!({"id": "a", "created": true, "conflicts": conflicts})),

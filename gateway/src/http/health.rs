@@ -244,6 +244,7 @@ async fn status(State(app): State<Arc<App>>) -> Response<Body> {
                 "node": node.to_string(),
                 "answers": true,
                 "version": reply.version,
+                "commit": reply.commit,
                 "read_only": reply.read_only,
                 "degraded": reply.degraded,
                 "disk_free_bytes": reply.disk_free_bytes,
@@ -277,6 +278,7 @@ async fn status(State(app): State<Arc<App>>) -> Response<Body> {
     let body = json!({
         "role": "gateway",
         "version": env!("CARGO_PKG_VERSION"),
+        "commit": waggle_config::release::commit(),
         "draining": app.draining.is_cancelled(),
         "cluster_id": placement.as_ref().map(|placement| hex::encode(&placement.cluster_id)),
         "format_version": {

@@ -39,6 +39,7 @@ output! {
     pub(super) struct Server {
         name: &'static str,
         version: &'static str,
+        commit: &'static str,
     }
 
     pub(super) struct ToolCapability {
@@ -66,6 +67,7 @@ impl Operation for MemoryCapabilities {
                 server: Some(Server {
                     name: "waggle",
                     version: env!("CARGO_PKG_VERSION"),
+                    commit: waggle_config::release::commit(),
                 }),
                 tenant_id: cx.tenant().to_owned(),
                 author: cx.principal(),

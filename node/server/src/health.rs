@@ -135,6 +135,7 @@ async fn status(State(health): State<Health>) -> Response {
     let body = json!({
         "role": "node",
         "version": env!("CARGO_PKG_VERSION"),
+        "commit": waggle_config::release::commit(),
         "node": status.node.to_string(),
         "format_version": {
             "active": status.format.0,

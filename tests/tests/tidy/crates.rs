@@ -71,6 +71,18 @@ const ARROWS: &[(&str, &[&str])] = &[
         "waggle-client",
         &["waggle-domain", "waggle-language", "waggle-config", "waggle-formats"],
     ),
+    (
+        "waggle-fuzz",
+        &[
+            "waggle-language",
+            "waggle-compress",
+            "waggle-federation",
+            "waggle-formats",
+            "waggle-domain",
+            "waggle-proto",
+            "waggle-recall",
+        ],
+    ),
     // Recall for `waggle model`, memory and proto for the admin commands.
     (
         "waggle",

@@ -7,21 +7,29 @@ use waggle_tests::workspace::root;
 
 use super::repository::{report, tracked_files};
 
+/// A download address in a lock file, or the address of a package index in a setting.
+fn names_registry(line: &str) -> bool {
+    let line = line
+        .to_lowercase()
+        .replace([' ', '"', '\'', '=', ':'], "")
+        .replace('_', "-");
+    ["resolved", "registry", "index-url", "sparse+", "goproxy"]
+        .iter()
+        .any(|key| line.contains(&format!("{key}http")))
+}
+
 #[test]
 fn nothing_names_the_machine_it_was_written_on() -> Result<()> {
-    // Put together from halves, or this file would find itself.
-    let banned = [
-        concat!("/wo", "rk/"),
-        concat!("/ro", "ot/"),
-        concat!("registry.", "npmjs"),
-        concat!("registry.", "yarnpkg"),
-        concat!("index.", "crates.io"),
-        concat!("static.", "crates.io"),
-        concat!("py", "pi.org"),
-        concat!("python", "hosted.org"),
-        concat!("deb.", "debian.org"),
-        concat!("proxy.", "golang.org"),
-    ];
+    let folders = [Some(root().canonicalize()?), std::env::home_dir()];
+    // A folder at the top of the file system, such as a container's, may be named for other reasons.
+    let folders = folders
+        .iter()
+        .flatten()
+        .map(|folder| match folder.components().count() {
+            ..=2 => format!("{}/.", folder.display()),
+            _ => format!("{}/", folder.display()),
+        });
+    let folders: Vec<String> = folders.collect();
     let mut problems = Vec::new();
     for path in tracked_files()? {
         // Binary files have no words.
@@ -29,8 +37,8 @@ fn nothing_names_the_machine_it_was_written_on() -> Result<()> {
             continue;
         };
         for (number, line) in text.lines().enumerate() {
-            for word in banned.iter().filter(|word| has(line, word)) {
-                problems.push(format!("{}:{}: {word}", path.display(), number + 1));
+            if (line.contains("://") && names_registry(line)) || folders.iter().any(|folder| has(line, folder)) {
+                problems.push(format!("{}:{}", path.display(), number + 1));
             }
         }
     }
@@ -38,9 +46,15 @@ fn nothing_names_the_machine_it_was_written_on() -> Result<()> {
 }
 
 /// A folder counts where a path begins with it: `c:/x/` and `src/x/` are other folders.
-fn has(line: &str, word: &str) -> bool {
-    line.match_indices(word).any(|(at, _)| {
+fn has(line: &str, folder: &str) -> bool {
+    line.match_indices(folder).any(|(at, _)| {
         let before = line[..at].chars().next_back();
-        !word.starts_with('/') || before.is_none_or(|before| !before.is_alphanumeric() && !":.-_~".contains(before))
+        before.is_none_or(|before| !before.is_alphanumeric() && !":.-_~".contains(before))
     })
+}
+
+#[test]
+fn a_registry_is_recognised_by_its_setting() {
+    let with = |start: &str| names_registry(&format!("{start}https://mirror.example.org/"));
+    assert!(with("\"resolved\": \"") && with("registry=") && with("PIP_INDEX_URL=") && !with("See "));
 }

@@ -103,6 +103,7 @@ pub fn run(args: Args) -> Result<()> {
     let data = json!({
         "status": status.word(),
         "version": env!("CARGO_PKG_VERSION"),
+        "commit": waggle_config::release::commit(),
         "checks": checks.iter().map(Check::json).collect::<Vec<_>>(),
     });
     args.output.show(&data, || screen(&checks))?;

@@ -1,18 +1,33 @@
 //! What a gateway answers.
 
 use anyhow::{Context as _, Result};
+use serde::Deserialize;
 use serde_json::{Value, json};
+use waggle_config::release;
 use waggle_config::runtime::clock::{Clock as _, System};
 use waggle_formats::mcp::ToolSet;
 
 use super::{Check, Status, quorum};
 use crate::client::{Client, ClientArgs, is_loopback};
+use crate::output::decode;
+use crate::responses::{Capabilities, Memory, Recall};
 
 const PROJECT: &str = "waggle-doctor";
 /// The header counts seconds, and the call takes time.
 const CLOCK_SECONDS_MAX: i64 = 5;
 /// Beyond it relative times ("today") mean something else on the two sides.
 const CLOCK_SECONDS_FAIL: i64 = 300;
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Initialized {
+    protocol_version: String,
+}
+
+#[derive(Deserialize)]
+struct ToolList {
+    tools: Vec<Value>,
+}
 
 pub(super) fn checks(client: &ClientArgs, write: bool) -> Vec<Check> {
     let client = match client.public() {
@@ -115,37 +130,31 @@ fn initialize(client: &Client) -> Check {
         "capabilities": {},
         "clientInfo": {"name": "waggle doctor", "version": env!("CARGO_PKG_VERSION")},
     });
-    match client.rpc("/mcp", "initialize", &params) {
-        Ok(answer) => Check::ok(
-            "protocol",
-            format!("MCP {}", answer["protocolVersion"].as_str().unwrap_or("?")),
-        ),
+    match client
+        .rpc("/mcp", "initialize", &params)
+        .and_then(|result| decode::<Initialized>(&result))
+    {
+        Ok(answer) => Check::ok("protocol", format!("MCP {}", answer.protocol_version)),
         Err(error) => Check::fail("protocol", &error, "is it the address of a Waggle gateway?"),
     }
 }
 
 fn key_and_version(client: &Client) -> Vec<Check> {
-    let capabilities = match client.tool("memory_capabilities", &json!({})) {
-        Ok((capabilities, _)) => capabilities,
+    let response = client.tool("memory_capabilities", &json!({}));
+    let capabilities: Capabilities = match response.and_then(|(response, _)| decode(&response)) {
+        Ok(capabilities) => capabilities,
         Err(error) => return vec![Check::fail("key", &error, "create a key with `waggle key create`")],
     };
-    let scopes: Vec<&str> = capabilities["scopes"]
-        .as_array()
-        .into_iter()
-        .flatten()
-        .filter_map(Value::as_str)
-        .collect();
-    let tenant = capabilities["tenant_id"].as_str().unwrap_or("?");
+    let scopes: Vec<&str> = capabilities.scopes.iter().map(String::as_str).collect();
+    let tenant = &capabilities.tenant_id;
     let detail = format!("tenant {tenant}, {}", scopes.join(", "));
     let key = if scopes.contains(&"graph:read") && scopes.contains(&"graph:write") {
         Check::ok("key", detail)
     } else {
         Check::warn("key", detail, "agents need graph:read and graph:write")
     };
-    let (ours, theirs) = (
-        env!("CARGO_PKG_VERSION"),
-        capabilities["server"]["version"].as_str().unwrap_or("?"),
-    );
+    let ours = release::describe(env!("CARGO_PKG_VERSION"), release::commit());
+    let theirs = release::describe(&capabilities.server.version, &capabilities.server.commit);
     let version = if ours == theirs {
         Check::ok("version", ours)
     } else {
@@ -163,8 +172,8 @@ fn tools(client: &Client) -> Check {
         .into_iter()
         .map(|set| {
             let list = client.rpc(set.path(), "tools/list", &json!({}))?;
-            let tools = list["tools"].as_array().context("the tool list is malformed")?;
-            let tokens = list["tools"].to_string().len().div_ceil(4);
+            let ToolList { tools } = decode(&list).context("the tool list is malformed")?;
+            let tokens = json!(tools).to_string().len().div_ceil(4);
             Ok(format!("{} {} tools, {tokens} tokens", set.path(), tools.len()))
         })
         .collect();
@@ -181,20 +190,16 @@ fn round_trip(client: &Client) -> Result<String> {
         "store_node",
         &json!({"label": mark, "content": format!("This is {mark}."), "node_type": "note", "project": PROJECT}),
     )?;
-    let id = stored["id"].as_str().context("the stored memory has no id")?;
+    let id = decode::<Memory>(&stored)?.id;
     let find = || -> Result<bool> {
         let query = json!({"query": mark, "project": PROJECT, "max_nodes": 5, "retrieval_mode": "graph"});
         let found = client.recall(&query)?;
-        Ok(found["nodes"]
-            .as_array()
-            .into_iter()
-            .flatten()
-            .any(|node| node["id"] == id))
+        Ok(decode::<Recall>(&found)?.nodes.iter().any(|node| node.id == id))
     };
     let found = find();
     let (deleted, _) = client.tool("delete_node", &json!({"node_id": id}))?;
     anyhow::ensure!(found?, "the memory was stored and was not found");
-    anyhow::ensure!(deleted["deleted"] == true, "the memory was not deleted");
+    anyhow::ensure!(decode::<Memory>(&deleted)?.deleted, "the memory was not deleted");
     anyhow::ensure!(!find()?, "the memory was deleted and is still found");
     Ok("stored, found and deleted a memory".to_owned())
 }

@@ -14,6 +14,8 @@ use super::report::Report;
 use crate::client::Client;
 use crate::commands::transfer::progress::Progress;
 use crate::failure::Failure;
+use crate::output::decode;
+use crate::responses::ImportReport;
 
 const PATH: &str = "/api/transcripts/handoff";
 /// Times that one part is sent again while the cluster says that it made progress.
@@ -176,7 +178,8 @@ impl Sender<'_> {
             part.push(message);
             Ok(())
         })?;
-        Ok(check(self, conversation, &part)?["transcript_records_skipped"] == 1)
+        Ok(decode(&check(self, conversation, &part)?)
+            .is_ok_and(|report: ImportReport| report.transcript_records_skipped == 1))
     }
 
     fn show_progress(&self, report: &Report, total: usize) {

@@ -5,7 +5,8 @@ use serde_json::json;
 
 use super::label_of;
 use crate::client::ClientArgs;
-use crate::output::{OutputArgs, cell};
+use crate::output::{OutputArgs, cell, decode};
+use crate::responses::{Memory, Recall};
 
 #[derive(clap::Args)]
 #[command(group = clap::ArgGroup::new("change").required(true).multiple(true))]
@@ -51,17 +52,15 @@ pub(super) fn edit(args: &Edit) -> Result<()> {
     if let (Some(content), None) = (&args.content, &args.label) {
         let asked = json!({"node_id": args.id, "max_depth": 0, "include_invalidated": true});
         let (found, _) = client.tool("get_related", &asked)?;
-        let old = |field: &str| found["nodes"][0][field].as_str().unwrap_or_default();
-        if old("content")
-            .trim_start()
-            .starts_with(old("label").trim_end_matches('…'))
-        {
+        let old = decode::<Recall>(&found)?.nodes.into_iter().next().unwrap_or_default();
+        if old.content.trim_start().starts_with(old.label.trim_end_matches('…')) {
             arguments["label"] = json!(label_of(content));
         }
     }
     let (data, _) = client.tool("update_node", &arguments)?;
+    let memory: Memory = decode(&data)?;
     args.output.show(&data, || {
-        format!("updated {} to version {}\n", cell(&data["id"]), cell(&data["version"]))
+        format!("updated {} to version {}\n", memory.id, memory.version)
     })
 }
 
@@ -70,5 +69,6 @@ pub(super) fn delete(args: &Delete) -> Result<()> {
         .client
         .public()?
         .tool("delete_node", &json!({"node_id": args.id}))?;
-    args.output.show(&data, || format!("deleted {}\n", cell(&data["id"])))
+    let memory: Memory = decode(&data)?;
+    args.output.show(&data, || format!("deleted {}\n", memory.id))
 }

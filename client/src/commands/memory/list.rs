@@ -5,7 +5,8 @@ use serde_json::{Map, Value, json};
 
 use super::{Scope, one_line};
 use crate::client::{ClientArgs, percent};
-use crate::output::{OutputArgs, cell, print_error, table};
+use crate::output::{OutputArgs, cell, decode, print_error, table};
+use crate::responses::{Memory, MemoryList};
 
 /// The gateway's largest page.
 const PAGE_MAX: usize = 200;
@@ -41,26 +42,25 @@ pub(super) fn run(args: &Args) -> Result<()> {
         query.insert("limit".into(), json!(room.min(PAGE_MAX).to_string()));
         let pair = |(name, value): (&String, &Value)| format!("{name}={}", percent(value.as_str().unwrap_or_default()));
         let pairs: Vec<String> = query.iter().map(pair).collect();
-        let mut page = client.get(&format!("/api/graph/nodes?{}", pairs.join("&")))?;
-        nodes.append(page["nodes"].as_array_mut().unwrap_or(&mut Vec::new()));
-        let cursor = page["next_cursor"].take();
-        if cursor.is_null() || nodes.len() >= args.limit as usize {
-            break !cursor.is_null();
+        let page: MemoryList = decode(&client.get(&format!("/api/graph/nodes?{}", pairs.join("&")))?)?;
+        nodes.extend(page.nodes);
+        if page.next_cursor.is_none() || nodes.len() >= args.limit as usize {
+            break page.next_cursor.is_some();
         }
-        query.insert("cursor".into(), cursor);
+        query.insert("cursor".into(), json!(page.next_cursor));
     };
     let row = |node: &Value| {
-        let day = cell(&node["updated_at"]).chars().take(10).collect();
-        let content = one_line(node["content"].as_str().unwrap_or_default());
-        vec![
-            cell(&node["node_type"]),
-            cell(&node["state"]),
+        let memory: Memory = decode(node)?;
+        let day = memory.updated_at.chars().take(10).collect();
+        Ok(vec![
+            memory.node_type,
+            memory.state,
             day,
-            content,
-            cell(&node["id"]),
-        ]
+            one_line(&memory.content),
+            memory.id,
+        ])
     };
-    let rows: Vec<Vec<String>> = nodes.iter().map(row).collect();
+    let rows: Vec<Vec<String>> = nodes.iter().map(row).collect::<Result<_>>()?;
     args.output.show(&json!({"nodes": nodes, "truncated": truncated}), || {
         table(&["KIND", "STATE", "UPDATED", "MEMORY", "ID"], &rows)
     })?;

@@ -9,7 +9,8 @@ use waggle_formats::backup::{Options, Reader};
 use waggle_language::recheck::{Finding, Recheck};
 
 use crate::client::{Client, ClientArgs};
-use crate::output::{OutputArgs, cell};
+use crate::output::{OutputArgs, cell, decode};
+use crate::responses::Memory;
 
 #[derive(clap::Args)]
 pub struct Args {
@@ -86,7 +87,7 @@ fn undo(client: &Client, finding: &Finding) -> Result<String> {
         "/api/graph/split-alias",
         &json!({"node_id": id, "alias": finding.statement}),
     )?;
-    Ok(cell(&restored["id"]))
+    Ok(decode::<Memory>(&restored)?.id)
 }
 
 fn describe(entries: &[Value], undone: usize) -> String {

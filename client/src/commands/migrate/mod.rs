@@ -19,7 +19,8 @@ use serde_json::{Value, json};
 use super::transfer::How;
 use crate::client::{Client, ClientArgs};
 use crate::failure::{self, Failure};
-use crate::output::JsonArgs;
+use crate::output::{JsonArgs, decode};
+use crate::responses::Capabilities;
 
 pub(super) use database::is_one;
 
@@ -65,7 +66,7 @@ pub fn run(args: Args) -> Result<()> {
 
 fn tenant_of_key(client: &Client) -> Result<String> {
     let capabilities = client.post("/api/tools/memory_capabilities", &json!({}))?;
-    Ok(capabilities["tenant_id"].as_str().unwrap_or_default().to_owned())
+    Ok(decode::<Capabilities>(&capabilities)?.tenant_id)
 }
 
 /// Reads all of the file before anything is sent: one that turns out to be damaged changes nothing.

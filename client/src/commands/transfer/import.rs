@@ -19,8 +19,9 @@ use super::source::{self, Source, Upload};
 use crate::client::{Client, ClientArgs};
 use crate::commands::{handoff, migrate};
 use crate::failure::{self, Failure};
-use crate::output::{OutputArgs, print_error, table};
+use crate::output::{OutputArgs, decode, print_error, table};
 use crate::project::Project;
+use crate::responses::{ImportConflicts, ImportReport};
 
 const ROUTE: &str = "/api/graph/import";
 const UNKNOWN_FORMAT: &str = "the format was not recognised; `waggle import` reads its own and the original Waggle's exports, \
@@ -223,13 +224,9 @@ fn send(path: &Path, upload: Upload, args: Import, client: &Client, progress: &P
 
 /// Whether a dry run met the file's own IDs in the project, where earlier releases stored them.
 fn is_imported_here(report: &Value) -> bool {
-    let mut conflicts = report["conflicts"].as_array().into_iter().flatten();
-    let is_elsewhere = conflicts.any(|conflict| {
-        conflict["fields"]
-            .as_str()
-            .is_some_and(|fields| fields.contains("project"))
-    });
-    !is_elsewhere && report["nodes_unchanged"].as_u64() > report["conflict_count"].as_u64()
+    let ImportConflicts { conflicts } = decode(report).unwrap_or_default();
+    let is_elsewhere = conflicts.iter().any(|conflict| conflict.fields.contains("project"));
+    !is_elsewhere && decode(report).is_ok_and(|report: ImportReport| report.nodes_unchanged > report.conflict_count)
 }
 
 /// A digest of where a vault or a note's folder is. Within a repository, it is the same for every clone.

@@ -16,6 +16,8 @@ use crate::client::Client;
 use crate::commands::handoff::{self, Overrides};
 use crate::connect::places::Places;
 use crate::failure::{self, Failure};
+use crate::output::decode as typed;
+use crate::responses::ImportReport;
 
 const DEPTH_MAX: usize = 32;
 const FILES_MAX: usize = 200_000;
@@ -130,17 +132,12 @@ impl Folder {
                     for name in SUMS {
                         report[name] = json!(count(&report, name) + count(&one, name));
                     }
-                    if let Some(name) = one["scope"]["project"]
-                        .as_str()
-                        .filter(|_| count(&one, "input_message_count") > 0)
-                    {
-                        *projects.entry(name.to_owned()).or_default() += count(&one, "input_message_count");
+                    let one: ImportReport = typed(&one)?;
+                    if one.input_message_count > 0 {
+                        *projects.entry(one.scope.project).or_default() += one.input_message_count;
                     }
-                    if count(&one, "unstored_count") > 0 {
-                        skipped.add(
-                            &place,
-                            &format!("{} records are unreadable", count(&one, "unstored_count")),
-                        );
+                    if one.unstored_count > 0 {
+                        skipped.add(&place, &format!("{} records are unreadable", one.unstored_count));
                     }
                 }
                 Err(error) if index == 0 && client.post("/api/tools/memory_capabilities", &json!({})).is_err() => {

@@ -4,15 +4,18 @@ use anyhow::Result;
 use serde_json::Value;
 
 use crate::failure::{self, Failure};
-use crate::output::cell;
+use crate::output::{cell, decode};
+use crate::responses::{ImportConflicts, ImportReport};
 
 /// Fails if text that should have been stored was not.
 pub fn check_complete(report: &Value) -> Result<()> {
-    let losses = report["losses"].as_array().into_iter().flatten();
-    let cut = losses
-        .filter(|loss| loss["field"] == "content" || loss["field"] == "text")
+    let report: ImportReport = decode(report)?;
+    let cut = report
+        .losses
+        .iter()
+        .filter(|loss| loss.field == "content" || loss.field == "text")
         .count() as u64;
-    match report["unstored_count"].as_u64().unwrap_or(0) + cut {
+    match report.unstored_count + cut {
         0 => Ok(()),
         count => {
             let what = format!("{count} of the files or records could not be imported in full");
@@ -23,7 +26,6 @@ pub fn check_complete(report: &Value) -> Result<()> {
 }
 
 pub fn lines(report: &Value) -> String {
-    let is_vault = report.get("format").and_then(Value::as_str) == Some("vault");
     let mut text = String::new();
     for (key, value) in report.as_object().into_iter().flatten() {
         if !matches!(key.as_str(), "conflicts" | "renamed" | "losses" | "skipped") {
@@ -31,27 +33,30 @@ pub fn lines(report: &Value) -> String {
             text.push_str(&format!("{key}: {value}\n"));
         }
     }
-    for skipped in report.get("skipped").and_then(Value::as_array).into_iter().flatten() {
+    let ImportConflicts { conflicts } = decode(report).unwrap_or_default();
+    // `check_complete` reports a malformed response.
+    let report: ImportReport = decode(report).unwrap_or_default();
+    for skipped in report.skipped {
+        text.push_str(&format!("skipped: {}: {}\n", skipped.place, skipped.reason));
+    }
+    for loss in report.losses {
         text.push_str(&format!(
-            "skipped: {}: {}\n",
-            cell(&skipped["place"]),
-            cell(&skipped["reason"])
+            "loss: {} {} {} {}\n",
+            loss.record, loss.id, loss.reason, loss.field
         ));
     }
-    for loss in report.get("losses").and_then(Value::as_array).into_iter().flatten() {
-        let words = ["record", "id", "reason", "field"].map(|name| loss[name].as_str().unwrap_or_default());
-        text.push_str(&format!("loss: {}\n", words.join(" ")));
-    }
-    let conflicts = report.get("conflicts").and_then(Value::as_array);
-    for conflict in conflicts.into_iter().flatten() {
-        let field = |name: &str| conflict.get(name).and_then(Value::as_str).unwrap_or_default();
-        text.push_str(&format!(
-            "conflict: {} {} {} {}\n",
-            field(if is_vault { "path" } else { "record" }),
-            field(if is_vault { "node_id" } else { "id" }),
-            field("reason"),
-            field(if is_vault { "field" } else { "fields" })
-        ));
+    for conflict in conflicts {
+        let words = if report.format == "vault" {
+            [
+                conflict.path,
+                conflict.node_id.unwrap_or_default(),
+                conflict.reason,
+                conflict.field,
+            ]
+        } else {
+            [conflict.record, conflict.id, conflict.reason, conflict.fields]
+        };
+        text.push_str(&format!("conflict: {}\n", words.join(" ")));
     }
     text
 }

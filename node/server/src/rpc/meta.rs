@@ -403,6 +403,7 @@ impl MetaService for MetaCalls {
         Ok(Response::new(NodeStatusReply {
             node_id: status.node.0,
             version: env!("CARGO_PKG_VERSION").to_owned(),
+            commit: waggle_config::release::commit().to_owned(),
             shards: status.shards.iter().map(crate::status::ShardSummary::to_wire).collect(),
             disk_free_bytes: status.disk_free_bytes,
             disk_total_bytes: status.disk_total_bytes,

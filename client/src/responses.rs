@@ -1,0 +1,121 @@
+//! The parts of the gateway's responses that commands read. The gateway omits empty fields, and older gateways lack newer
+//! ones, so every field has a default. `--json` prints the response itself.
+
+use serde::Deserialize;
+
+#[derive(Clone, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Memory {
+    pub(crate) id: String,
+    pub(crate) label: String,
+    pub(crate) content: String,
+    pub(crate) node_type: String,
+    pub(crate) state: String,
+    pub(crate) version: u32,
+    pub(crate) updated_at: String,
+    pub(crate) origin_site: String,
+    pub(crate) created: bool,
+    pub(crate) deleted: bool,
+    pub(crate) conflicts: Vec<Conflict>,
+}
+
+#[derive(Clone, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Conflict {
+    pub(crate) edge_id: String,
+    pub(crate) with: String,
+    pub(crate) state: String,
+}
+
+/// The result of a query, or of following links.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Recall {
+    pub(crate) nodes: Vec<Memory>,
+    pub(crate) replay_hits: Vec<Turn>,
+    pub(crate) fusion_hits: Vec<Rank>,
+    pub(crate) closest: Vec<Memory>,
+    pub(crate) warnings: Vec<String>,
+    pub(crate) hint: String,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Turn {
+    pub(crate) turn_id: String,
+    pub(crate) text: String,
+    pub(crate) observed_at: String,
+    pub(crate) origin_site: String,
+    pub(crate) context: bool,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Rank {
+    pub(crate) id: String,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct MemoryList {
+    pub(crate) nodes: Vec<serde_json::Value>,
+    pub(crate) next_cursor: Option<String>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Capabilities {
+    pub(crate) tenant_id: String,
+    pub(crate) author: String,
+    pub(crate) scopes: Vec<String>,
+    pub(crate) server: Release,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Release {
+    pub(crate) version: String,
+    pub(crate) commit: String,
+}
+
+/// The report of an import or a hand-off.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct ImportReport {
+    pub(crate) format: String,
+    pub(crate) scope: Scope,
+    pub(crate) input_message_count: u64,
+    pub(crate) transcript_records_skipped: u64,
+    pub(crate) nodes_unchanged: u64,
+    pub(crate) conflict_count: u64,
+    pub(crate) unstored_count: u64,
+    pub(crate) skipped: Vec<Finding>,
+    pub(crate) losses: Vec<Finding>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Scope {
+    pub(crate) project: String,
+}
+
+/// The conflicts of an upload. A hand-off has a number in their place.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct ImportConflicts {
+    pub(crate) conflicts: Vec<Finding>,
+}
+
+/// Something that an import skipped, cut or could not merge.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Finding {
+    pub(crate) place: String,
+    pub(crate) path: String,
+    pub(crate) record: String,
+    pub(crate) id: String,
+    pub(crate) node_id: Option<String>,
+    pub(crate) reason: String,
+    pub(crate) field: String,
+    pub(crate) fields: String,
+}
