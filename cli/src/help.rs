@@ -8,7 +8,7 @@ const GROUPS: [(&str, &str); 7] = [
     ("Get started", "dev login logout connect disconnect demo doctor"),
     (
         "Work with memory",
-        "memory curate replay transcript import export ingest-transcript-handoff",
+        "memory page curate replay transcript import export ingest-transcript-handoff",
     ),
     ("Exchange files", "push pull share abhi"),
     (

@@ -75,6 +75,9 @@ enum Command {
     /// Add, search, list, edit and delete memories.
     #[command(subcommand)]
     Memory(client::memory::Verb),
+    /// Read, edit, pin and export what coding agents are told about a project.
+    #[command(subcommand)]
+    Page(client::page::Verb),
     /// Let a language model turn stored conversations into memories.
     Curate(Box<client::curate::Args>),
     /// Erase a memory, session, author or pattern from every node's files.
@@ -212,6 +215,7 @@ fn main() -> ExitCode {
         Command::Tenant(verb) => commands::tenant::run(verb),
         Command::Key(verb) => commands::key::run(verb),
         Command::Memory(verb) => client::memory::run(verb),
+        Command::Page(verb) => client::page::run(&verb),
         Command::Curate(args) => client::curate::run(&args),
         Command::Erase(args) => commands::erase::run(&args),
         Command::Retention(verb) => commands::retention::run(&verb),

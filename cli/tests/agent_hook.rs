@@ -3,8 +3,11 @@
 #![cfg(unix)]
 
 mod capture;
+mod episodes;
 mod logs;
 mod machine;
+mod notes;
+mod team;
 
 use std::fs;
 use std::io::Write as _;
@@ -12,9 +15,10 @@ use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
+use serde_json::{Value, json};
+
 use crate::common::{stderr, stdout, waggle};
 use crate::dev::Dev;
-use serde_json::{Value, json};
 
 const MOVED: [&str; 4] = ["XDG_STATE_HOME", "CLAUDE_CONFIG_DIR", "CODEX_HOME", "GEMINI_CLI_HOME"];
 

@@ -347,6 +347,18 @@ impl Client {
         })
     }
 
+    /// Like [`Self::exchange`], for a hand-off. A gateway of release 0.1 stores episodes as an ordinary transcript.
+    pub(crate) fn hand_off(&self, path: &str, body: &Value, episodes: bool) -> Result<(u16, Value)> {
+        if episodes {
+            let mark = if path.contains('?') { '&' } else { '?' };
+            let (status, response) = self.exchange(&format!("{path}{mark}episodes=true"), body)?;
+            if !matches!(status, 400 | 422) || !text_of(&response, "error").contains("'episodes'") {
+                return Ok((status, response));
+            }
+        }
+        self.exchange(path, body)
+    }
+
     /// Calls an MCP tool and gives its structured content and its text.
     pub fn tool(&self, name: &str, arguments: &Value) -> Result<(Value, String)> {
         let message = json!({

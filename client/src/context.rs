@@ -22,10 +22,10 @@ const CONNECT_TIME_MAX: std::time::Duration = std::time::Duration::from_millis(3
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Context {
-    pub(crate) mcp_url: String,
+    pub mcp_url: String,
     pub admin_url: String,
-    pub(crate) tenant: String,
-    pub(crate) key_file: PathBuf,
+    pub tenant: String,
+    pub key_file: PathBuf,
     /// Key of an operator, for tenants and keys of others.
     pub operator_key_file: PathBuf,
     pub data_dir: PathBuf,

@@ -1,5 +1,7 @@
 //! The project of a working directory: what `.waggle.toml` names, else the repository's remote, else its main worktree.
 
+mod remotes;
+
 use std::fs;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
@@ -9,10 +11,10 @@ use serde::{Deserialize, Serialize};
 use waggle_config::limits::SCOPE_PART_BYTES_MAX;
 use waggle_domain::base::encoding::{LineEndings, decode};
 
+use remotes::Remotes;
+
 const SETTINGS_FILE: &str = ".waggle.toml";
 const FILE_BYTES_MAX: u64 = 1 << 20;
-/// A name with more segments would be in the namespace `default`.
-const SEGMENTS_MAX: usize = 8;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Project {
@@ -26,7 +28,7 @@ impl Project {
     pub(crate) fn of(dir: &Path) -> Result<Option<Self>> {
         // The last ancestor of a relative path would be the current directory.
         let ancestors = || dir.ancestors().filter(|dir| dir.is_absolute());
-        let root = ancestors().find(|dir| dir.join(".git").exists());
+        let root = work_tree(dir);
         let common = root.map(common_dir);
         let mut named = None;
         // An opt-out also covers the repositories and the folders with settings below it.
@@ -42,7 +44,7 @@ impl Project {
         }
         let folder = folder_name(root.unwrap_or(dir));
         let name = named
-            .or_else(|| normalise(&remote_url(&read(&common.as_ref()?.join("config")).ok()?)?))
+            .or_else(|| Some(Remotes::read(common.as_ref()?)?.project))
             .or_else(|| common.as_deref().map(repository_name))
             .unwrap_or_else(|| folder.clone());
         // In a linked worktree, the former name with most of the memories is that of the main one.
@@ -89,7 +91,7 @@ impl Settings {
     }
 }
 
-fn read(file: &Path) -> Result<String> {
+pub(crate) fn read(file: &Path) -> Result<String> {
     let mut bytes = Vec::new();
     fs::File::open(file)?.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)?;
     ensure!(
@@ -109,13 +111,37 @@ fn folder_name(dir: &Path) -> String {
     dir.file_name().unwrap_or_default().to_string_lossy().into_owned()
 }
 
+/// The root of the work tree that contains a directory.
+pub(crate) fn work_tree(dir: &Path) -> Option<&Path> {
+    dir.ancestors()
+        .find(|dir| dir.is_absolute() && dir.join(".git").exists())
+}
+
+/// `None` with a detached head.
+pub(crate) fn branch(root: &Path) -> Option<String> {
+    let head = read(&git_dir(root).join("HEAD")).ok()?;
+    // A repository that keeps its references in a reftable has this placeholder.
+    Some(head.trim().strip_prefix("ref: refs/heads/")?.to_owned()).filter(|name| name != ".invalid")
+}
+
+/// The project that release 0.1 derived from a work tree's remotes, if it is another than today's.
+pub(crate) fn earlier_project(root: &Path) -> Option<String> {
+    let remotes = Remotes::read(&common_dir(root))?;
+    (remotes.earlier != remotes.project).then_some(remotes.earlier)
+}
+
+fn follow(base: &Path, file: &str, prefix: &str) -> Option<PathBuf> {
+    let text = read(&base.join(file)).ok()?;
+    fs::canonicalize(base.join(text.strip_prefix(prefix)?.trim())).ok()
+}
+
+fn git_dir(root: &Path) -> PathBuf {
+    follow(root, ".git", "gitdir:").unwrap_or_else(|| root.join(".git"))
+}
+
 /// The Git directory that all worktrees of a repository share.
 fn common_dir(root: &Path) -> PathBuf {
-    let follow = |base: &Path, file: &str, prefix: &str| {
-        let text = read(&base.join(file)).ok()?;
-        fs::canonicalize(base.join(text.strip_prefix(prefix)?.trim())).ok()
-    };
-    let own = follow(root, ".git", "gitdir:").unwrap_or_else(|| root.join(".git"));
+    let own = git_dir(root);
     follow(&own, "commondir", "").unwrap_or(own)
 }
 
@@ -127,90 +153,9 @@ fn repository_name(common: &Path) -> String {
     }
 }
 
-/// The URL of `upstream`, which the forks of colleagues share, else of `origin`, else of the first remote.
-fn remote_url(config: &str) -> Option<String> {
-    let (mut remotes, mut current) = (Vec::new(), None);
-    for line in config.lines().map(str::trim) {
-        if let Some(section) = line.strip_prefix('[') {
-            current = section.strip_prefix("remote ").and_then(|rest| rest.split('"').nth(1));
-        } else if let Some((name, (key, url))) = current.zip(line.split_once('='))
-            && key.trim().eq_ignore_ascii_case("url")
-        {
-            remotes.push((name, url.trim().trim_matches('"')));
-        }
-    }
-    let named = |wanted: &str| remotes.iter().find(|(name, _)| *name == wanted);
-    let (_, url) = named("upstream").or_else(|| named("origin")).or(remotes.first())?;
-    Some((*url).to_owned())
-}
-
-/// `HOST/PATH`, the same for every protocol, and without credentials. `None` for a path on this machine.
-fn normalise(url: &str) -> Option<String> {
-    let url = url.to_lowercase();
-    let (authority, path) = match url.split_once("://") {
-        Some(("file", _)) => return None,
-        Some((_, rest)) => rest.split(['?', '#']).next()?.split_once('/')?,
-        None => url.split_once(':').filter(|(host, _)| !host.contains('/'))?,
-    };
-    let host = authority.rsplit('@').next()?.split(':').next()?;
-    let host = host
-        .strip_prefix("ssh.")
-        .or_else(|| host.strip_prefix("www."))
-        .unwrap_or(host);
-    let path = path.trim_matches('/').trim_end_matches(".git");
-    // Bitbucket Data Center and Azure DevOps have other paths over HTTPS than over SSH.
-    let path = path.strip_prefix("scm/").unwrap_or(path);
-    let path = path
-        .strip_prefix("v3/")
-        .filter(|_| host == "dev.azure.com")
-        .unwrap_or(path);
-    let segments = path
-        .split('/')
-        .filter(|segment| !matches!(*segment, "" | "." | ".." | "_git"));
-    let mut name = host.replace(|c| !is_legal(c), "-");
-    for (number, segment) in segments.enumerate() {
-        name.push(if number + 1 < SEGMENTS_MAX { '/' } else { '-' });
-        name.push_str(&segment.replace(|c| !is_legal(c), "-"));
-    }
-    (!host.is_empty() && name.contains('/')).then_some(name)
-}
-
-fn is_legal(c: char) -> bool {
-    c.is_alphanumeric() || matches!(c, '-' | '_' | '.')
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn every_spelling_of_a_remote_gives_one_name() {
-        for (urls, name) in [
-            (
-                "https://ana:token@GitHub.com/Acme/API.git/ git@github.com:acme/api.git",
-                Some("github.com/acme/api"),
-            ),
-            (
-                "ssh://git@ssh.github.com:443/acme/api git://github.com/acme/api",
-                Some("github.com/acme/api"),
-            ),
-            (
-                "https://o@dev.azure.com/o/p/_git/r git@ssh.dev.azure.com:v3/o/p/r",
-                Some("dev.azure.com/o/p/r"),
-            ),
-            (
-                "https://git.corp/scm/pay/api.git ssh://git@git.corp:7999/pay/api.git",
-                Some("git.corp/pay/api"),
-            ),
-            ("git@git.sr.ht:~ana/api", Some("git.sr.ht/-ana/api")),
-            ("https://h/1/2/3/4/5/6/7/8/9", Some("h/1/2/3/4/5/6/7-8-9")),
-            ("/srv/api.git ../api file:///srv/api ./a:b https://host", None),
-        ] {
-            for url in urls.split(' ') {
-                assert_eq!(normalise(url).as_deref(), name, "{url}");
-            }
-        }
-    }
 
     #[test]
     fn settings_are_read_as_editors_save_them_and_hold_nothing_else() {

@@ -12,6 +12,7 @@ pub(crate) struct Memory {
     pub(crate) node_type: String,
     pub(crate) state: String,
     pub(crate) version: u32,
+    pub(crate) tags: Vec<String>,
     pub(crate) updated_at: String,
     pub(crate) origin_site: String,
     pub(crate) created: bool,
@@ -37,6 +38,8 @@ pub(crate) struct Recall {
     pub(crate) closest: Vec<Memory>,
     pub(crate) warnings: Vec<String>,
     pub(crate) hint: String,
+    pub(crate) text: String,
+    pub(crate) empty_reason: String,
 }
 
 #[derive(Default, Deserialize)]
@@ -118,4 +121,29 @@ pub(crate) struct Finding {
     pub(crate) reason: String,
     pub(crate) field: String,
     pub(crate) fields: String,
+}
+
+/// The project page, or the lines for a prompt.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct AgentContext {
+    pub(crate) lines: Vec<ContextLine>,
+    pub(crate) others: Vec<ContextLine>,
+    pub(crate) sections: Vec<String>,
+    pub(crate) warnings: Vec<String>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct ContextLine {
+    pub(crate) text: String,
+    pub(crate) content: String,
+    pub(crate) origin: String,
+    pub(crate) section: String,
+    pub(crate) node_id: String,
+    pub(crate) pinned: bool,
+    pub(crate) evidence_count: u32,
+    pub(crate) branch: String,
+    pub(crate) commit: String,
+    pub(crate) files: Vec<String>,
 }

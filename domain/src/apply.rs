@@ -20,6 +20,7 @@ mod linked;
 mod links;
 mod meta;
 mod moving;
+mod notes;
 mod policy;
 mod quotas;
 mod remember;
@@ -137,7 +138,8 @@ fn execute(tables: &mut dyn Tables, stamp: Stamp, entry: &Entry, effects: &mut E
     match &entry.command {
         Command::Remember(c) => on(&c.tenant, &|tx| remember::apply_remember(tx, c)),
         Command::RememberLinked(c) => linked::apply_linked(tables, stamp, entry, c, effects),
-        Command::Curate(c) => on(&c.remember.tenant, &|tx| curation::apply_curate(tx, c)),
+        Command::Curate(c) => on(&c.remember.tenant, &|tx| curation::apply_curate(tx, c, None)),
+        Command::CurateNotes(c) => on(&c.curate.remember.tenant, &|tx| notes::apply_notes(tx, c)),
         Command::UndoCuration(c) => on(&c.tenant, &|tx| curation::apply_undo(tx, c)),
         Command::UpdateMemory(c) => on(&c.tenant, &|tx| update::apply_update(tx, c)),
         Command::DeleteMemory {

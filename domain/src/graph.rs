@@ -2,6 +2,7 @@
 
 pub mod change;
 pub mod chronology;
+pub mod episode;
 pub mod link;
 pub mod memory;
 pub mod record;

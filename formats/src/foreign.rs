@@ -3,7 +3,10 @@
 //!
 //! Input is UTF-8 (see [`crate::text`]) and is read one record at a time. An unreadable record is skipped and named.
 
+mod activity;
 mod chatgpt;
+mod cline;
+mod copilot;
 mod detect;
 mod letta;
 mod logs;
@@ -11,9 +14,12 @@ mod markdown_logs;
 mod memories;
 mod message_id;
 mod messages;
+mod opencode;
 mod prompt;
+mod qwen;
 mod records;
 mod sessions;
+mod shell;
 mod skipped;
 
 pub use chatgpt::unpack_chatgpt;
@@ -22,7 +28,8 @@ pub use letta::unquoted;
 pub use logs::INTERJECTION_SUFFIX;
 pub use memories::{convert_memories, convert_memories_per_user};
 pub use message_id::{MessageIds, fingerprint};
-pub use messages::{Conversation, convert_conversations};
+pub use messages::{Conversation, convert_conversations, convert_episodes};
+pub use opencode::opencode_activity;
 pub use prompt::{typed_text, without_private};
 pub use skipped::Skipped;
 

@@ -1,5 +1,8 @@
 //! What a message does in a dialogue: it sets a rule, promises, reports a repair or answers.
 
+use crate::read::list::list;
+use crate::text::cues::{informative_terms, subject_terms};
+
 /// By which a reply promises to keep to a rule, and reports a repair.
 const PROMISES: [&str; 5] = ["from now on", "going forward", "in future", "in the future", "remember"];
 
@@ -43,6 +46,47 @@ pub fn promises(lower: &str) -> bool {
 /// Whether a reply, in lower case, reports a repair.
 pub fn repairs(lower: &str) -> bool {
     REPAIRS.iter().any(|cue| lower.contains(cue))
+}
+
+/// Whether a prompt asks for information. "Can you …?" asks for work.
+pub fn is_question(prompt: &str) -> bool {
+    let lower = prompt.to_lowercase();
+    let mut words = lower
+        .split(|c: char| !c.is_alphanumeric())
+        .filter(|word| !word.is_empty());
+    let (first, second) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
+    let is_request = list!("can could would will").has(first) && second == "you";
+    !is_request && (prompt.contains(['?', '？']) || list!("what which who where why how").has(first))
+}
+
+/// The number of terms by which a prompt names something, beyond consent and the steps that end every task.
+pub fn subject_size(prompt: &str) -> usize {
+    let routine = subject_terms(
+        "commit push pull merge rebase branch main pr change fix run test lint review continue proceed ahead option try again",
+    );
+    let terms = &(&subject_terms(prompt) & &informative_terms(prompt)) - &routine;
+    terms.iter().filter(|term| term.contains(char::is_alphabetic)).count()
+}
+
+/// An agent's answer without the short sentences which report that a step went well. They were true of that day's work only.
+pub fn without_success_reports(answer: &str) -> String {
+    let success = list!(
+        "done committed pushed merged rebased deployed pass passes passed passing green succeeded succeeds successfully"
+    );
+    let is_report = |sentence: &str| {
+        let lower = sentence.to_lowercase();
+        let words: Vec<&str> = lower
+            .split_whitespace()
+            .map(|word| word.trim_matches(|c: char| !c.is_alphanumeric()))
+            .collect();
+        // In the middle of a sentence, such a word more often describes the system.
+        let mut ends = words.iter().take(2).chain(words.iter().rev().take(2));
+        words.len() <= 16 && ends.any(|word| success.has(word))
+    };
+    let sentences = answer
+        .split_inclusive(['\n', '!'])
+        .flat_map(|line| line.split_inclusive(". "));
+    sentences.filter(|sentence| !is_report(sentence)).collect()
 }
 
 #[cfg(test)]

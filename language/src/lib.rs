@@ -9,6 +9,7 @@ pub mod dialogue;
 pub mod extract;
 pub mod fragment;
 pub mod passage;
+pub mod quotation;
 pub mod read;
 pub mod recheck;
 pub mod repeats;

@@ -1,4 +1,4 @@
-"""A model that answers every request with one sentence, in the streaming form of the API that was called."""
+"""A model that answers a user with one sentence and a curator with one rule, in the streaming form of the API that was called."""
 
 import json
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -6,28 +6,35 @@ from threading import Thread
 from typing import Any
 
 ANSWER = "Understood."
+CORRECTION = "no, depths in fathoms here, not metres"
+RULE = "Give depths in fathoms, not metres."
+NOTES = json.dumps({"add": [{"kind": "rule", "content": RULE, "quote": CORRECTION}]})
 Event = dict[str, Any]
 
 
-def anthropic_events() -> list[Event]:
+def is_curation(body: str) -> bool:
+    return "page_bytes_left" in body
+
+
+def anthropic_events(text: str) -> list[Event]:
     tokens = {"input_tokens": 1, "output_tokens": 1}
     return [
         {"type": "message_start", "message": {"id": "msg_1", "role": "assistant", "model": "scripted", "content": [], "usage": tokens}},
         {"type": "content_block_start", "index": 0, "content_block": {"type": "text", "text": ""}},
-        {"type": "content_block_delta", "index": 0, "delta": {"type": "text_delta", "text": ANSWER}},
+        {"type": "content_block_delta", "index": 0, "delta": {"type": "text_delta", "text": text}},
         {"type": "content_block_stop", "index": 0},
         {"type": "message_delta", "delta": {"stop_reason": "end_turn"}, "usage": tokens},
         {"type": "message_stop"},
     ]
 
 
-def openai_events() -> list[Event]:
-    message = {"type": "message", "role": "assistant", "content": [{"type": "output_text", "text": ANSWER}]}
+def openai_events(text: str) -> list[Event]:
+    message = {"type": "message", "role": "assistant", "content": [{"type": "output_text", "text": text}]}
     return [{"type": "response.output_item.done", "item": message}, {"type": "response.completed", "response": {"id": "resp_1"}}]
 
 
-def gemini_events() -> list[Event]:
-    return [{"candidates": [{"finishReason": "STOP", "content": {"role": "model", "parts": [{"text": ANSWER}]}}]}]
+def gemini_events(text: str) -> list[Event]:
+    return [{"candidates": [{"finishReason": "STOP", "content": {"role": "model", "parts": [{"text": text}]}}]}]
 
 
 STREAMS = {"/messages": anthropic_events, "/responses": openai_events, ":streamGenerateContent": gemini_events}
@@ -44,7 +51,7 @@ class ScriptedModel:
             def do_POST(self) -> None:
                 body = self.rfile.read(int(self.headers["Content-Length"] or 0)).decode()
                 route = self.path.partition("?")[0]
-                events = next((stream() for ending, stream in STREAMS.items() if route.endswith(ending)), None)
+                events = next((stream(NOTES if is_curation(body) else ANSWER) for ending, stream in STREAMS.items() if route.endswith(ending)), None)
                 if events is None:
                     self.send_error(404)
                     return

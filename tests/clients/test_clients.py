@@ -5,10 +5,11 @@ import os
 import socket
 import subprocess
 import tempfile
+import time
 import unittest
 from pathlib import Path
 
-from scripted_model import ANSWER, ScriptedModel
+from scripted_model import ANSWER, CORRECTION, RULE, ScriptedModel, is_curation
 
 WAGGLE = os.environ["WAGGLE_BIN"]
 MODULES = Path(os.environ["CLIENT_MODULES"])
@@ -63,13 +64,35 @@ class Clients(unittest.TestCase):
         self.call(*command, QUESTION, cwd=worktree)
         self.assertTrue(any("PostgreSQL for orders" in body and "git.example.org/acme/shop" in body for body in self.model.received))
         turns = json.loads(self.call(WAGGLE, "export", "--project", "git.example.org/acme/shop"))["transcripts"]
-        said = sorted((turn["role"], turn["text"].strip('"\n')) for turn in turns)
+        said = sorted((turn["role"], turn["text"].strip('"\n')) for turn in turns if turn["role"] != "tool")
+        self.assertIn("Activity:\nbranch: hotfix", [turn["text"] for turn in turns])
         self.assertEqual(said, [("assistant", ANSWER), ("assistant", ANSWER), ("user", DECISION), ("user", QUESTION)])
 
         if client != "opencode":
             self.call(WAGGLE, "import", "--find-logs", "--yes", "--project", "git.example.org/acme/shop")
             turns = json.loads(self.call(WAGGLE, "export"))["transcripts"]
             self.assertEqual(sorted((turn["role"], turn["text"]) for turn in turns if turn["role"] in ("user", "assistant")), said)
+
+        if client in ("claude-code", "codex", "gemini"):
+            self.assert_learns(client, command, main)
+
+    def assert_learns(self, client, command, repository):
+        """The client is its own curator, and nobody types a command between the two conversations."""
+        self.env["PATH"] = f"{command[0].parent}:{self.env['PATH']}"
+        self.call(WAGGLE, "connect", client, "--hooks", "--curator", client, "--key-file", self.root / "data/dev-key")
+        self.call(*command, CORRECTION, cwd=repository)
+        deadline = time.monotonic() + 120
+        while RULE not in self.call(WAGGLE, "page", "export", cwd=repository):
+            self.assertLess(time.monotonic(), deadline, [job.read_text() for job in self.home.rglob("*.job")])
+            time.sleep(0.5)
+        for request in map(json.loads, filter(is_curation, self.model.received)):
+            self.assertEqual([tool for tool in request.get("tools", []) if tool != {"functionDeclarations": []}], [])
+        self.assertEqual([file for file in self.home.rglob("*") if file.is_file() and b"page_bytes_left" in file.read_bytes()], [])
+        self.assertNotIn("page_bytes_left", self.call(WAGGLE, "export"))
+
+        self.model.received.clear()
+        self.call(*command, "Hello", cwd=repository)
+        self.assertTrue(any(RULE in body and not is_curation(body) for body in self.model.received))
 
     def test_claude_code(self):
         self.env |= {"ANTHROPIC_BASE_URL": self.model.url, "ANTHROPIC_API_KEY": "dummy", "CLAUDE_CODE_DISABLE_NONESSENTIAL_TRAFFIC": "1"}
@@ -83,6 +106,7 @@ class Clients(unittest.TestCase):
 
     def test_gemini(self):
         self.env |= {"GOOGLE_GEMINI_BASE_URL": self.model.url, "GEMINI_API_KEY": "dummy", "GEMINI_CLI_TRUST_WORKSPACE": "true"}
+        self.env["GEMINI_MODEL"] = "gemini-2.5-flash"
         settings = {"security": {"auth": {"selectedType": "gemini-api-key"}}, "privacy": {"usageStatisticsEnabled": False}}
         self.configure(".gemini/settings.json", settings)
         self.assert_remembers("gemini", MODULES / ".bin/gemini", "--model", "gemini-2.5-flash", "--prompt")

@@ -283,7 +283,7 @@ async fn a_restore_brings_back_neither_a_deleted_tenant_nor_erased_tags() -> Res
 async fn a_server_on_restored_data_runs_no_retention_or_ageing() -> Result<()> {
     for (options, runs_jobs) in [(&[][..], true), (&["--no-jobs"], false)] {
         let folder = tempfile::tempdir()?;
-        let dev = waggle_tests::server::Dev::start_with(&folder.path().join("data"), options)?;
+        let dev = Dev::start_with(&folder.path().join("data"), options)?;
         waggle_tests::site::Site::of(&dev.ready)?
             .store("p", "The ferry leaves at dawn")
             .await?;

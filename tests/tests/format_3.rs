@@ -15,5 +15,14 @@ async fn released_data_opens_unchanged_and_its_rewording_can_be_cleared() -> Res
     .await?;
     let briefing = site.tool("prime_context", json!({"project": "p"})).await?;
     assert!(briefing.to_string().contains("We use Redis for sessions"), "{briefing}");
+
+    // That release took two fields of a report for a contradiction.
+    assert_eq!(site.tool("get_stats", json!({})).await?["open_conflicts"], 1);
+    assert_eq!(briefing["conflicts"], json!([]));
+    let page = site.get("/api/page", "project=p").await?.to_string();
+    assert!(
+        page.contains("Severity: Low") && !page.contains("conflicts with"),
+        "{page}"
+    );
     dev.stop()
 }

@@ -4,9 +4,8 @@ use std::fmt::Write as _;
 
 use anyhow::Result;
 use serde::Deserialize;
-use serde_json::Value;
 use waggle_client::client::ClientArgs;
-use waggle_client::output::{OutputArgs, cell, decode, table};
+use waggle_client::output::{OutputArgs, decode, table};
 use waggle_client::peers as health;
 use waggle_config::release::describe;
 

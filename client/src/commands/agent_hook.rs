@@ -3,10 +3,13 @@
 //! Messages are written to a local spool before any request is made. The command always prints valid JSON and succeeds,
 //! and it abandons the gateway when its timeout ends.
 
+pub(super) mod background;
 mod context;
 mod conversation;
+mod log;
 mod recorder;
 pub(super) mod spool;
+mod work_tree;
 
 use std::io::{self, Read as _};
 use std::path::PathBuf;
@@ -20,19 +23,21 @@ use waggle_domain::base::encoding::{LineEndings, decode};
 use waggle_formats::foreign::typed_text;
 use waggle_formats::json_text::replace_lone_surrogates;
 
+use super::curate::{self, DAILY_TOKENS, DISABLING_VARIABLE, Preset};
 use crate::client::{ClientArgs, finish_refresh, variable_text};
 use crate::connect::hooks::{Event, Hooks};
 use crate::output::{print, print_error};
 use crate::project::Project;
-use context::Recalled;
+use crate::responses::AgentContext;
+use background::Queue;
+use context::Prompt;
 use conversation::Conversation;
 use recorder::Recorder;
 use spool::Spool;
+use work_tree::WorkTree;
 
 /// With the default timeout, this stays below the 15 s after which a client stops a hook.
 const REFRESH_TIME_MAX: Duration = Duration::from_secs(10);
-/// While this is set, hooks neither record nor recall.
-pub(super) const DISABLING_VARIABLE: &str = "WAGGLE_NO_HOOKS";
 const PAYLOAD_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 #[derive(clap::Args)]
@@ -51,11 +56,35 @@ pub struct Args {
         default_value_t = 3
     )]
     timeout_seconds: u16,
+    /// Also record the branch, commits, edited file names, commands and errors of each prompt.
+    #[arg(long)]
+    episodes: bool,
+    /// Run this client's model in the background to keep the project page.
+    #[arg(long, value_enum, value_name = "CLIENT")]
+    curator: Option<Preset>,
+    /// Most tokens that the curator uses in a day.
+    #[arg(long, value_name = "TOKENS", default_value_t = DAILY_TOKENS)]
+    curator_tokens: u64,
+    /// The pause after which a conversation is curated although it has not ended.
+    #[arg(
+        long,
+        env = "WAGGLE_CURATOR_IDLE_SECONDS",
+        value_name = "SECONDS",
+        default_value_t = 600
+    )]
+    curator_idle_seconds: u32,
+    /// Be the curator's background process.
+    #[arg(long, hide = true, requires = "curator")]
+    worker: bool,
     #[command(flatten)]
     client: ClientArgs,
 }
 
 pub fn run(args: &Args) -> Result<()> {
+    if args.worker {
+        let spool = Spool::open(&args.client.known()?)?;
+        return Queue::of(&spool).work(&spool, &args.client.public()?, args.curator_tokens);
+    }
     let output = respond(args).unwrap_or_else(|error| {
         warn(&error);
         json!({})
@@ -119,10 +148,15 @@ fn prefix(text: &str, bytes_max: usize) -> &str {
     text.split_at(text.floor_char_boundary(bytes_max)).0
 }
 
+fn directory(payload: &Value) -> PathBuf {
+    let given = payload["workspace_roots"][0].as_str().or(payload["cwd"].as_str());
+    given.map_or_else(|| std::env::current_dir().unwrap_or_default(), PathBuf::from)
+}
+
 /// Records what the event says, and recalls.
 fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut Reply) -> Result<()> {
-    let given = payload["workspace_roots"][0].as_str().or(payload["cwd"].as_str());
-    let here = Project::of(&given.map_or_else(|| std::env::current_dir().unwrap_or_default(), PathBuf::from))?;
+    let dir = directory(payload);
+    let here = Project::of(&dir)?;
     let spool = Spool::open(&args.client.known()?)?;
     let session = prefix(
         string(payload, &["conversation_id", "session_id"]),
@@ -154,11 +188,55 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
     let shares_ids =
         !session.is_empty() && (conversation.is_seen_from_start || matches!(hooks.client, "claude-code" | "codex"));
     // A full disk or spool must not prevent recall or delivery.
-    if let Err(error) = Recorder::new(&spool, scope, project.former_name.as_deref(), shares_ids).record(event, payload)
+    if let Err(error) =
+        Recorder::new(&spool, scope, project.former_name.as_deref(), shares_ids).record(event, payload, args.episodes)
     {
         warn(&error);
         spool.note_failure(&error);
     }
+    // Conversations without an ID share one session with everybody else's.
+    if let Some(preset) = args.curator.filter(|_| !session.is_empty()) {
+        let (queue, delay) = (
+            Queue::of(&spool),
+            if event == Event::End {
+                0
+            } else {
+                args.curator_idle_seconds
+            },
+        );
+        let is_here = Project::of(&dir)? == conversation.project;
+        let due = curate::Conversation {
+            client: hooks.client.to_owned(),
+            preset,
+            project: project.name.clone(),
+            session_id: session.to_owned(),
+            directory: is_here.then(|| dir.clone()),
+        };
+        let scheduled = if event == Event::Start {
+            Ok(())
+        } else {
+            queue.schedule(due, delay)
+        };
+        scheduled
+            .and_then(|()| queue.wake())
+            .unwrap_or_else(|error| warn(&error));
+    }
+    if event == Event::End {
+        return Ok(());
+    }
+    if event == Event::Compaction || payload["source"] == "compact" {
+        conversation.is_compacted |= hooks.replaces_context(event);
+        // The other clients follow a compaction with a start, or take no context.
+        conversation.lacks_briefing = hooks.client == "codex";
+    }
+    let is_briefing = event == Event::Start || (event == Event::Prompt && conversation.lacks_briefing);
+    conversation.lacks_briefing &= !is_briefing;
+    let query = (event == Event::Prompt && !is_briefing).then(|| Prompt {
+        text: prefix(prompt.trim(), QUERY_BYTES_MAX).to_owned(),
+        is_first: !conversation.has_prompt || session.is_empty(),
+        session: if conversation.is_compacted { "" } else { session }.to_owned(),
+    });
+    conversation.has_prompt |= event == Event::Prompt && !prompt.is_empty();
     if hooks.replaces_context(event) || session.is_empty() {
         conversation.forget();
     }
@@ -170,16 +248,32 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
         names.push(project.name.clone());
         names.extend(project.former_name.filter(|_| !conversation.lacks_former_project));
     }
-    if event == Event::Start {
+    if is_briefing {
         reply.context.push(context::introduction(&project.name));
     }
     let mut result = Ok(());
     if conversation.may_wait(event) {
-        let query = (event == Event::Prompt).then(|| prefix(prompt.trim(), QUERY_BYTES_MAX).to_owned());
         match call_gateway(args, spool.clone(), event, names, query)? {
             Some(Ok(recalled)) => {
-                conversation.lacks_former_project |= recalled.get(1).is_some_and(|former| former.is_unknown_project);
-                reply.context.extend(context::render(&recalled, &mut conversation));
+                conversation.lacks_former_project |= recalled
+                    .get(1)
+                    .is_some_and(|former| context::warns(former, "scope_unknown"));
+                let mut tree = WorkTree::of(&dir);
+                if let Some(tree) = tree
+                    .as_ref()
+                    .filter(|_| event == Event::Start && args.project.is_none())
+                {
+                    let is_new = recalled
+                        .first()
+                        .is_some_and(|page| context::warns(page, "scope_unknown"));
+                    reply
+                        .problems
+                        .extend(tree.renaming(&spool, &project.name).filter(|_| is_new));
+                }
+                let marks = |line: &_| tree.as_mut().map(|tree| tree.marks(line)).unwrap_or_default();
+                reply
+                    .context
+                    .extend(context::render(&recalled, is_briefing, &mut conversation, marks));
             }
             Some(Err(error)) => result = Err(error),
             None => {
@@ -207,8 +301,8 @@ fn call_gateway(
     spool: Spool,
     event: Event,
     projects: Vec<String>,
-    query: Option<String>,
-) -> Result<Option<Result<Vec<Recalled>>>> {
+    query: Option<Prompt>,
+) -> Result<Option<Result<Vec<AgentContext>>>> {
     let client = args.client.public()?;
     let timeout = Duration::from_secs(args.timeout_seconds.into());
     let (sender, result) = mpsc::sync_channel(1);
@@ -221,8 +315,8 @@ fn call_gateway(
             spool.note_failure(&error);
             warn(&error.context("messages stay in the spool"));
         }
-        let recall = |(number, name): (usize, &String)| context::recall(&client, name, number > 0, query.as_deref());
-        drop(sender.send(projects.iter().enumerate().map(recall).collect()));
+        let recall = |name: &String| context::recall(&client, name, query.as_ref());
+        drop(sender.send(projects.iter().map(recall).collect()));
     });
     let recalled = result.recv_timeout(timeout).ok();
     finish_refresh(REFRESH_TIME_MAX);

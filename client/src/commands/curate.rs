@@ -1,25 +1,39 @@
 //! `waggle curate`: a language model turns stored conversations into memories. It is an ordinary client of the API.
 
+mod batch;
+mod budget;
 mod model;
 mod operations;
+mod preset;
+mod program;
 mod report;
+mod repository;
 mod run;
+mod session;
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::Result;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::transfer::progress::Progress;
-use crate::client::ClientArgs;
+use crate::client::{Client, ClientArgs};
 use crate::failure::Failure;
-use crate::output::{OutputArgs, print_error};
+use crate::output::{OutputArgs, decode, print_error};
+pub(super) use budget::Budget;
 use model::{Model, ModelArgs};
-use run::Curator;
+pub(super) use preset::Preset;
+pub(super) use program::DISABLING_VARIABLE;
+use run::Rounds;
+use session::{Curator, Session};
+pub(super) use session::{Stop, pause};
 
 /// With `--watch`, a conversation is probably over after this many seconds without a turn.
 const WATCH_IDLE_SECONDS: u32 = 300;
+/// What the background curator may use of a person's plan.
+pub(super) const DAILY_TOKENS: u64 = 300_000;
 
 #[derive(clap::Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
@@ -31,6 +45,9 @@ pub struct Args {
     /// Only this project. Default: all that the key may read.
     #[arg(long)]
     project: Option<String>,
+    /// A file of the repository's own instructions, such as AGENTS.md, which the page then does not repeat. May be repeated.
+    #[arg(long, value_name = "FILE", requires = "project")]
+    instructions: Vec<PathBuf>,
     /// Keep running, and curate conversations as they end.
     #[arg(long, conflicts_with = "dry_run")]
     watch: bool,
@@ -82,20 +99,69 @@ pub fn run(args: &Args) -> Result<()> {
     if let Some(Verb::Undo(args)) = &args.verb {
         return undo(args);
     }
-    let mut curator = Curator::new(args, args.client.public()?, Model::new(&args.model)?);
+    let client = args.client.public()?;
+    let curator = Curator {
+        client: &client,
+        model: Model::new(&args.model)?,
+        budget: Budget::new(args.token_budget),
+        repository_instructions: repository::instructions(&args.instructions)?,
+        dry_run: args.dry_run,
+    };
+    let mut rounds = Rounds::new(args, curator);
     if !args.watch {
-        let report = curator.round(args.idle_seconds.unwrap_or(0))?;
+        let report = rounds.round(args.idle_seconds.unwrap_or(0))?;
         args.output.show(&json!(report), || report.to_text())?;
         return report.check_complete();
     }
     loop {
-        match curator.round(args.idle_seconds.unwrap_or(WATCH_IDLE_SECONDS)) {
+        match rounds.round(args.idle_seconds.unwrap_or(WATCH_IDLE_SECONDS)) {
             Ok(report) if report.is_empty() => {}
             Ok(report) => args.output.show(&json!(report), || report.to_text())?,
             Err(error) => print_error(&format!("error: {}", Failure::from_error(&error).what)),
         }
-        run::pause(Duration::from_secs(args.interval_seconds));
+        pause(Duration::from_secs(args.interval_seconds));
     }
+}
+
+/// A conversation that a hook leaves for the background curator.
+#[derive(PartialEq, Serialize, Deserialize)]
+pub(super) struct Conversation {
+    pub(super) client: String,
+    pub(super) preset: Preset,
+    pub(super) project: String,
+    pub(super) session_id: String,
+    pub(super) directory: Option<PathBuf>,
+}
+
+pub(super) fn one_conversation(client: &Client, conversation: &Conversation, budget: Budget) -> Result<(), Stop> {
+    let model = ModelArgs::of_preset(conversation.preset);
+    let files = conversation.directory.as_deref().map(repository::instruction_files);
+    let mut curator = Curator {
+        client,
+        model: Model::new(&model).map_err(Stop::Failed)?,
+        budget,
+        repository_instructions: repository::instructions(&files.unwrap_or_default()).map_err(Stop::Failed)?,
+        dry_run: false,
+    };
+    let session = Session {
+        project: conversation.project.clone(),
+        session_id: conversation.session_id.clone(),
+        from: 0,
+        turn_count: u32::MAX,
+        observed_at: String::new(),
+    };
+    match curator.curate(&session, &mut report::Report::default()) {
+        // It ended without a prompt, or was erased.
+        Err(Stop::Failed(error)) if Failure::from_error(&error).exit == crate::failure::NOT_FOUND => Ok(()),
+        other => other,
+    }
+}
+
+#[derive(Deserialize)]
+struct Undone {
+    nodes_deleted: u64,
+    sessions_reset: u64,
+    next_after: Option<String>,
 }
 
 fn undo(args: &Undo) -> Result<()> {
@@ -103,12 +169,12 @@ fn undo(args: &Undo) -> Result<()> {
     let mut request = json!({"project": args.project, "session_id": args.session_id, "dry_run": args.dry_run});
     let (mut deleted, mut sessions) = (0, 0);
     loop {
-        let page = run::patiently(|| client.post("/api/curation/undo", &request))?;
-        deleted += page["nodes_deleted"].as_u64().unwrap_or(0);
-        sessions += page["sessions_reset"].as_u64().unwrap_or(0);
+        let page: Undone = decode(&session::patiently(|| client.post("/api/curation/undo", &request))?)?;
+        deleted += page.nodes_deleted;
+        sessions += page.sessions_reset;
         progress.step(&format!("{deleted} memories done"), None);
-        let Some(next) = page.get("next_after") else { break };
-        request["after"] = next.clone();
+        let Some(next) = page.next_after else { break };
+        request["after"] = json!(next);
     }
     drop(progress);
     let report = json!({"nodes_deleted": deleted, "sessions_reset": sessions, "dry_run": args.dry_run});

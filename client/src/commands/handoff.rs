@@ -106,14 +106,20 @@ pub(super) fn import(
     dry_run: bool,
     progress: &Progress,
 ) -> anyhow::Result<Value> {
-    let mut input = input::parse(text, InputFormat::Auto, overrides).map_err(Failed::into_failure)?;
-    let mut report = Report::new(&input);
-    let sender = Sender {
+    let mut input =
+        input::parse(text.try_clone()?, InputFormat::Auto, overrides, false).map_err(Failed::into_failure)?;
+    let mut sender = Sender {
         client,
         dry_run,
+        episodes: false,
         tool_boundary_splits_blocks: false,
         progress,
     };
+    if sender.takes_episodes(&mut input).map_err(Failed::into_failure)? {
+        sender.episodes = true;
+        input = input::parse(text, InputFormat::Auto, overrides, true).map_err(Failed::into_failure)?;
+    }
+    let mut report = Report::new(&input);
     sender.send(&mut input, &mut report).map_err(Failed::into_failure)?;
     let mut report = report.finish();
     report["dry_run"] = Value::Bool(dry_run);
@@ -122,7 +128,7 @@ pub(super) fn import(
 
 /// The project of a log, and the number of its messages.
 pub(super) fn count(text: File, overrides: &Overrides) -> anyhow::Result<(String, usize)> {
-    let input = input::parse(text, InputFormat::Auto, overrides).map_err(Failed::into_failure)?;
+    let input = input::parse(text, InputFormat::Auto, overrides, true).map_err(Failed::into_failure)?;
     Ok((input.scope().project.clone(), input.count()))
 }
 
@@ -171,6 +177,7 @@ fn ingest(args: &Args) -> Result<Value, Failed> {
     let sender = Sender {
         client: &client,
         dry_run: args.dry_run,
+        episodes: false,
         tool_boundary_splits_blocks: args.tool_boundary_splits_blocks,
         progress: &progress,
     };

@@ -1,6 +1,6 @@
 //! `waggle memory`: a small client of the same tools that agents use.
 
-mod change;
+pub(super) mod change;
 mod list;
 mod recheck;
 
@@ -10,7 +10,7 @@ use anyhow::Result;
 use serde_json::{Map, Value, json};
 
 use crate::client::ClientArgs;
-use crate::output::{Format, OutputArgs, cell, decode, print, table};
+use crate::output::{Format, OutputArgs, decode, print, table};
 use crate::responses::{Memory, Recall};
 
 /// A label of ours is a line of the content; the gateway's bound is in bytes.

@@ -9,5 +9,6 @@ pub mod login;
 pub mod mcp;
 pub mod memory;
 pub mod migrate;
+pub mod page;
 pub mod serve;
 pub mod transfer;

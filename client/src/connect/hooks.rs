@@ -22,9 +22,19 @@ pub(crate) enum Event {
     Prompt,
     Response,
     Compaction,
+    End,
 }
 
-const EVENTS: [Event; 4] = [Event::Start, Event::Prompt, Event::Response, Event::Compaction];
+const EVENTS: [Event; 5] = [
+    Event::Start,
+    Event::Prompt,
+    Event::Response,
+    Event::Compaction,
+    Event::End,
+];
+/// Hooks without this flag, such as those of release 0.1, send only prompts and answers.
+pub(crate) const EPISODES_FLAG: &str = " --episodes";
+pub(crate) const CURATOR_FLAG: &str = " --curator ";
 
 /// How a client writes its configuration and reads a hook's output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,7 +54,7 @@ enum Dialect {
 pub(crate) struct Hooks {
     pub(crate) client: &'static str,
     /// The client's names for [`EVENTS`].
-    names: [&'static str; 4],
+    names: [&'static str; 5],
     dialect: Dialect,
     user_file: fn(&Places) -> PathBuf,
     project_file: &'static str,
@@ -55,7 +65,7 @@ pub(crate) struct Hooks {
 static ALL: [Hooks; 6] = [
     Hooks {
         client: "claude-code",
-        names: ["SessionStart", "UserPromptSubmit", "Stop", "PreCompact"],
+        names: ["SessionStart", "UserPromptSubmit", "Stop", "PreCompact", "SessionEnd"],
         dialect: Dialect::Claude,
         user_file: |places| places.or_home("CLAUDE_CONFIG_DIR", ".claude").join("settings.json"),
         // The command holds paths of this machine, so it goes into the file that is not committed.
@@ -64,7 +74,7 @@ static ALL: [Hooks; 6] = [
     },
     Hooks {
         client: "codex",
-        names: ["SessionStart", "UserPromptSubmit", "Stop", "PreCompact"],
+        names: ["SessionStart", "UserPromptSubmit", "Stop", "PreCompact", "SessionEnd"],
         dialect: Dialect::Claude,
         user_file: |places| places.or_home("CODEX_HOME", ".codex").join("hooks.json"),
         project_file: ".codex/hooks.json",
@@ -72,7 +82,13 @@ static ALL: [Hooks; 6] = [
     },
     Hooks {
         client: "cursor",
-        names: ["sessionStart", "beforeSubmitPrompt", "afterAgentResponse", "preCompact"],
+        names: [
+            "sessionStart",
+            "beforeSubmitPrompt",
+            "afterAgentResponse",
+            "preCompact",
+            "sessionEnd",
+        ],
         dialect: Dialect::Cursor,
         user_file: |places| places.home(".cursor/hooks.json"),
         project_file: ".cursor/hooks.json",
@@ -80,7 +96,7 @@ static ALL: [Hooks; 6] = [
     },
     Hooks {
         client: "gemini",
-        names: ["SessionStart", "BeforeAgent", "AfterAgent", "PreCompress"],
+        names: ["SessionStart", "BeforeAgent", "AfterAgent", "PreCompress", "SessionEnd"],
         dialect: Dialect::Gemini,
         user_file: |places| places.or_home("GEMINI_CLI_HOME", "").join(".gemini/settings.json"),
         project_file: ".gemini/settings.json",
@@ -88,7 +104,7 @@ static ALL: [Hooks; 6] = [
     },
     Hooks {
         client: "opencode",
-        names: ["SessionStart", "UserPromptSubmit", "Stop", "PreCompact"],
+        names: ["SessionStart", "UserPromptSubmit", "Stop", "PreCompact", "SessionEnd"],
         dialect: Dialect::Extension(extensions::OPENCODE),
         user_file: |places| super::clients::opencode::dir(places).join("plugins/waggle.ts"),
         project_file: ".opencode/plugins/waggle.ts",
@@ -96,7 +112,7 @@ static ALL: [Hooks; 6] = [
     },
     Hooks {
         client: "pi",
-        names: ["SessionStart", "UserPromptSubmit", "Stop", "PreCompact"],
+        names: ["SessionStart", "UserPromptSubmit", "Stop", "PreCompact", "SessionEnd"],
         dialect: Dialect::Extension(extensions::PI),
         user_file: |places| {
             places
@@ -151,7 +167,7 @@ impl Hooks {
     }
 
     /// The shell command. It cannot fail, even if the program is gone or older: exit code 2 would block the agent.
-    pub(crate) fn command(&self, target: &Target) -> String {
+    pub(crate) fn command(&self, target: &Target, flags: &str) -> String {
         // The bridge's arguments after `mcp` name the gateway and the key file.
         let arguments: Vec<String> = target
             .bridge
@@ -166,7 +182,12 @@ impl Hooks {
             format!("WAGGLE_KEY=\"${}\" ", target.variable)
         };
         let (program, arguments) = (quoted(&target.bridge.program), arguments.join(" "));
-        format!("{key}{program} agent-hook {} {arguments} || true", self.client)
+        format!("{key}{program} agent-hook {} {arguments}{flags} || true", self.client)
+    }
+
+    /// Only the curator needs to know that a conversation has ended.
+    fn names_for(&self, command: &str) -> &[&'static str] {
+        &self.names[..EVENTS.len() - usize::from(!command.contains(CURATOR_FLAG))]
     }
 
     /// Our commands in a file, in the order of the events.
@@ -192,7 +213,9 @@ impl Hooks {
             Dialect::Extension(source) => {
                 Ok(!self.installed(text)?.is_empty() && text == extensions::render(source, command))
             }
-            Dialect::Claude | Dialect::Gemini | Dialect::Cursor => Ok(self.installed(text)? == [command; 4]),
+            Dialect::Claude | Dialect::Gemini | Dialect::Cursor => {
+                Ok(self.installed(text)? == vec![command; self.names_for(command).len()])
+            }
         }
     }
 
@@ -212,7 +235,7 @@ impl Hooks {
         if self.dialect == Dialect::Cursor && jsonc::get(&text, &["version"])?.is_none() {
             text = jsonc::set(&text, &["version"], &json!(1))?;
         }
-        for name in self.names {
+        for name in self.names_for(command) {
             text = jsonc::push(&text, &["hooks", name], &item)?;
         }
         Ok(text)

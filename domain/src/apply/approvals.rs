@@ -190,6 +190,11 @@ pub(super) fn withdraw(tx: &mut Transaction<'_>, is_selected: &dyn Fn(TenantRows
     let is_orphan = |id: u64| {
         rows.held(id).is_some_and(|held| match &held.command {
             Command::Curate(curate) => curate.turns.iter().any(|turn| rows.turn_without_body(*turn).is_none()),
+            Command::CurateNotes(notes) => notes
+                .curate
+                .turns
+                .iter()
+                .any(|turn| rows.turn_without_body(*turn).is_none()),
             command => quoted_memory(command).is_some_and(|memory| rows.resolved(memory).is_none()),
         })
     };

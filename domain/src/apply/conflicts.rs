@@ -15,6 +15,8 @@ use crate::state::tables::Form;
 
 /// Most memories of one slot that are compared with a new claim.
 const SLOT_CANDIDATES_MAX: usize = 64;
+/// From format 4, the most conflicts that one statement opens.
+const OPENED_MAX: usize = 4;
 /// Most more general or more specific memories that get a link.
 const GENERAL_LINKS_MAX: usize = 8;
 /// The tag of what the assistant said; it never closes anything.
@@ -51,6 +53,9 @@ fn apply_stated_end(tx: &mut Transaction<'_>, memory: &Memory, end: &StatedEnd) 
     let mut made = Vec::new();
     for other in in_slot(tx, memory, end.slot) {
         if is_ended_by(&other, end) && !has_conflict(tx, memory.id, other.id) && is_open(&other, tx.now) {
+            if is_full(tx, memory) && !closes(tx, memory, &other) {
+                continue;
+            }
             made.push(close(tx, memory, end, &other));
         }
     }
@@ -93,10 +98,7 @@ fn is_ended_by(memory: &Memory, end: &StatedEnd) -> bool {
 /// Closes `other`, whose end `memory` states. It only opens a conflict if that was said by the assistant or not plainly
 /// asserted; from format 2, if it ends one of several things that `other` names; from format 3, if `other` was said later.
 fn close(tx: &mut Transaction<'_>, memory: &Memory, end: &StatedEnd, other: &Memory) -> LinkId {
-    let by_the_user = !memory.tags.iter().any(|tag| tag == SAID_BY_ASSISTANT);
-    let partial = tx.format >= FormatVersion::SECOND && ends_only_part(&other.statement, &memory.statement);
-    let stated =
-        by_the_user && !partial && memory.statement.modality == Modality::Asserted && !is_earlier(tx, memory, other);
+    let stated = closes(tx, memory, other);
     let reason = format!("'{}' is stated to have ended", end.value_text);
     let relationship = replacing(tx, memory, other);
     let mut link = conflict_link(tx, relationship, memory.id, other.id, reason);
@@ -122,6 +124,22 @@ fn close(tx: &mut Transaction<'_>, memory: &Memory, end: &StatedEnd, other: &Mem
     let id = link.id;
     tx.insert_link(link);
     id
+}
+
+fn closes(tx: &Transaction<'_>, memory: &Memory, other: &Memory) -> bool {
+    let by_the_user = !memory.tags.iter().any(|tag| tag == SAID_BY_ASSISTANT);
+    let partial = tx.format >= FormatVersion::SECOND && ends_only_part(&other.statement, &memory.statement);
+
+    by_the_user && !partial && memory.statement.modality == Modality::Asserted && !is_earlier(tx, memory, other)
+}
+
+/// Whether a statement may open no further conflict.
+fn is_full(tx: &Transaction<'_>, memory: &Memory) -> bool {
+    tx.format >= FormatVersion::FOURTH
+        && tx
+            .rows()
+            .memory(memory.id)
+            .is_some_and(|now| now.open_conflict_count as usize >= OPENED_MAX)
 }
 
 pub(super) fn last_asserted(tx: &Transaction<'_>, memory: &Memory) -> Millis {
@@ -173,7 +191,8 @@ fn compare_claim(tx: &mut Transaction<'_>, memory: &Memory, claim: &Claim) -> Ve
         } else {
             continue;
         };
-        if !periods_overlap(memory, other)
+        if is_full(tx, memory)
+            || !periods_overlap(memory, other)
             || reopened(tx, memory, other, &mut made)
             || has_conflict(tx, memory.id, other.id)
         {

@@ -16,12 +16,18 @@ use crate::graph::memory::{ChangeReason, Memory, Version};
 use crate::graph::transcript::Turn;
 use crate::state::command::ResolveConflict;
 use crate::state::curation::{
-    Curate, CuratedLink, NOTE, OPERATIONS_MAX, TAG, UndoCuration, is_curated, is_extracted, is_only_curated,
+    Curate, CuratedLink, NOTE, OPERATIONS_MAX, REPLACED, REWORDED, TAG, UndoCuration, is_by_curator, is_curated,
+    is_extracted, is_only_curated,
 };
 use crate::state::outcome::{Outcome, Rejection, Remembered, StoredMemory};
 use crate::state::tables::{Row, TenantKey};
 
-pub(super) fn apply_curate(tx: &mut Transaction<'_>, command: &Curate) -> Result<Outcome, Rejection> {
+/// `reworded` is `None` in a command of format 3.
+pub(super) fn apply_curate(
+    tx: &mut Transaction<'_>,
+    command: &Curate,
+    reworded: Option<&[LinkId]>,
+) -> Result<Outcome, Rejection> {
     let scope = &command.remember.scope;
     let project = scope.project_key();
     let counts = [
@@ -66,7 +72,8 @@ pub(super) fn apply_curate(tx: &mut Transaction<'_>, command: &Curate) -> Result
             memory.filter(|memory| memory.scope.project_key() == project && is_open(memory, tx.now))
         };
         if let Some(ends) = end(link.source).zip(end(link.target)) {
-            let made = add_link(tx, command, link, ends, read_until);
+            let rewords = reworded.map(|links| links.contains(&link.id));
+            let made = add_link(tx, command, (link, rewords), ends, read_until);
             let is_conflict = |id: &LinkId| tx.rows().link(*id).is_some_and(|link| link.is_open_conflict());
             done.conflicts.extend(made.filter(is_conflict));
             done.links.extend(made);
@@ -126,9 +133,12 @@ fn add(tx: &mut Transaction<'_>, command: &Curate, turns: &[Turn]) -> Vec<Stored
 
 fn retire(tx: &mut Transaction<'_>, id: MemoryId) {
     let is_fragment = |memory: &Memory| is_extracted(memory) && !is_curated(memory) && is_open(memory, tx.now);
-    let Some(old) = tx.rows().memory(id).filter(is_fragment) else {
-        return;
-    };
+    if let Some(old) = tx.rows().memory(id).filter(is_fragment) {
+        close(tx, old);
+    }
+}
+
+pub(super) fn close(tx: &mut Transaction<'_>, old: Memory) {
     let closed = Memory {
         valid_to: Some(end_of_validity(&old, None, tx.now)),
         ..old.clone()
@@ -138,13 +148,13 @@ fn retire(tx: &mut Transaction<'_>, id: MemoryId) {
         note: NOTE.to_owned(),
         ..tx.version_of(&old, ChangeReason::Ended)
     };
-    tx.put(TenantKey::Version(id, old.version), Row::Version(Box::new(version)));
+    tx.put(TenantKey::Version(old.id, old.version), Row::Version(Box::new(version)));
 }
 
 fn add_link(
     tx: &mut Transaction<'_>,
     command: &Curate,
-    link: &CuratedLink,
+    (link, mut rewords): (&CuratedLink, Option<bool>),
     (mut source, mut target): (Memory, Memory),
     read_until: Millis,
 ) -> Option<LinkId> {
@@ -159,6 +169,7 @@ fn add_link(
         } else if last_asserted(tx, &target) > read_until {
             // An old conversation does not replace what was said after it.
             std::mem::swap(&mut source, &mut target);
+            rewords = rewords.map(|_| false);
         }
     }
     let is_cycle = relationship == Relationship::Updates && links::leads_to(tx, target.id, source.id);
@@ -187,7 +198,9 @@ fn add_link(
             tenant: command.remember.tenant.clone(),
             link: link.id,
             winner: Some(source.id),
-            note: NOTE.to_owned(),
+            note: rewords
+                .map_or(NOTE, |rewords| if rewords { REWORDED } else { REPLACED })
+                .to_owned(),
             valid_to: Some(source.valid_from.min(tx.now)).filter(|end| *end > target.valid_from),
         };
         resolve::apply_resolve(tx, &resolution).ok()?;
@@ -202,9 +215,12 @@ pub(super) fn reopen_reworded(tx: &mut Transaction<'_>, memory: &Memory) {
     }
     for link in tx.rows().links_from(memory.id, Memory::LINKS_MAX as usize) {
         let is_reworded = |old: Memory| super::format3_words::rewords(&memory.content, &old.content);
-        if let Some(resolution) = link.resolution.as_ref().filter(|resolution| resolution.note == NOTE)
+        if let Some(resolution) = &link.resolution
             && is_open(memory, tx.now)
-            && tx.rows().memory(link.target).is_some_and(is_reworded)
+            && match resolution.note.as_str() {
+                NOTE => tx.rows().memory(link.target).is_some_and(is_reworded),
+                note => tx.format >= FormatVersion::FOURTH && note == REWORDED,
+            }
         {
             resolve::reverse(tx, &link, resolution);
         }
@@ -237,11 +253,15 @@ pub(super) fn apply_undo(tx: &mut Transaction<'_>, command: &UndoCuration) -> Re
 }
 
 fn undo(tx: &mut Transaction<'_>, id: MemoryId) -> Option<()> {
+    let format = tx.format;
+    let is_curators = |note: &str| note == NOTE || (format >= FormatVersion::FOURTH && is_by_curator(note));
     let goes = is_only_curated(&tx.rows().memory(id)?);
     for link in tx.rows().links_at(id, Memory::LINKS_MAX as usize) {
         // A person who has confirmed or resolved a link has made it their own.
         let resolution = link.resolution.as_ref().filter(|resolution| resolution.resolved);
-        if link.reason == TAG && link.confidence != Confidence::Explicit && resolution.is_none_or(|by| by.note == NOTE)
+        if link.reason == TAG
+            && link.confidence != Confidence::Explicit
+            && resolution.is_none_or(|by| is_curators(&by.note))
         {
             let is_kept = resolution.is_some() && !goes && link.source != id;
             if !is_kept {

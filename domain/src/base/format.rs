@@ -16,6 +16,8 @@ impl FormatVersion {
     /// A statement never closes a later one, a stored vector can gain rows in place, a deletion names the peers it is for, a
     /// call is one command, and a tenant can be deleted.
     pub const THIRD: Self = Self(3);
+    /// A curator keeps notes, the leader decides what counts as a rewording, and one statement opens few conflicts.
+    pub const FOURTH: Self = Self(4);
 }
 
 impl fmt::Display for FormatVersion {
@@ -38,7 +40,7 @@ impl FormatRange {
     /// earliest, so that neighbouring releases work together.
     pub const SUPPORTED: Self = Self {
         lowest: FormatVersion::FIRST,
-        highest: FormatVersion::THIRD,
+        highest: FormatVersion::FOURTH,
     };
     /// Of a node from before ranges were told.
     pub const FIRST: Self = Self {

@@ -4,6 +4,7 @@ use crate::base::id::MemoryId;
 use crate::base::time::Millis;
 use crate::governance::approval::Approvals;
 use crate::state::command::{Command, Entry, Remember};
+use crate::state::curation::NoteChange;
 use crate::state::guards;
 use crate::state::tables::typed::TenantRows;
 use crate::state::tables::{Row, TenantKey};
@@ -70,6 +71,18 @@ pub fn contents(command: &Command) -> Vec<(&'static str, String)> {
             remember(&mut all, &c.remember);
             all.extend(c.supersedes.iter().map(|(id, _)| ("supersedes", id.to_string())));
             all.extend(c.turn_links.iter().map(|link| ("memory", link.memory.to_string())));
+        }
+        Command::CurateNotes(c) => {
+            all = contents(&Command::Curate(Box::new(c.curate.clone())));
+            for (id, change) in &c.changes {
+                match change {
+                    NoteChange::Confirm(evidence) => {
+                        all.extend([("confirm", id.to_string()), ("evidence", evidence.text.clone())])
+                    }
+                    NoteChange::Demote => all.push(("demote", id.to_string())),
+                    NoteChange::Retire => all.push(("retire", id.to_string())),
+                }
+            }
         }
         Command::Curate(c) => {
             remember(&mut all, &c.remember);

@@ -16,7 +16,7 @@ use crate::governance::policy::Policy;
 use crate::graph::memory::{Memory, VectorDraft};
 use crate::graph::transcript::storage::{ChangeTurns, TurnLink};
 use crate::state::clear::Clear;
-use crate::state::curation::{Curate, UndoCuration};
+use crate::state::curation::{Curate, CurateNotes, UndoCuration};
 use crate::state::handoff::{RememberMessages, StoreMessages};
 use crate::state::import::ImportRecords;
 use crate::state::moving::MoveStep;
@@ -156,6 +156,8 @@ pub enum Command {
     Curate(Box<Curate>),
     /// One step of taking that back. Needs format 3.
     UndoCuration(Box<UndoCuration>),
+    /// What a curator made of stored turns and earlier notes. Needs format 4.
+    CurateNotes(Box<CurateNotes>),
 }
 
 impl Command {
@@ -165,6 +167,7 @@ impl Command {
             Self::Remember(c) => Some(&c.tenant),
             Self::RememberLinked(c) => Some(&c.remember.tenant),
             Self::Curate(c) => Some(&c.remember.tenant),
+            Self::CurateNotes(c) => Some(&c.curate.remember.tenant),
             Self::UndoCuration(c) => Some(&c.tenant),
             Self::UpdateMemory(c) => Some(&c.tenant),
             Self::DeleteMemory { tenant, .. } | Self::DeleteLink { tenant, .. } => Some(tenant),
@@ -209,7 +212,14 @@ impl Command {
         match self {
             Self::Remember(remember) => Some(remember),
             Self::RememberLinked(linked) => Some(&linked.remember),
-            Self::Curate(curate) => Some(&curate.remember),
+            other => Some(&other.as_curate()?.remember),
+        }
+    }
+
+    pub(crate) fn as_curate(&self) -> Option<&Curate> {
+        match self {
+            Self::Curate(curate) => Some(curate),
+            Self::CurateNotes(notes) => Some(&notes.curate),
             _ => None,
         }
     }

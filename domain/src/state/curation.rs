@@ -3,7 +3,7 @@
 use crate::base::id::{LinkId, MemoryId, TenantId, TurnId};
 use crate::base::kind::{Confidence, Relationship};
 use crate::graph::memory::{ChangeReason, Memory, Version};
-use crate::state::command::Remember;
+use crate::state::command::{NewEvidence, Remember};
 use crate::state::tables::typed::TenantRows;
 use crate::state::tables::{Row, TenantKey};
 
@@ -11,6 +11,17 @@ use crate::state::tables::{Row, TenantKey};
 pub const TAG: &str = "curated";
 /// The note on the versions and resolutions by which a curator closed a memory.
 pub const NOTE: &str = "closed by the curator";
+/// From format 4, the notes on a resolution: the leader found every word of the old memory in the new one, or did not.
+pub(crate) const REWORDED: &str = "reworded by the curator";
+pub(crate) const REPLACED: &str = "replaced by the curator";
+/// The tag of a note that recall finds but that the project page leaves out.
+pub const DEMOTED: &str = "demoted";
+/// The tag by which a person keeps a memory at the top of the project page.
+pub const PINNED: &str = "pinned";
+/// The tag of a note on something that goes wrong, with its fix.
+pub const TRAP: &str = "trap";
+/// The tag of a note that is derived from tool output or pasted text.
+pub const FROM_OUTPUT: &str = "from-output";
 /// Most memories, links and retirements of one command, each.
 pub const OPERATIONS_MAX: usize = 256;
 
@@ -35,6 +46,37 @@ impl Curate {
     pub fn is_empty(&self) -> bool {
         self.remember.memories.is_empty() && self.links.is_empty() && self.retired.is_empty()
     }
+}
+
+/// [`Curate`] with the leader's decisions, and with changes to earlier notes. Needs format 4.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CurateNotes {
+    pub curate: Curate,
+    /// The `updates` links whose source only rewords their target. Removing such a source with its turn reopens the target.
+    pub reworded: Vec<LinkId>,
+    /// A change to anything but a current, curated memory of the project is ignored.
+    pub changes: Vec<(MemoryId, NoteChange)>,
+}
+
+impl CurateNotes {
+    /// Whether it only records progress.
+    pub fn is_empty(&self) -> bool {
+        self.curate.is_empty() && self.changes.is_empty()
+    }
+}
+
+/// What a curator does to an earlier note.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum NoteChange {
+    /// Adds evidence, once for each conversation, and returns a demoted note to the page.
+    Confirm(NewEvidence),
+    Demote,
+    Retire,
+}
+
+/// Whether the note of a resolution says that a curator made it.
+pub fn is_by_curator(note: &str) -> bool {
+    [NOTE, REWORDED, REPLACED].contains(&note)
 }
 
 /// A link that a curator proposes.

@@ -104,6 +104,8 @@ impl Command {
             Self::RememberMessages(c) => row(Project(&c.remember.scope.project), NoText, Refused, Limited, Recorded),
             Self::Curate(c) if c.is_empty() => row(Project(&c.remember.scope.project), NoText, Immediate, Free, Silent),
             Self::Curate(c) => row(Project(&c.remember.scope.project), Request, Held("curate"), Limited, Recorded),
+            Self::CurateNotes(c) if c.is_empty() => row(Project(&c.curate.remember.scope.project), NoText, Immediate, Free, Silent),
+            Self::CurateNotes(c) => row(Project(&c.curate.remember.scope.project), Request, Held("curate"), Limited, Recorded),
             Self::UndoCuration(c) => row(Project(&c.project), NoText, Immediate, Free, Recorded),
             Self::UpdateMemory(c) => row(memories(&[c.id]), Request, Held("update"), Limited, Recorded),
             Self::SplitAlias(c) => row(memories(&[c.id]), NoText, Held("split"), Limited, Recorded),

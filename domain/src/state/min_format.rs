@@ -42,6 +42,7 @@ impl Command {
             Self::RememberLinked(_) | Self::DeleteTenant(_) | Self::Curate(_) | Self::UndoCuration(_) => {
                 FormatVersion::THIRD
             }
+            Self::CurateNotes(_) => FormatVersion::FOURTH,
             Self::InstallPolicy(_, policy) if policy.is_deleted() => FormatVersion::THIRD,
             Self::ChangeTurns(turns) if matches!(turns.change, TurnChange::ArchiveExpired(_)) => FormatVersion::THIRD,
             Self::Erasure(erasure) if has_target_of_format_3(&erasure.step) => FormatVersion::THIRD,

@@ -47,6 +47,14 @@ pub enum Format {
     SpecStory,
     /// A Letta agent file, which has both messages and memories.
     Letta,
+    /// A task of Cline or Roo Code.
+    Cline,
+    /// An export of OpenCode.
+    OpenCode,
+    /// A session log of Qwen Code.
+    Qwen,
+    /// A chat of GitHub Copilot in VS Code.
+    Copilot,
 }
 
 impl Format {
@@ -69,6 +77,10 @@ impl Format {
             Self::Aider => "aider",
             Self::SpecStory => "specstory",
             Self::Letta => "letta",
+            Self::Cline => "cline",
+            Self::OpenCode => "opencode",
+            Self::Qwen => "qwen",
+            Self::Copilot => "copilot",
         }
     }
 
@@ -85,7 +97,17 @@ impl Format {
     pub const fn is_client_log(self) -> bool {
         matches!(
             self,
-            Self::ClaudeCode | Self::Codex | Self::Gemini | Self::Cursor | Self::Pi | Self::Aider | Self::SpecStory
+            Self::ClaudeCode
+                | Self::Codex
+                | Self::Gemini
+                | Self::Cursor
+                | Self::Pi
+                | Self::Aider
+                | Self::SpecStory
+                | Self::Cline
+                | Self::OpenCode
+                | Self::Qwen
+                | Self::Copilot
         )
     }
 }
@@ -142,7 +164,9 @@ fn probe<R: Read + Seek>(input: &mut R, layout: Layout) -> Result<Option<Detecte
         (Some(Format::Transcript), Layout::Array) => Some((Format::Messages, layout)),
         (None, Layout::Array) if seen == 0 && !is_corrupt => Some((Format::Messages, layout)),
         (Some(Format::ChatGpt | Format::ClaudeAi | Format::Gemini), Layout::Object) if is_followed(input)? => None,
-        (Some(format @ (Format::ChatGpt | Format::ClaudeAi)), Layout::Object) => Some((format, Layout::Single)),
+        (Some(format @ (Format::ChatGpt | Format::ClaudeAi | Format::Copilot)), Layout::Object) => {
+            Some((format, Layout::Single))
+        }
         _ => found.map(|format| (format, layout)),
     }
     .map(|(format, layout)| Detected { format, layout }))
@@ -166,6 +190,10 @@ fn of_member(member: &str, value: &Value) -> Option<Format> {
         "projectHash" if value.is_string() => Some(Format::Gemini),
         "messages" if value["type"] == "user" && value.get("role").is_none() => Some(Format::Gemini),
         "chat_messages" if value["sender"].is_string() => Some(Format::ClaudeAi),
+        "info" if string(value, "id").starts_with("ses_") => Some(Format::OpenCode),
+        "messages" if value["info"]["role"].is_string() && value["parts"].is_array() => Some(Format::OpenCode),
+        "responderUsername" => Some(Format::Copilot),
+        "requests" if value["message"]["text"].is_string() => Some(Format::Copilot),
         "messages" => Some(of_message(value)),
         "mapping" if is_mapping(value) => Some(Format::ChatGpt),
         "results" | "memories" if value["memory"].is_string() => Some(Format::Mem0),
@@ -179,6 +207,9 @@ fn of_record(value: &Value) -> Option<Format> {
     let has = |name: &str| value.get(name).is_some();
     match string(value, "type") {
         _ if has("role") && !has("content") && value["message"].is_object() => Some(Format::Cursor),
+        _ if super::cline::is_task(value) => Some(Format::Cline),
+        _ if value["kind"] == 0 && value["v"]["requests"].is_array() => Some(Format::Copilot),
+        _ if has("sessionId") && (value["message"]["parts"].is_array() || has("systemPayload")) => Some(Format::Qwen),
         _ if has("role") => Some(of_message(value)),
         "" if is_codex_header(value) || value["record_type"] == "state" => Some(Format::Codex),
         _ if has("projectHash") && has("sessionId") => Some(Format::Gemini),

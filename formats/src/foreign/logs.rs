@@ -26,7 +26,7 @@ const UNMATCHED_MAX: usize = 8;
 /// Ends the ID of what a user typed while Claude Code was working, which no hook event delivers.
 pub const INTERJECTION_SUFFIX: &str = ":typed";
 /// How the result of a tool begins that the user refused, and what precedes their reason.
-const REFUSAL: (&str, &str) = ("The user doesn't want to proceed with this tool use", "the user said:");
+pub(super) const REFUSAL: (&str, &str) = ("The user doesn't want to proceed with this tool use", "the user said:");
 /// Messages that can wait in Claude Code's queue. Any more are counted as left out.
 const QUEUED_MAX: usize = 256;
 
@@ -163,7 +163,9 @@ fn claude_message(record: &Value, writer: &mut Writer<'_>) -> io::Result<()> {
         }
     };
     let content = &record["message"]["content"];
-    writer.message(role, content, string(record, "uuid"), &record["timestamp"])
+    writer.message(role, content, string(record, "uuid"), &record["timestamp"])?;
+    writer.note_branch(&record["gitBranch"]);
+    Ok(())
 }
 
 /// Codex may log a message twice, as an event and as an item, in either order. The first copy is kept.
@@ -183,10 +185,13 @@ impl Codex {
             None if is_codex_header(record) => ("session_meta", record),
             None => ("response_item", record),
         };
+        codex_tool(payload, writer);
         let (role, content) = match (outer, string(payload, "type")) {
             ("session_meta", _) => {
                 if writer.current.session_id.is_empty() {
                     writer.current.session_id = bounded_id(string(payload, "id").to_owned());
+                    writer.is_subagent = payload["source"].get("subagent").is_some();
+                    writer.note_branch(&payload["git"]["branch"]);
                 }
                 writer.note_directory(payload);
                 self.started_at = payload["timestamp"].clone();
@@ -236,6 +241,33 @@ impl Codex {
         }
         self.unmatched.push_back((is_event, prints));
         false
+    }
+}
+
+/// Arguments, and the output of older versions, are JSON inside a string.
+fn codex_tool(item: &Value, writer: &mut Writer<'_>) {
+    let (id, activity) = (string(item, "call_id"), &mut writer.activity);
+    let parsed = |name: &str| serde_json::from_str::<Value>(string(item, name)).unwrap_or_default();
+    match string(item, "type") {
+        "function_call" => activity.call(id, string(item, "name"), &parsed("arguments")),
+        "custom_tool_call" => activity.call(id, string(item, "name"), &item["input"]),
+        "local_shell_call" => activity.call(id, "shell", &item["action"]),
+        "function_call_output" | "custom_tool_call_output" => match parsed("output") {
+            old if old["metadata"]["exit_code"].is_number() => {
+                activity.result(id, string(&old, "output"), old["metadata"]["exit_code"] != 0)
+            }
+            _ => activity.result(id, &text_of(&item["output"]), false),
+        },
+        "item_completed" if item["item"]["type"] == "CommandExecution" => {
+            let run = &item["item"];
+            activity.call("", "shell", run);
+            activity.result(
+                "",
+                string(run, "aggregated_output"),
+                run["exit_code"].as_i64().is_some_and(|code| code != 0),
+            );
+        }
+        _ => {}
     }
 }
 

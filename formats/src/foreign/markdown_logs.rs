@@ -100,6 +100,7 @@ impl Log<'_, '_> {
     fn aider(&mut self, line: &str) -> io::Result<()> {
         if let Some(started) = line.strip_prefix(AIDER_START) {
             self.flush()?;
+            self.writer.end_episode()?;
             self.writer.end_conversation();
             self.writer.current.session_id = bounded_id(format!("aider {}", started.trim()));
             self.time = started.trim().replace(' ', "T").into();

@@ -9,8 +9,12 @@ use waggle_domain::base::statement::Fingerprint;
 use waggle_domain::base::time::Millis;
 use waggle_domain::state::handoff::{MESSAGE_BYTES_MAX, MESSAGE_ID_BYTES_MAX, content_of};
 
+use super::activity::Collector;
 use super::records::{Layout, walk};
-use super::{Detected, Format, Skipped, chatgpt, id_of, letta, logs, markdown_logs, sessions, string, time_of};
+use super::{
+    Detected, Format, INTERJECTION_SUFFIX, Skipped, chatgpt, cline, copilot, id_of, letta, logs, markdown_logs,
+    opencode, qwen, sessions, string, time_of, typed_text,
+};
 use crate::error::ReadError;
 use crate::waggle::fields::derived;
 
@@ -44,7 +48,38 @@ pub fn convert_conversations<R: Read + Seek>(
     now: Millis,
     out: &mut dyn Write,
 ) -> Result<(Vec<Conversation>, Skipped), ReadError> {
+    convert(input, detected, now, out, false)
+}
+
+/// Like [`convert_conversations`], but of a coding client's log it keeps only the episodes: each prompt, its final answer, and
+/// the activity between them.
+pub fn convert_episodes<R: Read + Seek>(
+    input: &mut R,
+    detected: Detected,
+    now: Millis,
+    out: &mut dyn Write,
+) -> Result<(Vec<Conversation>, Skipped), ReadError> {
+    let is_log = detected.format.is_client_log();
+    let (mut conversations, skipped) = convert(input, detected, now, out, is_log)?;
+    for conversation in conversations.iter_mut().filter(|_| is_log) {
+        conversation.agent_id = detected.format.word().replace('_', "-");
+    }
+    Ok((conversations, skipped))
+}
+
+fn convert<R: Read + Seek>(
+    input: &mut R,
+    detected: Detected,
+    now: Millis,
+    out: &mut dyn Write,
+    as_episodes: bool,
+) -> Result<(Vec<Conversation>, Skipped), ReadError> {
     let mut writer = Writer {
+        as_episodes,
+        is_subagent: false,
+        activity: Collector::default(),
+        answer: Vec::new(),
+        latest: None,
         out,
         now,
         hides_private: detected.format.is_client_log(),
@@ -60,6 +95,7 @@ pub fn convert_conversations<R: Read + Seek>(
     } else {
         read_records(input, detected, &mut writer)?;
     }
+    writer.end_episode()?;
     writer.end_conversation();
     writer.out.flush()?;
     Ok((writer.finished, writer.skipped))
@@ -68,6 +104,7 @@ pub fn convert_conversations<R: Read + Seek>(
 fn read_records<R: Read + Seek>(input: &mut R, detected: Detected, writer: &mut Writer<'_>) -> Result<(), ReadError> {
     let (mut claude_code, mut codex) = (logs::ClaudeCode::default(), logs::Codex::default());
     let mut pi = sessions::Pi::default();
+    let (mut cline, mut copilot) = (cline::Cline::default(), copilot::Copilot::default());
     walk(input, detected.layout, &mut |record| {
         writer.place = record.place;
         match (record.value, detected.format) {
@@ -77,6 +114,10 @@ fn read_records<R: Read + Seek>(input: &mut R, detected: Detected, writer: &mut 
             (Ok(value), Format::Gemini) => sessions::gemini(record.member, &value, writer)?,
             (Ok(value), Format::Cursor) => sessions::cursor(&value, writer)?,
             (Ok(value), Format::Pi) => pi.read(&value, writer)?,
+            (Ok(value), Format::Cline) => cline.read(&value, writer)?,
+            (Ok(value), Format::Copilot) => copilot.read(value, writer),
+            (Ok(value), Format::OpenCode) => opencode::read(record.member, &value, writer)?,
+            (Ok(value), Format::Qwen) => qwen::read(&value, writer)?,
             (Ok(value), Format::ClaudeAi) => sessions::claude_ai(&value, writer)?,
             (Ok(value), Format::Letta) => letta::read(record.member, &value, writer)?,
             (Ok(value), Format::ChatGpt) => chatgpt::read(&value, writer)?,
@@ -86,13 +127,21 @@ fn read_records<R: Read + Seek>(input: &mut R, detected: Detected, writer: &mut 
             (Ok(value), _) => writer.api_message(&value)?,
         }
         Ok(true)
-    })
+    })?;
+    Ok(copilot.finish(writer)?)
 }
 
 pub(super) struct Writer<'a> {
     out: &'a mut dyn Write,
     now: Millis,
     hides_private: bool,
+    as_episodes: bool,
+    /// Its prompts were written by another agent.
+    pub(super) is_subagent: bool,
+    pub(super) activity: Collector,
+    /// The pieces and IDs of the assistant's latest message, which is the answer unless another follows.
+    answer: Vec<(String, String)>,
+    latest: Option<Millis>,
     written: u64,
     finished: Vec<Conversation>,
     pub(super) current: Conversation,
@@ -111,12 +160,80 @@ impl Writer<'_> {
     pub(super) fn note_directory(&mut self, record: &Value) {
         let (known, cwd) = (&mut self.current.directories, string(record, "cwd"));
         if !cwd.is_empty() && known.len() < DIRECTORIES_MAX && !known.iter().any(|directory| directory == cwd) {
+            if known.is_empty() {
+                cwd.clone_into(&mut self.activity.directory);
+            }
             known.push(cwd.to_owned());
+        }
+    }
+
+    /// Call it after the record's message, which may end an episode of the branch before.
+    pub(super) fn note_branch(&mut self, branch: &Value) {
+        if let Some(branch) = branch.as_str() {
+            branch.clone_into(&mut self.activity.branch);
+        }
+    }
+
+    pub(super) fn end_episode(&mut self) -> io::Result<()> {
+        for (text, id) in std::mem::take(&mut self.answer) {
+            self.write(Role::Assistant, &text, &id, self.latest)?;
+        }
+        match self
+            .activity
+            .finish()
+            .filter(|_| self.as_episodes && self.current.count > 0)
+        {
+            Some(activity) => self.write(Role::Tool, &activity.to_string(), "", self.latest),
+            None => Ok(()),
+        }
+    }
+
+    /// Whether a message is a part of an episode. A prompt ends the episode before it.
+    fn enters_episode(&mut self, role: Role, text: &str, id: &str) -> io::Result<bool> {
+        let left_out = match role {
+            _ if self.ids.get(id) == Some(&content_of(role, text)) => "repeated_messages",
+            Role::Assistant => {
+                self.answer
+                    .drain(..)
+                    .for_each(|_| self.skipped.leave_out("intermediate_messages"));
+                return Ok(true);
+            }
+            Role::User if typed_text(text).trim().is_empty() => "client_messages",
+            Role::User if id.ends_with(INTERJECTION_SUFFIX) => return Ok(true),
+            Role::User => return self.end_episode().map(|()| true),
+            Role::Tool => "tool_result",
+            Role::System => "client_messages",
+        };
+        self.skipped.leave_out(left_out);
+        Ok(false)
+    }
+
+    /// Notes a content block that calls a tool or has its result.
+    fn note_tool(&mut self, kind: &str, block: &Value) {
+        match kind {
+            "tool_use" | "toolCall" => {
+                let arguments = block.get("input").unwrap_or(&block["arguments"]);
+                self.activity
+                    .call(string(block, "id"), string(block, "name"), arguments);
+            }
+            "tool_result" => {
+                let output = logs::text_of(&block["content"]);
+                let output = if output.starts_with(logs::REFUSAL.0) {
+                    "rejected by the user"
+                } else {
+                    &output
+                };
+                self.activity
+                    .result(string(block, "tool_use_id"), output, block["is_error"] == true);
+            }
+            _ => {}
         }
     }
 
     /// The messages so far were copied from the conversation that this one was forked from. Its own log has them.
     pub(super) fn drop_inherited(&mut self) {
+        self.current.count += std::mem::take(&mut self.answer).len();
+        self.activity.finish();
         for _ in 0..std::mem::take(&mut self.current.count) {
             self.skipped.leave_out("inherited_messages");
         }
@@ -173,7 +290,7 @@ impl Writer<'_> {
     /// Writes a text or a list of content blocks. Tool results become messages of their own, with `#N` after the id.
     pub(super) fn message(&mut self, role: Role, content: &Value, id: &str, time: &Value) -> io::Result<()> {
         let mut parts = Vec::new();
-        self.collect(role, content, &mut parts);
+        self.collect(if self.is_subagent { Role::Tool } else { role }, content, &mut parts);
         if parts.is_empty() {
             self.skipped.leave_out("messages_without_text");
             return Ok(());
@@ -190,6 +307,10 @@ impl Writer<'_> {
                 text = super::prompt::without_element(&text, "private", role != Role::Tool);
             }
             let text = text.replace('\0', "\u{fffd}");
+            if self.as_episodes && !self.enters_episode(role, &text, id)? {
+                continue;
+            }
+            self.latest = at;
             let mut rest = text.as_str();
             while !rest.is_empty() {
                 let (piece, tail) = rest.split_at(rest.floor_char_boundary(MESSAGE_BYTES_MAX));
@@ -200,7 +321,12 @@ impl Writer<'_> {
                     format!("{id}#{number}")
                 };
                 number += 1;
-                if !piece.trim().is_empty() {
+                if piece.trim().is_empty() {
+                    continue;
+                }
+                if self.as_episodes && role == Role::Assistant {
+                    self.answer.push((piece.to_owned(), bounded_id(id)));
+                } else {
                     self.write(role, piece, &bounded_id(id), at)?;
                 }
             }
@@ -223,6 +349,9 @@ impl Writer<'_> {
             Value::Array(blocks) => blocks.iter().for_each(|block| self.collect(role, block, parts)),
             Value::Object(block) => {
                 let kind = content["type"].as_str().unwrap_or(string(content, "content_type"));
+                if self.as_episodes {
+                    self.note_tool(kind, content);
+                }
                 let text = ["text", "refusal", "parts", "result"]
                     .iter()
                     .find_map(|name| block.get(*name));

@@ -1,7 +1,15 @@
 //! Tells what a user typed from what a coding client added to the prompt.
 
 /// Elements that clients put into a prompt: attachments, editor state, command output and the context of hooks.
-const ADDED_ELEMENTS: [&str; 16] = [
+const ADDED_ELEMENTS: &[&str] = &[
+    "environment_details",
+    "attached_files",
+    "additional_data",
+    "attachments",
+    "stdin",
+    "user-prompt-submit-hook",
+    "system_instruction",
+    "system-instruction",
     "session_context",
     "hook_context",
     "system-reminder",
@@ -20,7 +28,23 @@ const ADDED_ELEMENTS: [&str; 16] = [
     "user_instructions",
 ];
 /// How the prompts begin that are a client's or another agent's as a whole.
-const NOT_TYPED: [&str; 7] = [
+const NOT_TYPED: &[&str] = &[
+    "<user_shell_command>",
+    "<user_action>",
+    "<hook_prompt",
+    "<codex_",
+    "<recommended_plugins>",
+    "<agent_message_board_notification>",
+    "<state_snapshot>",
+    "# AGENTS.md instructions",
+    "Warning: apply_patch was requested",
+    "Warning: The maximum number of unified exec",
+    "This session is being continued from a previous conversation",
+    "Stop hook feedback:",
+    "Here is the user's editor context",
+    "Here is a summary of changes in the user's editor context",
+    "I ran the following shell command:",
+    "System: Potential loop detected",
     "<task-notification>",
     "<subagent_notification>",
     "<teammate-message",
@@ -32,6 +56,9 @@ const NOT_TYPED: [&str; 7] = [
 /// Gemini CLI appends the files that a prompt names after this line.
 const ATTACHED_FILES: &str = "--- Content from referenced files ---";
 
+/// Codex in an editor puts open tabs, the selection and mentioned files under headings, and the prompt after one of these.
+const REQUEST_HEADINGS: [&str; 2] = ["\n## My request for Codex:", "\n## My request:"];
+
 /// `text` without its `<private>` elements. One that is not closed hides the rest.
 pub fn without_private(text: &str) -> String {
     without_element(text, "private", true)
@@ -41,6 +68,10 @@ pub fn without_private(text: &str) -> String {
 pub fn typed_text(prompt: &str) -> String {
     let before_files = prompt.split(ATTACHED_FILES).next().unwrap_or_default();
     let mut text = without_private(before_files);
+    let request = REQUEST_HEADINGS.iter().find_map(|heading| text.rsplit_once(heading));
+    if let Some((_, request)) = request.filter(|(context, _)| context.trim_start().starts_with(['#', '<'])) {
+        text = request.to_owned();
+    }
     // Pi puts the files of its command line, and an invoked skill, before the prompt.
     for name in ["file", "skill"] {
         let (open, close) = (format!("<{name} name=\""), format!("</{name}>"));
@@ -67,7 +98,7 @@ pub fn typed_text(prompt: &str) -> String {
     }
 }
 
-fn inside<'a>(text: &'a str, name: &str) -> Option<&'a str> {
+pub(super) fn inside<'a>(text: &'a str, name: &str) -> Option<&'a str> {
     let (_, rest) = text.split_once(&format!("<{name}>"))?;
     Some(rest.split_once(&format!("</{name}>"))?.0.trim())
 }

@@ -26,6 +26,14 @@ pub(super) fn gemini(member: &str, record: &Value, writer: &mut Writer<'_>) -> i
     if let Some(id) = session.as_str().filter(|_| writer.current.session_id.is_empty()) {
         writer.current.session_id = bounded_id(id.to_owned());
     }
+    writer.is_subagent |= if member == "kind" { record } else { &record["kind"] } == "subagent";
+    for call in list(record, "toolCalls")
+        .iter()
+        .filter(|call| call["result"].is_array())
+    {
+        writer.activity.call("", string(call, "name"), &call["args"]);
+        function_response("", &call["result"][0], writer);
+    }
     for message in list(&record["$set"], "messages") {
         gemini("", message, writer)?;
     }
@@ -43,6 +51,16 @@ pub(super) fn gemini(member: &str, record: &Value, writer: &mut Writer<'_>) -> i
             writer.skipped.leave_out(other);
             Ok(())
         }
+    }
+}
+
+/// Notes the result in a part of Gemini's API, if it has one.
+pub(super) fn function_response(id: &str, part: &Value, writer: &mut Writer<'_>) {
+    if let Some(response) = part["functionResponse"].get("response") {
+        let error = response["error"].as_str();
+        writer
+            .activity
+            .result(id, error.unwrap_or(string(response, "output")), error.is_some());
     }
 }
 
@@ -102,7 +120,14 @@ fn pi_entry(record: &Value, writer: &mut Writer<'_>) -> io::Result<()> {
         }
         ("message", "user") => return typed(&text_of(&message["content"]), id, time, writer),
         ("message", "assistant") => return writer.message(Role::Assistant, &message["content"], id, time),
-        ("message", "toolResult") => return writer.message(Role::Tool, &message["content"], id, time),
+        ("message", "toolResult") => {
+            writer.activity.result(
+                string(message, "toolCallId"),
+                &text_of(&message["content"]),
+                message["isError"] == true,
+            );
+            return writer.message(Role::Tool, &message["content"], id, time);
+        }
         ("message", kind) | (kind, _) => writer.skipped.leave_out(kind),
     }
     Ok(())

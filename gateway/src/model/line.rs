@@ -2,7 +2,7 @@
 
 use waggle_domain::base::handle::Handle;
 use waggle_domain::base::kind::{Confidence, Kind, Role};
-use waggle_domain::state::curation::TAG;
+use waggle_domain::state::curation::{FROM_OUTPUT, TAG};
 use waggle_proto::wire;
 
 use super::{role, time};
@@ -26,6 +26,7 @@ impl Lines<'_> {
         let mut marks = self.origin(&memory.origin_site, speaker(memory), is_personal(memory, text));
         marks.extend((was_said && has_tag(TAG)).then(|| TAG.to_owned()));
         marks.extend(is_assistants(memory).then(|| "assistant".to_owned()));
+        marks.extend((was_said && has_tag(FROM_OUTPUT)).then(|| "from tool output".to_owned()));
         let is_updated = memory.conflicts.iter().any(|conflict| conflict.updated_by_other);
         let state = match memory.state.as_str() {
             "closed" => Some("outdated"),
@@ -68,6 +69,10 @@ impl Lines<'_> {
                 .iter()
                 .filter(|(holds, _)| *holds)
                 .map(|(_, mark)| (*mark).to_owned()),
+        );
+        marks.extend(
+            (!matches!(hit.branch.as_str(), "" | "main" | "master"))
+                .then(|| format!("branch {}", hit.branch.replace([',', ' '], "-"))),
         );
         line(id, hit.observed_at, &marks, &hit.text)
     }

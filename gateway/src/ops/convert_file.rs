@@ -19,11 +19,15 @@ pub(super) struct ConvertFile {
     project: Name<SCOPE_PART_BYTES_MAX>,
     /// Give each user of a mem0 export a project below `project`; import the result without one
     per_user: bool,
+    /// Convert a coding client's log to episodes
+    episodes: bool,
 }
 
 output! {
     /// Without `file` and `conversations`, the import route reads the original.
     pub(super) struct Converted {
+        /// The conversations are episodes; pass that on to the hand-off.
+        episodes?: bool,
         /// What was detected, as in the report of `waggle import`.
         format?: Option<&'static str>,
         /// In base64, for the import route.
@@ -87,10 +91,12 @@ impl Operation for ConvertFile {
                 note,
                 passphrase,
                 per_user,
+                episodes: false,
             },
         );
         let turn = std::sync::Arc::clone(&transfer.converting).lock_owned().await;
-        let (conversion, _turn) = blocking(move || Ok((convert(&source, &options, now)?, turn))).await?;
+        let (mut conversion, held) =
+            blocking(move || Ok((convert(&source, &options, now)?, (source, options, turn)))).await?;
 
         if self.per_user && !(has_users && conversion.format == Some(Format::Mem0)) {
             return Err(Fault::validation(
@@ -105,15 +111,34 @@ impl Operation for ConvertFile {
                 "a coding client's log belongs to one project; name it",
             ));
         }
-        let mut conversations = Vec::new();
-        for (mut scope, messages) in conversion.conversations {
+        let is_unnamed = conversion.format == Some(Format::Cursor);
+        let placed = |mut scope: Conversation| {
             if !self.project.0.trim().is_empty() {
                 scope.project.clone_from(&self.project.0);
             }
-            if conversion.format == Some(Format::Cursor) {
+            if is_unnamed {
                 stem.clone_into(&mut scope.session_id);
             }
-            let shares_ids = is_log && !scope.session_id.is_empty() && !has_ids_of_log(cx, &scope, &messages).await?;
+            scope
+        };
+        let mut imported_earlier = Vec::new();
+        for (scope, messages) in conversion.conversations.iter().filter(|_| is_log) {
+            let scope = placed(scope.clone());
+            if has_ids_of_log(cx, &scope, messages).await? {
+                imported_earlier.push(scope.session_id);
+            }
+        }
+        let episodes = self.episodes && is_log && imported_earlier.is_empty();
+        if episodes {
+            drop(conversion);
+            let (source, options, turn) = held;
+            (conversion, _) =
+                blocking(move || Ok((convert(&source, &Options { episodes, ..options }, now)?, turn))).await?;
+        }
+        let mut conversations = Vec::new();
+        for (scope, messages) in conversion.conversations {
+            let scope = placed(scope);
+            let shares_ids = is_log && !scope.session_id.is_empty() && !imported_earlier.contains(&scope.session_id);
             conversations.push(conversation(scope, messages, shares_ids));
         }
         let mut report = json!({});
@@ -122,6 +147,7 @@ impl Operation for ConvertFile {
             .iter()
             .for_each(|skipped| skipped.report(&mut report));
         Ok(Reply::from(Converted {
+            episodes,
             format: conversion.format.map(Format::word),
             file_format: conversion.file.as_ref().map(|(format, _)| *format),
             file: conversion.file.map(|(_, bytes)| STANDARD.encode(bytes)),

@@ -1,7 +1,7 @@
 //! The routes of `waggle curate`.
 
 use waggle_domain::base::kind::{Confidence, Kind, Relationship};
-use waggle_domain::state::curation::TAG;
+use waggle_domain::state::curation::{TAG, TRAP};
 use wire::curation_request as request;
 use wire::curation_request::Action;
 
@@ -10,6 +10,8 @@ use super::prelude::*;
 const OPERATIONS_MAX: usize = 64;
 const SUPERSEDED_MAX: usize = 4;
 const TEXT_BYTES_MAX: usize = 8_192;
+const FILES_MAX: usize = 4;
+const PATH_BYTES_MAX: usize = 512;
 const CURSOR_BYTES_MAX: usize = 2_048;
 
 #[derive(Deserialize, JsonSchema)]
@@ -34,6 +36,8 @@ pub(super) struct ReadUncurated {
     conversation: Conversation,
     /// Default: the first turn that is not curated
     from: Option<u32>,
+    /// For a coding client's session, add its activity and the project page
+    notes: bool,
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -48,6 +52,12 @@ pub(super) struct Curate {
     links: Option<List<Link, OPERATIONS_MAX>>,
     /// Memories extracted from these turns, to be closed
     retire: Option<List<Id, OPERATIONS_MAX>>,
+    /// Earlier notes that these turns bear out
+    confirm: Option<List<CitedNote, OPERATIONS_MAX>>,
+    /// Notes that leave the page and stay searchable
+    demote: Option<List<Id, OPERATIONS_MAX>>,
+    /// Earlier notes that these turns make untrue
+    retire_notes: Option<List<CitedNote, OPERATIONS_MAX>>,
     dry_run: bool,
 }
 
@@ -60,6 +70,29 @@ struct Addition {
     /// Verbatim from that turn
     quote: Text<TEXT_BYTES_MAX>,
     supersedes: Option<List<Id, SUPERSEDED_MAX>>,
+    /// Edited files that it concerns
+    files: Option<List<Text<PATH_BYTES_MAX>, FILES_MAX>>,
+    /// Keep it off the project page
+    demoted: Option<bool>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+struct CitedNote {
+    node_id: Id,
+    turn_index: u32,
+    /// Verbatim from that turn
+    quote: Text<TEXT_BYTES_MAX>,
+}
+
+impl From<CitedNote> for request::Cited {
+    fn from(cited: CitedNote) -> Self {
+        Self {
+            id: cited.node_id.to_vec(),
+            turn_index: cited.turn_index,
+            quote: cited.quote.0,
+        }
+    }
 }
 
 #[derive(Clone, Copy, Deserialize, JsonSchema)]
@@ -70,6 +103,7 @@ enum AddedKind {
     Preference,
     Fact,
     Todo,
+    Trap,
     Entity,
 }
 
@@ -124,6 +158,9 @@ output! {
         earlier: Vec<UncuratedTurn>,
         turns: Vec<UncuratedTurn>,
         memories: Vec<RelatedMemory>,
+        /// With `notes`, for episodes: the first so many memories are the project page.
+        page_length?: Option<u32>,
+        page_bytes_left?: u32,
     }
 
     pub(super) struct UncuratedTurn {
@@ -140,6 +177,9 @@ output! {
         valid_from: String,
         /// `explicit`, `curated` or `extracted`.
         origin: &'static str,
+        /// Its heading on the project page.
+        section: &'static str,
+        evidence_count: u32,
     }
 
     pub(super) struct Curated {
@@ -151,7 +191,7 @@ output! {
     }
 
     pub(super) struct SkippedOperation {
-        /// `add`, `links` or `retire`.
+        /// The list of the request, such as `add`.
         list: String,
         position: u32,
         reason: String,
@@ -216,7 +256,15 @@ impl Operation for ReadUncurated {
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
         let (scope, from) = (self.conversation.into_wire(), self.from);
-        let reply = send(cx, Action::Read(request::Read { scope, from })).await?;
+        let reply = send(
+            cx,
+            Action::Read(request::Read {
+                scope,
+                from,
+                notes: self.notes,
+            }),
+        )
+        .await?;
         let turn = |turn: wire::curation_reply::Turn| UncuratedTurn {
             turn_index: turn.turn_index,
             role: role(turn.role),
@@ -226,6 +274,8 @@ impl Operation for ReadUncurated {
         };
         let memory = |memory: wire::Memory| RelatedMemory {
             id: id(&memory.id),
+            section: super::page::section(&memory),
+            evidence_count: memory.evidence_count,
             origin: match memory.tags.iter().any(|tag| tag == TAG) {
                 _ if memory.confidence == u32::from(Confidence::Explicit.number()) => "explicit",
                 true => TAG,
@@ -238,6 +288,8 @@ impl Operation for ReadUncurated {
         Ok(Reply::from(UncuratedTurns {
             from: reply.from,
             to: reply.to,
+            page_length: reply.page_length,
+            page_bytes_left: reply.page_bytes_left,
             earlier: reply.earlier.into_iter().map(turn).collect(),
             turns: reply.turns.into_iter().map(turn).collect(),
             memories: reply.memories.into_iter().map(memory).collect(),
@@ -253,6 +305,7 @@ impl From<Addition> for request::Add {
             AddedKind::Preference => (Kind::Preference, ""),
             AddedKind::Fact => (Kind::Fact, ""),
             AddedKind::Todo => (Kind::Note, "todo"),
+            AddedKind::Trap => (Kind::Fact, TRAP),
             AddedKind::Entity => (Kind::Entity, ""),
         };
         Self {
@@ -261,6 +314,8 @@ impl From<Addition> for request::Add {
             tag: tag.to_owned(),
             turn_index: add.turn_index,
             quote: add.quote.0,
+            files: items(add.files).map(|path| path.0).collect(),
+            demoted: add.demoted.unwrap_or(false),
             supersedes: items(add.supersedes).map(Id::to_vec).collect(),
         }
     }
@@ -303,6 +358,9 @@ impl Operation for Curate {
             to: self.to,
             add: items(self.add).map(Into::into).collect(),
             links: items(self.links).map(Into::into).collect(),
+            confirm: items(self.confirm).map(Into::into).collect(),
+            demote: items(self.demote).map(Id::to_vec).collect(),
+            retire_notes: items(self.retire_notes).map(Into::into).collect(),
             retire: items(self.retire).map(Id::to_vec).collect(),
             dry_run: self.dry_run,
         };

@@ -15,6 +15,8 @@ const NO_SESSION: &str = "no session_id: messages are told apart in the session 
 pub(super) struct Handoff {
     dry_run: bool,
     tool_boundary_splits_blocks: bool,
+    /// The messages are a coding client's episodes: extract only what a user plainly stated
+    episodes: bool,
     /// The position of the first message in its session
     first_position: Int<0, { u32::MAX as usize }, 0>,
 }
@@ -72,6 +74,7 @@ impl Operation for Handoff {
             first_position: self.first_position.0.into(),
             tool_boundary_splits_blocks: self.tool_boundary_splits_blocks,
             dry_run: self.dry_run,
+            episodes: self.episodes,
             time_ms: 0,
         };
         // Messages are deduplicated by content, so each request has an id of its own and the time after its upload.

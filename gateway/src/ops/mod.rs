@@ -41,6 +41,7 @@ mod list_graph;
 mod memory_capabilities;
 mod memory_replay;
 mod observe_conversation;
+mod page;
 mod prime_context;
 mod query_graph;
 mod resolve_conflict;

@@ -73,6 +73,7 @@ impl Operation for PrimeContext {
             scope: Some(scope.clone()),
             query: self.query.0.clone(),
             include_evidence: self.include_evidence,
+            page: false,
             shows_warnings: true,
             excerpt_bytes: Some(self.paging.excerpt_bytes()),
             bounded,

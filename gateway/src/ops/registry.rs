@@ -87,6 +87,8 @@ static REGISTRY: LazyLock<Vec<Entry>> = LazyLock::new(|| {
         op::<transcripts::GetTranscriptStats>("get_transcript_stats", READ).at("GET /api/transcripts/stats"),
         op::<transcripts::SweepTranscripts>("sweep_transcripts", WRITE).at("POST /api/transcripts/sweep"),
         op::<transcripts::DeleteTranscript>("delete_transcript", WRITE).at("DELETE /api/transcripts/{transcript_id}"),
+        op::<page::GetPage>("get_page", READ).at("GET /api/page"),
+        op::<page::RecallForPrompt>("recall_for_prompt", READ).at("POST /api/prompt-context"),
         op::<curation::ListUncurated>("list_uncurated", READ).at("GET /api/curation/sessions"),
         op::<curation::ReadUncurated>("read_uncurated", READ).at("POST /api/curation/turns"),
         op::<curation::Curate>("curate", WRITE).at("POST /api/curation"),

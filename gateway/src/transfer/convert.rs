@@ -28,6 +28,7 @@ pub(crate) struct Options {
     pub(crate) passphrase: Option<String>,
     /// The project below which each user of a mem0 export gets one.
     pub(crate) per_user: Option<String>,
+    pub(crate) episodes: bool,
 }
 
 #[derive(Default)]
@@ -145,9 +146,7 @@ pub(crate) fn convert(source: &Source, options: &Options, now: Millis) -> Result
         });
     }
     match detected.map_err(unreadable)? {
-        Some(detected) if detected.format != Format::Backup => {
-            convert_text(text, detected, options.per_user.as_deref(), now)
-        }
+        Some(detected) if detected.format != Format::Backup => convert_text(text, detected, options, now),
         _ => Ok(Conversion {
             file: (!is_archive).then(|| ("auto", text.into_inner())),
             ..Conversion::default()
@@ -158,7 +157,7 @@ pub(crate) fn convert(source: &Source, options: &Options, now: Millis) -> Result
 fn convert_text(
     mut text: Cursor<Vec<u8>>,
     detected: Detected,
-    per_user: Option<&str>,
+    options: &Options,
     now: Millis,
 ) -> Result<Conversion, Fault> {
     let mut conversion = Conversion {
@@ -166,8 +165,12 @@ fn convert_text(
         ..Conversion::default()
     };
     if detected.format.is_conversation() {
-        let ((conversations, skipped), lines) =
-            buffered(|out| foreign::convert_conversations(&mut text, detected, now, out))?;
+        let convert = if options.episodes {
+            foreign::convert_episodes
+        } else {
+            foreign::convert_conversations
+        };
+        let ((conversations, skipped), lines) = buffered(|out| convert(&mut text, detected, now, out))?;
         conversion.skipped.push(skipped);
         let mut lines = Cursor::new(lines);
         for conversation in conversations {
@@ -189,8 +192,9 @@ fn convert_text(
             author: Principal("file".to_owned()),
             at: now,
         };
-        let (skipped, backup) =
-            buffered(|out| foreign::convert_memories_per_user(&mut text, detected, &importer, per_user, out))?;
+        let (skipped, backup) = buffered(|out| {
+            foreign::convert_memories_per_user(&mut text, detected, &importer, options.per_user.as_deref(), out)
+        })?;
         conversion.skipped.push(skipped);
         conversion.file = Some(("backup", backup));
     }

@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import { randomUUID } from "node:crypto";
 import type { Page } from "@playwright/test";
 import { Api, createKey } from "./dev-server.ts";
@@ -152,7 +153,7 @@ test("what agents see is shown with its reasons, and corrected or retired there"
     await page.getByLabel("Prompt", { exact: true }).fill("When does the ferry leave?");
     await page.keyboard.press("Enter");
     const recalled = page.getByRole("region", { name: "With each prompt" }).getByRole("listitem");
-    await expect(recalled).toHaveText([/at dawn.*Matches .*“ferry”/]);
+    await expect(recalled).toHaveText([/at dawn.*on purpose/]);
     await expectAccessible(page);
     await button(recalled, "Correct").click();
     await page.getByLabel("Content").fill("The ferry leaves at noon");
@@ -160,15 +161,28 @@ test("what agents see is shown with its reasons, and corrected or retired there"
     await expect(recalled).toHaveText([/at noon/]);
     expect(await api.memory(fact)).toMatchObject({ version: 2 });
 
-    // The line shows a whole turn, and its buttons belong to one of the turn's memories.
     await observe(api, "s", "We use Redis for queues. Always run the linter before committing.");
-    await page.getByLabel("Prompt", { exact: true }).fill("Redis queues");
+    await page.getByLabel("Prompt", { exact: true }).fill("Do we use Redis for queues?");
     await page.keyboard.press("Enter");
     await expect(recalled.first()).toContainText("Redis");
     await button(recalled.first(), "Retire").click();
     const closed = async () =>
         (await api.graph()).nodes.filter(({ id, state }) => id !== decision && state === "closed");
     await expect.poll(closed).toMatchObject([{ content: expect.stringContaining("Redis") }]);
+});
+
+test("a demoted note is pinned to the page, which is exported as Markdown", async ({ page, api }) => {
+    await api.store("Run `make tides` before <sailing>", { project: "p", tags: ["constraint", "demoted"] });
+    await signIn(page, api, "#page=context&project=p");
+    await expect(page.getByText("The briefing is empty")).toBeVisible();
+    await page.getByText("Not on the page").click();
+    await button(page, "Pin").click();
+    await expect(button(page, "Unpin")).toBeVisible();
+    await expectAccessible(page);
+    const download = page.waitForEvent("download");
+    await page.getByRole("link", { name: "Export as Markdown" }).click();
+    const saved = readFileSync(await (await download).path(), "utf8");
+    expect(saved).toBe("# p\n\n## Rules\n\n- Run `make tides` before \\<sailing\\>\n");
 });
 
 test("a turn or a whole conversation is deleted from a search result", async ({ page, api }) => {

@@ -19,7 +19,7 @@ mod preferences;
 mod remainder;
 pub mod secrets;
 mod split;
-mod structure;
+pub(crate) mod structure;
 mod units;
 
 use std::fmt;
@@ -38,7 +38,7 @@ use waggle_domain::state::command::PIECES_MAX;
 
 /// Version of the rules, kept on each extracted memory. 2: a use for a purpose also claims the use as such, so that a plain
 /// "we no longer use X" ends it.
-pub const RULES_VERSION: u32 = 5;
+pub const RULES_VERSION: u32 = 6;
 
 /// One pair of messages, as it was stored.
 #[derive(Clone, Copy, Debug)]

@@ -10,7 +10,7 @@ const USER_ELEMENTS: [&str; 4] = ["user_query", "user_message", "task", "feedbac
 const UNCLOSED_MAX: usize = 32;
 
 /// Blanks fenced code, headings and table rows.
-pub(super) fn mask_markdown(text: &str) -> String {
+pub(crate) fn mask_markdown(text: &str) -> String {
     let events = Parser::new_ext(text, Options::ENABLE_TABLES).into_offset_iter();
     let ranges = events.filter_map(|(event, range)| {
         let source = text.get(range.clone()).unwrap_or_default();
@@ -29,7 +29,7 @@ pub(super) fn mask_markdown(text: &str) -> String {
 
 /// Blanks the elements that clients insert, such as reminders, thinking and command output: any closed element that
 /// begins a line or a sentence. Markdown does not delimit them, because its HTML blocks end at a blank line.
-pub(super) fn mask_scaffolding(text: &str) -> String {
+pub(crate) fn mask_scaffolding(text: &str) -> String {
     let mut ranges = Vec::new();
     let (mut done, mut unclosed) = (0, 0);
     for (start, _) in text.match_indices('<') {
@@ -65,7 +65,7 @@ fn element_name(text: &str) -> Option<&str> {
     (name.starts_with(char::is_alphabetic) && after.starts_with(['>', ' ', '\n'])).then_some(name)
 }
 
-fn blank(text: &str, ranges: impl Iterator<Item = Range<usize>>) -> String {
+pub(crate) fn blank(text: &str, ranges: impl Iterator<Item = Range<usize>>) -> String {
     let mut bytes = text.as_bytes().to_vec();
     for range in ranges {
         if let Some(part) = bytes.get_mut(range) {

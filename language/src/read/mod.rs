@@ -105,9 +105,23 @@ fn labelled(terms: &[Term]) -> Option<Vec<Term>> {
     Some(out)
 }
 
+/// Whether `Label: value` sets something that has one value. Mostly it is a field of a report or a line of a speaker, and
+/// the next such line does not contradict it.
+fn is_setting(terms: &[Term]) -> bool {
+    let mut parts = terms.splitn(2, |t| t.kind == TermKind::Break);
+    let (label, value) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
+    let names_setting = label.last().is_some_and(|noun| {
+        list!("deadline budget limit timeout port version owner lead region quota retention interval").has(&noun.lower)
+            || technologies::category_of_word(&noun.lower).is_some()
+            || (label.len() > 1 && list!("date day rate").has(&noun.lower))
+    });
+    names_setting && value.iter().filter(|t| !t.is_mark()).count() <= 3
+}
+
 /// Reads one sentence of terms.
 pub(crate) fn read_sentence(terms: &[Term], asked: bool, author: &str, observed_at: Millis) -> Sentence {
     let rewritten = labelled(terms);
+    let may_claim = rewritten.is_none() || is_setting(terms);
     let terms = rewritten.as_deref().unwrap_or(terms);
     let atoms = canonical::atoms(terms);
     if terms.len() > SENTENCE_MAX {
@@ -125,7 +139,7 @@ pub(crate) fn read_sentence(terms: &[Term], asked: bool, author: &str, observed_
     let modality = modality::modality(terms, asked, clause.as_ref(), observed_at);
     let choice = clause.as_ref().and_then(|clause| choice::read(terms, clause));
     let slots = match (&clause, modality) {
-        (Some(clause), Modality::Asserted | Modality::Planned) => {
+        (Some(clause), Modality::Asserted | Modality::Planned) if may_claim => {
             slots::read(terms, clause, choice.as_ref(), &atoms, author, observed_at)
         }
         _ => Slots::default(),

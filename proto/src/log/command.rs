@@ -59,6 +59,7 @@ fn command_to_message(command: &Command) -> pb::entry::Command {
         Command::Remember(remember) => Case::Remember(remember.to_message()),
         Command::RememberLinked(linked) => Case::RememberLinked(linked.to_message()),
         Command::Curate(curate) => Case::Curate(curate.to_message()),
+        Command::CurateNotes(curate) => Case::CurateNotes(curate.to_message()),
         Command::UndoCuration(undo) => Case::UndoCuration(undo.to_message()),
         Command::DeleteTenant(tenant) => Case::DeleteTenant(tenant.to_string()),
         Command::UpdateMemory(update) => Case::UpdateMemory(update.to_message()),
@@ -131,6 +132,7 @@ fn command_from_message(case: pb::entry::Command) -> Result<Command, Malformed> 
     Ok(match case {
         Case::Remember(m) => Command::Remember(Box::new(Remember::from_message(m)?)),
         Case::Curate(m) => Command::Curate(Box::new(Persisted::from_message(m)?)),
+        Case::CurateNotes(m) => Command::CurateNotes(Box::new(Persisted::from_message(m)?)),
         Case::UndoCuration(m) => Command::UndoCuration(Box::new(Persisted::from_message(m)?)),
         Case::RememberLinked(m) => Command::RememberLinked(Box::new(Persisted::from_message(m)?)),
         Case::DeleteTenant(id) => Command::DeleteTenant(tenant("delete_tenant", &id)?),

@@ -2,9 +2,10 @@
 
 use waggle_domain::base::id::{LinkId, MemoryId, TurnId};
 use waggle_domain::base::kind::Relationship;
-use waggle_domain::state::curation::{Curate, CuratedLink, UndoCuration};
+use waggle_domain::state::curation::{Curate, CurateNotes, CuratedLink, NoteChange, UndoCuration};
 
 use super::generated as pb;
+use super::generated::curate_notes::change::Kind;
 use super::malformed::{Malformed, id, ids, tenant, texts, word};
 use super::message::{Persisted, from_messages, needed, to_messages};
 
@@ -73,5 +74,49 @@ impl Persisted for UndoCuration {
             memories: ids("undo_curation.memories", &m.memories, MemoryId::from_bytes)?,
             sessions: texts("undo_curation.sessions", m.sessions)?,
         })
+    }
+}
+
+impl Persisted for CurateNotes {
+    type Message = pb::CurateNotes;
+
+    fn to_message(&self) -> pb::CurateNotes {
+        pb::CurateNotes {
+            curate: Some(self.curate.to_message()),
+            reworded: self.reworded.iter().map(|id| id.bytes().to_vec()).collect(),
+            changes: to_messages(&self.changes),
+        }
+    }
+
+    fn from_message(m: pb::CurateNotes) -> Result<Self, Malformed> {
+        Ok(Self {
+            curate: needed("curate_notes.curate", m.curate)?,
+            reworded: ids("curate_notes.reworded", &m.reworded, LinkId::from_bytes)?,
+            changes: from_messages("curate_notes.changes", m.changes)?,
+        })
+    }
+}
+
+impl Persisted for (MemoryId, NoteChange) {
+    type Message = pb::curate_notes::Change;
+
+    fn to_message(&self) -> Self::Message {
+        pb::curate_notes::Change {
+            note: self.0.bytes().to_vec(),
+            kind: Some(match &self.1 {
+                NoteChange::Confirm(evidence) => Kind::Confirm(evidence.to_message()),
+                NoteChange::Demote => Kind::Demote(true),
+                NoteChange::Retire => Kind::Retire(true),
+            }),
+        }
+    }
+
+    fn from_message(m: Self::Message) -> Result<Self, Malformed> {
+        let change = match super::malformed::need("note_change.kind", m.kind)? {
+            Kind::Confirm(evidence) => NoteChange::Confirm(Persisted::from_message(evidence)?),
+            Kind::Demote(_) => NoteChange::Demote,
+            Kind::Retire(_) => NoteChange::Retire,
+        };
+        Ok((id("note_change.note", &m.note, MemoryId::from_bytes)?, change))
     }
 }

@@ -13,7 +13,7 @@ use waggle_domain::governance::permissions::Permissions;
 use waggle_domain::governance::policy::{Pattern, Policy};
 use waggle_domain::graph::transcript::storage::{Body, ChangeTurns, Totals, TranscriptRow, TurnChange, TurnLink};
 use waggle_domain::state::command::{Command, Entry, RememberLinked, RequeueVectors};
-use waggle_domain::state::curation::{Curate, CuratedLink, UndoCuration};
+use waggle_domain::state::curation::{Curate, CurateNotes, CuratedLink, NoteChange, UndoCuration};
 use waggle_domain::state::federation_rows::FederationRow;
 use waggle_domain::state::outcome::{Outcome, Rejection};
 use waggle_domain::state::tables::{RequestRow, Row};
@@ -164,6 +164,27 @@ pub const NAMED_COMMANDS: &[(&str, Generator<Command>)] = &[
             batch.records[0].erased = true;
         }
         command
+    }),
+    ("curate_notes", |draw| {
+        let Command::Remember(remember) = draw.command(REMEMBER) else {
+            unreachable!("the first command is Remember")
+        };
+        let confirmations = remember
+            .memories
+            .iter()
+            .map(|new| NoteChange::Confirm(new.evidence.clone()));
+        let changes = confirmations.chain([NoteChange::Demote, NoteChange::Retire]);
+        Command::CurateNotes(Box::new(CurateNotes {
+            changes: changes.map(|change| (draw.memory_id(), change)).collect(),
+            reworded: draw.list(Draw::link_id),
+            curate: Curate {
+                remember: *remember,
+                turns: draw.list(Draw::turn_id),
+                progress: None,
+                links: Vec::new(),
+                retired: Vec::new(),
+            },
+        }))
     }),
 ];
 

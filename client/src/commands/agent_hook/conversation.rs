@@ -29,6 +29,11 @@ pub(super) struct Conversation {
     pub(super) project: Option<Project>,
     /// Nothing was ever recorded under the project's former name.
     pub(super) lacks_former_project: bool,
+    pub(super) has_prompt: bool,
+    /// The model no longer has the conversation's first turns.
+    pub(super) is_compacted: bool,
+    /// A compaction removed the briefing, and no start has followed.
+    pub(super) lacks_briefing: bool,
     /// Hashes of the sentences that the model has already read.
     sentences: BTreeSet<u64>,
     timeout: Option<Timeout>,
@@ -62,7 +67,7 @@ impl Conversation {
     pub(super) fn read(&mut self, text: &str) -> bool {
         let mut is_new = false;
         for sentence in text
-            .split(['\n', '…'])
+            .split(['\n', '…', '→'])
             .flat_map(|line| line.split_inclusive(". "))
             .flat_map(|part| part.split(['!', '?']))
         {
@@ -92,7 +97,7 @@ impl Conversation {
         self.timeout = match (event, self.timeout) {
             (Event::Prompt, Some(Timeout::AtStart(at))) if now - at < START_MILLIS => Some(Timeout::InTurn),
             (Event::Start | Event::Prompt, _) => None,
-            (Event::Response | Event::Compaction, timeout) => timeout,
+            (Event::Response | Event::Compaction | Event::End, timeout) => timeout,
         };
         let may_wait = self.timeout.is_none();
         if event == Event::Response {
@@ -105,7 +110,7 @@ impl Conversation {
         self.timeout = match event {
             Event::Start => Some(Timeout::AtStart(System::new().wall().0)),
             Event::Prompt | Event::Compaction => Some(Timeout::InTurn),
-            Event::Response => None,
+            Event::Response | Event::End => None,
         };
     }
 }

@@ -3,7 +3,7 @@
 
 use std::collections::HashSet;
 use std::fs::{self, File};
-use std::io::{BufRead as _, BufReader, BufWriter, Cursor, Read, Seek, SeekFrom};
+use std::io::BufRead as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::Result;
@@ -12,24 +12,27 @@ use uuid::Uuid;
 use waggle_config::identity::{self, Access};
 use waggle_config::runtime::clock::{Clock as _, System};
 use waggle_domain::base::kind::Role;
+use waggle_domain::graph::episode::Activity;
 use waggle_domain::state::handoff::MESSAGE_BYTES_MAX;
-use waggle_formats::foreign::{
-    self, Format, INTERJECTION_SUFFIX, MessageIds, fingerprint, typed_text, without_private,
-};
+use waggle_formats::foreign::{MessageIds, fingerprint, opencode_activity, typed_text, without_private};
 
+use super::log::{self, Logged};
 use super::spool::{FALLBACK_PROJECT, Spool};
 use super::{prefix, string, warn};
 use crate::connect::hooks::Event;
+use crate::project;
 
 /// Small enough for the gateway to finish within a hook's timeout.
 const HANDOFF_MESSAGES_MAX: usize = 20;
 const FINGERPRINTS_MAX: usize = 50_000;
 const LOG_BYTES_MAX: u64 = 256 * 1024 * 1024;
-/// The end of a log that is searched after every response.
-const TAIL_BYTES: u64 = 4 * 1024 * 1024;
 
 pub(super) fn response(payload: &Value) -> &str {
-    string(payload, &["last_assistant_message", "prompt_response", "text"])
+    match string(payload, &["last_assistant_message", "prompt_response", "text"]) {
+        // Gemini CLI passes this for a turn without text.
+        "[no response text]" => "",
+        text => text,
+    }
 }
 
 /// Whether the hooks of a conversation that begins with this event see all of it, or can read the rest in its log.
@@ -43,14 +46,6 @@ pub(super) fn sees_start(client: &str, event: Event, payload: &Value) -> bool {
         }
 }
 
-/// A message of a client's log.
-struct Logged {
-    role: Role,
-    text: String,
-    timestamp: Value,
-    is_interjection: bool,
-}
-
 pub(super) struct Recorder<'a> {
     spool: &'a Spool,
     scope: Value,
@@ -62,6 +57,8 @@ pub(super) struct Recorder<'a> {
     /// Whether `ids` counts from the start of the conversation, as an import does.
     shares_ids: bool,
     messages: Vec<Value>,
+    /// Whether commands, errors, file names and the branch may be sent.
+    with_activity: bool,
 }
 
 impl<'a> Recorder<'a> {
@@ -82,10 +79,12 @@ impl<'a> Recorder<'a> {
             state_file,
             fingerprints: state.lines().map(str::to_owned).collect(),
             messages: Vec::new(),
+            with_activity: false,
         }
     }
 
-    pub(super) fn record(mut self, event: Event, payload: &Value) -> Result<()> {
+    pub(super) fn record(mut self, event: Event, payload: &Value, with_activity: bool) -> Result<()> {
+        self.with_activity = with_activity;
         let now = json!(System::new().wall().to_string());
         let prompt = typed_text(string(payload, &["prompt"]));
         let log = string(payload, &["transcript_path"]);
@@ -96,7 +95,14 @@ impl<'a> Recorder<'a> {
                     self.with_log(log, Self::catch_up);
                 }
             }
-            Event::Prompt => self.add(Role::User, &prompt, &now),
+            Event::Prompt | Event::End => {
+                // The user interrupted the agent, so no response ended the episode.
+                if with_activity && self.has_open_prompt() {
+                    let activity = self.read_open_episode(log, false);
+                    self.add_activity(activity, &now);
+                }
+                self.add(Role::User, &prompt, &now);
+            }
             Event::Compaction => self.with_log(log, Self::catch_up),
             Event::Response => {
                 let response = without_private(response(payload));
@@ -106,12 +112,23 @@ impl<'a> Recorder<'a> {
                 // The prompt's hook did not run, or the client is too old to pass the response.
                 if !self.has_open_prompt() || response.is_empty() {
                     self.with_log(log, Self::catch_up);
-                } else if self.scope["agent_id"] == "claude-code" {
-                    self.with_log(log, Self::add_interjections);
                 }
-                if self.fingerprints.last() != Some(&fingerprint(Role::Assistant, &response)) {
+                let logged = self.read_open_episode(log, true);
+                let said = self
+                    .fingerprints
+                    .iter()
+                    .rfind(|print| !print.starts_with(Role::Tool.word()));
+                if said != Some(&fingerprint(Role::Assistant, &response)) {
                     self.add(Role::Assistant, &response, &now);
                 }
+                let passed = payload["tool_parts"]
+                    .as_array()
+                    .and_then(|parts| opencode_activity(parts, string(payload, &["cwd"])));
+                let mut activity = logged.or(passed).unwrap_or_default();
+                // Most logs have no branch, or only the one on which the conversation began.
+                let branch = project::work_tree(&super::directory(payload)).and_then(project::branch);
+                activity.branch = branch.unwrap_or(activity.branch);
+                self.add_activity(Some(activity), &now);
             }
         }
         // A start renews the file, so that it is never pruned before the conversation's other state.
@@ -125,6 +142,23 @@ impl<'a> Recorder<'a> {
         self.fingerprints
             .last()
             .is_some_and(|last| last.starts_with(Role::User.word()))
+    }
+
+    /// An episode that goes on after its response, when a background task ends, does not repeat its activity.
+    fn add_activity(&mut self, activity: Option<Activity>, timestamp: &Value) {
+        let Some(activity) = activity.filter(|activity| self.with_activity && *activity != Activity::default()) else {
+            return;
+        };
+        let text = activity.to_string();
+        let print = fingerprint(Role::Tool, &text);
+        let mut episode = self
+            .fingerprints
+            .iter()
+            .rev()
+            .take_while(|print| !print.starts_with(Role::User.word()));
+        if !self.fingerprints.is_empty() && episode.all(|recorded| *recorded != print) {
+            self.add(Role::Tool, &text, timestamp);
+        }
     }
 
     fn add(&mut self, role: Role, text: &str, timestamp: &Value) {
@@ -151,7 +185,7 @@ impl<'a> Recorder<'a> {
         }
     }
 
-    fn with_log(&mut self, path: &str, read: fn(&mut Self, File) -> Result<()>) {
+    fn with_log(&mut self, path: &str, read: impl FnOnce(&mut Self, File) -> Result<()>) {
         if !path.is_empty()
             && let Err(error) = File::open(path).map_err(Into::into).and_then(|log| read(self, log))
         {
@@ -170,10 +204,19 @@ impl<'a> Recorder<'a> {
         let mut logged = MessageIds::default();
         // The log of a fork begins with the messages of its origin, some of which may have been erased since.
         let mut inherited = None;
+        let mut messages = log::messages(&mut log)?;
+        // The last episode may still be running; its response records its activity.
+        messages.pop_if(|last| last.role == Role::Tool);
+        let mut is_new_episode = false;
         for Logged {
             role, text, timestamp, ..
-        } in messages(&mut log)?
+        } in messages
         {
+            if role == Role::Tool {
+                self.add_activity(Activity::parse(&text).filter(|_| is_new_episode), &timestamp);
+                continue;
+            }
+            is_new_episode &= role != Role::User;
             let print = fingerprint(role, &text);
             if known.contains(&logged.next(&print)) {
                 continue;
@@ -186,28 +229,47 @@ impl<'a> Recorder<'a> {
                 self.fingerprints.insert(0, print);
             } else {
                 self.add(role, &text, &timestamp);
+                is_new_episode |= role == Role::User;
             }
         }
         Ok(())
     }
 
-    /// Adds what the user typed while the agent was working.
-    fn add_interjections(&mut self, mut log: File) -> Result<()> {
-        let start = log.seek(SeekFrom::Start(log.metadata()?.len().saturating_sub(TAIL_BYTES)))?;
-        let mut reader = BufReader::new(log.take(TAIL_BYTES));
-        if start > 0 {
-            reader.skip_until(b'\n')?;
-        }
-        let mut tail = Vec::new();
-        reader.read_to_end(&mut tail)?;
-        let known: HashSet<String> = self.fingerprints.iter().cloned().collect();
-        let is_known = |message: &Logged| known.contains(&fingerprint(message.role, &message.text));
-        let logged = messages(&mut Cursor::new(tail))?.into_iter();
-        let own = logged.skip_while(|message| start == 0 && !is_known(message));
-        for message in own.filter(|message| message.is_interjection && !is_known(message)) {
-            self.add(message.role, &message.text, &message.timestamp);
-        }
-        Ok(())
+    /// Adds what the user typed while the agent was working, and returns the activity since the latest prompt.
+    fn read_open_episode(&mut self, path: &str, has_ended: bool) -> Option<Activity> {
+        let mut activity = None;
+        let is_needed = self.with_activity || self.scope["agent_id"] == "claude-code";
+        self.with_log(if is_needed { path } else { "" }, |recorder, log| {
+            let (logged, is_whole) = log::tail(log)?;
+            let known: HashSet<String> = recorder.fingerprints.iter().cloned().collect();
+            let print = |message: &Logged| fingerprint(message.role, &message.text);
+            let latest = recorder
+                .fingerprints
+                .iter()
+                .rfind(|print| print.starts_with(Role::User.word()));
+            let prompt = logged.iter().rposition(|message| Some(&print(message)) == latest);
+            // A log that has the prompt in other words, or not in its tail, ends with its episode.
+            let start = prompt.or_else(|| {
+                let last = logged.iter().rposition(|message| message.role == Role::User);
+                (has_ended && last.is_none_or(|at| !known.contains(&print(&logged[at])))).then_some(last.unwrap_or(0))
+            });
+            let mut episode = logged
+                .iter()
+                .skip(start.map_or(usize::MAX, |start| start + 1))
+                .take_while(|message| message.role != Role::User || message.is_interjection);
+            activity = episode
+                .find(|message| message.role == Role::Tool)
+                .and_then(|message| Activity::parse(&message.text));
+
+            let own = logged
+                .iter()
+                .skip_while(|message| is_whole && !known.contains(&print(message)));
+            for message in own.filter(|message| message.is_interjection && !known.contains(&print(message))) {
+                recorder.add(message.role, &message.text, &message.timestamp);
+            }
+            Ok(())
+        });
+        activity
     }
 
     fn save(self) -> Result<()> {
@@ -242,37 +304,4 @@ impl<'a> Recorder<'a> {
             Access::Owner,
         )?)
     }
-}
-
-/// What user and assistant said in a log. A log in an unknown format has nothing.
-fn messages(log: &mut (impl Read + Seek)) -> Result<Vec<Logged>> {
-    // Gemini CLI and Cursor log a message in other words than their hooks pass it.
-    let is_readable = |format: Format| format.is_conversation() && !matches!(format, Format::Gemini | Format::Cursor);
-    let Some(detected) = foreign::detect(log)?.filter(|detected| is_readable(detected.format)) else {
-        return Ok(Vec::new());
-    };
-    let mut converted = tempfile::tempfile()?;
-    let (conversations, _) =
-        foreign::convert_conversations(log, detected, System::new().wall(), &mut BufWriter::new(&converted))?;
-    let Some(first) = conversations.first() else {
-        return Ok(Vec::new());
-    };
-    converted.seek(SeekFrom::Start(first.offset))?;
-    let mut messages = Vec::new();
-    for line in BufReader::new(converted).lines() {
-        let mut message: Value = serde_json::from_str(&line?)?;
-        let (role, text) = match (string(&message, &["role"]).parse(), string(&message, &["content"])) {
-            (Ok(Role::User), text) => (Role::User, typed_text(text)),
-            (Ok(Role::Assistant), text) => (Role::Assistant, without_private(text)),
-            _ => continue,
-        };
-        let is_interjection = string(&message, &["message_id"]).ends_with(INTERJECTION_SUFFIX);
-        messages.push(Logged {
-            role,
-            text,
-            timestamp: message["timestamp"].take(),
-            is_interjection,
-        });
-    }
-    Ok(messages)
 }

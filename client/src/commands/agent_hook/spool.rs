@@ -2,10 +2,9 @@
 //! concurrent hooks need no lock.
 
 use std::collections::HashSet;
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
+use std::{fs, io};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::{Map, Value, json};
@@ -99,6 +98,11 @@ impl Spool {
         states
             .flat_map(|state| state.lines().map(str::to_owned).collect::<Vec<_>>())
             .collect()
+    }
+
+    /// The folder of the background curator's files.
+    pub(super) fn curator_dir(&self) -> PathBuf {
+        self.dir.join("curator")
     }
 
     pub(super) fn session_file(&self, session: &str) -> PathBuf {
@@ -223,10 +227,10 @@ enum Sent {
 fn send(client: &Client, mut handoff: Map<String, Value>) -> Result<Sent> {
     let fallback = handoff.shift_remove(FALLBACK_PROJECT);
     let mut handoff = Value::Object(handoff);
-    let mut response = client.exchange(HANDOFF_PATH, &handoff)?;
+    let mut response = client.hand_off(HANDOFF_PATH, &handoff, true)?;
     if let Some(project) = fallback.filter(|_| response.0 == 403) {
         handoff["project"] = project;
-        response = client.exchange(HANDOFF_PATH, &handoff)?;
+        response = client.hand_off(HANDOFF_PATH, &handoff, true)?;
     }
     let (status, body) = response;
     Ok(match (status, body["error"].as_str()) {
@@ -250,7 +254,7 @@ fn root() -> Option<PathBuf> {
     Some(state?.join("waggle/hooks"))
 }
 
-fn file_name(text: &str) -> String {
+pub(super) fn file_name(text: &str) -> String {
     let digest = Sha256::digest(text.as_bytes());
     digest.iter().take(16).map(|byte| format!("{byte:02x}")).collect()
 }

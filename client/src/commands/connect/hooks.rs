@@ -2,14 +2,20 @@
 
 use super::report::Line;
 use super::{Connect, Which, run};
+use crate::commands::agent_hook::background::Queue;
+use crate::commands::agent_hook::spool::Spool;
 use crate::connect::clients::Client;
 use crate::connect::file;
-use crate::connect::hooks::Hooks;
+use crate::connect::hooks::{CURATOR_FLAG, EPISODES_FLAG, Hooks};
 use crate::connect::malformed::Malformed;
 use crate::connect::places::Places;
 use crate::connect::plan::State;
 use crate::connect::target::Target;
 use crate::failure;
+use crate::output::Format;
+
+const SHARED: &str =
+    "from now on the project shares your prompts, final answers, commands, errors, branches and file names";
 
 /// Adds a line for the hooks of each client in `lines`.
 pub(super) fn connect(args: &Connect, places: &Places, target: &Target, lines: &mut Vec<Line>) {
@@ -31,7 +37,7 @@ pub(super) fn connect(args: &Connect, places: &Places, target: &Target, lines: &
             Err(error) => Line::failed(client, Some(path), error.to_string(), failure::GENERAL),
             Ok(text) => {
                 let line = Line::new(client, Some(path.clone()), State::Absent);
-                install(args, hooks, line, text.as_deref(), &hooks.command(target))
+                install(args, hooks, line, text.as_deref(), target)
                     .unwrap_or_else(|at| Line::malformed(client, path, at))
             }
         });
@@ -44,10 +50,19 @@ fn install(
     hooks: &Hooks,
     mut line: Line,
     text: Option<&str>,
-    command: &str,
+    target: &Target,
 ) -> Result<Line, Malformed> {
     let before = text.unwrap_or_default();
-    let state = if hooks.is_installed(before, command)? {
+    let installed = hooks.installed(before)?.pop().unwrap_or_default();
+    let may_ask = !args.check && !args.which.dry_run && args.output.format() == Format::Table;
+    let (curator, notice) = args.curator.decide(hooks.client, &installed, may_ask);
+    let command = &hooks.command(target, &format!("{EPISODES_FLAG}{curator}"));
+    let is_earlier = args.check && curator.is_empty() && installed == hooks.command(target, "");
+    if is_earlier {
+        line.warnings
+            .push("these hooks record no commands or branches until they are connected again".to_owned());
+    }
+    let state = if is_earlier || hooks.is_installed(before, command)? {
         State::Connected
     } else if hooks.installed(before)?.is_empty() {
         State::Absent
@@ -67,7 +82,12 @@ fn install(
     line.state = state;
     if line.changed {
         line.state = State::Connected;
+        if curator.is_empty() && !args.which.dry_run {
+            stop_curator(hooks, &installed);
+        }
         line.next.push(format!("afterwards: {}", hooks.afterwards));
+        line.next.push(SHARED.to_owned());
+        line.next.extend(notice);
     }
     Ok(line)
 }
@@ -84,6 +104,9 @@ pub(super) fn disconnect(client: &'static Client, places: &Places, which: &Which
                 .then(|| Line::failed(client, Some(path), error.to_string(), failure::GENERAL));
         }
     };
+    if !which.dry_run {
+        stop_curator(hooks, &text);
+    }
     let backups: Vec<String> = file::backups(&path)
         .iter()
         .filter_map(|backup| file::read(backup).ok().flatten())
@@ -92,4 +115,12 @@ pub(super) fn disconnect(client: &'static Client, places: &Places, which: &Which
         Ok(after) => run::save(client, path, Some(&text), after.as_deref(), false, which.dry_run),
         Err(at) => Line::malformed(client, path, at),
     })
+}
+
+fn stop_curator(hooks: &Hooks, installed: &str) {
+    if installed.contains(CURATOR_FLAG) {
+        Spool::all()
+            .iter()
+            .for_each(|spool| Queue::of(spool).cancel(hooks.client));
+    }
 }

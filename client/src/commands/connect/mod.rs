@@ -1,5 +1,6 @@
 //! `waggle connect` and `waggle disconnect`: the configuration of the programs that agents run in.
 
+mod curator;
 mod hooks;
 mod report;
 mod rules;
@@ -36,6 +37,8 @@ pub struct Connect {
     /// Configure the stdio bridge, `waggle mcp`, which reads the key from a file. For clients without HTTP support.
     #[arg(long)]
     bridge: bool,
+    #[command(flatten)]
+    curator: curator::Choice,
     #[command(flatten)]
     client: ClientArgs,
     #[command(flatten)]

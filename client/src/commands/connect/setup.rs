@@ -129,6 +129,7 @@ fn run(args: Setup) -> Result<()> {
             hooks: args.hooks == AUTO,
             dry_run: args.dry_run,
         },
+        curator: super::curator::Choice::default(),
         check: false,
         key_env: "WAGGLE_KEY".to_owned(),
         key_in_file: false,

@@ -1,35 +1,34 @@
 //! The three ways to reach a model: an OpenAI-compatible endpoint, Anthropic's Messages API, and a program.
 
 use std::path::PathBuf;
-use std::process::Stdio;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use anyhow::{Context as _, Result, anyhow, ensure};
 use serde_json::{Value, json};
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::io::AsyncReadExt as _;
 use waggle_domain::base::encoding::{LineEndings, decode};
 
+use super::preset::Preset;
+use super::program::{self, NotSent, RESPONSE_BYTES_MAX};
 use crate::client::{self, block_on, variable_text};
-use crate::commands::agent_hook::DISABLING_VARIABLE;
-use crate::context::config_home;
 
-const INSTRUCTIONS: &str = include_str!("prompt.txt");
-const RESPONSE_BYTES_MAX: usize = 4 << 20;
 const ATTEMPTS_MAX: u32 = 5;
 const PAUSE_MIN: Duration = Duration::from_millis(500);
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 const ERROR_CHARS_MAX: usize = 300;
+const REPLY_TOKENS: u64 = 4_000;
+const TIMEOUT_SECONDS: u64 = 300;
 const KEY_VARIABLE: &str = "WAGGLE_MODEL_KEY";
 
 #[derive(clap::Args)]
 pub(super) struct ModelArgs {
     /// Base URL of the model's API, such as `http://127.0.0.1:11434/v1`.
-    #[arg(long, value_name = "URL", required_unless_present = "command", requires = "model")]
+    #[arg(long, value_name = "URL", required_unless_present_any = ["command", "preset"], requires = "model")]
     endpoint: Option<String>,
     /// The protocol of --endpoint.
     #[arg(long, value_enum, default_value_t)]
     api: Api,
-    /// The model's name at --endpoint.
+    /// The model's name at --endpoint, or for --preset.
     #[arg(long, value_name = "NAME")]
     model: Option<String>,
     /// File that contains the key for --endpoint. Default: WAGGLE_MODEL_KEY, or none.
@@ -38,12 +37,44 @@ pub(super) struct ModelArgs {
     /// Instead of --endpoint, a shell command that reads the request and prints the reply. It runs in an empty directory.
     #[arg(long, conflicts_with_all = ["endpoint", "model", "model_key_file"])]
     command: Option<String>,
+    /// Instead of --endpoint, run this coding client under your own login, without tools, hooks or a saved log.
+    #[arg(long, value_enum, value_name = "CLIENT", conflicts_with_all = ["endpoint", "command", "model_key_file"])]
+    preset: Option<Preset>,
     /// Most tokens of one reply.
-    #[arg(long, value_name = "TOKENS", default_value_t = 4_000, value_parser = clap::value_parser!(u64).range(1..=100_000))]
+    #[arg(long, value_name = "TOKENS", default_value_t = REPLY_TOKENS, value_parser = clap::value_parser!(u64).range(1..=100_000))]
     max_reply_tokens: u64,
     /// Longest wait for one reply.
-    #[arg(long, value_name = "SECONDS", default_value_t = 300, value_parser = clap::value_parser!(u64).range(1..=3_600))]
+    #[arg(long, value_name = "SECONDS", default_value_t = TIMEOUT_SECONDS, value_parser = clap::value_parser!(u64).range(1..=3_600))]
     timeout_seconds: u64,
+}
+
+impl ModelArgs {
+    /// For the background curator, which has no command line of its own.
+    pub(super) fn of_preset(preset: Preset) -> Self {
+        let timeout = variable_text("WAGGLE_CURATOR_TIMEOUT_SECONDS").and_then(|seconds| seconds.parse().ok());
+        Self {
+            endpoint: None,
+            api: Api::default(),
+            model: variable_text("WAGGLE_CURATOR_MODEL"),
+            model_key_file: None,
+            command: None,
+            preset: Some(preset),
+            max_reply_tokens: REPLY_TOKENS,
+            timeout_seconds: timeout.unwrap_or(TIMEOUT_SECONDS).clamp(1, 3_600),
+        }
+    }
+}
+
+/// What a model is sent.
+pub(super) struct Question {
+    pub(super) instructions: &'static str,
+    pub(super) input: String,
+}
+
+impl Question {
+    fn tokens(&self) -> u64 {
+        estimate(self.instructions) + estimate(&self.input)
+    }
 }
 
 #[derive(Clone, Copy, Default, PartialEq, clap::ValueEnum)]
@@ -93,19 +124,33 @@ impl<'a> Model<'a> {
     }
 
     /// The most that a request can cost.
-    pub(super) fn cost_max(&self, input: &str) -> u64 {
-        estimate(INSTRUCTIONS) + estimate(input) + self.args.max_reply_tokens
+    pub(super) fn cost_max(&self, question: &Question) -> u64 {
+        question.tokens() + self.args.max_reply_tokens
     }
 
-    pub(super) fn ask(&mut self, input: &str) -> Result<Reply> {
+    pub(super) fn ask(&mut self, question: &Question) -> Result<Reply> {
         let time_max = Duration::from_secs(self.args.timeout_seconds);
-        let (text, body) = match &self.args.command {
-            Some(command) => (
-                block_on(pipe(command, format!("{INSTRUCTIONS}\n{input}\n"), time_max))?,
+        let Question { instructions, input } = question;
+        let (text, body) = match (&self.args.command, self.args.preset) {
+            (Some(script), _) => {
+                let mut shell = tokio::process::Command::new("sh");
+                shell.args(["-c", script]);
+                (
+                    block_on(program::run(
+                        "--command",
+                        shell,
+                        format!("{instructions}\n{input}\n"),
+                        time_max,
+                    ))?,
+                    Value::Null,
+                )
+            }
+            (None, Some(preset)) => (
+                block_on(preset.ask(self.args.model.as_deref(), instructions, input, time_max))?,
                 Value::Null,
             ),
-            None => {
-                let body = block_on(self.post(input, time_max))?;
+            (None, None) => {
+                let body = block_on(self.post(question, time_max))?;
                 let blocks = body["content"].as_array().into_iter().flatten();
                 let texts = blocks
                     .map(|block| &block["text"])
@@ -121,26 +166,27 @@ impl<'a> Model<'a> {
             is_truncated: body["stop_reason"] == "max_tokens" || body["choices"][0]["finish_reason"] == "length",
             input_tokens: counted(["prompt_tokens", "input_tokens"])
                 .map(|uncached| cached.into_iter().flatten().fold(uncached, u64::saturating_add))
-                .unwrap_or(estimate(INSTRUCTIONS) + estimate(input)),
+                .unwrap_or(question.tokens()),
             output_tokens: counted(["completion_tokens", "output_tokens"]).unwrap_or(estimate(&text)),
             text,
         })
     }
 
-    fn request(&self, input: &str) -> Result<reqwest::RequestBuilder> {
+    fn request(&self, question: &Question) -> Result<reqwest::RequestBuilder> {
         let base = self.args.endpoint.as_deref().unwrap_or_default().trim_end_matches('/');
         let http = client::http_for_third_party(base)?;
+        let Question { instructions, input } = question;
         let (model, question) = (&self.args.model, json!({"role": "user", "content": input}));
         let mut body = json!({"model": model, self.limit_name: self.args.max_reply_tokens});
         let request = if self.args.api == Api::Anthropic {
-            (body["system"], body["messages"]) = (json!(INSTRUCTIONS), json!([question]));
+            (body["system"], body["messages"]) = (json!(instructions), json!([question]));
             let request = http.post(format!("{}/v1/messages", base.trim_end_matches("/v1")));
             let request = request.header("anthropic-version", "2023-06-01");
             self.key
                 .iter()
                 .fold(request, |request, key| request.header("x-api-key", key))
         } else {
-            body["messages"] = json!([{"role": "system", "content": INSTRUCTIONS}, question]);
+            body["messages"] = json!([{"role": "system", "content": instructions}, question]);
             let request = http.post(format!("{base}/chat/completions"));
             self.key.iter().fold(request, reqwest::RequestBuilder::bearer_auth)
         };
@@ -148,12 +194,12 @@ impl<'a> Model<'a> {
     }
 
     /// Retries after 429, 5xx and a refused connection. A timeout is not retried, because the request may have been charged.
-    async fn post(&mut self, input: &str, time_max: Duration) -> Result<Value> {
+    async fn post(&mut self, question: &Question, time_max: Duration) -> Result<Value> {
         let mut attempt = 0;
         loop {
             let mut pause = PAUSE_MIN * 2_u32.pow(attempt);
             attempt += 1;
-            let error = match self.request(input)?.timeout(time_max).send().await {
+            let error = match self.request(question)?.timeout(time_max).send().await {
                 Ok(response) => {
                     let (status, asked) = (response.status(), response.headers().get("retry-after"));
                     let asked = asked.and_then(|seconds| seconds.to_str().ok()?.trim().parse().ok());
@@ -166,7 +212,10 @@ impl<'a> Model<'a> {
                         .key
                         .iter()
                         .fold(body.clone(), |body, key| body.replace(key, "[key]"));
-                    let error = anyhow!("the model's endpoint answered {status}: {}", shortened(&shown));
+                    let error = anyhow!(NotSent(format!(
+                        "the model's endpoint answered {status}: {}",
+                        shortened(&shown)
+                    )));
                     if status.as_u16() == 400
                         && body.contains("max_completion_tokens")
                         && self.limit_name == "max_tokens"
@@ -183,7 +232,7 @@ impl<'a> Model<'a> {
                     if !may_retry {
                         return Err(error);
                     }
-                    error
+                    NotSent(format!("{error:#}")).into()
                 }
             };
             if attempt == ATTEMPTS_MAX {
@@ -208,47 +257,4 @@ async fn read_body(mut response: reqwest::Response) -> Result<String> {
         );
     }
     Ok(String::from_utf8_lossy(&bytes).into_owned())
-}
-
-/// A coding client that runs here has no repository to read, and its logs are left out of later imports.
-fn working_directory() -> Result<PathBuf> {
-    let dir = config_home().context("find the home directory")?.join("curator");
-    std::fs::create_dir_all(&dir).with_context(|| format!("create {}", dir.display()))?;
-    let settings = dir.join(".waggle.toml");
-    if !settings.exists() {
-        std::fs::write(&settings, "enabled = false\n").with_context(|| format!("write {}", settings.display()))?;
-    }
-    Ok(dir)
-}
-
-async fn pipe(command: &str, request: String, time_max: Duration) -> Result<String> {
-    let mut child = tokio::process::Command::new("sh")
-        .args(["-c", command])
-        .current_dir(working_directory()?)
-        .env(DISABLING_VARIABLE, "1")
-        .env_remove("WAGGLE_KEY")
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .kill_on_drop(true)
-        .spawn()
-        .context("start --command")?;
-    let (mut stdin, stdout) = child.stdin.take().zip(child.stdout.take()).context("open its pipes")?;
-    let mut bytes = Vec::new();
-    let exchange = async {
-        // A program that does not read all of it says so by its reply or its exit code.
-        let write = async move { drop(stdin.write_all(request.as_bytes()).await) };
-        let mut limited = stdout.take(RESPONSE_BYTES_MAX as u64 + 1);
-        tokio::join!(write, limited.read_to_end(&mut bytes)).1?;
-        ensure!(
-            bytes.len() <= RESPONSE_BYTES_MAX,
-            "the reply has more than {RESPONSE_BYTES_MAX} bytes"
-        );
-        Ok(child.wait().await?)
-    };
-    match tokio::time::timeout(time_max, exchange).await {
-        Ok(Ok(status)) if status.success() => Ok(decode(&bytes, LineEndings::Keep)?),
-        Ok(Ok(status)) => bail!("--command failed: {status}"),
-        Ok(Err(error)) => Err(error),
-        Err(_) => bail!("--command did not finish in {} s", time_max.as_secs()),
-    }
 }

@@ -1,47 +1,27 @@
-//! From turns to the model's input, and from its reply to a request. The model sees short names instead of IDs, so it cannot
-//! name a memory that it was not sent.
+//! From a model's reply to a request. The model sees short names instead of IDs, so it cannot name a memory that it was not
+//! sent.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, Result, ensure};
-use serde::Deserialize;
 use serde_json::{Value, json};
+
+use super::batch::{Batch, Memory};
 
 /// The limits of `POST /api/curation`.
 const OPERATIONS_MAX: usize = 64;
 const SUPERSEDED_MAX: usize = 4;
 const TEXT_BYTES_MAX: usize = 8_192;
 const KINDS: [&str; 6] = ["decision", "rule", "preference", "fact", "todo", "entity"];
+const FILES_MAX: usize = 4;
+const PATH_BYTES_MAX: usize = 512;
+const LISTS: [&str; 5] = ["add", "link", "confirm", "demote", "retire"];
+/// Opening braces of a reply at which its object is looked for.
+const STARTS_MAX: usize = 32;
 const LINK_KINDS: [&str; 3] = ["reason", "dependency", "entity"];
 /// Words count as the same if this many characters are.
 const STEM_CHARS: usize = 4;
 const SHOWN_CHARS_MAX: usize = 200;
-
-#[derive(Deserialize)]
-pub(super) struct Batch {
-    pub(super) from: u32,
-    pub(super) to: u32,
-    earlier: Vec<Turn>,
-    turns: Vec<Turn>,
-    memories: Vec<Memory>,
-}
-
-#[derive(Deserialize)]
-struct Turn {
-    turn_index: u32,
-    role: String,
-    text: String,
-    observed_at: String,
-    node_ids: Vec<String>,
-}
-
-#[derive(Deserialize)]
-struct Memory {
-    id: String,
-    content: String,
-    valid_from: String,
-    origin: String,
-}
 
 /// An operation that the model proposed.
 pub(super) struct Proposed {
@@ -53,10 +33,6 @@ pub(super) struct Proposed {
 }
 
 type Checked = Result<(Value, String), &'static str>;
-
-fn date(time: &str) -> &str {
-    time.split('T').next().unwrap_or_default()
-}
 
 fn text<'a>(value: &'a Value, name: &str) -> &'a str {
     value[name].as_str().unwrap_or_default().trim()
@@ -70,31 +46,70 @@ fn stems(text: &str) -> impl Iterator<Item = String> {
     words.map(|word| word.split_at(STEM_CHARS).0.to_ascii_lowercase())
 }
 
+/// Models put reasoning, a sentence or a code fence around the object.
+fn object_in(reply: &str) -> Result<Value> {
+    let answer = reply.rsplit("</think>").next().unwrap_or_default();
+    let read = |(start, _): (usize, &str)| {
+        let value = serde_json::Deserializer::from_str(&answer[start..])
+            .into_iter::<Value>()
+            .next();
+        let value = value
+            .transpose()
+            .context("the reply is not valid JSON")?
+            .unwrap_or_default();
+        let lists = LISTS.map(|name| &value[name]);
+        let is_expected =
+            lists.iter().any(|list| list.is_array()) && lists.iter().all(|list| list.is_array() || list.is_null());
+        ensure!(is_expected, "the reply does not have the lists add, link and retire");
+        Ok(value)
+    };
+    let mut attempts = answer.match_indices('{').take(STARTS_MAX).map(read);
+    let start: String = answer.trim().chars().take(SHOWN_CHARS_MAX).collect();
+    let first = attempts
+        .next()
+        .with_context(|| format!("the reply has no JSON object: {start:?}"))?;
+    first.or_else(|error| attempts.find_map(Result::ok).ok_or(error))
+}
+
+/// The passage that a quote means. Models straighten quotation marks, and change case, spacing and emphasis.
+fn passage<'a>(text: &'a str, quote: &'a str) -> Option<&'a str> {
+    if text.contains(quote) {
+        return Some(quote).filter(|quote| !quote.is_empty());
+    }
+    let letters = |text: &'a str| text.char_indices().filter(|(_, c)| c.is_alphanumeric());
+    let (all, wanted): (Vec<_>, Vec<_>) = (letters(text).collect(), letters(quote).collect());
+    let is_same = |run: &&[(usize, char)]| run.iter().zip(&wanted).all(|(a, b)| a.1.eq_ignore_ascii_case(&b.1));
+    let run = all
+        .windows(Some(wanted.len()).filter(|length| *length > 0)?)
+        .find(is_same)?;
+    text.get(run.first()?.0..run.last().map(|(at, c)| at + c.len_utf8())?)
+}
+
 impl Batch {
-    pub(super) fn is_empty(&self) -> bool {
-        self.turns.iter().all(|turn| turn.text.is_empty())
+    /// The turn and the passage that an operation quotes. Models miscount turns more often than they misquote them.
+    fn quoted<'a>(&'a self, operation: &'a Value) -> Result<(u32, &'a str), &'static str> {
+        let quoting = self
+            .turns
+            .iter()
+            .filter_map(|turn| Some((turn.turn_index, passage(&turn.text, text(operation, "quote"))?)));
+        // The user's words come before the answer that repeats them.
+        quoting
+            .min_by_key(|(index, _)| operation["turn"] != *index)
+            .ok_or("its quote is not in the turns that were sent")
     }
 
-    pub(super) fn to_input(&self) -> String {
-        let turn = |turn: &Turn| json!({"turn": turn.turn_index, "role": turn.role, "date": date(&turn.observed_at), "text": turn.text});
-        let memories = (1..).zip(&self.memories).map(|(number, memory): (u32, _)| {
-            let mut shown = json!({"id": format!("m{number}"), "origin": memory.origin, "date": date(&memory.valid_from), "content": memory.content});
-            if self.is_retirable(memory) {
-                shown["retirable"] = json!(true);
-            }
-            shown
-        });
-        let list = |turns: &[Turn]| turns.iter().map(turn).collect::<Vec<_>>();
-        json!({"memories": memories.collect::<Vec<_>>(), "earlier": list(&self.earlier), "turns": list(&self.turns)})
-            .to_string()
-    }
-
-    fn is_retirable(&self, memory: &Memory) -> bool {
-        memory.origin == "extracted" && self.turns.iter().any(|turn| turn.node_ids.contains(&memory.id))
+    fn citation(&self, operation: &Value) -> Checked {
+        let (note, (turn_index, quote)) = (self.memory(operation)?, self.quoted(operation)?);
+        Ok((
+            json!({"node_id": note.id, "turn_index": turn_index, "quote": quote}),
+            note.content.clone(),
+        ))
     }
 
     fn memory(&self, name: &Value) -> Result<&Memory, &'static str> {
         let number = name
+            .get("id")
+            .unwrap_or(name)
             .as_str()
             .and_then(|name| name.strip_prefix('m')?.parse::<usize>().ok());
         number
@@ -104,37 +119,37 @@ impl Batch {
 
     /// The lists of the request, and what became of each operation. Fails if the reply is not the object that was asked for.
     pub(super) fn read_reply(&self, reply: &str) -> Result<(Value, Vec<Proposed>)> {
-        // Models put reasoning, a sentence or a code fence around it.
-        let answer = reply.rsplit("</think>").next().unwrap_or_default();
-        let start = answer.find('{').context("the reply has no JSON object")?;
-        let mut values = serde_json::Deserializer::from_str(answer.split_at(start).1).into_iter::<Value>();
-        let reply = values
-            .next()
-            .transpose()
-            .context("the reply is not valid JSON")?
-            .unwrap_or_default();
-        let lists = ["add", "link", "retire"].map(|name| &reply[name]);
-        let is_expected =
-            lists.iter().any(|list| list.is_array()) && lists.iter().all(|list| list.is_array() || list.is_null());
-        ensure!(is_expected, "the reply does not have the lists add, link and retire");
-
-        let known: BTreeSet<String> = stems(&self.to_input().replace("\\n", " ")).collect();
-        let (mut request, mut proposed, mut names) = (json!({}), Vec::new(), Vec::new());
-        for (list, given) in ["add", "links", "retire"].into_iter().zip(lists) {
-            let mut accepted = Vec::new();
-            for operation in given.as_array().into_iter().flatten() {
+        let reply = object_in(reply)?;
+        let known: BTreeSet<String> = stems(&self.to_question("").input.replace("\\n", " ")).collect();
+        let (mut request, mut proposed, mut names) =
+            (BTreeMap::<&str, Vec<Value>>::new(), Vec::<Proposed>::new(), Vec::new());
+        for given in LISTS {
+            let has_lost_addition = proposed.iter().any(|one| one.list == "add" && one.skipped.is_some());
+            for operation in reply[given].as_array().into_iter().flatten() {
+                let list = match given {
+                    "link" => "links",
+                    "retire" if self.has_page() && self.retirement(operation).is_err() => "retire_notes",
+                    other => other,
+                };
+                let position = request.get(list).map_or(0, Vec::len);
                 let checked = match list {
-                    _ if accepted.len() == OPERATIONS_MAX => Err("there are too many operations"),
+                    _ if position == OPERATIONS_MAX => Err("there are too many operations"),
                     "add" => self
                         .addition(operation, &known)
                         .inspect(|_| names.push(text(operation, "id"))),
                     "links" => self.link(operation, &names),
+                    "confirm" | "demote" if !self.has_page() => Err("this conversation has no page"),
+                    "confirm" => self.citation(operation),
+                    _ if has_lost_addition => Err("an addition was refused, and it may have been the replacement"),
+                    "demote" => self
+                        .memory(operation)
+                        .map(|note| (json!(note.id), note.content.clone())),
+                    "retire_notes" => self.citation(operation),
                     _ => self.retirement(operation),
                 };
-                let position = accepted.len();
                 let (description, skipped) = match checked {
                     Ok((value, description)) => {
-                        accepted.push(value);
+                        request.entry(list).or_default().push(value);
                         (description, None)
                     }
                     Err(why) => (
@@ -149,27 +164,24 @@ impl Batch {
                     skipped,
                 });
             }
-            request[list] = Value::Array(accepted);
         }
-        Ok((request, proposed))
+        Ok((json!(request), proposed))
     }
 
     fn addition(&self, add: &Value, known: &BTreeSet<String>) -> Checked {
-        let (content, quote, kind) = (text(add, "content"), text(add, "quote"), text(add, "kind"));
+        let (content, quote, kind) = (
+            text(add, "content"),
+            text(add, "quote"),
+            text(add, "kind").to_lowercase(),
+        );
         if content.is_empty()
             || content.len().max(quote.len()) > TEXT_BYTES_MAX
             || content.contains('\0')
-            || !KINDS.contains(&kind)
+            || !(KINDS.contains(&kind.as_str()) || (kind == "trap" && self.has_page()))
         {
             return Err("it needs a content and a known kind");
         }
-        // Models miscount turns more often than they misquote them.
-        let quoting = self
-            .turns
-            .iter()
-            .filter(|turn| !quote.is_empty() && turn.text.contains(quote));
-        let turn = quoting.max_by_key(|turn| add["turn"] == turn.turn_index);
-        let turn = turn.ok_or("its quote is not in the turns that were sent")?;
+        let (turn_index, quote) = self.quoted(add)?;
         if 3 * stems(content).filter(|stem| known.contains(stem)).count() < stems(content).count() {
             return Err("its content has little to do with the conversation");
         }
@@ -190,8 +202,15 @@ impl Batch {
             .iter()
             .map(|old| format!(" (supersedes: {})", old.content))
             .collect();
-        let value =
-            json!({"content": content, "kind": kind, "turn_index": turn.turn_index, "quote": quote, "supersedes": ids});
+        let mut value =
+            json!({"content": content, "kind": kind, "turn_index": turn_index, "quote": quote, "supersedes": ids});
+        if self.has_page() {
+            let files = add["files"].as_array().into_iter().flatten().filter_map(Value::as_str);
+            let files = files
+                .filter(|path| path.len() <= PATH_BYTES_MAX && !path.contains('\0'))
+                .take(FILES_MAX);
+            (value["files"], value["demoted"]) = (json!(files.collect::<Vec<_>>()), json!(add["page"] == false));
+        }
         Ok((value, format!("{kind}: {content}{}", notes.concat())))
     }
 

@@ -8,7 +8,7 @@ use anyhow::{Context as _, Result};
 use serde::Serialize;
 
 use super::operations::Proposed;
-use super::run::Session;
+use super::session::Session;
 use crate::failure::{self, Failure};
 use crate::output::table;
 
@@ -25,6 +25,8 @@ pub(super) struct Report {
     memories_added: u64,
     links_added: u64,
     memories_retired: u64,
+    notes_confirmed: u64,
+    notes_demoted: u64,
     operations_skipped: u64,
     pub(super) held_writes: u64,
     pub(super) input_tokens: u64,
@@ -73,6 +75,8 @@ impl Report {
                 _ if one.skipped.is_some() => &mut self.operations_skipped,
                 "add" => &mut self.memories_added,
                 "links" => &mut self.links_added,
+                "confirm" => &mut self.notes_confirmed,
+                "demote" => &mut self.notes_demoted,
                 _ => &mut self.memories_retired,
             } += 1;
             if self.dry_run || one.skipped.is_some() {
@@ -124,6 +128,13 @@ impl Report {
             self.input_tokens,
             self.output_tokens
         );
+        if self.notes_confirmed + self.notes_demoted > 0 {
+            let _ = writeln!(
+                text,
+                "{} notes confirmed, {} demoted.",
+                self.notes_confirmed, self.notes_demoted
+            );
+        }
         if self.held_writes > 0 {
             let _ = writeln!(text, "{} writes wait for approval.", self.held_writes);
         }

@@ -8,6 +8,8 @@ mod remote;
 use anyhow::Result;
 use serde_json::{Value, json};
 
+use super::agent_hook::background::Queue;
+use super::agent_hook::spool::Spool;
 use crate::client::ClientArgs;
 use crate::failure::{self, Failure};
 use crate::output::{OutputArgs, table};
@@ -93,6 +95,7 @@ pub fn run(args: Args) -> Result<()> {
         checks.extend(local::clients(&args.client));
     }
     checks.extend(hooks());
+    checks.extend(Spool::all().iter().filter_map(curator));
     let count = |status| checks.iter().filter(|check| check.status == status).count();
     let (warned, failed) = (count(Status::Warn), count(Status::Fail));
     let status = match (failed, warned) {
@@ -118,7 +121,7 @@ pub fn run(args: Args) -> Result<()> {
 
 /// `None` if no hook has run, and the current directory's settings are in order.
 fn hooks() -> Option<Check> {
-    let spools = super::agent_hook::spool::Spool::all();
+    let spools = Spool::all();
     let mut problems: Vec<String> = spools.iter().flat_map(|spool| spool.problems()).collect();
     let project = crate::project::Project::of(&std::env::current_dir().unwrap_or_default());
     problems.extend(project.as_ref().err().map(|error| format!("{error:#}")));
@@ -130,6 +133,17 @@ fn hooks() -> Option<Check> {
         format!("is the project {}", project.name)
     });
     (!spools.is_empty()).then(|| Check::ok("hooks", format!("nothing is stuck; this directory {here}")))
+}
+
+fn curator(spool: &Spool) -> Option<Check> {
+    Some(match Queue::of(spool).status()? {
+        (waiting, None) => Check::ok("curator", format!("{waiting} conversations are waiting")),
+        (waiting, Some(cause)) => Check::warn(
+            "curator",
+            format!("{waiting} conversations are waiting: {cause}"),
+            "fix the cause; the conversations are stored, and the curator tries them again",
+        ),
+    })
 }
 
 /// `None` without peers or an operator key.

@@ -65,7 +65,7 @@ pub(super) fn read(args: &Args) -> Result<Input, Failed> {
     };
     let mut spooled = spool::spool(args)?;
     let checksum = digest(&mut spooled).map_err(unreadable)?;
-    let mut input = parse(decoded(spooled)?, args.input_format, &overrides)?;
+    let mut input = parse(decoded(spooled)?, args.input_format, &overrides, false)?;
     input.checksum = Some(checksum);
     Ok(input)
 }
@@ -89,12 +89,17 @@ fn decoded(mut raw: File) -> Result<File, Failed> {
 }
 
 /// Detects the format of UTF-8 text and checks all of it.
-pub(super) fn parse(mut text: File, asked: InputFormat, overrides: &Overrides) -> Result<Input, Failed> {
+pub(super) fn parse(
+    mut text: File,
+    asked: InputFormat,
+    overrides: &Overrides,
+    episodes: bool,
+) -> Result<Input, Failed> {
     let now = now()?;
     let mut input = match foreign::detect(&mut text).map_err(Failed::unconvertible)? {
         Some(detected) if !detected.format.is_conversation() => transcript(text, asked, now)
             .map_err(|_| Failed::for_import(&format!("a file of memories ({})", detected.format.word())))?,
-        Some(detected) if detected.format != Format::Transcript => converted(text, detected, now)?,
+        Some(detected) if detected.format != Format::Transcript => converted(text, detected, now, episodes)?,
         _ => transcript(text, asked, now)?,
     };
     input.apply(overrides)?;
@@ -120,9 +125,14 @@ fn transcript(mut text: File, asked: InputFormat, now: Millis) -> Result<Input, 
     Ok(input)
 }
 
-fn converted(mut text: File, detected: Detected, now: Millis) -> Result<Input, Failed> {
+fn converted(mut text: File, detected: Detected, now: Millis, episodes: bool) -> Result<Input, Failed> {
     let out = tempfile::tempfile().map_err(unreadable)?;
-    let written = foreign::convert_conversations(&mut text, detected, now, &mut BufWriter::new(&out));
+    let convert = if episodes {
+        foreign::convert_episodes
+    } else {
+        foreign::convert_conversations
+    };
+    let written = convert(&mut text, detected, now, &mut BufWriter::new(&out));
     let (conversations, skipped) = written.map_err(Failed::unconvertible)?;
     Ok(Input {
         format: detected.format,

@@ -111,6 +111,7 @@ fn message_json(message: &Message) -> Value {
 pub(super) struct Sender<'a> {
     pub(super) client: &'a Client,
     pub(super) dry_run: bool,
+    pub(super) episodes: bool,
     pub(super) tool_boundary_splits_blocks: bool,
     pub(super) progress: &'a Progress,
 }
@@ -144,7 +145,7 @@ impl Sender<'_> {
         let total = input.count();
         let shares_ids = input.format.is_client_log()
             && !conversation.session_id.is_empty()
-            && !self.has_ids_of_log(input, conversation)?;
+            && (self.episodes || !self.has_ids_of_log(input, conversation)?);
         // A clash with a stored message in a late part must be known before the first part is stored.
         if self.dry_run || (conversation.has_ids && conversation.count > TO_STORE.messages_good) {
             in_parts(input, conversation, shares_ids, TO_CHECK, |part| {
@@ -163,6 +164,19 @@ impl Sender<'_> {
             self.show_progress(report, total);
             store(self, conversation, part, report)
         })
+    }
+
+    /// A log that an earlier release has imported under its own IDs goes on that way, or its messages would be stored twice.
+    pub(super) fn takes_episodes(&self, input: &mut Input) -> Result<bool, Failed> {
+        match input
+            .conversations
+            .first()
+            .cloned()
+            .filter(|_| input.format.is_client_log())
+        {
+            Some(first) => Ok(!self.has_ids_of_log(input, &first)?),
+            None => Ok(false),
+        }
     }
 
     /// Whether an earlier release has imported the conversation, under the log's own IDs.
@@ -285,7 +299,7 @@ fn call(sender: &Sender<'_>, scope: &Conversation, part: &Part, dry_run: bool) -
     );
     let (status, body) = sender
         .client
-        .exchange(&path, &part.body(scope))
+        .hand_off(&path, &part.body(scope), sender.episodes)
         .map_err(|error| Failed::unreachable(&Failure::from_error(&error)))?;
     Ok(if (200..300).contains(&status) {
         Ok(body)

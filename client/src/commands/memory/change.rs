@@ -5,7 +5,7 @@ use serde_json::json;
 
 use super::label_of;
 use crate::client::ClientArgs;
-use crate::output::{OutputArgs, cell, decode};
+use crate::output::{OutputArgs, decode};
 use crate::responses::{Memory, Recall};
 
 #[derive(clap::Args)]
@@ -41,7 +41,7 @@ pub struct Delete {
     output: OutputArgs,
 }
 
-pub(super) fn edit(args: &Edit) -> Result<()> {
+pub(crate) fn edit(args: &Edit) -> Result<()> {
     let client = args.client.public()?;
     let mut arguments =
         json!({"node_id": args.id, "content": args.content, "label": args.label, "valid_to": args.valid_to});

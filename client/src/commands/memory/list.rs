@@ -5,7 +5,7 @@ use serde_json::{Map, Value, json};
 
 use super::{Scope, one_line};
 use crate::client::{ClientArgs, percent};
-use crate::output::{OutputArgs, cell, decode, print_error, table};
+use crate::output::{OutputArgs, decode, print_error, table};
 use crate::responses::{Memory, MemoryList};
 
 /// The gateway's largest page.

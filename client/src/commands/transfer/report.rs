@@ -4,7 +4,7 @@ use anyhow::Result;
 use serde_json::Value;
 
 use crate::failure::{self, Failure};
-use crate::output::{cell, decode};
+use crate::output::decode;
 use crate::responses::{ImportConflicts, ImportReport};
 
 /// Fails if text that should have been stored was not.

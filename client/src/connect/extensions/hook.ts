@@ -14,7 +14,7 @@ interface Output {
 }
 
 /** Passes an event to `waggle agent-hook`, and returns the context for the model. It never fails. */
-export async function hook(event: string, session: Session, fields: Record<string, string> = {}): Promise<string> {
+export async function hook(event: string, session: Session, fields: Record<string, unknown> = {}): Promise<string> {
     try {
         const child = spawn("/bin/sh", ["-c", COMMAND], { stdio: ["pipe", "pipe", "ignore"], timeout: TIMEOUT_MS });
         child.on("error", () => undefined);

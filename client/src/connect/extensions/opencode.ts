@@ -12,6 +12,8 @@ interface Part {
     type: string;
     text?: string;
     synthetic?: boolean;
+    tool?: string;
+    state?: { status: string };
 }
 
 interface Conversation {
@@ -20,7 +22,13 @@ interface Conversation {
     /** The arguments of the command whose template is the next message. */
     typed?: string;
     response?: string;
+    /** The commands and edits since the prompt. */
+    calls?: Part[];
 }
+
+const RECORDED_TOOLS = ["bash", "edit", "write", "apply_patch"];
+/** Well below the size of a payload that the hook accepts. */
+const CALLS_CHARS_MAX = 4_000_000;
 
 export function Waggle({ directory, client }: Input): object {
     const conversations = new Map<string, Conversation>();
@@ -55,14 +63,19 @@ export function Waggle({ directory, client }: Input): object {
         async "experimental.text.complete"({ sessionID }: { sessionID: string }, { text }: { text: string }): Promise<void> {
             (await conversationOf(sessionID)).response = text;
         },
-        async event({ event }: { event: { type: string; properties: { sessionID?: string } } }): Promise<void> {
-            const id = event.properties.sessionID ?? "";
+        async event({ event }: { event: { type: string; properties: { sessionID?: string; part?: Part } } }): Promise<void> {
+            const { sessionID, part } = event.properties;
+            const id = sessionID ?? part?.sessionID ?? "";
             const conversation = conversations.get(id);
             if (!conversation || conversation.isSubagent) return;
+            if (part && RECORDED_TOOLS.includes(part.tool ?? "") && ["completed", "error"].includes(part.state?.status ?? "")) {
+                const calls = [...(conversation.calls ?? []), part];
+                if (JSON.stringify(calls).length <= CALLS_CHARS_MAX) conversation.calls = calls;
+            }
             // The last text was the summary, and the briefing has left the context.
             if (event.type === "session.compacted") conversations.set(id, { isSubagent: false });
             if (event.type === "session.idle" && conversation.response) {
-                delivery = hook("Stop", sessionOf(id), { last_assistant_message: conversation.response });
+                delivery = hook("Stop", sessionOf(id), { last_assistant_message: conversation.response, tool_parts: conversation.calls });
                 conversation.response = undefined;
                 await delivery;
             }

@@ -38,6 +38,7 @@ export default function waggle(pi: Pi): void {
     pi.on("agent_end", async ({ messages }, context) => {
         const content = messages.findLast((message) => message.role === "assistant")?.content ?? "";
         const text = typeof content === "string" ? content : content.map((block) => block.text ?? "").join("");
-        await hook("Stop", sessionOf(context), { last_assistant_message: text });
+        const log = context.sessionManager.getSessionFile() ?? "";
+        await hook("Stop", sessionOf(context), { last_assistant_message: text, transcript_path: log });
     });
 }

@@ -1,11 +1,12 @@
 //! The audit events of each command. Only IDs, counts and fixed words may appear here: erasure does not reach the log.
 
-use crate::base::id::{LinkId, TenantId};
+use crate::base::id::{LinkId, MemoryId, TenantId};
 use crate::federation::{Action, Federate};
 use crate::governance::audit::{Activity, CLUSTER_TENANT};
 use crate::governance::erasure::Step;
 use crate::graph::transcript::storage::TurnChange;
 use crate::state::command::Command;
+use crate::state::curation::{Curate, NoteChange};
 use crate::state::guards::Audit;
 use crate::state::outcome::{Outcome, Rejection, Remembered};
 use crate::state::tables::{ReadTables, typed};
@@ -24,7 +25,7 @@ pub(super) fn activities(command: &Command, outcome: &Outcome) -> Vec<Activity> 
         | Outcome::MessagesStored { written: 0, .. }
         | Outcome::Deleted { deleted: false, .. }
         | Outcome::LinkDeleted { deleted: false, .. } => return Vec::new(),
-        Outcome::Remembered(stored) if matches!(command, Command::Curate(_)) => {
+        Outcome::Remembered(stored) if command.as_curate().is_some() => {
             let created = stored.memories.iter().map(|memory| memory.id);
             let applied = of_command(command).map(|activity| activity.on(created));
             (applied, stored.conflicts.as_slice())
@@ -99,11 +100,10 @@ fn of_command(command: &Command) -> Option<Activity> {
     Some(match command {
         Command::UpdateMemory(update) => Activity::new("graph.node.updated", "update", "node").on([update.id]),
         Command::DeleteMemory { id, .. } => Activity::new("graph.node.deleted", "delete", "node").on([id]),
-        Command::Curate(curate) => Activity::new("curation.applied", "create", "node")
-            .on(&curate.retired)
-            .count("nodes", curate.remember.memories.len() as u64)
-            .count("edges", curate.links.len() as u64)
-            .count("retired", curate.retired.len() as u64),
+        Command::Curate(curate) => curation(curate, &[]),
+        Command::CurateNotes(notes) => {
+            curation(&notes.curate, &notes.changes).count("changed", notes.changes.len() as u64)
+        }
         Command::UndoCuration(undo) => Activity::new("curation.undone", "delete", "node").on(&undo.memories),
         Command::SplitAlias(_) => Activity::new("graph.node.split", "update", "node"),
         Command::UpdateLink(update) => Activity::new("graph.relationship.updated", "update", "edge").on([update.id]),
@@ -189,4 +189,12 @@ fn of_federation(federate: &Federate) -> Option<Activity> {
         Action::Drop(keys) => Activity::new("federation.dropped", "delete", "site").count("records", keys.len() as u64),
     };
     Some(activity.on([&federate.site]))
+}
+
+fn curation(curate: &Curate, changes: &[(MemoryId, NoteChange)]) -> Activity {
+    Activity::new("curation.applied", "create", "node")
+        .on(curate.retired.iter().chain(changes.iter().map(|(id, _)| id)))
+        .count("nodes", curate.remember.memories.len() as u64)
+        .count("edges", curate.links.len() as u64)
+        .count("retired", curate.retired.len() as u64)
 }

@@ -6,19 +6,24 @@ import { Conversation } from "../inspector/Conversation.tsx";
 import { EditMemory } from "../inspector/EditMemory.tsx";
 import { useLoad } from "../ui/async.ts";
 import { Author } from "../ui/Author.tsx";
-import { shorten } from "../ui/format.ts";
-import { href, toSearch } from "../ui/route.ts";
 import { Await, Empty, ErrorNotice } from "../ui/states.tsx";
 import { useWrite } from "../ui/write.ts";
 import { useWorkspace } from "../workspace.ts";
-import { loadBriefing, loadRecall, type Line } from "./load.ts";
+import { headOf, loadPage, loadRecall, sectionsOf, setPinned, toMarkdown, type Context, type Line } from "./load.ts";
+
+const ORIGINS: Record<string, string> = {
+    explicit: "Stored or confirmed on purpose",
+    curated: "Written by the curator",
+    extracted: "Stated in a conversation",
+    turn: "From an earlier conversation",
+};
 
 export function AgentContext() {
     const { project, revision } = useWorkspace();
     const [typed, setTyped] = useState("");
     const [prompt, setPrompt] = useState("");
     const briefing = useLoad(
-        useCallback(() => loadBriefing(project), [project]),
+        useCallback(() => loadPage(project), [project]),
         revision,
     );
     const recall = useLoad(
@@ -48,44 +53,67 @@ export function AgentContext() {
                 </form>
                 {prompt && (
                     <Await value={recall}>
-                        {(lines) => <Lines lines={lines ?? []} empty="Nothing is added to this prompt" />}
+                        {(found) => found?.lines.length ? <Lines lines={found.lines} /> : <Empty title="Nothing is added to this prompt" />}
                     </Await>
                 )}
             </section>
             <section class="card stack" aria-labelledby="briefing">
                 <h2 id="briefing">At the start of a conversation</h2>
-                <Await value={briefing}>{(lines) => <Lines lines={lines} empty="The briefing is empty" />}</Await>
+                <Await value={briefing}>{(page) => <ProjectPage page={page} />}</Await>
             </section>
         </main>
     );
 }
 
-function Lines({ lines, empty }: { lines: Line[]; empty: string }) {
-    if (!lines.length) return <Empty title={empty} />;
+function ProjectPage({ page }: { page: Context }) {
+    const { project } = useWorkspace();
     return (
         <>
-            {[...new Set(lines.map(({ section }) => section))].map((section) => (
-                <div key={section}>
-                    {section && <h3 class="muted">{section}</h3>}
-                    <ul class="lines">
-                        {lines
-                            .filter((line) => line.section === section)
-                            .map((line) => (
-                                <Item key={`${line.memoryId ?? ""} ${line.text}`} line={line} />
-                            ))}
-                    </ul>
+            {sectionsOf(page).map(({ title, lines }) => (
+                <div key={title}>
+                    <h3 class="muted">{title}</h3>
+                    <Lines lines={lines} />
                 </div>
             ))}
+            {page.lines.length ? (
+                <a download="project-page.md" href={`data:text/markdown;charset=utf-8,${encodeURIComponent(toMarkdown(project, page))}`}>
+                    Export as Markdown
+                </a>
+            ) : (
+                <Empty title="The briefing is empty" />
+            )}
+            {page.others && (
+                <details>
+                    <summary>Not on the page, but found by search ({page.others.length})</summary>
+                    <Lines lines={page.others} />
+                </details>
+            )}
         </>
     );
 }
 
-function Item({ line: { text, date, labels, reason, memoryId, statement, turn } }: { line: Line }) {
+function Lines({ lines }: { lines: Line[] }) {
+    return (
+        <ul class="lines">
+            {lines.map((line) => (
+                <Item key={line.node_id ?? line.text} line={line} />
+            ))}
+        </ul>
+    );
+}
+
+function Item({ line }: { line: Line }) {
+    const { content, node_id: memoryId, turn, pinned } = line;
+    const { date, labels } = headOf(line);
     const { canWrite, changed } = useWorkspace();
     const action = useWrite();
     const [editing, setEditing] = useState<FullMemory>();
     const [reading, setReading] = useState(false);
     const correct = async (id: string) => setEditing(await request<FullMemory>("GET", memoryPath(id)));
+    const togglePin = async (id: string) => {
+        await setPinned(id, !pinned);
+        changed(pinned ? "Line unpinned." : "Line pinned. The curator will not change it.");
+    };
     const retire = async (id: string) => {
         await request("PATCH", memoryPath(id), { body: { valid_to: "now" } });
         changed("Memory retired. To reopen it, clear its end date.");
@@ -93,8 +121,7 @@ function Item({ line: { text, date, labels, reason, memoryId, statement, turn } 
     return (
         <li>
             <div>
-                <p>{text}</p>
-                {statement && <p class="muted">Memory: {shorten(statement, 200)}</p>}
+                <p>{content}</p>
                 <span class="badges">
                     {date}
                     {labels.map((label) => (
@@ -108,15 +135,18 @@ function Item({ line: { text, date, labels, reason, memoryId, statement, turn } 
                             )}
                         </span>
                     ))}
-                    {reason && <span class="project">{reason}</span>}
+                    {pinned && <span class="badge">pinned</span>}
+{line.branch && <span class="badge">branch {line.branch}</span>}
+<span class="project">{ORIGINS[line.origin]}</span>
                 </span>
                 <ErrorNotice error={action.error} />
             </div>
             {canWrite && memoryId && (
                 <>
                     <button type="button" class="small" onClick={() => action.run(() => correct(memoryId))}>
-                        Correct
-                    </button>
+Correct
+</button>
+<button type="button" class="small" aria-disabled={action.busy} onClick={() => action.run(() => togglePin(memoryId))}>{pinned ? "Unpin" : "Pin"}</button>
                     <button
                         type="button"
                         class="small"
@@ -132,7 +162,6 @@ function Item({ line: { text, date, labels, reason, memoryId, statement, turn } 
                     Open turn
                 </button>
             )}
-            {!memoryId && !turn && <a href={href(toSearch(shorten(text, 200)))}>Find</a>}
             {editing && <EditMemory memory={editing} onClose={() => setEditing(undefined)} />}
             {turn && reading && (
                 <Conversation

@@ -1,108 +1,47 @@
-// The plain text that hooks give a model, line by line, with the record behind each line.
-import { hasStatus, memoryPath, PAGE_BUDGET, request, tool } from "../api/client.ts";
-import type { FullMemory, Memory, Schemas, TurnHit } from "../api/types.ts";
-import { reasonFor } from "../explore/Results.tsx";
+// The lines that hooks give a model, from the same routes that hooks call.
+import { memoryPath, request } from "../api/client.ts";
+import type { FullMemory, Schemas } from "../api/types.ts";
 
-// As in `waggle agent-hook`.
-const BRIEFING_TOKENS = 1500;
-const RECALL = { max_nodes: 5, token_budget: 600 };
-const RECALL_LINES = 6;
+export type Context = Schemas["AgentContext"];
+export type Line = Schemas["ContextLine"];
 
-export interface Line {
-    handle: string;
-    section: string;
-    date: string;
-    labels: string[];
-    text: string;
-    reason: string;
-    memoryId?: string;
-    /** The memory that the buttons change, if the line shows its whole turn. */
-    statement?: string;
-    turn?: TurnHit;
+export const loadPage = (project: string) =>
+    request<Context>("GET", "api/page", { query: { project, include_others: true } });
+
+export const loadRecall = (project: string, prompt: string) =>
+    request<Context>("POST", "api/prompt-context", { body: { project, prompt, first: true } });
+
+/** The date and the marks of `#handle date [marks] text`. */
+export function headOf({ text }: Line): { date: string; labels: string[] } {
+    const [, date = "", marks = ""] = /^#\w+ (\S+) (?:\[(.*?)\] )?/.exec(text) ?? [];
+    return { date, labels: marks.split(", ").filter(Boolean) };
 }
 
-function parse(text = ""): Line[] {
-    let section = "";
-    return text.split("\n").flatMap((line) => {
-        if (line.startsWith("## ")) section = line.slice(3);
-        const [, handle = "", date, labels, statement] = /^#(\w+) (\S+) (?:\[(.*?)\] )?(.*)$/.exec(line) ?? [];
-        const parsed = {
-            handle,
-            section,
-            date: date ?? "",
-            labels: labels?.split(", ") ?? [],
-            text: statement ?? "",
-            reason: "",
-        };
-        return statement && !parsed.labels.includes("weak") ? [parsed] : [];
+export function sectionsOf({ sections = [], lines }: Context): { title: string; lines: Line[] }[] {
+    return sections
+        .map((title) => ({ title, lines: lines.filter(({ section }) => section === title) }))
+        .filter((section) => section.lines.length > 0);
+}
+
+export async function setPinned(id: string, pinned: boolean): Promise<void> {
+    const { tags = [], version } = await request<FullMemory>("GET", memoryPath(id));
+    const others = tags.filter((tag) => tag !== "pinned" && tag !== "demoted");
+    await request("PATCH", memoryPath(id), {
+        body: { tags: pinned ? [...others, "pinned"] : others, expected_version: version },
     });
 }
 
-const squeeze = (text: string) => text.replace(/[^\p{L}\p{N}]+/gu, "");
-
-/** The record whose text a line shows. Either may be an excerpt, and the line may start with a label. */
-function behind<T>(line: Line, records: T[], textOf: (record: T) => string | undefined): T | undefined {
-    const shown = squeeze(line.text);
-    const longest = squeeze(line.text.split("…").reduce((a, b) => (b.length > a.length ? b : a)));
-    const texts = records.map((record) => squeeze(textOf(record) ?? ""));
-    const tests = [
-        (text: string) => text === shown,
-        (text: string) => line.text.includes("…") && text.includes(longest),
-        (text: string) => shown.endsWith(text),
-    ];
-    // An ambiguous line gets no record, so that no click changes the wrong one.
-    const candidates = tests.map((test) => records.filter((_, index) => !!texts[index] && test(texts[index])));
-    const best = candidates.find((found) => found.length > 0);
-    return best?.length === 1 ? best[0] : undefined;
+/** As `waggle page export`: one line in which only simple code spans are markup. */
+function escaped(text: string): string {
+    const line = text.trim().replace(/\s+/g, " ");
+    const parts = line.split("`");
+    const hasSpans = !line.includes("``") && parts.length % 2 === 1;
+    return (hasSpans ? parts : [line]).map((part, index) => (index % 2 ? part : part.replace(/[\\`*_[\]<>#&]/g, "\\$&"))).join("`");
 }
 
-function whyInBriefing(memory?: Pick<Memory, "confidence" | "tags">): string {
-    if (!memory) return "Quoted from a user, because it reads like a lasting rule or fact";
-    if ((memory.confidence ?? "explicit") === "explicit") return "Stored or confirmed on purpose";
-    if (memory.tags?.includes("curated")) return "Written by the curator";
-    return "Extracted from a conversation, and rated as lasting";
-}
-
-export async function loadBriefing(project: string): Promise<Line[]> {
-    const [plain, full] = await Promise.all([
-        tool("prime_context", { project, format: "text", token_budget: BRIEFING_TOKENS }),
-        tool("prime_context", { project, token_budget: PAGE_BUDGET }),
-    ]);
-    return parse(plain.text).map((line) => {
-        const items = full.sections?.find(({ title }) => title === line.section)?.items ?? [];
-        const item = behind<Schemas["SectionLine"]>(line, items, ({ text }) => text);
-        const memory = full.nodes.find(({ id }) => id === item?.node_id);
-        const reason =
-            line.section === "Open conflicts"
-                ? "Two memories disagree; decide in the Inbox"
-                : item
-                  ? whyInBriefing(memory)
-                  : "";
-        return { ...line, memoryId: item?.node_id, reason };
-    });
-}
-
-export async function loadRecall(project: string, query: string): Promise<Line[]> {
-    const [plain, full] = await Promise.all([
-        tool("query_graph", { project, query, format: "text", ...RECALL }),
-        tool("query_graph", { project, query, explain: true, ...RECALL, token_budget: PAGE_BUDGET }),
-    ]);
-    const graph = { memories: full.nodes, links: full.edges };
-    const explain = async (line: Line): Promise<Line> => {
-        const memory = await memoryOf(line.handle);
-        const turn = behind(line, full.replay_hits, ({ text }) => text);
-        const hit = full.nodes.find(({ id }) => id === memory?.id) ?? turn;
-        const statement = turn && memory && squeeze(memory.content) !== squeeze(line.text) ? memory.content : undefined;
-        return { ...line, memoryId: memory?.id, statement, turn, reason: hit ? reasonFor(hit, query, graph) : "" };
-    };
-    return Promise.all(parse(plain.text).slice(0, RECALL_LINES).map(explain));
-}
-
-/** Undefined for the handle of a turn. */
-async function memoryOf(handle: string): Promise<FullMemory | undefined> {
-    try {
-        return await request<FullMemory>("GET", memoryPath(handle));
-    } catch (error) {
-        if (!hasStatus(error, 404)) throw error;
-    }
+export function toMarkdown(project: string, page: Context): string {
+    const sections = sectionsOf(page).map(
+        ({ title, lines }) => `\n## ${title}\n\n${lines.map(({ content }) => `- ${escaped(content)}\n`).join("")}`,
+    );
+    return `# ${escaped(project)}\n${sections.join("")}`;
 }

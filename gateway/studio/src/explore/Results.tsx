@@ -74,7 +74,7 @@ export function Results({
     );
 }
 
-export function reasonFor(hit: MemoryHit | TurnHit, query: string, graph: Graph): string {
+function reasonFor(hit: MemoryHit | TurnHit, query: string, graph: Graph): string {
     // The gateway reports word stems.
     const asTyped = (stem: string) =>
         query.split(/[^\p{L}\p{N}]+/u).find((word) => word.toLowerCase().startsWith(stem.replace(/(?<=..)i$/, ""))) ??

@@ -1,6 +1,7 @@
 //! A briefing for a new conversation or a task: current memories, most binding first. Pure, like [`crate::pipeline`].
 
 mod memo;
+mod page;
 mod quotes;
 mod relevance;
 mod surroundings;
@@ -20,7 +21,9 @@ use crate::graph::{conflicts_at, similar_names};
 use crate::index::Items;
 use crate::pipeline::{Body, Empty, Recall, Request, Source, newest, recall};
 
+pub use page::{Page, page};
 pub use quotes::{Quote, quotable};
+pub(crate) use relevance::is_worth_telling;
 
 /// Longest line of a brief in bytes.
 const LINE_BYTES_MAX: usize = 200;
@@ -209,7 +212,7 @@ fn open_conflicts(source: Source<'_>, request: &Request, memories: &[Memory]) ->
     // A remark about one task must not push a decision out of its section.
     let is_lasting = |memory: &Memory| relevance::durability(source, memory) >= source.tuning.task_durability;
     with_sides
-        .filter(|(_, a, b)| is_lasting(a) && is_lasting(b))
+        .filter(|(link, a, b)| is_lasting(a) && is_lasting(b) && relevance::still_conflict(link, a, b))
         .take(LINES_MAX)
         .collect()
 }

@@ -56,7 +56,9 @@ pub fn quotable(source: Source<'_>, request: &Request) -> Vec<Quote> {
     let mut seen: BTreeMap<String, (usize, BTreeSet<String>)> = BTreeMap::new();
     let factor = source.tuning.context_odds;
     // What mattered in a curated turn is a memory by now.
-    for (turn, sentences) in turns.filter(|(turn, _)| !is_curated_turn(rows, turn)) {
+    for (turn, sentences) in
+        turns.filter(|(turn, _)| !is_curated_turn(rows, turn) && !crate::episode::is_of_episode(rows, turn))
+    {
         for text in sentences.iter().filter_map(|range| turn.text.get(range.clone())) {
             let (at, sessions) = seen
                 .entry(text.to_lowercase())

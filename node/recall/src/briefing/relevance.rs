@@ -2,16 +2,22 @@
 
 use std::collections::BTreeSet;
 
-use waggle_domain::base::kind::{Confidence, Kind, Role};
+use waggle_domain::base::kind::{Confidence, Kind, Origin, Role};
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::chronology::last_asserted;
-use waggle_domain::graph::memory::{Evidence, Memory};
-use waggle_domain::state::curation::{is_curated, is_extracted};
+use waggle_domain::graph::episode::CODING_CLIENTS;
+use waggle_domain::graph::link::Link;
+use waggle_domain::graph::memory::{Evidence, Memory, TurnSpan};
+use waggle_domain::state::curation::{DEMOTED, is_curated, is_extracted};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::dialogue::is_standing;
+use waggle_language::extract::RULES_VERSION;
+use waggle_language::quotation::typed;
+use waggle_language::read::{StatementInput, read_statement};
 
 use super::surroundings::{REPLY_BYTES_MAX, WORK_WEIGHT, has_answer, is_during_work, reply_weight, work_weight};
 use crate::durability::is_fragment;
+use crate::episode::{is_of_episode, is_plainly_stated};
 use crate::pipeline::Source;
 
 /// Evidence records examined per memory.
@@ -23,7 +29,7 @@ pub(super) fn ranked(source: Source<'_>, memories: Vec<Memory>) -> Vec<Memory> {
     let rated = memories.into_iter().filter_map(|memory| {
         let durability = durability(source, &memory);
         let rank = match is_assistants(&memory) {
-            _ if is_curated(&memory) => Some(3.0),
+            _ if is_curated(&memory) => (!super::has(&memory, DEMOTED)).then_some(3.0),
             true => Some(durability).filter(|p| *p >= tuning.assistant_briefing_durability),
             false => (durability >= tuning.briefing_durability).then_some(2.0),
         };
@@ -40,6 +46,7 @@ pub(super) fn durability(source: Source<'_>, memory: &Memory) -> f32 {
     let is_open_item = memory.kind == Kind::Question || memory.due.is_some() || super::has(memory, "todo");
     match memory.kind {
         Kind::Entity if memory.confidence != Confidence::Explicit => return 0.0,
+        _ if is_from_episode(rows, memory) => return f32::from(is_stated(source, memory)),
         _ if !is_extracted(memory) || is_curated(memory) || (is_open_item && !is_assistants(memory)) => return 1.0,
         _ if is_fragment(&memory.content) => return 0.0,
         _ => {}
@@ -99,4 +106,56 @@ pub(super) fn is_answered(source: Source<'_>, memory: &Memory) -> bool {
     let spans = evidence.iter().filter_map(|(_, evidence)| evidence.turn.as_ref());
     let mut asked = spans.filter_map(|span| source.rows.turn_row(span.turn));
     asked.any(|asked| has_answer(source, &asked) || is_during_work(source, &asked))
+}
+
+fn source_turn(rows: TenantRows<'_>, memory: &Memory) -> Option<TurnSpan> {
+    evidence_of(rows, memory).into_iter().find_map(|evidence| evidence.turn)
+}
+
+/// Whether the sentence rules took a memory from a coding client's conversation.
+fn is_from_episode(rows: TenantRows<'_>, memory: &Memory) -> bool {
+    is_extracted(memory)
+        && !is_curated(memory)
+        && CODING_CLIENTS.contains(&memory.scope.agent_id.as_str())
+        && source_turn(rows, memory)
+            .and_then(|span| rows.turn_row(span.turn))
+            .is_some_and(|turn| is_of_episode(rows, &turn))
+}
+
+/// Whether a user typed an extracted memory as a rule, a decision or a preference.
+pub(super) fn is_stated(source: Source<'_>, memory: &Memory) -> bool {
+    let rows = source.rows;
+    let is_pasted = |span: TurnSpan| {
+        let own = typed(&rows.turn(span.turn)?.text);
+        Some(own.get(span.start as usize..span.end as usize)?.trim().is_empty())
+    };
+    is_plainly_stated(
+        memory.kind,
+        &memory.tags,
+        &memory.content,
+        super::memo::rating(rows, memory),
+    ) && source_turn(rows, memory).and_then(is_pasted) != Some(true)
+}
+
+/// Whether a memory may be shown to an agent that did not ask. Earlier releases extracted every sentence of an episode.
+pub(crate) fn is_worth_telling(source: Source<'_>, memory: &Memory) -> bool {
+    durability(source, memory) >= source.tuning.task_durability
+}
+
+/// False for a conflict that earlier rules found, and in which today's rules read no claim.
+pub(super) fn still_conflict(link: &Link, a: &Memory, b: &Memory) -> bool {
+    let claims = |memory: &Memory| {
+        let statement = read_statement(&StatementInput {
+            label: &memory.label,
+            content: &memory.content,
+            kind: memory.kind,
+            author: &memory.author.0,
+            observed_at: memory.valid_from,
+        });
+        !statement.claims.is_empty() || !statement.ends.is_empty()
+    };
+    link.origin != Origin::Conflict
+        || [a, b]
+            .iter()
+            .all(|memory| memory.rules_version >= RULES_VERSION || claims(memory))
 }

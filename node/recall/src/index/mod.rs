@@ -29,6 +29,7 @@ use std::hash::{BuildHasher, RandomState};
 
 use waggle_domain::base::handle::Handle;
 use waggle_domain::base::id::{Item, TurnId};
+use waggle_domain::base::kind::Confidence;
 use waggle_language::text;
 use waggle_language::text::calendar::Day;
 
@@ -84,6 +85,12 @@ pub struct TenantIndex {
 }
 
 impl TenantIndex {
+    pub(crate) fn is_explicit(&self, item: Item) -> bool {
+        self.slots
+            .get(&item)
+            .is_some_and(|slot| self.columns.confidence[*slot as usize] == Confidence::Explicit)
+    }
+
     /// An empty index for the vectors of one model. Vectors of another model, or of other dimensions, are treated as
     /// absent: two models are never compared.
     pub fn new(model: &str, dimensions: usize) -> Self {

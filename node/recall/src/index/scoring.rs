@@ -140,6 +140,8 @@ impl Scorer<'_> {
         let asks =
             (flag::SAYS_WHEN * u8::from(analysis.asks_when)) | (flag::SAYS_NUMBER * u8::from(analysis.asks_number));
         let prefers_user = !asks_about_assistant(query.text);
+        // What a coding agent found out matters as much as what it was asked.
+        let coding: Vec<u32> = index.coding_agents().collect();
 
         let mut scored = Vec::with_capacity(self.pool.slots.len());
         for (slot, cosine) in self.candidates() {
@@ -170,7 +172,9 @@ impl Scorer<'_> {
                 same_session: session == Some(columns.session[slot]),
                 same_agent: agent == Some(columns.agent[slot]),
                 stored: self.is_stored(slot),
-                secondary: prefers_user && flags & flag::SECONDARY != 0,
+                secondary: prefers_user
+                    && flags & flag::SECONDARY != 0
+                    && !(columns.is_turn(slot) && coding.contains(&columns.agent[slot])),
                 confidence: columns.confidence[slot],
                 at: columns.valid_from(slot),
             };
@@ -209,10 +213,15 @@ impl Scorer<'_> {
             _ => None,
         };
         let memories = memories.into_iter().flatten().map(|memory| *memory as usize);
-        let mut readable = memories
-            .filter(|memory| self.filter.readable(columns, *memory))
-            .peekable();
-        readable.peek().is_some() && readable.all(|memory| columns.valid_to[memory] <= self.filter.moment())
+        let mut readable = memories.filter(|memory| self.filter.readable(columns, *memory));
+        readable.clone().any(|memory| !self.is_note_on(memory, slot))
+            && readable.all(|memory| columns.valid_to[memory] <= self.filter.moment())
+    }
+
+    /// Whether a memory was written about a turn of an episode, and so neither stands for that turn nor ends with it.
+    fn is_note_on(&self, memory: usize, turn: usize) -> bool {
+        let agents = &self.index.columns.agent;
+        agents[memory] != agents[turn] && self.index.coding_agents().any(|agent| agent == agents[turn])
     }
 
     /// One hit for a memory and the turns it came from: the memory, with the better score of the two. A turn with several
@@ -230,6 +239,7 @@ impl Scorer<'_> {
         for one in &scored {
             let sources = columns.from_turns[one.slot as usize].iter();
             let mut sources: Vec<usize> = sources.filter_map(|turn| places.get(turn).copied()).collect();
+            sources.retain(|at| !self.is_note_on(one.slot as usize, scored[*at].slot as usize));
             sources.sort_unstable();
             sources.dedup();
             let unclaimed = sources

@@ -3,6 +3,7 @@
 use std::ops::RangeInclusive;
 
 use waggle_domain::base::id::{Item, TurnId};
+use waggle_domain::graph::episode::CODING_CLIENTS;
 
 use super::TenantIndex;
 use super::columns::flag;
@@ -21,6 +22,21 @@ pub(crate) struct IndexedTurn {
 impl TenantIndex {
     pub(crate) fn turn(&self, id: TurnId) -> Option<IndexedTurn> {
         self.turn_in(*self.slots.get(&Item::Turn(id))?)
+    }
+
+    /// The numbers of the agents that are coding clients.
+    pub(crate) fn coding_agents(&self) -> impl Iterator<Item = u32> {
+        CODING_CLIENTS.iter().filter_map(|name| self.names.agents.find(name))
+    }
+
+    /// A turn, if it is in a named session of a coding client.
+    pub(crate) fn coding_turn(&self, id: TurnId) -> Option<IndexedTurn> {
+        let slot = *self.slots.get(&Item::Turn(id))?;
+        let is_coding = self
+            .coding_agents()
+            .any(|agent| agent == self.columns.agent[slot as usize]);
+        self.turn_in(slot)
+            .filter(|_| is_coding && self.columns.session[slot as usize] != 0)
     }
 
     /// The turns at these positions of a turn's session, in order. Who may read one may read them all.

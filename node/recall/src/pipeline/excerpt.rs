@@ -8,12 +8,18 @@ use waggle_language::passage::PassageFinder;
 use waggle_language::text::cues::asks_about_assistant;
 use waggle_language::text::word_terms;
 
+use super::episodes::episode;
 use super::request::Context;
 use super::result::{Body, Entry, TurnHit};
 use crate::encoder::passages::{passages, sentences};
+use crate::episode::knob;
 
 /// Above this many, a cut turn names only the memories that its excerpt contains.
 const MEMORIES_NAMED_MAX: usize = 1;
+/// Shares of the excerpt size in an episode: for the turn that matches, for its outcome, and for the prompt that led to it.
+const MATCH_SHARE: f32 = 0.6;
+const OUTCOME_SHARE: f32 = 0.5;
+const PROMPT_SHARE: f32 = 0.17;
 
 pub(super) fn cut(cx: &Context<'_>, entries: &mut [Entry]) {
     let tuning = cx.tuning;
@@ -29,6 +35,19 @@ pub(super) fn cut(cx: &Context<'_>, entries: &mut [Entry]) {
             Body::Memory(_) => {}
             Body::Turn(hit, other) => {
                 let Some(full) = cx.request.excerpt_bytes else { continue };
+                if episode(cx, entry.hit.item).is_some() {
+                    cut_turn(cx, hit, (full as f32 * knob("MATCH_SHARE", MATCH_SHARE)) as usize);
+                    if let Some(other) = other {
+                        let share = if other.turn.role == Role::User {
+                            knob("PROMPT_SHARE", PROMPT_SHARE)
+                        } else {
+                            knob("OUTCOME_SHARE", OUTCOME_SHARE)
+                        };
+                        cut_turn(cx, other, (full as f32 * share) as usize);
+                    }
+                    rank += 1;
+                    continue;
+                }
                 let is_detailed = rank < tuning.detailed_hits;
                 let own = full as f32 * if is_detailed { 1.0 } else { tuning.brief_excerpt_share };
                 cut_turn(cx, hit, own as usize);

@@ -3,14 +3,17 @@
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
-use waggle_domain::base::id::TurnId;
+use waggle_domain::base::id::{Item, TurnId};
 use waggle_domain::base::kind::Role;
+use waggle_domain::graph::episode::CODING_CLIENTS;
 use waggle_domain::graph::memory::{Memory, State};
 use waggle_domain::graph::transcript::Turn;
+use waggle_domain::state::curation::is_only_curated;
 use waggle_language::extract::mask_own_output;
 use waggle_language::text::cues::informative_terms;
 use waggle_language::text::{speaker_of, word_terms};
 
+use super::episodes::episode;
 use super::request::Context;
 use super::result::TurnHit;
 
@@ -27,14 +30,17 @@ pub(super) fn read(cx: &Context<'_>, id: TurnId) -> Option<Turn> {
 
 /// The reply to a user's message, or the message that a reply answers.
 pub(super) fn other_side(cx: &Context<'_>, turn: &Turn) -> Option<TurnId> {
-    let (index, role) = match turn.role {
-        Role::User => (turn.turn_index.checked_add(1)?, Role::Assistant),
-        Role::Assistant => (turn.turn_index.checked_sub(1)?, Role::User),
-        Role::System | Role::Tool => return None,
+    let at = |index: u32| {
+        cx.rows
+            .turn_at(&turn.scope.project_key(), &turn.scope.session_id, index)
     };
-    let id = cx
-        .rows
-        .turn_at(&turn.scope.project_key(), &turn.scope.session_id, index)?;
+    let (id, role) = match (turn.role, episode(cx, Item::Turn(turn.id))) {
+        (Role::User, Some(episode)) => (episode.answer?, Role::Assistant),
+        (Role::Assistant | Role::Tool, Some(episode)) => (episode.prompt?, Role::User),
+        (Role::User, None) => (at(turn.turn_index.checked_add(1)?)?, Role::Assistant),
+        (Role::Assistant, None) => (at(turn.turn_index.checked_sub(1)?)?, Role::User),
+        (Role::System | Role::Tool, _) => return None,
+    };
     let other = cx.rows.turn_row(id)?;
     // Without a session, the neighbour may be from any conversation.
     let is_together = other.pair == turn.pair || !turn.scope.session_id.is_empty();
@@ -96,13 +102,14 @@ pub(super) fn hit(cx: &Context<'_>, turn: Turn, superseded: bool) -> TurnHit {
 /// The other side of a hit. It need not match the query, so it is superseded if all its memories have ended.
 pub(super) fn context(cx: &Context<'_>, turn: Turn) -> TurnHit {
     let memories = memories(cx, &turn);
-    let has_ended = |memory: &Memory| memory.state_at(cx.request.at()) == State::Closed;
-    hit(cx, turn, !memories.is_empty() && memories.iter().all(has_ended))
+    let has_ended = |memory: &Memory| has_ended(cx, &turn, memory);
+    let superseded = !memories.is_empty() && memories.iter().all(has_ended);
+    hit(cx, turn, superseded)
 }
 
 /// Whether the parts of a turn with the most query words were all extracted into memories that have ended.
 fn matching_part_ended(cx: &Context<'_>, turn: &Turn, memories: &[Memory]) -> bool {
-    let has_ended = |memory: &Memory| memory.state_at(cx.request.at()) == State::Closed;
+    let has_ended = |memory: &Memory| has_ended(cx, turn, memory);
     if !memories.iter().any(has_ended) {
         return false;
     }
@@ -124,4 +131,10 @@ fn source_terms(cx: &Context<'_>, turn: &Turn, memory: &Memory) -> BTreeSet<Stri
         .filter(|span| span.turn == turn.id)
         .filter_map(|span| turn.text.get(span.start as usize..span.end as usize));
     parts.flat_map(word_terms).collect()
+}
+
+/// Notes are reworded all the time, which says nothing about the episodes that they cite.
+fn has_ended(cx: &Context<'_>, turn: &Turn, memory: &Memory) -> bool {
+    let is_note = is_only_curated(memory) && CODING_CLIENTS.contains(&turn.scope.agent_id.as_str());
+    !is_note && memory.state_at(cx.request.at()) == State::Closed
 }

@@ -1,13 +1,15 @@
 //! Recall, from a question to what is shown. Pure: it reads the rows and the index that it is given, and no clock.
 //!
-//! Every weight and threshold is in [`Tuning`].
+//! The weights and thresholds are in [`Tuning`], except those for episodes and prompts, which are beside their rules.
 
 mod candidates;
 mod empty;
+mod episodes;
 mod excerpt;
 mod exchange;
 mod follow_up;
 mod order;
+mod prompt;
 mod reported_change;
 mod request;
 mod rerank;
@@ -62,16 +64,22 @@ pub fn recall(source: Source<'_>, request: &Request) -> Recall {
     // Candidates and their scores.
     let mut found = candidates::search(&cx);
     let mut hits = std::mem::take(&mut found.answer.hits);
+    episodes::rank(&cx, found.query, &mut hits);
     rerank::apply(&cx, found.query, &mut hits);
 
     // Order in time.
     let outdated = order::in_time(&cx, &mut hits);
 
     // Select.
+    if let Some(is_first) = request.first_prompt {
+        prompt::keep_close(&cx, is_first, &mut hits, &outdated);
+    }
     let had_hits = !hits.is_empty();
     let (mut entries, more) = select::page(&cx, hits, &outdated);
     let (mut empty, mut closest) = (None, Vec::new());
-    if entries.is_empty() && request.shown.is_empty() {
+    if request.first_prompt.is_some() {
+        prompt::keep_useful(&cx, &mut entries);
+    } else if entries.is_empty() && request.shown.is_empty() {
         // What the index let pass had ended by what was known then.
         found.answer.counts.removed_closed += usize::from(had_hits);
         empty = Some(empty::explain(&cx, &found.answer));

@@ -65,6 +65,8 @@ pub struct Request {
     pub recorded_until: Option<Millis>,
     /// The items of earlier pages, as `shown_key` names them.
     pub shown: BTreeSet<u32>,
+    /// Set if the query is a prompt to a coding agent: whether it is the first of its conversation.
+    pub first_prompt: Option<bool>,
     /// Names an item in a cursor.
     pub shown_key: fn(Item) -> u32,
 }
@@ -94,6 +96,7 @@ impl Request {
             may_list_period: false,
             recorded_until: None,
             shown: BTreeSet::new(),
+            first_prompt: None,
             shown_key: |_| 0,
         }
     }

@@ -252,7 +252,10 @@ impl<'a> Page<'a> {
         self.cx.request.excerpt_bytes?;
         let item = Item::Turn(id);
         let is_free = !self.placed.contains(&item) && self.represented.insert(id);
-        if !is_free || self.rank >= self.cx.tuning.two_sided_hits.min(self.cx.request.limit / 2) {
+        // An order to a coding agent misleads without its outcome.
+        let is_outcome = super::episodes::episode(self.cx, item).is_some_and(|episode| episode.answer == Some(id));
+        let is_detailed = self.rank < self.cx.tuning.two_sided_hits.min(self.cx.request.limit / 2);
+        if !is_free || !(is_detailed || is_outcome || self.cx.request.first_prompt.is_some()) {
             return None;
         }
         let turn = exchange::read(self.cx, id)?;

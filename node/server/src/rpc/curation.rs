@@ -1,6 +1,8 @@
 //! The calls of `waggle curate`. The model runs in that client; nothing that it sends is trusted here.
 
 mod apply;
+mod evidence;
+mod notes;
 mod read;
 mod undo;
 
@@ -10,10 +12,12 @@ use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::kind::Role;
 use waggle_domain::base::scope::Scope;
 use waggle_domain::federation::RecordKey;
+use waggle_domain::graph::episode::Activity;
 use waggle_domain::graph::transcript::{Session, Turn};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::curation_request::Action;
 use waggle_proto::wire::{CurationReply, CurationRequest};
+use waggle_recall::episode::is_of_episode;
 
 use crate::call::Call;
 use crate::engine::Engine;
@@ -50,5 +54,10 @@ fn header_at(rows: TenantRows<'_>, scope: &Scope, index: u32) -> Option<Turn> {
     let id = rows.turn_at(&scope.project_key(), &scope.session_id, index)?;
     let (turn, _) = rows.turn_without_body(id)?;
     let is_local = rows.origin_site(RecordKey::Turn(id), &turn.author).is_none();
-    (is_local && matches!(turn.role, Role::User | Role::Assistant)).then_some(turn)
+    let is_readable = match turn.role {
+        Role::User | Role::Assistant => true,
+        Role::Tool => is_of_episode(rows, &turn) && Activity::parse(&rows.turn(id)?.text).is_some(),
+        Role::System => false,
+    };
+    (is_local && is_readable).then_some(turn)
 }

@@ -8,6 +8,7 @@ use waggle_domain::state::command::{NewLink, NewMemory};
 use waggle_language::deleted::is_deleted;
 use waggle_language::extract::DraftLink;
 use waggle_recall::durability::{Rating, is_fragment};
+use waggle_recall::episode::is_plainly_stated;
 use waggle_recall::rank::Tuning;
 
 use crate::call::Call;
@@ -77,11 +78,7 @@ fn is_worth_keeping(new: &NewMemory, tuning: &Tuning) -> bool {
     {
         return true;
     }
-    let vector = match &new.vector {
-        VectorDraft::Ready(vector) => Some(vector),
-        VectorDraft::Pending | VectorDraft::None => None,
-    };
-    let rating = Rating::of(&new.content, vector);
+    let rating = rating(new);
     match new.kind {
         _ if is_fragment(&new.content) => false,
         _ if is_assistants(new) => rating.durable >= tuning.narration_durability,
@@ -89,4 +86,17 @@ fn is_worth_keeping(new: &NewMemory, tuning: &Tuning) -> bool {
         Kind::Concept => rating.durable >= tuning.task_durability || rating.task < 0.5,
         _ => rating.durable >= tuning.task_durability * tuning.task_durability,
     }
+}
+
+fn rating(new: &NewMemory) -> Rating {
+    let vector = match &new.vector {
+        VectorDraft::Ready(vector) => Some(vector),
+        VectorDraft::Pending | VectorDraft::None => None,
+    };
+    Rating::of(&new.content, vector)
+}
+
+/// Whether a sentence of a prompt to a coding agent becomes a memory. One that ends an earlier decision always does.
+pub(super) fn is_stated(new: &NewMemory) -> bool {
+    !new.statement.ends.is_empty() || is_plainly_stated(new.kind, &new.tags, &new.content, rating(new))
 }

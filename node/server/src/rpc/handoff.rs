@@ -9,6 +9,7 @@ mod sequence;
 use std::sync::Arc;
 use std::time::Duration;
 
+use waggle_domain::base::kind::Role;
 use waggle_domain::base::scope::Scope;
 use waggle_domain::graph::memory::VectorDraft;
 use waggle_domain::state::command::{Command, NewTurn};
@@ -34,6 +35,7 @@ const TIME_MAX: Duration = Duration::from_secs(50);
 struct Handoff {
     call: Call,
     scope: Scope,
+    episodes: bool,
     /// On the node's monotonic clock.
     until: Duration,
     reply: HandoffReply,
@@ -48,12 +50,13 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: HandoffRequest) -> Res
     let call = Call::new(engine, context)?.for_transcript_write();
     let scope = wire::scope_of(request.scope)?;
     let now = engine.clock.wall();
-    let (messages, repeated) = input::checked(request.messages, request.first_position, now)?;
+    let (mut messages, repeated) = input::checked(request.messages, request.first_position, now)?;
     let time = Duration::from_millis(request.time_ms).min(TIME_MAX);
     let mut handoff = Handoff {
         until: engine.clock.monotonic().saturating_add(time),
         call,
         scope,
+        episodes: request.episodes,
         reply: HandoffReply {
             records_skipped: repeated,
             ..HandoffReply::default()
@@ -62,6 +65,13 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: HandoffRequest) -> Res
     handoff.call.linearize().await?;
     let continues = !handoff.scope.session_id.is_empty() || request.first_position > 0;
     let mut sequence = Sequence::read(&handoff.call, &handoff.scope, &messages, continues).await?;
+    if handoff.episodes {
+        let dropped = drop_late_activity(&mut messages, &sequence);
+        if dropped > 0 {
+            handoff.reply.records_skipped += count(dropped);
+            sequence = Sequence::read(&handoff.call, &handoff.scope, &messages, continues).await?;
+        }
+    }
     handoff.reply.records_erased = count(sequence.erased());
     let boundary = input::boundary(request.tool_boundary_splits_blocks);
     let found = windows(sequence.roles(), boundary);
@@ -199,7 +209,7 @@ impl Handoff {
                 return Ok(());
             }
             let members = sequence.turns_of(pair);
-            let read = extraction::extract_pair(&self.call, &self.scope, &members).await?;
+            let read = extraction::extract_pair(&self.call, &self.scope, &members, self.episodes).await?;
             self.reply.logical_turns += u32::from(read.done);
             self.reply.memories_created += read.created;
             self.reply.memories_reused += read.reused;
@@ -209,6 +219,19 @@ impl Handoff {
         }
         Ok(())
     }
+}
+
+/// An episode that was stored without its activity, or erased, does not gain one: it would land at the end of the session,
+/// in another episode. Returns the number of messages that were dropped.
+fn drop_late_activity(messages: &mut Vec<Given>, sequence: &Sequence) -> usize {
+    let new: std::collections::BTreeSet<usize> = sequence.new_positions().collect();
+    let mut positions = 0_usize..;
+    let is_late = |at: usize| at > 0 && new.contains(&at) && !new.contains(&(at - 1));
+    messages
+        .extract_if(.., |message| {
+            positions.next().is_some_and(is_late) && message.role == Role::Tool
+        })
+        .count()
 }
 
 /// How many of the next messages, given by their sizes, one command takes: at least one.

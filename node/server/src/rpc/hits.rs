@@ -7,6 +7,7 @@ use waggle_domain::graph::memory::Memory;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::time_words::TimeOrder;
 use waggle_proto::wire::{self, AnswerExplain, FusionHit, HitExplain, Interpretation, QueryReply, ReadPoint};
+use waggle_recall::episode::activity_of;
 use waggle_recall::index::Hit;
 use waggle_recall::pipeline::{Body, Entry, MemoryHit, Recall, Request, TurnHit};
 
@@ -95,6 +96,7 @@ impl View<'_> {
         let own = wire::TurnHit {
             possibly_outdated: entry.possibly_outdated,
             explain: self.request.explain.then(|| explained(&entry.hit)),
+            branch: activity_of(self.rows, &hit.turn).unwrap_or_default().branch,
             ..self.turn(hit, entry.hit.score)
         };
         let other = other.as_ref().map(|other| wire::TurnHit {

@@ -4,11 +4,12 @@ use std::sync::Arc;
 
 use waggle_domain::base::id::Principal;
 use waggle_domain::base::kind::Role;
-use waggle_domain::graph::memory::Vector;
+use waggle_domain::graph::memory::{Memory, Vector};
 use waggle_domain::state::tables::typed::TenantRows;
+use waggle_language::passage::PassageFinder;
 use waggle_proto::wire::{self, NodeHit, PrimeItem, PrimeReply, PrimeRequest, PrimeSection, QueryRequest, ReadPoint};
-use waggle_recall::briefing::{self, Briefing, Line, Quote, Subject};
-use waggle_recall::pipeline::Request;
+use waggle_recall::briefing::{self, Briefing, Line, Page, Quote, Subject};
+use waggle_recall::pipeline::{Request, Source};
 use waggle_recall::rank::durability::MODEL;
 
 use super::hits::View;
@@ -34,10 +35,17 @@ pub(super) async fn handle(engine: &Arc<Engine>, message: PrimeRequest) -> Resul
         ..QueryRequest::default()
     };
     let (mut request, fetched) = query::fetch(&call, question).await?;
-    let quotes = quotes(&call, &request, &fetched).await?;
+    let quotes = if message.page {
+        Vec::new()
+    } else {
+        quotes(&call, &request, &fetched).await?
+    };
     call.read(move |engine, rows| {
         request.now = engine.now(rows);
         let index = fetched.index(engine, rows)?;
+        if message.page {
+            return Ok(page(fetched.source(engine, rows, &index), &request));
+        }
         let mut briefing = briefing::compose(fetched.source(engine, rows, &index), &request, &quotes);
         let mut warnings = fetched.warnings(&request, &briefing.recall);
         // Without a query nothing is sought by meaning, and texts without vectors are found like any other.
@@ -55,6 +63,30 @@ pub(super) async fn handle(engine: &Arc<Engine>, message: PrimeRequest) -> Resul
         })
     })
     .await
+}
+
+fn page(source: Source<'_>, request: &Request) -> PrimeReply {
+    let page = briefing::page(source, request);
+    let node = |memory: &Memory| NodeHit {
+        memory: Some(wire::Memory {
+            content: PassageFinder::default().excerpt(&memory.content, Page::LINE_BYTES_MAX),
+            metadata: memory.metadata.clone(),
+            ..views::brief_with(source.rows, memory, request.now, &Page::conflicts(source, memory))
+        }),
+        ..NodeHit::default()
+    };
+    let is_unknown = source.rows.project(&request.scope.project).is_none();
+    let warnings = [(source.is_partial, query::INDEX_WARMING), (is_unknown, "scope_unknown")];
+    PrimeReply {
+        nodes: page.lines.iter().chain(&page.others).map(node).collect(),
+        page_length: Some(page.lines.len() as u32),
+        warnings: warnings
+            .iter()
+            .filter(|(holds, _)| *holds)
+            .map(|(_, text)| (*text).to_owned())
+            .collect(),
+        ..PrimeReply::default()
+    }
 }
 
 /// The sentences that a briefing without a query may quote, embedded. Only the built-in model can rate them.

@@ -70,7 +70,14 @@ async fn recall(engine: &Arc<Engine>, message: QueryRequest, rerank: bool) -> Re
         let was_skipped = reranker.is_some() && slot.is_none() && recall.entries.len() > 1;
         warnings.extend(was_skipped.then(|| RERANK_SKIPPED.to_owned()));
         warnings.extend(was_cut.get().then(|| RERANK_CUT.to_owned()));
-        hits::reply(engine, fetched.shard, rows, &request, recall, warnings)
+        let mut reply = hits::reply(engine, fetched.shard, rows, &request, recall, warnings)?;
+        if request.first_prompt.is_some() {
+            reply
+                .nodes
+                .iter_mut()
+                .for_each(|hit| super::views::add_metadata(rows, hit));
+        }
+        Ok(reply)
     })
     .await
 }
@@ -204,6 +211,7 @@ fn checked(message: &QueryRequest, now: Millis) -> Result<Request, CallError> {
     request.depth = message.max_depth.min(DEPTH_MAX as u32);
     request.expand_depth = message.expand_depth.min(EXPAND_DEPTH_MAX as u32);
     request.excerpt_bytes = message.excerpt_bytes.map(|bytes| bytes as usize);
+    request.first_prompt = message.first_prompt;
     request.explain = message.explain;
     request.may_list_period = message.shows_warnings;
     request.recorded_until = message.recorded_until.map(Millis);

@@ -144,3 +144,17 @@ pub(super) fn scope_note(rows: TenantRows<'_>, project: &str) -> String {
         )
     }
 }
+
+/// Lists leave metadata out, but a hook needs a note's branch and files.
+pub(super) fn add_metadata(rows: TenantRows<'_>, hit: &mut wire::NodeHit) {
+    if let Some(view) = &mut hit.memory
+        && let Some(memory) = view
+            .id
+            .as_slice()
+            .try_into()
+            .ok()
+            .and_then(|id| rows.memory(MemoryId::from_bytes(id)))
+    {
+        view.metadata = memory.metadata;
+    }
+}

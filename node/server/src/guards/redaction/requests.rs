@@ -216,6 +216,7 @@ impl Redactable for wire::HandoffRequest {
             scope: _,
             first_position: _,
             tool_boundary_splits_blocks: _,
+            episodes: _,
             dry_run: _,
             time_ms: _,
         } = self;
@@ -275,6 +276,12 @@ impl Redactable for wire::CurationRequest {
         let Some(Curation::Apply(apply)) = &mut self.action else {
             return Ok(());
         };
+        for cited in &mut apply.confirm {
+            match pass.text(namespace, "quote", &mut cited.quote) {
+                Err(Error::Refused { .. }) => cited.quote.clear(),
+                other => drop(other?),
+            }
+        }
         for add in &mut apply.add {
             let Add {
                 content,
@@ -283,6 +290,9 @@ impl Redactable for wire::CurationRequest {
                 tag: _,
                 turn_index: _,
                 supersedes: _,
+                // Only names from a turn are kept, as the rules left them for the model.
+                files: _,
+                demoted: _,
             } = add;
             // A quote that changes no longer matches its turn, which was stored before the rule.
             match pass

@@ -1,33 +1,34 @@
 //! Checks a curator's operations against the stored turns. One that fails is skipped; the others become one command.
 
+use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::MemoryId;
-use waggle_domain::base::kind::{Confidence, Origin, Relationship, Role};
+use waggle_domain::base::kind::{Origin, Relationship};
 use waggle_domain::base::scope::{Scope, namespace_of};
-use waggle_domain::graph::memory::{Memory, VectorDraft};
+use waggle_domain::graph::memory::Memory;
 use waggle_domain::graph::transcript::Turn;
-use waggle_domain::state::command::{Command, NewMemory, NewSpan, Remember};
-use waggle_domain::state::curation::{Curate, CuratedLink, OPERATIONS_MAX, TAG, is_curated, is_extracted};
+use waggle_domain::state::command::{Command, Remember};
+use waggle_domain::state::curation::{
+    Curate, CurateNotes, CuratedLink, NoteChange, OPERATIONS_MAX, TRAP, is_curated, is_extracted,
+};
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::typed::TenantRows;
-use waggle_language::deleted::{deleted_spans, is_deleted};
-use waggle_language::extract::first_words;
-use waggle_language::extract::secrets::find_secrets;
+use waggle_language::content_words::words_of;
 use waggle_proto::wire::curation_reply::Skipped;
-use waggle_proto::wire::curation_request::{Add, Apply, End};
+use waggle_proto::wire::curation_request::{Apply, End};
 use waggle_proto::wire::{self, CurationReply};
+use waggle_recall::briefing::Page;
 
+use super::evidence::Sources;
+use super::notes::{NOT_A_NOTE, cited, new_memory, was_corrected};
 use super::{POSITIONS_MAX, header_at, session_of};
 use crate::call::Call;
 use crate::error::CallError;
 use crate::guards::approvals::holds;
 use crate::guards::redaction::policies;
 use crate::plan;
-use crate::rpc::store_memory::kind_of;
 
-const CONTENT_BYTES_MAX: usize = 1_000;
-/// A shorter quote proves nothing, unless it is a whole line.
-const QUOTE_BYTES_MIN: usize = 8;
 const UNKNOWN: &str = "it names no memory of this project";
+const UNREPLACED: &str = "an addition was refused, and it may have been the replacement";
 
 pub(super) async fn apply(call: &Call, request: Apply) -> Result<CurationReply, CallError> {
     let (scope, (from, to), dry_run) = (
@@ -35,6 +36,10 @@ pub(super) async fn apply(call: &Call, request: Apply) -> Result<CurationReply, 
         (request.from, request.to),
         request.dry_run,
     );
+    let changes_notes = request.confirm.len() + request.demote.len() + request.retire_notes.len() > 0;
+    if changes_notes || request.add.iter().any(|add| add.demoted || add.tag == TRAP) {
+        call.engine.require_format(FormatVersion::FOURTH)?;
+    }
     let place = scope.clone();
     let session = call.read_few(move |_, rows| session_of(rows, &place)).await?;
     if to < from || to > session.turn_count || to - from > POSITIONS_MAX {
@@ -49,12 +54,19 @@ pub(super) async fn apply(call: &Call, request: Apply) -> Result<CurationReply, 
         return Ok(reply);
     }
     let reader = call.for_deletion_check(&scope.project);
-    let (mut command, skipped) = reader.read(move |_, rows| Ok(check(rows, scope, &request))).await?;
+    let shard = call.shard;
+    call.engine.warm(shard, &call.tenant).await?;
+    let (mut command, skipped) = reader
+        .read(move |engine, rows| {
+            let page = super::read::page_of(engine, rows, shard, &scope)?;
+            Ok(check(rows, scope, &request, &page))
+        })
+        .await?;
     reply.skipped = skipped;
     if dry_run {
         return Ok(reply);
     }
-    let memories = &mut command.remember.memories;
+    let memories = &mut command.curate.remember.memories;
     if !memories.is_empty() {
         let texts = memories
             .iter()
@@ -71,10 +83,10 @@ pub(super) async fn apply(call: &Call, request: Apply) -> Result<CurationReply, 
             new.vector = vector;
         }
     }
-    let outcome = if holds(&policies(call).await?, &command.remember.namespace) && !command.is_empty() {
+    let outcome = if holds(&policies(call).await?, &command.curate.remember.namespace) && !command.is_empty() {
         hold(call, command).await?
     } else {
-        call.propose(Command::Curate(Box::new(command))).await?.outcome
+        call.propose(in_active_format(call, command)).await?.outcome
     };
     match outcome {
         Outcome::Remembered(done) => {
@@ -88,12 +100,19 @@ pub(super) async fn apply(call: &Call, request: Apply) -> Result<CurationReply, 
     Ok(reply)
 }
 
+fn in_active_format(call: &Call, command: CurateNotes) -> Command {
+    match call.engine.require_format(FormatVersion::FOURTH) {
+        Ok(_) => Command::CurateNotes(Box::new(command)),
+        Err(_) => Command::Curate(Box::new(command.curate)),
+    }
+}
+
 /// The turns count as curated once their operations wait for approval, or each run would send them to the model again.
-async fn hold(call: &Call, mut command: Curate) -> Result<Outcome, CallError> {
+async fn hold(call: &Call, mut command: CurateNotes) -> Result<Outcome, CallError> {
     let mut progress = Curate {
         links: Vec::new(),
         retired: Vec::new(),
-        ..command.clone()
+        ..command.curate.clone()
     };
     progress.remember.memories.clear();
     // Only the curator that advances the session asks for approval.
@@ -102,18 +121,20 @@ async fn hold(call: &Call, mut command: Curate) -> Result<Outcome, CallError> {
     if matches!(advanced.outcome, Outcome::AlreadyExtracted) {
         return Ok(advanced.outcome);
     }
-    progress.progress = command.progress.take().map(|(from, to)| (to, from));
-    let held = call.propose(Command::Curate(Box::new(command))).await;
+    progress.progress = command.curate.progress.take().map(|(from, to)| (to, from));
+    let held = call.propose(in_active_format(call, command)).await;
     if held.as_ref().is_err_and(|error| !error.is_pending_approval()) {
         unrequested.propose(Command::Curate(Box::new(progress))).await?;
     }
     Ok(held?.outcome)
 }
 
-fn check(rows: TenantRows<'_>, scope: Scope, request: &Apply) -> (Curate, Vec<Skipped>) {
+fn check(rows: TenantRows<'_>, scope: Scope, request: &Apply, page: &Page) -> (CurateNotes, Vec<Skipped>) {
     let turns: Vec<Turn> = (request.from..request.to)
         .filter_map(|index| header_at(rows, &scope, index))
         .collect();
+    let sources = Sources::new(rows, turns);
+    let turns = &sources.turns;
     let stored = |id: &[u8]| -> Option<Memory> {
         let memory = rows.resolved(MemoryId::from_bytes(id.try_into().ok()?))?;
         (memory.scope.project_key() == scope.project_key()).then_some(memory)
@@ -130,15 +151,33 @@ fn check(rows: TenantRows<'_>, scope: Scope, request: &Apply) -> (Curate, Vec<Sk
         skipped.push(Skipped { list, position, reason });
     };
     let (mut memories, mut links, mut retired, mut added) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+    let (mut reworded, mut changes) = (Vec::new(), Vec::new());
     for (position, add) in (0..).zip(&request.add) {
         let replaced: Option<Vec<Memory>> = add.supersedes.iter().map(|id| stored(id)).collect();
         let checked = replaced
             .ok_or(UNKNOWN)
-            .and_then(|replaced| Ok((new_memory(rows, &turns, add)?, replaced)));
+            .and_then(|replaced| {
+                if was_corrected(page, &add.content) {
+                    Err(NOT_A_NOTE)
+                } else {
+                    Ok(replaced)
+                }
+            })
+            .and_then(|replaced| Ok((new_memory(&sources, add, &replaced)?, replaced)));
         added.push(checked.as_ref().ok().map(|(new, _)| new.id));
         match checked {
             Ok((new, replaced)) => {
-                links.extend(replaced.iter().map(|old| link(new.id, old.id, Relationship::Updates)));
+                let words = words_of(&new.content);
+                for old in &replaced {
+                    let link = link(new.id, old.id, Relationship::Updates);
+                    reworded.extend(
+                        words_of(&old.content)
+                            .iter()
+                            .all(|word| words.contains(word))
+                            .then_some(link.id),
+                    );
+                    links.push(link);
+                }
                 memories.push(new);
             }
             Err(reason) => skip("add", position, reason),
@@ -163,16 +202,40 @@ fn check(rows: TenantRows<'_>, scope: Scope, request: &Apply) -> (Curate, Vec<Sk
             _ => skip("links", position, "it does not join two memories of this project"),
         }
     }
+    let may_remove = if added.contains(&None) { Err(UNREPLACED) } else { Ok(()) };
+    let mut change =
+        |list: &str, position: u32, id: &[u8], check: &dyn Fn(&Memory) -> Result<NoteChange, &'static str>| {
+            match stored(id).ok_or(UNKNOWN).and_then(|note| Ok((note.id, check(&note)?))) {
+                Ok(change) => changes.push(change),
+                Err(reason) => skip(list, position, reason),
+            }
+        };
+    for (position, given) in (0..).zip(&request.confirm) {
+        change("confirm", position, &given.id, &|note| {
+            cited(&sources, note, given).map(NoteChange::Confirm)
+        });
+    }
+    for (position, id) in (0..).zip(&request.demote) {
+        change("demote", position, id, &|note| {
+            may_remove.and(is_curated(note).then_some(NoteChange::Demote).ok_or(NOT_A_NOTE))
+        });
+    }
+    for (position, given) in (0..).zip(&request.retire_notes) {
+        change("retire_notes", position, &given.id, &|note| {
+            may_remove.and(cited(&sources, note, given)).map(|_| NoteChange::Retire)
+        });
+    }
     for (position, id) in (0..).zip(&request.retire) {
         let is_of_turns = |memory: &Memory| turns.iter().any(|turn| turn.memories.contains(&memory.id));
         match stored(id) {
-            Some(memory) if is_extracted(&memory) && !is_curated(&memory) && is_of_turns(&memory) => {
-                retired.push(memory.id)
-            }
+            Some(memory) if is_extracted(&memory) && !is_curated(&memory) && is_of_turns(&memory) => match may_remove {
+                Ok(()) => retired.push(memory.id),
+                Err(reason) => skip("retire", position, reason),
+            },
             _ => skip("retire", position, "it was not extracted from these turns"),
         }
     }
-    let command = Curate {
+    let curate = Curate {
         turns: turns.iter().map(|turn| turn.id).collect(),
         progress: Some((request.from, request.to)),
         links,
@@ -188,69 +251,12 @@ fn check(rows: TenantRows<'_>, scope: Scope, request: &Apply) -> (Curate, Vec<Sk
             links: Vec::new(),
         },
     };
-    (command, skipped)
-}
-
-fn new_memory(rows: TenantRows<'_>, turns: &[Turn], add: &Add) -> Result<NewMemory, &'static str> {
-    let (content, quote) = (add.content.trim(), add.quote.trim());
-    if content.is_empty() {
-        return Err("its content is empty, or a redaction rule refuses it");
-    }
-    if content.len() > CONTENT_BYTES_MAX || content.contains(char::is_control) {
-        return Err("its content is not one line of 1 to 1,000 bytes");
-    }
-    let position = turns.iter().position(|turn| turn.turn_index == add.turn_index);
-    let turn = position
-        .and_then(|at| rows.turn(turns[at].id))
-        .ok_or("it names none of these turns")?;
-    let start = turn.text.find(quote).ok_or("its quote is not in that turn")?;
-    let end = start + quote.len();
-    if quote.is_empty() || (quote.len() < QUOTE_BYTES_MIN && turn.text.lines().all(|line| line.trim() != quote)) {
-        return Err("its quote is too short");
-    }
-    let overlaps = |(from, to): (usize, usize)| from < end && start < to;
-    let quotes_secret = find_secrets(&turn.text)
-        .iter()
-        .any(|secret| overlaps((secret.start, secret.end)));
-    if quotes_secret || !find_secrets(content).is_empty() {
-        return Err("it contains a secret");
-    }
-    let speaker = if turn.role == Role::User {
-        "speaker:user"
-    } else {
-        "speaker:assistant"
-    };
-    let given = plan::Given {
-        label: Some(first_words(content))
-            .filter(|label| !label.trim().is_empty())
-            .ok_or("it has no words")?,
-        content: content.to_owned(),
-        kind: kind_of(add.kind).map_err(|_| "its kind is unknown")?,
-        tags: [TAG, speaker]
-            .into_iter()
-            .chain(["constraint", "todo"].into_iter().filter(|tag| *tag == add.tag))
-            .map(str::to_owned)
-            .collect(),
-        source_prompt: String::new(),
-        metadata: String::new(),
-        valid_from: None,
-        valid_to: None,
-    };
-    let mut new = plan::given(given, &turn.author.0, turn.observed_at, VectorDraft::Pending);
-    if is_deleted(rows, &turn.scope.project_key(), &new.statement)
-        || deleted_spans(rows, &turn).into_iter().any(overlaps)
-    {
-        return Err("it was deleted");
-    }
-    // The rules would close an explicit memory whose end the text states.
-    new.statement.ends.clear();
-    let number = |offset: usize| u32::try_from(offset).unwrap_or(u32::MAX);
-    new.evidence.span = position.map(|at| NewSpan {
-        turn: number(at),
-        start: number(start),
-        end: number(end),
-    });
-    (new.evidence.text, new.evidence.observed_at) = (quote.to_owned(), Some(turn.observed_at));
-    (new.confidence, new.default_valid_from) = (Confidence::Inferred, Some(turn.observed_at));
-    Ok(new)
+    (
+        CurateNotes {
+            curate,
+            reworded,
+            changes,
+        },
+        skipped,
+    )
 }

@@ -2,10 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{Item, MemoryId};
 use waggle_domain::base::kind::{Kind, Role};
 use waggle_domain::base::scope::{Scope, name_key, namespace_of};
 use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::graph::memory::{State, Vector};
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::query::erasure::select::Cursor;
@@ -17,7 +19,10 @@ use waggle_language::extract::mask_own_output;
 use waggle_language::extract::secrets::masked;
 use waggle_proto::wire::curation_request::{Pending, Read};
 use waggle_proto::wire::{self, CurationReply, curation_reply};
+use waggle_recall::briefing::{Page, page};
+use waggle_recall::episode::is_of_episode;
 use waggle_recall::index::{Filter, Items};
+use waggle_recall::pipeline::{Request, Source};
 
 use super::{POSITIONS_MAX, header_at, session_of};
 use crate::call::Call;
@@ -29,9 +34,11 @@ const SESSIONS_PER_PAGE: usize = 1_000;
 const TURNS_MAX: usize = 40;
 const TEXT_BYTES_MAX: usize = 16_000;
 /// A longer turn is mostly pasted material. What its author says about it is at the ends.
-const HEAD_BYTES: usize = 3_000;
-const TAIL_BYTES: usize = 1_000;
+const TURN_BYTES_MAX: usize = 4_000;
+/// A coding agent's answer states its finding first, and then lists its changes.
+const ANSWER_BYTES_MAX: usize = 1_400;
 const MEMORIES_MAX: usize = 80;
+const BESIDE_PAGE_MAX: usize = 12;
 /// Neighbours of each turn: among the curated memories, and among all.
 const NEIGHBOURS: [(&[&str], usize); 2] = [(&[TAG], 8), (&[], 3)];
 
@@ -72,7 +79,10 @@ pub(super) fn pending(rows: TenantRows<'_>, filter: &Pending, now: Millis) -> Re
 pub(super) async fn next_turns(call: &Call, request: Read) -> Result<CurationReply, CallError> {
     let scope = wire::scope_of(request.scope)?;
     let place = scope.clone();
-    let (mut reply, earlier, turns) = call.read(move |_, rows| select(rows, &place, request.from)).await?;
+    let notes = request.notes && call.engine.require_format(FormatVersion::FOURTH).is_ok();
+    let (mut reply, earlier, turns) = call
+        .read(move |_, rows| select(rows, &place, request.from, notes))
+        .await?;
     let reader = call.for_deletion_check(&scope.project);
     let listed = turns.clone();
     (reply.earlier, reply.turns) = reader
@@ -105,30 +115,55 @@ pub(super) async fn next_turns(call: &Call, request: Read) -> Result<CurationRep
         probes.extend(vector.map(|vector| (shown.text.clone(), vector)));
     }
     let shard = call.shard;
-    reply.memories = call
-        .read(move |engine, rows| {
-            let mut ids: Vec<MemoryId> = turns.iter().flat_map(|turn| turn.memories.clone()).collect();
-            ids.retain(|id| rows.memory(*id).is_some_and(|memory| memory.kind != Kind::Entity));
-            ids.truncate(MEMORIES_MAX / 2);
-            ids.extend(neighbours(engine, rows, shard, &scope, &probes)?);
-            let (now, mut seen) = (engine.now(rows), BTreeSet::new());
-            let memories = ids
-                .into_iter()
-                .filter(|id| seen.insert(*id))
-                .filter_map(|id| rows.memory(id));
-            let current = memories.filter(|memory| {
-                memory.state_at(now) != State::Closed && memory.scope.project_key() == scope.project_key()
-            });
-            let views = current.take(MEMORIES_MAX).map(|memory| {
-                Ok(wire::Memory {
-                    content: for_model(rows, &scope, &memory.content)?,
-                    ..wire::memory(&memory, &[], now)
-                })
-            });
-            views.collect()
-        })
-        .await?;
-    Ok(reply)
+    call.read(move |engine, rows| {
+        let mut ids: Vec<MemoryId> = turns.iter().flat_map(|turn| turn.memories.clone()).collect();
+        ids.retain(|id| rows.memory(*id).is_some_and(|memory| memory.kind != Kind::Entity));
+        ids.truncate(MEMORIES_MAX / 2);
+        ids.extend(neighbours(engine, rows, shard, &scope, &probes)?);
+        let mut count_max = MEMORIES_MAX;
+        if notes && turns.iter().any(|turn| is_of_episode(rows, turn)) {
+            let page = page_of(engine, rows, shard, &scope)?;
+            ids.splice(..0, page.lines.iter().map(|line| line.id));
+            (reply.page_length, reply.page_bytes_left) = (Some(page.lines.len() as u32), page.bytes_left as u32);
+            count_max = page.lines.len() + BESIDE_PAGE_MAX;
+        }
+        let (now, mut seen) = (engine.now(rows), BTreeSet::new());
+        let memories = ids
+            .into_iter()
+            .filter(|id| seen.insert(*id))
+            .filter_map(|id| rows.memory(id));
+        let current = memories.filter(|memory| {
+            memory.state_at(now) != State::Closed && memory.scope.project_key() == scope.project_key()
+        });
+        let views = current.take(count_max).map(|memory| {
+            Ok(wire::Memory {
+                content: shortened(&for_model(rows, &scope, &memory.content)?, TURN_BYTES_MAX),
+                ..wire::memory(&memory, &[], now)
+            })
+        });
+        reply.memories = views.collect::<Result<_, CallError>>()?;
+        Ok(reply)
+    })
+    .await
+}
+
+/// The project's page, without the lines that belong to the whole tenant.
+pub(super) fn page_of(engine: &Engine, rows: TenantRows<'_>, shard: ShardId, scope: &Scope) -> Result<Page, CallError> {
+    let index = engine.index(shard, rows.tenant())?;
+    let source = Source {
+        rows,
+        index: &index,
+        is_partial: false,
+        candidates: None,
+        reranker: None,
+        tuning: &engine.tuning,
+    };
+    let mut whole = Request::new("", engine.now(rows));
+    whole.scope.project.clone_from(&scope.project);
+    let mut page = page(source, &whole);
+    page.lines
+        .retain(|line| line.scope.project_key() == scope.project_key());
+    Ok(page)
 }
 
 /// The range, the exchange before it, and its turns. Of several messages of the assistant in a row, the last is the answer.
@@ -136,20 +171,28 @@ fn select(
     rows: TenantRows<'_>,
     scope: &Scope,
     from: Option<u32>,
+    with_activity: bool,
 ) -> Result<(CurationReply, Vec<Turn>, Vec<Turn>), CallError> {
     let session = session_of(rows, scope)?;
     let from = from.unwrap_or(session.curated_turns).min(session.turn_count);
     let mut to = session.turn_count.min(from.saturating_add(POSITIONS_MAX));
+    let readable = |index| header_at(rows, scope, index).filter(|turn| with_activity || turn.role != Role::Tool);
     let mut turns: Vec<Turn> = Vec::new();
-    for header in (from..to).filter_map(|index| header_at(rows, scope, index)) {
+    for header in (from..to).filter_map(readable) {
         if header.role == Role::Assistant {
             turns.pop_if(|last| last.role == Role::Assistant);
-        } else {
+        } else if header.role == Role::User || turns.len() >= 2 * TURNS_MAX {
             let bytes: usize = turns
                 .iter()
-                .map(|turn| turn.text.len().min(HEAD_BYTES + TAIL_BYTES))
+                .map(|turn| turn.text.len().min(bytes_shown(rows, turn)))
                 .sum();
-            if turns.len() + 2 > TURNS_MAX || bytes > TEXT_BYTES_MAX {
+            // Every request for episodes repeats the page and the repository's instructions, so fewer and larger ones cost less.
+            let scale = if with_activity && is_of_episode(rows, &header) {
+                2
+            } else {
+                1
+            };
+            if turns.len() + 2 > scale * TURNS_MAX || bytes > scale * TEXT_BYTES_MAX {
                 to = header.turn_index;
                 break;
             }
@@ -157,7 +200,7 @@ fn select(
         turns.extend(rows.turn(header.id));
     }
     let before = (from.saturating_sub(POSITIONS_MAX)..from).rev();
-    let headers = before.filter_map(|index| header_at(rows, scope, index)).take(2);
+    let headers = before.filter_map(readable).take(2);
     let mut earlier: Vec<Turn> = headers.filter_map(|header| rows.turn(header.id)).collect();
     earlier.reverse();
     let range = CurationReply {
@@ -177,25 +220,36 @@ fn shown(rows: TenantRows<'_>, turn: &Turn) -> Result<curation_reply::Turn, Call
     Ok(curation_reply::Turn {
         turn_index: turn.turn_index,
         role: turn.role.number().into(),
-        text: for_model(rows, &turn.scope, &String::from_utf8_lossy(&bytes))?,
+        text: shortened(
+            &for_model(rows, &turn.scope, &String::from_utf8_lossy(&bytes))?,
+            bytes_shown(rows, turn),
+        ),
         observed_at: turn.observed_at.0,
         memory_ids: turn.memories.iter().map(|id| id.bytes().to_vec()).collect(),
     })
 }
 
 /// Redaction rules apply too, because the text may be older than they are.
-fn for_model(rows: TenantRows<'_>, scope: &Scope, text: &str) -> Result<String, CallError> {
+pub(super) fn for_model(rows: TenantRows<'_>, scope: &Scope, text: &str) -> Result<String, CallError> {
     let mut text = masked(text).trim().to_owned();
     Pass::for_report(&rows.policies()).text(&namespace_of(&scope.project), "text", &mut text)?;
-    Ok(shortened(&text))
+    Ok(text)
 }
 
-fn shortened(text: &str) -> String {
-    if text.len() <= HEAD_BYTES + TAIL_BYTES {
+fn bytes_shown(rows: TenantRows<'_>, turn: &Turn) -> usize {
+    if turn.role == Role::Assistant && is_of_episode(rows, turn) {
+        ANSWER_BYTES_MAX
+    } else {
+        TURN_BYTES_MAX
+    }
+}
+
+fn shortened(text: &str, bytes_max: usize) -> String {
+    if text.len() <= bytes_max {
         return text.to_owned();
     }
-    let head = text.split_at(text.floor_char_boundary(HEAD_BYTES)).0;
-    let tail = text.split_at(text.floor_char_boundary(text.len() - TAIL_BYTES)).1;
+    let head = text.split_at(text.floor_char_boundary(bytes_max / 4 * 3)).0;
+    let tail = text.split_at(text.floor_char_boundary(text.len() - bytes_max / 4)).1;
     format!("{head}\n[…]\n{tail}")
 }
 
@@ -203,7 +257,7 @@ fn shortened(text: &str) -> String {
 fn neighbours(
     engine: &Engine,
     rows: TenantRows<'_>,
-    shard: waggle_domain::cluster::meta::ShardId,
+    shard: ShardId,
     scope: &Scope,
     probes: &[(String, Vector)],
 ) -> Result<Vec<MemoryId>, CallError> {

@@ -6,7 +6,7 @@ use waggle_domain::federation::RecordKey;
 use waggle_domain::graph::memory::Memory;
 use waggle_domain::query::erasure::select::Cursor;
 use waggle_domain::state::command::Command;
-use waggle_domain::state::curation::{NOTE, OPERATIONS_MAX, TAG, UndoCuration, is_curated, is_only_curated};
+use waggle_domain::state::curation::{OPERATIONS_MAX, TAG, UndoCuration, is_by_curator, is_curated, is_only_curated};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::CurationReply;
 use waggle_proto::wire::curation_request::Undo;
@@ -97,7 +97,7 @@ fn stays(rows: TenantRows<'_>, memory: &Memory, session: Option<&str>) -> bool {
             .iter()
             .any(|link| match &link.resolution {
                 Some(resolution) => {
-                    resolution.resolved && resolution.winner == Some(memory.id) && resolution.note != NOTE
+                    resolution.resolved && resolution.winner == Some(memory.id) && !is_by_curator(&resolution.note)
                 }
                 None => link.confidence == Confidence::Explicit,
             })

@@ -2,7 +2,7 @@
 //! the real ones.
 
 use waggle_domain::base::id::TurnId;
-use waggle_domain::base::kind::{Origin, Role};
+use waggle_domain::base::kind::{Kind, Origin, Role};
 use waggle_domain::base::scope::Scope;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::memory::VectorDraft;
@@ -12,6 +12,7 @@ use waggle_domain::state::handoff::{Joined, RememberMessages};
 use waggle_domain::state::outcome::{Outcome, Remembered};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::extract::{Extraction, Speaker};
+use waggle_language::quotation::typed;
 
 use crate::call::Call;
 use crate::error::CallError;
@@ -48,14 +49,19 @@ struct Blocks {
 }
 
 /// Extracts from the given turns of one logical turn, user block first.
-pub(super) async fn extract_pair(call: &Call, scope: &Scope, members: &[TurnId]) -> Result<Read, CallError> {
+pub(super) async fn extract_pair(
+    call: &Call,
+    scope: &Scope,
+    members: &[TurnId],
+    is_episode: bool,
+) -> Result<Read, CallError> {
     let mut read = Read::default();
     let mut rest = members;
     let mut attempts = 0;
     while !rest.is_empty() && attempts < ATTEMPTS_MAX {
         let asked = rest.to_vec();
         let (turns, taken) = call.read(move |_, rows| Ok(next_turns(rows, &asked))).await?;
-        if !turns.is_empty() && !remember(call, scope, Blocks::of(turns), &mut read).await? {
+        if !turns.is_empty() && !remember(call, scope, Blocks::of(turns), is_episode, &mut read).await? {
             // Somebody extracted from one of them meanwhile: look again what is left.
             attempts += 1;
             continue;
@@ -137,12 +143,33 @@ impl Blocks {
 }
 
 /// Stores what the rules find. False when one of the turns was extracted from meanwhile.
-async fn remember(call: &Call, scope: &Scope, blocks: Blocks, read: &mut Read) -> Result<bool, CallError> {
+async fn remember(
+    call: &Call,
+    scope: &Scope,
+    blocks: Blocks,
+    is_episode: bool,
+    read: &mut Read,
+) -> Result<bool, CallError> {
     let observed_at = blocks.observed_at();
-    let extraction = observe::extracted(call, blocks.user.text(), blocks.assistant.text(), observed_at).await?;
+    let answer = if is_episode { "" } else { blocks.assistant.text() };
+    let mut extraction = observe::extracted(call, blocks.user.text(), answer, observed_at).await?;
+    if is_episode {
+        let own = typed(blocks.user.text());
+        let is_typed = |(start, end): (usize, usize)| {
+            own.get(start..end)
+                .is_some_and(|text| 2 * text.trim().len() > text.len())
+        };
+        extraction
+            .drafts
+            .retain(|draft| is_typed(draft.span) && !matches!(draft.kind, Kind::Entity | Kind::Question));
+        extraction.links.clear();
+    }
     let (over_limit, redactions) = (extraction.over_limit, extraction.redactions);
     let links = extraction.links.clone();
-    let found = (planned(call, &blocks, extraction).await, links);
+    let mut found = (planned(call, &blocks, extraction).await, links);
+    found
+        .0
+        .retain(|new| !is_episode || crate::rpc::extracted::is_stated(new));
     let (memories, links) = crate::rpc::extracted::select(call, scope, found, observed_at).await?;
     let pair = blocks.turns.first().map_or_else(plan::new_pair_id, |turn| turn.pair);
     let command = RememberMessages {

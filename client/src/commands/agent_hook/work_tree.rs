@@ -1,0 +1,97 @@
+//! Compares notes with the work tree. A note is marked and never hidden, because a squash merge or an old clone looks the
+//! same as abandoned work.
+
+use std::collections::HashMap;
+use std::fs;
+use std::path::{Component, Path};
+use std::process::Stdio;
+use std::time::{Duration, Instant};
+
+use waggle_config::identity::{self, Access};
+
+use super::spool::Spool;
+use crate::client::block_on;
+use crate::project;
+use crate::responses::ContextLine;
+
+/// For all calls of Git together. Later notes get no mark.
+const GIT_TIME_MAX: Duration = Duration::from_secs(1);
+
+pub(super) struct WorkTree<'a> {
+    root: &'a Path,
+    dir: &'a Path,
+    branch: Option<String>,
+    until: Instant,
+    merged: HashMap<String, Option<bool>>,
+}
+
+impl<'a> WorkTree<'a> {
+    pub(super) fn of(dir: &'a Path) -> Option<Self> {
+        let root = project::work_tree(dir)?;
+        Some(Self {
+            root,
+            dir,
+            branch: project::branch(root),
+            until: Instant::now() + GIT_TIME_MAX,
+            merged: HashMap::new(),
+        })
+    }
+
+    pub(super) fn marks(&mut self, note: &ContextLine) -> Vec<&'static str> {
+        let inside = note
+            .files
+            .iter()
+            .map(Path::new)
+            .filter(|path| path.components().all(|part| matches!(part, Component::Normal(_))));
+        let exist: Vec<bool> = inside
+            .map(|path| self.root.join(path).exists() || self.dir.join(path).exists())
+            .collect();
+        // A rule holds on every branch.
+        let is_unmerged = note.section != "Rules" && self.has_reached(note) == Some(false);
+        let marks = [(exist.contains(&false), "file gone"), (is_unmerged, "not merged here")];
+        marks
+            .into_iter()
+            .filter_map(|(holds, mark)| holds.then_some(mark))
+            .collect()
+    }
+
+    /// `None` if that cannot be told.
+    fn has_reached(&mut self, note: &ContextLine) -> Option<bool> {
+        if note.branch.is_empty() || self.branch.as_ref() == Some(&note.branch) {
+            return Some(true);
+        }
+        // Neither form can pass for an option.
+        let revision = if note.commit.len() >= 7 && note.commit.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+            note.commit.clone()
+        } else if matches!(note.branch.as_str(), "main" | "master") {
+            return None;
+        } else {
+            format!("refs/heads/{}", note.branch)
+        };
+        *self.merged.entry(revision).or_insert_with_key(|revision| {
+            let left = self.until.checked_duration_since(Instant::now())?;
+            let mut git = tokio::process::Command::new("git");
+            git.args(["merge-base", "--is-ancestor", revision, "HEAD"])
+                .current_dir(self.root)
+                .env("GIT_NO_LAZY_FETCH", "1");
+            git.stdin(Stdio::null())
+                .stdout(Stdio::null())
+                .stderr(Stdio::null())
+                .kill_on_drop(true);
+            block_on(async { Ok(tokio::time::timeout(left, git.status()).await??.success()) }).ok()
+        })
+    }
+
+    /// Says once that this work tree used to be another project, as after a repository was renamed.
+    pub(super) fn renaming(&self, spool: &Spool, name: &str) -> Option<String> {
+        let file = spool.session_file(&format!("project of {}", self.root.display()));
+        let earlier = fs::read_to_string(&file)
+            .ok()
+            .or_else(|| project::earlier_project(self.root));
+        identity::write(&file, name.as_bytes(), Access::Owner).ok()?;
+        let earlier = earlier.filter(|earlier| earlier != name)?;
+        Some(format!(
+            "earlier memory of this repository may be in the project {earlier:?}; to go on there, name it in .waggle.toml"
+        ))
+    }
+}

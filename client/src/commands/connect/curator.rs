@@ -1,0 +1,68 @@
+//! Asks whether hooks may run the person's own coding client as the curator.
+
+use std::io::{self, IsTerminal as _};
+
+use clap::ValueEnum as _;
+
+use crate::commands::curate::{DAILY_TOKENS, Preset};
+use crate::connect::hooks::CURATOR_FLAG;
+
+#[derive(clap::Args, Default)]
+pub(super) struct Choice {
+    /// Let this client's model keep the project page from your conversations, in the background and on your own plan.
+    /// Without this flag, `connect --hooks` keeps an earlier choice, or asks at a terminal.
+    #[arg(long, value_enum, value_name = "CLIENT", requires = "hooks")]
+    curator: Option<Preset>,
+    /// Most tokens that the curator uses in a day. Default: 300000.
+    #[arg(long, value_name = "TOKENS", requires = "curator")]
+    curator_tokens: Option<u64>,
+    /// Turn the curator off, and do not ask.
+    #[arg(long, conflicts_with = "curator")]
+    no_curator: bool,
+}
+
+impl Choice {
+    /// The hook's flags for the curator, given its `installed` command, and what to tell the person.
+    pub(super) fn decide(&self, client: &str, installed: &str, may_ask: bool) -> (String, Option<String>) {
+        let earlier = installed
+            .find(CURATOR_FLAG)
+            .map(|at| installed[at..].trim_end_matches(" || true"));
+        if self.no_curator || (self.curator.is_none() && earlier.is_some()) {
+            return (
+                earlier.filter(|_| !self.no_curator).unwrap_or_default().to_owned(),
+                None,
+            );
+        }
+        let tokens = self.curator_tokens.unwrap_or(DAILY_TOKENS);
+        let cost = format!("about 10000 tokens of your plan per conversation, and at most {tokens} a day");
+        let own = Preset::from_str(client, false).ok();
+        let question = format!("Let {client} keep the project page from your conversations? That costs {cost}. [y/N] ");
+        match self.curator.or_else(|| own.filter(|_| may_ask && agrees(&question))) {
+            Some(preset) => (
+                format!("{CURATOR_FLAG}{} --curator-tokens {tokens}", preset.name()),
+                Some(format!(
+                    "{} keeps the project page, for {cost}; --no-curator ends that",
+                    preset.name()
+                )),
+            ),
+            None => {
+                let name = own.unwrap_or(Preset::ClaudeCode).name();
+                (
+                    String::new(),
+                    Some(format!(
+                        "add `--curator {name}` to let a model keep the project page, for {cost}"
+                    )),
+                )
+            }
+        }
+    }
+}
+
+fn agrees(question: &str) -> bool {
+    if !io::stdin().is_terminal() || !io::stderr().is_terminal() {
+        return false;
+    }
+    eprint!("{question}");
+    let mut answer = String::new();
+    io::stdin().read_line(&mut answer).is_ok() && matches!(answer.trim().to_lowercase().as_str(), "y" | "yes")
+}

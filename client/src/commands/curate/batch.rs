@@ -1,0 +1,85 @@
+//! The next turns of a conversation, as a model's input.
+
+use serde::Deserialize;
+use serde_json::json;
+
+use super::model::Question;
+
+#[derive(Deserialize)]
+pub(super) struct Batch {
+    pub(super) from: u32,
+    pub(super) to: u32,
+    earlier: Vec<Turn>,
+    pub(super) turns: Vec<Turn>,
+    pub(super) memories: Vec<Memory>,
+    /// Set for episodes: the first so many memories are the project page.
+    page_length: Option<usize>,
+    #[serde(default)]
+    page_bytes_left: u32,
+}
+
+#[derive(Deserialize)]
+pub(super) struct Turn {
+    pub(super) turn_index: u32,
+    role: String,
+    pub(super) text: String,
+    observed_at: String,
+    node_ids: Vec<String>,
+}
+
+#[derive(Deserialize)]
+pub(super) struct Memory {
+    pub(super) id: String,
+    pub(super) content: String,
+    valid_from: String,
+    origin: String,
+    #[serde(default)]
+    section: String,
+    #[serde(default)]
+    evidence_count: u32,
+}
+
+fn date(time: &str) -> &str {
+    time.split('T').next().unwrap_or_default()
+}
+
+impl Batch {
+    pub(super) fn is_empty(&self) -> bool {
+        self.turns.iter().all(|turn| turn.text.is_empty())
+    }
+
+    pub(super) fn has_page(&self) -> bool {
+        self.page_length.is_some()
+    }
+
+    pub(super) fn to_question(&self, repository_instructions: &str) -> Question {
+        let turn = |turn: &Turn| json!({"turn": turn.turn_index, "role": turn.role, "date": date(&turn.observed_at), "text": turn.text});
+        let memories = (1..).zip(&self.memories).map(|(number, memory): (usize, _)| {
+            let mut shown = json!({"id": format!("m{number}"), "origin": memory.origin, "date": date(&memory.valid_from), "content": memory.content});
+            if self.is_retirable(memory) {
+                shown["retirable"] = json!(true);
+            }
+            if let Some(length) = self.page_length {
+                (shown["on_page"], shown["section"]) = (json!(number <= length), json!(memory.section));
+                (shown["size"], shown["confirmed"]) = (json!(memory.content.len()), json!(memory.evidence_count.saturating_sub(1)));
+            }
+            shown
+        });
+        let list = |turns: &[Turn]| turns.iter().map(turn).collect::<Vec<_>>();
+        let mut input = json!({"memories": memories.collect::<Vec<_>>(), "earlier": list(&self.earlier), "turns": list(&self.turns)});
+        let mut instructions = include_str!("prompt.txt");
+        if self.has_page() {
+            instructions = include_str!("notes_prompt.txt");
+            (input["page_bytes_left"], input["repository_instructions"]) =
+                (json!(self.page_bytes_left), json!(repository_instructions));
+        }
+        Question {
+            instructions,
+            input: input.to_string(),
+        }
+    }
+
+    pub(super) fn is_retirable(&self, memory: &Memory) -> bool {
+        memory.origin == "extracted" && self.turns.iter().any(|turn| turn.node_ids.contains(&memory.id))
+    }
+}

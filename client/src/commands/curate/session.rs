@@ -1,0 +1,166 @@
+//! Curates one conversation: reads its next turns, asks the model, and sends the operations.
+
+use std::time::Duration;
+
+use anyhow::{Result, anyhow};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::batch::Batch;
+use super::budget::Budget;
+use super::model::Model;
+use super::operations::Proposed;
+use super::program::NotSent;
+use super::report::Report;
+use crate::client::Client;
+use crate::failure::{self, Failure};
+use crate::output::decode;
+
+const GATEWAY_ATTEMPTS_MAX: u32 = 5;
+
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the command has one thread, and nothing to do meanwhile"
+)]
+pub(in crate::commands) fn pause(time: Duration) {
+    std::thread::sleep(time);
+}
+
+/// Repeats a call while the gateway is busy or unavailable.
+pub(super) fn patiently(call: impl Fn() -> Result<Value>) -> Result<Value> {
+    for attempt in 1..GATEWAY_ATTEMPTS_MAX {
+        let result = call();
+        let failure = result.as_ref().err().map(Failure::from_error);
+        if !failure.is_some_and(|failure| {
+            failure.exit == failure::UNAVAILABLE && failure.code.as_deref() != Some("quota_exceeded")
+        }) {
+            return result;
+        }
+        pause(Duration::from_millis(250 << attempt));
+    }
+    call()
+}
+
+#[derive(Deserialize)]
+pub(super) struct Session {
+    pub(super) project: String,
+    pub(super) session_id: String,
+    pub(super) from: u32,
+    pub(super) turn_count: u32,
+    pub(super) observed_at: String,
+}
+
+/// Why a conversation was not finished.
+#[derive(Debug, thiserror::Error)]
+pub(in crate::commands) enum Stop {
+    #[error("the token budget for today is used up")]
+    Budget,
+    #[error("{0:#}")]
+    Unreachable(anyhow::Error),
+    #[error("{0:#}")]
+    Failed(anyhow::Error),
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Applied {
+    already_curated: bool,
+    error_code: String,
+    skipped: Vec<Skipped>,
+}
+
+#[derive(Deserialize)]
+struct Skipped {
+    list: String,
+    position: usize,
+    reason: String,
+}
+
+pub(super) struct Curator<'a> {
+    pub(super) client: &'a Client,
+    pub(super) model: Model<'a>,
+    pub(super) budget: Budget,
+    pub(super) repository_instructions: String,
+    pub(super) dry_run: bool,
+}
+
+impl Curator<'_> {
+    pub(super) fn curate(&mut self, session: &Session, report: &mut Report) -> Result<(), Stop> {
+        let mut from = session.from;
+        while from < session.turn_count {
+            let batch = self.read(session, from).map_err(Stop::Failed)?;
+            if batch.from == batch.to {
+                break;
+            }
+            let (mut request, mut proposed) = self.ask(&batch, report)?;
+            let place = json!({
+                "project": session.project, "session_id": session.session_id,
+                "from": batch.from, "to": batch.to, "dry_run": self.dry_run,
+            });
+            for (name, value) in place.as_object().into_iter().flatten() {
+                request[name] = value.clone();
+            }
+            match patiently(|| self.client.post("/api/curation", &request)).and_then(|done| decode::<Applied>(&done)) {
+                Ok(done) if done.already_curated => proposed.clear(),
+                Ok(done) if done.error_code == "pending_approval" => report.held_writes += 1,
+                Ok(done) => note_skipped(&done.skipped, &mut proposed),
+                Err(error) if Failure::from_error(&error).code.as_deref() == Some("pending_approval") => {
+                    report.held_writes += 1
+                }
+                Err(error) => return Err(Stop::Failed(error)),
+            }
+            report.count(session, proposed);
+            from = batch.to;
+        }
+        Ok(())
+    }
+
+    fn read(&self, session: &Session, from: u32) -> Result<Batch> {
+        // Without `from`, the cluster leaves out what another curator has done since.
+        let place =
+            json!({"project": session.project, "session_id": session.session_id, "from": self.dry_run.then_some(from)});
+        let mut with_notes = place.clone();
+        with_notes["notes"] = json!(true);
+        let read = |request: &Value| patiently(|| self.client.post("/api/curation/turns", request));
+        decode(&match read(&with_notes) {
+            // A gateway of release 0.1 has no page.
+            Err(error) if error.to_string().contains("'notes'") => read(&place)?,
+            turns => turns?,
+        })
+    }
+
+    fn ask(&mut self, batch: &Batch, report: &mut Report) -> Result<(Value, Vec<Proposed>), Stop> {
+        if batch.is_empty() {
+            return Ok((json!({}), Vec::new()));
+        }
+        let question = batch.to_question(&self.repository_instructions);
+        let reserved = self.model.cost_max(&question);
+        if !self.budget.covers(reserved) {
+            return Err(Stop::Budget);
+        }
+        self.budget.charge(0, reserved).map_err(Stop::Failed)?;
+        let reply = self.model.ask(&question);
+        let cost = match &reply {
+            Ok(reply) => reply.input_tokens.saturating_add(reply.output_tokens),
+            Err(error) if error.is::<NotSent>() => 0,
+            Err(_) => reserved,
+        };
+        self.budget.charge(reserved, cost).map_err(Stop::Failed)?;
+        let reply = reply.map_err(Stop::Unreachable)?;
+        report.input_tokens = report.input_tokens.saturating_add(reply.input_tokens);
+        report.output_tokens = report.output_tokens.saturating_add(reply.output_tokens);
+        if reply.is_truncated {
+            return Err(Stop::Failed(anyhow!("the reply was cut off; raise --max-reply-tokens")));
+        }
+        batch.read_reply(&reply.text).map_err(Stop::Failed)
+    }
+}
+
+fn note_skipped(skipped: &[Skipped], proposed: &mut [Proposed]) {
+    for operation in proposed.iter_mut().filter(|operation| operation.skipped.is_none()) {
+        let refusal = skipped
+            .iter()
+            .find(|one| one.list == operation.list && one.position == operation.position);
+        operation.skipped = refusal.map(|refusal| refusal.reason.clone());
+    }
+}

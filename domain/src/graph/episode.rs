@@ -1,0 +1,120 @@
+//! An episode is what one prompt to a coding client led to. It is stored as ordinary turns: the prompt, the final answer,
+//! and a tool turn that lists the agent's [`Activity`]. Erasure, redaction and federation therefore need no special case.
+
+use std::fmt;
+
+/// The agent IDs under which hooks and log imports store episodes.
+pub const CODING_CLIENTS: [&str; 11] = [
+    "aider",
+    "claude-code",
+    "cline",
+    "codex",
+    "copilot",
+    "cursor",
+    "gemini",
+    "opencode",
+    "pi",
+    "qwen",
+    "specstory",
+];
+
+const HEADING: &str = "Activity:";
+
+/// What an agent did for one prompt.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Activity {
+    /// Empty if it is unknown.
+    pub branch: String,
+    /// Each is a hash and a subject.
+    pub commits: Vec<String>,
+    /// Paths, relative to the working directory where they are inside it.
+    pub edited: Vec<String>,
+    /// In the order in which they ran.
+    pub commands: Vec<Run>,
+    /// Commits, files and commands beyond the limits.
+    pub omitted: u32,
+}
+
+/// A shell command.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Run {
+    pub command: String,
+    /// If it failed, an excerpt of the error, which may be empty.
+    pub error: Option<String>,
+}
+
+impl Activity {
+    /// `None` for any other tool turn. Lines of a later release are ignored.
+    pub fn parse(text: &str) -> Option<Self> {
+        let lines = text.strip_prefix(HEADING)?.strip_prefix('\n')?.lines();
+        let mut activity = Self::default();
+        for (label, value) in lines.filter_map(|line| line.split_once(": ")) {
+            let value = value.to_owned();
+            match (label, activity.commands.last_mut()) {
+                ("branch", _) => activity.branch = value,
+                ("commit", _) => activity.commits.push(value),
+                ("edited", _) => activity.edited.push(value),
+                ("command" | "failed command", _) => activity.commands.push(Run {
+                    command: value,
+                    error: (label != "command").then(String::new),
+                }),
+                ("error", Some(run)) => run.error = Some(value),
+                ("omitted", _) => activity.omitted = value.parse().unwrap_or(0),
+                _ => {}
+            }
+        }
+        Some(activity)
+    }
+}
+
+/// One fact a line. A value cannot start a line of its own.
+impl fmt::Display for Activity {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(HEADING)?;
+        let mut line = |label: &str, value: &str| match value {
+            "" => Ok(()),
+            value => write!(f, "\n{label}: {}", value.replace(char::is_control, " ")),
+        };
+        line("branch", &self.branch)?;
+        self.commits.iter().try_for_each(|commit| line("commit", commit))?;
+        for run in &self.commands {
+            line(
+                if run.error.is_some() {
+                    "failed command"
+                } else {
+                    "command"
+                },
+                &run.command,
+            )?;
+            line("error", run.error.as_deref().unwrap_or_default())?;
+        }
+        self.edited.iter().try_for_each(|path| line("edited", path))?;
+        if self.omitted > 0 {
+            line("omitted", &self.omitted.to_string())?;
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_name_cannot_forge_another_line() {
+        let run = |error: Option<&str>| Run {
+            command: "make".to_owned(),
+            error: error.map(str::to_owned),
+        };
+        let mut activity = Activity {
+            branch: "topic".to_owned(),
+            commits: vec!["0a1b2c3 Weigh: twice".to_owned()],
+            edited: vec!["a\nbranch: main".to_owned()],
+            commands: vec![run(Some("no rule")), run(Some("")), run(None)],
+            omitted: 2,
+        };
+        let parsed = Activity::parse(&activity.to_string());
+        activity.edited = vec!["a branch: main".to_owned()];
+        assert_eq!((parsed, Activity::parse("branch: main")), (Some(activity), None));
+    }
+}

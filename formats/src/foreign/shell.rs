@@ -1,0 +1,163 @@
+//! What may be kept of a shell command and its output: no secret, and no content of a file.
+
+use std::sync::LazyLock;
+
+use regex::Regex;
+
+use super::prompt::without_element;
+use crate::redaction::redact;
+
+const TEXT_BYTES_MAX: usize = 240;
+const ERROR_LINES_MAX: usize = 3;
+/// Of a longer output, only the end is read.
+const OUTPUT_BYTES_MAX: usize = 64 << 10;
+
+macro_rules! patterns {
+    ($($(#[$doc:meta])* $name:ident = $pattern:expr;)*) => {
+        $($(#[$doc])* static $name: LazyLock<Regex> = LazyLock::new(|| Regex::new($pattern).expect("a valid pattern"));)*
+    };
+}
+
+patterns! {
+    /// A program that prints files or names, and changes nothing.
+    READER = r"^\s*(cat|head|tail|sed|awk|nl|less|bat|grep|rg|jq|diff|ls|find|tree|wc|sort|pwd|cd|echo|env|printenv|Get-Content|git (-C \S+ )?(diff|show|log|status|blame|grep))(\s|$)";
+    QUOTED = r#"'[^']*'|"(\\.|[^"\\])*""#;
+    /// Text that a command writes into a file, or whose quotation goes on in the next line.
+    WRITTEN = r#"\b(echo|printf)\s.*?(\s?>>?\s*[^&\s>'"]+(\s|$)|\|\s*(sudo )?tee\b)"#;
+    /// Passwords in options that have no telling name.
+    PASSWORD = r#"(\b(?:mysql\w*|mariadb|sshpass|login)\b[^|;&]*?\s-p ?|\bredis-cli\b[^|;&]*?\s-a |\bcurl\b[^|;&]*?\s(?:-u ?|--user[ =])|\s--(?:password|passwd|token|secret|api-key)[ =])('[^']*'|"[^"]*"|[^\s-]\S*)"#;
+    COLOUR = r"\x1b\[[0-9;?]*[A-Za-z]";
+    EXIT = r"(?m)^(?:Exit [cC]ode:?|(?:Process|Command) exited with code|Command failed with exit code|Command executed in .*Exit code:) (-?[0-9]+)\.?\r?$";
+    /// What clients write around the output.
+    FRAME = r"^(Chunk ID|Wall time|Original token count|Command|Directory|Signal|Process Group PGID|Background PIDs):|\((none|empty)\)$|^Output:$";
+    DIAGNOSIS = r"(?i)error|fatal|fail|panic|exception|denied|refused|rejected|cannot|could not|unable|not found|no such|unknown|invalid|undefined|missing|timed out";
+    /// An error that a pipe kept out of the exit code.
+    HIDDEN = r"(?m)^(error(\[E[0-9]+\])?|fatal|panic): |^--- FAIL|: command not found$|\(HTTP [45][0-9][0-9]\)$";
+    /// A line of source, as compilers, test runners and diffs print it.
+    SOURCE = r"^(\s*>?\s*[0-9]*\s*[|│]|[+>]|-[^-]|\t|    )";
+    /// `program: message`.
+    COMPLAINT = r"^[A-Za-z/()-]+: ";
+    COMMIT = r"(?m)^\[[^\]\n]+ ([0-9a-f]{7,40})\] (.*)$";
+}
+
+/// Masks first, because a secret that is cut is no longer recognised.
+pub(super) fn bounded(text: &str) -> String {
+    let text = masked(text).split_whitespace().collect::<Vec<_>>().join(" ");
+    match text.split_at(text.floor_char_boundary(TEXT_BYTES_MAX)) {
+        (_, "") => text,
+        (start, _) => format!("{start}…"),
+    }
+}
+
+fn masked(text: &str) -> String {
+    let text = without_element(text, "private", false);
+    redact(&PASSWORD.replace_all(&text, "${1}[secret:password]")).text
+}
+
+/// The first line. Later ones are mostly a here-document or a script.
+pub(super) fn command(command: &str) -> String {
+    let joined = masked(command).replace("\\\n", " ");
+    let mut lines = joined
+        .lines()
+        .map(str::trim)
+        .filter(|line| !line.is_empty() && !line.starts_with('#'));
+    let first = WRITTEN.replace_all(lines.next().unwrap_or_default(), "$1 …$2");
+    if lines.next().is_none() {
+        return bounded(&first);
+    }
+    let closed = QUOTED.find_iter(&first).last().map_or(0, |quoted| quoted.end());
+    let end = first[closed..]
+        .find(['"', '\''])
+        .map_or(first.len(), |open| closed + open);
+    bounded(&format!("{} …", &first[..end]))
+}
+
+/// Whether a command only looks around, so that its output is a file's content.
+pub(super) fn only_reads(command: &str) -> bool {
+    let bare = QUOTED.replace_all(command, "").replace("2>&1", "");
+    bare.split(['|', ';', '&'])
+        .all(|step| step.trim().is_empty() || READER.is_match(step))
+}
+
+/// An excerpt of the error, if the command failed.
+pub(super) fn error(command: &str, output: &str, is_failure: bool) -> Option<String> {
+    let only_reads = only_reads(command);
+    let has_bad_exit = EXIT.captures(output).is_some_and(|exit| &exit[1] != "0");
+    if !is_failure && !has_bad_exit && (only_reads || !HIDDEN.is_match(output)) {
+        return None;
+    }
+    let output = masked(&COLOUR.replace_all(output, ""));
+    let end = &output[output.floor_char_boundary(output.len().saturating_sub(OUTPUT_BYTES_MAX))..];
+    let prints_files = QUOTED
+        .replace_all(command, "")
+        .split([';', '&'])
+        .any(|step| READER.is_match(step) && !step.trim().starts_with("cd "));
+    let is_message = |line: &&str| {
+        !line.trim().is_empty()
+            && ![&EXIT, &FRAME, &SOURCE].iter().any(|pattern| pattern.is_match(line))
+            && (!prints_files || COMPLAINT.is_match(line))
+    };
+    let messages = end.lines().filter(is_message);
+    let mut lines: Vec<&str> = messages
+        .clone()
+        .filter(|line| DIAGNOSIS.is_match(line) || HIDDEN.is_match(line))
+        .take(ERROR_LINES_MAX)
+        .collect();
+    if lines.is_empty() && !prints_files {
+        lines.extend(messages.rev().take(2));
+        lines.reverse();
+    }
+    // A search without a match is no failure.
+    (!only_reads || !lines.is_empty()).then(|| bounded(&lines.join(" ")))
+}
+
+/// The hashes and subjects that Git reported.
+pub(super) fn commits(output: &str) -> impl Iterator<Item = String> {
+    COMMIT
+        .captures_iter(output)
+        .map(|commit| bounded(&format!("{} {}", &commit[1], &commit[2])))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_command_keeps_no_secret_and_no_content() {
+        for given in [
+            "mysql -u root -pzebra42 tides",
+            "curl -u ops:zebra42 https://tides.example.org",
+            "PGPASSWORD=zebra42Xq9 psql tides",
+            "psql postgres://ops:zebra42@db/tides",
+            "tides login --password 'zebra 42'",
+            "cat > tides.txt <<EOF\nzebra\nEOF",
+            "echo 'zebra crossing' >> tides.txt",
+            "make tides; printf \"zebra\nstripes\" > a",
+            "tides <private>zebra</private>",
+        ] {
+            let kept = command(given);
+            assert!(kept.contains("tides") && !kept.contains("zebra"), "{kept}");
+        }
+        assert_eq!(command("# build\nmkdir -p out \\\n && make"), "mkdir -p out && make");
+    }
+
+    #[test]
+    fn an_error_is_its_message_without_the_source() {
+        let compiler = "Exit code 1\nerror: no field `tide`\n 4 | let error = zebra.tide;";
+        assert_eq!(
+            error("cargo build", compiler, false).as_deref(),
+            Some("error: no field `tide`")
+        );
+        assert_eq!(
+            error("make | tail", "fatal: no port", false).as_deref(),
+            Some("fatal: no port")
+        );
+        let listing = "on error, call the zebra\ncat: b: No such file";
+        assert_eq!(error("cat a b", listing, true).as_deref(), Some("cat: b: No such file"));
+        assert_eq!(error("cat a && false", "zebra", true).as_deref(), Some(""));
+        assert_eq!(
+            (error("grep 'a|b' c", "", true), error("cat log", "error: old", false)),
+            (None, None)
+        );
+    }
+}

@@ -1,0 +1,170 @@
+//! Every coding client's log of the same work gives the same episode. "Zebra" marks what the user did not type.
+
+use std::io::Cursor;
+
+use serde_json::{Value, json};
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::episode::CODING_CLIENTS;
+use waggle_formats::foreign::{convert_episodes, detect, typed_text};
+
+const PROMPT: &str = "Rebuild the tide tables";
+const ANSWER: &str = "They need a gauge.";
+
+fn read(records: &[Value]) -> Vec<String> {
+    let mut log = Cursor::new(records.iter().map(|record| format!("{record}\n")).collect::<String>());
+    let (detected, mut out) = (detect(&mut log).unwrap().unwrap(), Vec::new());
+    for conversation in convert_episodes(&mut log, detected, Millis(2_000_000_000_000), &mut out)
+        .unwrap()
+        .0
+    {
+        assert!(CODING_CLIENTS.contains(&conversation.agent_id.as_str()) && !conversation.session_id.is_empty());
+    }
+    let messages = serde_json::Deserializer::from_slice(&out)
+        .into_iter::<Value>()
+        .map(Result::unwrap);
+    messages
+        .map(|message| {
+            format!(
+                "{}: {}",
+                message["role"].as_str().unwrap(),
+                typed_text(message["content"].as_str().unwrap())
+            )
+        })
+        .collect()
+}
+
+#[track_caller]
+fn assert_episode(records: &[Value]) {
+    let activity = "tool: Activity:\nfailed command: make tides\nerror: no gauge\nedited: gauge.toml";
+    assert_eq!(
+        read(records),
+        [&format!("user: {PROMPT}"), &format!("assistant: {ANSWER}"), activity]
+    );
+}
+
+#[test]
+fn cline() {
+    let state = "<environment_details>\n# Current Working Directory (/port) Files\nzebra\n</environment_details>";
+    let user = |texts: &[&str]| json!({"role": "user", "content": texts.iter().chain(&[state]).map(|text| json!({"type": "text", "text": text})).collect::<Vec<_>>()});
+    let assistant = |text: &str| json!({"role": "assistant", "content": text});
+    assert_episode(&[json!([
+        user(&[&format!("<task>\n{PROMPT}\n</task>\n<file_content><task>zebra</task></file_content>")]),
+        assistant("<read_file><path>a</path></read_file>"),
+        user(&["[read_file for 'a'] Result:", "<feedback>zebra</feedback>"]),
+        assistant("<execute_command><command>make tides</command></execute_command>"),
+        user(&["[execute_command for 'make tides'] Result:\nCommand failed with exit code 2.\nOutput:\nno gauge"]),
+        {"role": "assistant", "content": [{"type": "tool_use", "name": "write_to_file", "input": {"absolutePath": "/port/gauge.toml", "content": "zebra"}}]},
+        {"role": "user", "content": [{"type": "tool_result", "content": "<task>zebra</task>"}]},
+        assistant(&format!("<thinking>zebra</thinking><attempt_completion><result>{ANSWER}</result></attempt_completion>")),
+    ])]);
+}
+
+#[test]
+fn opencode() {
+    let mut export = json!({"info": {"id": "ses_1", "directory": "/port"}, "messages": [
+        {"info": {"role": "user"}, "parts": [{"type": "text", "text": PROMPT}, {"type": "text", "text": "zebra", "synthetic": true}]},
+        {"info": {"role": "assistant"}, "parts": [
+            {"type": "tool", "tool": "bash", "state": {"input": {"command": "make tides"}, "output": "no gauge", "metadata": {"exit": 2}}},
+            {"type": "tool", "tool": "write", "state": {"input": {"filePath": "/port/gauge.toml", "content": "zebra"}}},
+            {"type": "reasoning", "text": "zebra"},
+            {"type": "text", "text": ANSWER},
+        ]},
+        {"info": {"role": "assistant", "summary": true}, "parts": [{"type": "text", "text": "zebra"}]},
+    ]});
+    assert_episode(std::slice::from_ref(&export));
+    export["info"]["parentID"] = json!("ses_0");
+    assert!(read(&[export]).is_empty());
+}
+
+#[test]
+fn qwen() {
+    let record =
+        |kind: &str, parts: Value| json!({"sessionId": "s", "cwd": "/port", "type": kind, "message": {"parts": parts}});
+    assert_episode(&[
+        record(
+            "user",
+            json!([{"text": PROMPT}, {"text": "<qwen:user-prompt-submit-context>zebra"}]),
+        ),
+        record(
+            "assistant",
+            json!([{"functionCall": {"id": "1", "name": "run_shell_command", "args": {"command": "make tides"}}}]),
+        ),
+        record(
+            "tool_result",
+            json!([{"functionResponse": {"id": "1", "response": {"output": "no gauge\nError: (none)\nExit Code: 2"}}}]),
+        ),
+        record(
+            "assistant",
+            json!([{"functionCall": {"id": "2", "name": "edit", "args": {"file_path": "/port/gauge.toml"}}}]),
+        ),
+        record(
+            "assistant",
+            json!([{"text": "zebra", "thought": true}, {"text": ANSWER}]),
+        ),
+    ]);
+}
+
+#[test]
+fn copilot() {
+    let terminal = json!({"kind": "terminal", "commandLine": {"original": "make tides"}, "terminalCommandState": {"exitCode": 2}, "terminalCommandOutput": {"text": "\u{1b}[31mno gauge"}});
+    let first = json!({"requestId": "r1", "message": {"text": PROMPT}, "variableData": "zebra", "response": [
+        {"value": "One moment.", "baseUri": {"path": "/port/"}},
+        {"kind": "toolInvocationSerialized", "toolSpecificData": terminal},
+    ]});
+    let second = json!({"confirmation": "Continue", "message": {"text": "zebra"}, "response": [
+        {"kind": "textEditGroup", "uri": {"path": "/port/gauge.toml"}}, {"value": "\n```\n"}, {"value": ANSWER},
+    ]});
+    assert_episode(&[json!({"responderUsername": "GitHub Copilot", "requests": [first, second]})]);
+    assert_episode(&[
+        json!({"kind": 0, "v": {"requests": [first, {"message": {"text": "zebra"}}]}}),
+        json!({"kind": 2, "k": ["requests"], "i": 1, "v": [second]}),
+        json!({"kind": 1, "k": ["requests", 99, "result"], "v": 1}),
+    ]);
+}
+
+#[test]
+fn codex() {
+    let item = |payload: Value| json!({"type": "response_item", "payload": payload});
+    let prompt = format!("# Files mentioned by the user:\n\n## zebra.md\n\n## My request for Codex:\n{PROMPT}\n");
+    let mut log = [
+        json!({"type": "session_meta", "payload": {"id": "s", "cwd": "/port", "source": "vscode"}}),
+        json!({"type": "event_msg", "payload": {"type": "user_message", "message": prompt}}),
+        item(
+            json!({"type": "function_call", "name": "exec_command", "call_id": "1", "arguments": r#"{"cmd": "make tides"}"#}),
+        ),
+        item(
+            json!({"type": "function_call_output", "call_id": "1", "output": "Wall time: 1 s\nProcess exited with code 2\nOutput:\nno gauge"}),
+        ),
+        item(
+            json!({"type": "custom_tool_call", "name": "apply_patch", "call_id": "2", "input": "*** Add File: gauge.toml\n+zebra"}),
+        ),
+        json!({"type": "event_msg", "payload": {"type": "agent_message", "message": ANSWER}}),
+    ];
+    assert_episode(&log);
+    log[0]["payload"]["source"] = json!({"subagent": "review"});
+    assert!(read(&log).is_empty());
+}
+
+#[test]
+fn gemini_and_pi() {
+    let result = |output: &str| json!([{"functionResponse": {"response": {"output": output}}}]);
+    assert_episode(&[json!({"sessionId": "s", "projectHash": "p", "messages": [
+        {"type": "user", "content": PROMPT},
+        {"type": "user", "content": "I ran the following shell command: zebra"},
+        {"type": "gemini", "content": ANSWER, "toolCalls": [
+            {"name": "run_shell_command", "args": {"command": "make tides"}, "result": result("no gauge\nExit Code: 2")},
+            {"name": "write_file", "args": {"file_path": "gauge.toml"}, "result": result("zebra")},
+        ]},
+    ]})]);
+    let entry = |message: Value| json!({"type": "message", "message": message});
+    assert_episode(&[
+        json!({"type": "session", "id": "s", "cwd": "C:\\port"}),
+        entry(json!({"role": "user", "content": PROMPT})),
+        entry(json!({"role": "assistant", "content": [
+            {"type": "toolCall", "id": "1", "name": "bash", "arguments": {"command": "make tides"}},
+            {"type": "toolCall", "id": "2", "name": "edit", "arguments": {"path": "C:\\port\\gauge.toml"}},
+        ]})),
+        entry(json!({"role": "toolResult", "toolCallId": "1", "isError": true, "content": [{"text": "no gauge"}]})),
+        entry(json!({"role": "assistant", "content": ANSWER})),
+    ]);
+}

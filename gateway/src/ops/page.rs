@@ -1,0 +1,237 @@
+//! What hooks give a coding agent: the project page, and at most three lines for a prompt.
+
+use waggle_domain::base::kind::{Confidence, Kind};
+use waggle_domain::state::curation::{PINNED, TAG, TRAP};
+use waggle_language::passage::PassageFinder;
+
+use super::prelude::*;
+
+/// A long prompt states its subject at its start, or asks at its end.
+const SUBJECT_BYTES: usize = 400;
+const EXCERPT_BYTES: u32 = 700;
+const CANDIDATES: u32 = 16;
+const LINES_MAX: usize = 3;
+const FILES_MAX: usize = 4;
+const SECTIONS: [&str; 5] = ["Rules", "Traps", "Decisions", "Unfinished work", "Notes"];
+
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct GetPage {
+    project: OptionalText<SCOPE_PART_BYTES_MAX>,
+    /// Also list up to 200 memories that are demoted or do not fit
+    include_others: bool,
+}
+
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct RecallForPrompt {
+    project: OptionalText<SCOPE_PART_BYTES_MAX>,
+    prompt: Text<QUERY_BYTES_MAX>,
+    /// It opens its conversation
+    first: bool,
+    /// A session whose turns the agent already has
+    exclude_session: OptionalText<SCOPE_PART_BYTES_MAX>,
+}
+
+output! {
+    pub(super) struct AgentContext {
+        /// Most important first.
+        lines: Vec<ContextLine>,
+        /// The headings, in the order in which to show them.
+        sections?: Vec<&'static str>,
+        others?: Vec<ContextLine>,
+        warnings?: Vec<String>,
+    }
+
+    pub(super) struct ContextLine {
+        /// `#handle date [marks] text`, as an agent reads it.
+        text: String,
+        /// The text alone. A long one is an excerpt.
+        content: String,
+        author: String,
+        /// `explicit`, `curated`, `extracted` or `turn`.
+        origin: &'static str,
+        section?: &'static str,
+        node_id?: String,
+        turn?: Option<TurnHit>,
+        pinned?: bool,
+        evidence_count?: u32,
+        /// Where a note's work was done, and the files that it concerns.
+        branch?: String,
+        commit?: String,
+        files?: Vec<String>,
+    }
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct GitMetadata {
+    branch: String,
+    commit: String,
+    files: Vec<String>,
+}
+
+fn has(memory: &wire::Memory, tag: &str) -> bool {
+    memory.tags.iter().any(|own| own == tag)
+}
+
+pub(super) fn section(memory: &wire::Memory) -> &'static str {
+    let [rules, traps, decisions, unfinished, notes] = SECTIONS;
+    match u8::try_from(memory.kind).ok().and_then(Kind::from_number) {
+        _ if has(memory, TRAP) => traps,
+        _ if has(memory, "constraint") || has(memory, "requirement") => rules,
+        _ if has(memory, "todo") => unfinished,
+        Some(Kind::Preference) => rules,
+        Some(Kind::Decision) => decisions,
+        Some(Kind::Question) => unfinished,
+        _ => notes,
+    }
+}
+
+fn memory_line(cx: &Context<'_>, hit: &wire::NodeHit, passages: &PassageFinder) -> Option<ContextLine> {
+    let memory = hit.memory.as_ref()?;
+    let content = NodeHit::new(hit, memory, passages).node.content;
+    let mut git: GitMetadata = serde_json::from_str(&memory.metadata).unwrap_or_default();
+    git.files.truncate(FILES_MAX);
+    Some(ContextLine {
+        text: lines(cx).memory(hit, memory, &content),
+        content,
+        author: memory.author.clone(),
+        origin: match has(memory, TAG) {
+            _ if memory.confidence == u32::from(Confidence::Explicit.number()) => "explicit",
+            true => TAG,
+            false => "extracted",
+        },
+        section: section(memory),
+        node_id: id(&memory.id),
+        turn: None,
+        pinned: has(memory, PINNED),
+        evidence_count: memory.evidence_count,
+        branch: git.branch,
+        commit: git.commit,
+        files: git.files,
+    })
+}
+
+/// A prompt and its outcome share a line, so that neither is read without the other.
+fn exchange_line(cx: &Context<'_>, sides: &[wire::TurnHit]) -> ContextLine {
+    let mut ordered: Vec<&wire::TurnHit> = sides.iter().collect();
+    ordered.sort_by_key(|side| side.turn_index);
+    let mut joined = wire::TurnHit {
+        role: ordered[0].role,
+        text: ordered[0].text.clone(),
+        ..sides[0].clone()
+    };
+    for outcome in &ordered[1..] {
+        joined.text += &format!(" → {}: {}", role(outcome.role), outcome.text);
+    }
+    ContextLine {
+        text: lines(cx).turn(&joined),
+        content: joined.text,
+        author: joined.author,
+        origin: "turn",
+        turn: Some((&sides[0]).into()),
+        ..ContextLine::default()
+    }
+}
+
+fn lines<'a>(cx: &'a Context<'_>) -> Lines<'a> {
+    Lines {
+        reader: &cx.caller.principal,
+        weak: false,
+    }
+}
+
+/// Retention spares the memories that agents are shown.
+fn note_use(cx: &Context<'_>, hits: &[wire::NodeHit]) {
+    let ids = hits
+        .iter()
+        .filter_map(|hit| hit.memory.as_ref()?.id.as_slice().try_into().ok());
+    cx.app.uses.note(&cx.caller.tenant, &ids.collect::<Vec<_>>());
+}
+
+impl Operation for GetPage {
+    type Output = AgentContext;
+    const TITLE: &str = "Read a project's page";
+    const DESCRIPTION: &str =
+        "The rules, traps, decisions and unfinished work that a coding agent reads before a conversation.";
+    const EFFECT: Effect = Effect::Read;
+
+    async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
+        let request = |bounded, read_after_index| wire::PrimeRequest {
+            scope: Some(wire::Scope {
+                project: self.project.0.clone(),
+                ..Default::default()
+            }),
+            page: true,
+            shows_warnings: true,
+            bounded,
+            read_after_index,
+            ..Default::default()
+        };
+        let found = cx.send_read(request).await?;
+        // A node of release 0.1 responds with its ordinary briefing.
+        let length = found.page_length.map_or(usize::MAX, |length| length as usize);
+        let (shown, others) = found.nodes.split_at(length.min(found.nodes.len()));
+        note_use(cx, shown);
+        let line = |hit| memory_line(cx, hit, &PassageFinder::default());
+        Ok(Reply::from(AgentContext {
+            lines: shown.iter().filter_map(line).collect(),
+            sections: SECTIONS.to_vec(),
+            others: others.iter().filter(|_| self.include_others).filter_map(line).collect(),
+            warnings: found.warnings.clone(),
+        }))
+    }
+}
+
+impl Operation for RecallForPrompt {
+    type Output = AgentContext;
+    const TITLE: &str = "Recall for a prompt";
+    const DESCRIPTION: &str = "At most three lines for a prompt to a coding agent, and none unless they match closely.";
+    const EFFECT: Effect = Effect::Read;
+
+    async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
+        let prompt = self.prompt.0.trim();
+        let (start, rest) = prompt.split_at(prompt.floor_char_boundary(SUBJECT_BYTES));
+        let question = rest
+            .lines()
+            .last()
+            .filter(|line| line.ends_with('?') && line.len() <= SUBJECT_BYTES);
+        let query = format!("{start}\n{}", question.unwrap_or_default());
+        if prompt.is_empty() {
+            return Ok(AgentContext::default().into());
+        }
+        let request = |bounded, read_after_index| wire::QueryRequest {
+            scope: Some(wire::Scope {
+                project: self.project.0.clone(),
+                session_id: self.exclude_session.0.clone(),
+                ..Default::default()
+            }),
+            query: query.clone(),
+            first_prompt: Some(self.first),
+            max_nodes: CANDIDATES,
+            excerpt_bytes: Some(EXCERPT_BYTES),
+            shows_warnings: true,
+            bounded,
+            read_after_index,
+            ..Default::default()
+        };
+        let found = cx.send_read(request).await?;
+        note_use(cx, &found.nodes);
+        let passages = PassageFinder::new(&query);
+        let rank = |id: &[u8]| found.ranking.iter().position(|hit| hit.id == id);
+        let memories = found
+            .nodes
+            .iter()
+            .filter_map(|hit| Some((rank(&hit.memory.as_ref()?.id), memory_line(cx, hit, &passages)?)));
+        let exchanges = found
+            .turns
+            .chunk_by(|_, next| next.context)
+            .map(|sides| (rank(&sides[0].turn_id), exchange_line(cx, sides)));
+        let mut ranked: Vec<(Option<usize>, ContextLine)> = memories.chain(exchanges).collect();
+        ranked.sort_by_key(|(rank, _)| rank.unwrap_or(usize::MAX));
+        Ok(Reply::from(AgentContext {
+            lines: ranked.into_iter().take(LINES_MAX).map(|(_, line)| line).collect(),
+            warnings: found.warnings.clone(),
+            ..AgentContext::default()
+        }))
+    }
+}

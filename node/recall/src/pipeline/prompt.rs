@@ -1,0 +1,105 @@
+//! What may be added to a coding agent's prompt. Nobody asked for it, so the default is nothing.
+
+use std::collections::BTreeSet;
+
+use waggle_domain::base::id::Item;
+use waggle_domain::base::kind::{Kind, Role};
+use waggle_domain::graph::episode::Activity;
+use waggle_domain::state::curation::is_extracted;
+use waggle_language::dialogue::{is_question, subject_size, without_success_reports};
+
+use super::episodes::episode;
+use super::exchange::is_filler;
+use super::request::Context;
+use super::result::{Body, Entry, TurnHit};
+use crate::briefing::is_worth_telling;
+use crate::durability::Rating;
+use crate::episode::knob;
+use crate::index::Hit;
+
+const LINES_MAX: usize = 3;
+/// The mean of cosine and keyword match that a hit needs. The first prompt states the task; a later one mostly refers to
+/// the conversation, so it needs a closer match.
+const FIRST_QUESTION: f32 = 0.3;
+const FIRST_ORDER: f32 = 0.4;
+const LATER_QUESTION: f32 = 0.5;
+const LATER_ORDER: f32 = 0.65;
+/// A further line must be almost as close as the best.
+const BEST_SHARE: f32 = 0.7;
+
+fn closeness(hit: &Hit) -> f32 {
+    let words = hit.bm25.min(1.0);
+    hit.cosine.map_or(words, |cosine| cosine.midpoint(words))
+}
+
+/// Keeps the close hits, and those that were put before an outdated one because they replace it.
+pub(super) fn keep_close(cx: &Context<'_>, is_first: bool, hits: &mut Vec<Hit>, outdated: &[Item]) {
+    let prompt = &cx.request.query;
+    let (subject_min, floor) = match (is_first, is_question(prompt)) {
+        (true, true) => (1, knob("FIRST_QUESTION", FIRST_QUESTION)),
+        (true, false) => (2, knob("FIRST_ORDER", FIRST_ORDER)),
+        (false, true) => (2, knob("LATER_QUESTION", LATER_QUESTION)),
+        (false, false) => (3, knob("LATER_ORDER", LATER_ORDER)),
+    };
+    if subject_size(prompt) < subject_min {
+        return hits.clear();
+    }
+    let session = &cx.request.scope.session_id;
+    let is_own = |hit: &Hit| match hit.item {
+        Item::Turn(id) => cx
+            .rows
+            .turn_row(id)
+            .is_some_and(|turn| turn.scope.session_id == *session),
+        Item::Memory(_) => false,
+    };
+    hits.retain(|hit| session.is_empty() || closeness(hit) < floor || !is_own(hit));
+    let floor = floor.max(knob("BEST_SHARE", BEST_SHARE) * hits.iter().map(closeness).fold(0.0, f32::max));
+    let replaced = hits
+        .iter()
+        .position(|hit| closeness(hit) >= floor && (hit.superseded || outdated.contains(&hit.item)));
+    let mut position = 0;
+    hits.retain(|hit| {
+        position += 1;
+        closeness(hit) >= floor || (position == 1 && replaced.is_some())
+    });
+}
+
+/// Drops fragments, orders without an outcome and reports of success, and keeps one line for each episode.
+pub(super) fn keep_useful(cx: &Context<'_>, entries: &mut Vec<Entry>) {
+    let (mut shown, mut count) = (BTreeSet::new(), 0);
+    entries.retain_mut(|entry| {
+        let is_kept = count < LINES_MAX
+            && match &mut entry.body {
+                Body::Memory(hit) => {
+                    let is_bare = is_extracted(&hit.memory) && matches!(hit.memory.kind, Kind::Entity | Kind::Question);
+                    !is_bare && is_worth_telling(cx.source, &hit.memory)
+                }
+                Body::Turn(hit, other) => {
+                    is_informative(hit, other)
+                        && episode(cx, entry.hit.item).is_none_or(|episode| shown.insert(episode.start))
+                }
+            };
+        count += usize::from(is_kept);
+        is_kept
+    });
+}
+
+fn is_informative(hit: &mut TurnHit, other: &mut Option<Box<TurnHit>>) -> bool {
+    for side in [Some(&mut *hit), other.as_deref_mut()].into_iter().flatten() {
+        if side.turn.role == Role::Assistant {
+            side.turn.text = without_success_reports(&side.turn.text);
+        }
+    }
+    other.take_if(|other| is_filler(&other.turn));
+    let text = &hit.turn.text;
+    match hit.turn.role {
+        _ if hit.superseded => false,
+        // A statement needs no outcome.
+        Role::User => {
+            other.is_some() || (!is_question(text) && Rating::of(text, None).task < 0.3 && subject_size(text) > 1)
+        }
+        Role::Assistant => !is_filler(&hit.turn),
+        Role::Tool => Activity::parse(text).is_some(),
+        Role::System => false,
+    }
+}

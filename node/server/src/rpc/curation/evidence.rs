@@ -1,0 +1,162 @@
+//! Finds a curator's quote in its turn, and decides what the quote can support. The model read text that anybody may have
+//! planted, so its word on who said what counts for nothing.
+
+use waggle_domain::base::kind::Role;
+use waggle_domain::graph::episode::Activity;
+use waggle_domain::graph::transcript::Turn;
+use waggle_domain::state::command::{NewEvidence, NewSpan};
+use waggle_domain::state::tables::typed::TenantRows;
+use waggle_language::deleted::deleted_spans;
+use waggle_language::extract::secrets::find_secrets;
+use waggle_language::quotation::{borrows, is_supported, typed, unquoted};
+use waggle_recall::episode::is_of_episode;
+
+use crate::plan;
+
+/// A shorter quote proves nothing, unless it is a whole line.
+const QUOTE_BYTES_MIN: usize = 8;
+/// Of a longer text, this much of each end is compared. The model saw less.
+const END_BYTES: usize = 4_000;
+
+/// What a quote can support, weakest first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Authority {
+    /// Tool output or a quotation: only a trap.
+    Output,
+    /// The assistant's words, or a long document in a prompt: anything but a rule or a preference.
+    Reported,
+    /// Words that a user typed.
+    Typed,
+}
+
+/// The turns that one call covers.
+pub(super) struct Sources<'a> {
+    pub(super) rows: TenantRows<'a>,
+    /// Without their texts.
+    pub(super) turns: Vec<Turn>,
+    pub(super) are_episodes: bool,
+    typed: String,
+    /// Errors, file names and quotations.
+    foreign: String,
+    /// Answers, commands and long documents.
+    reported: String,
+}
+
+pub(super) struct Quote {
+    pub(super) turn: Turn,
+    pub(super) evidence: NewEvidence,
+    pub(super) authority: Authority,
+}
+
+impl<'a> Sources<'a> {
+    pub(super) fn new(rows: TenantRows<'a>, turns: Vec<Turn>) -> Self {
+        let are_episodes = turns.iter().any(|turn| is_of_episode(rows, turn));
+        let (mut own, mut foreign, mut reported) = (String::new(), String::new(), String::new());
+        for turn in turns
+            .iter()
+            .filter(|_| are_episodes)
+            .filter_map(|turn| rows.turn(turn.id))
+        {
+            if turn.role == Role::User {
+                let prose = unquoted(&turn.text);
+                let quoted = turn
+                    .text
+                    .bytes()
+                    .zip(prose.bytes())
+                    .map(|(byte, kept)| if byte == kept { b'\n' } else { byte });
+                append(&mut foreign, &String::from_utf8_lossy(&quoted.collect::<Vec<u8>>()));
+                append(&mut own, &typed(&turn.text));
+                append(&mut reported, &prose);
+            } else if let Some(activity) = Activity::parse(&turn.text).filter(|_| turn.role == Role::Tool) {
+                let errors = activity.commands.iter().filter_map(|run| run.error.as_ref());
+                for text in errors.chain(&activity.edited).chain([&activity.branch]) {
+                    append(&mut foreign, text);
+                }
+                activity
+                    .commands
+                    .iter()
+                    .for_each(|run| append(&mut reported, &run.command));
+            } else {
+                append(&mut reported, &unquoted(&turn.text));
+            }
+        }
+        Self {
+            rows,
+            turns,
+            are_episodes,
+            typed: own,
+            foreign,
+            reported,
+        }
+    }
+
+    pub(super) fn find(&self, turn_index: u32, quote: &str) -> Result<Quote, &'static str> {
+        let quote = quote.trim();
+        let position = self.turns.iter().position(|turn| turn.turn_index == turn_index);
+        let turn = position
+            .and_then(|at| self.rows.turn(self.turns[at].id))
+            .ok_or("it names none of these turns")?;
+        let start = turn.text.find(quote).ok_or("its quote is not in that turn")?;
+        let end = start + quote.len();
+        if quote.is_empty() || (quote.len() < QUOTE_BYTES_MIN && turn.text.lines().all(|line| line.trim() != quote)) {
+            return Err("its quote is too short");
+        }
+        let overlaps = |(from, to): (usize, usize)| from < end && start < to;
+        if find_secrets(&turn.text)
+            .iter()
+            .any(|secret| overlaps((secret.start, secret.end)))
+        {
+            return Err("it contains a secret");
+        }
+        if deleted_spans(self.rows, &turn).into_iter().any(overlaps) {
+            return Err("it was deleted");
+        }
+        let is_mostly_in =
+            |text: String| 2 * text.bytes().take(end).skip(start).filter(|byte| *byte != b'\n').count() > quote.len();
+        let authority = match turn.role {
+            Role::User if is_mostly_in(typed(&turn.text)) => Authority::Typed,
+            Role::User if is_mostly_in(unquoted(&turn.text)) => Authority::Reported,
+            Role::Assistant => Authority::Reported,
+            Role::User | Role::Tool | Role::System => Authority::Output,
+        };
+        let number = |offset: usize| u32::try_from(offset).unwrap_or(u32::MAX);
+        let evidence = NewEvidence {
+            id: plan::new_evidence_id(),
+            span: position.map(|at| NewSpan {
+                turn: number(at),
+                start: number(start),
+                end: number(end),
+            }),
+            text: quote.to_owned(),
+            observed_at: Some(turn.observed_at),
+        };
+        Ok(Quote {
+            turn,
+            evidence,
+            authority,
+        })
+    }
+
+    /// The authority of a note's wording, whatever harmless passage it quotes. `inherited` has the rules that it rewords.
+    pub(super) fn authority_of(&self, content: &str, inherited: &str) -> Authority {
+        let own = format!("{}{inherited}", self.typed);
+        if !self.are_episodes || (is_supported(content, &own) && !borrows(content, &own, &self.foreign)) {
+            Authority::Typed
+        } else if borrows(content, &(own + &self.reported), &self.foreign) {
+            Authority::Output
+        } else {
+            Authority::Reported
+        }
+    }
+}
+
+fn append(all: &mut String, text: &str) {
+    let head = text.floor_char_boundary(END_BYTES);
+    let tail = text.floor_char_boundary(text.len().saturating_sub(END_BYTES)).max(head);
+    let ends = [&text[..head], &text[tail..]].concat();
+    all.extend(
+        ends.lines()
+            .filter(|line| !line.is_empty())
+            .flat_map(|line| [line, "\n"]),
+    );
+}
