@@ -1,0 +1,46 @@
+//! Log entries of every released format apply exactly as their release applied them. `record.sh` wrote the logs, and each
+//! release computed the digests.
+
+use waggle_domain::apply::apply;
+use waggle_domain::state::tables::model::Model;
+use waggle_proto::log::decode_entry;
+
+include!("digest.rs");
+
+/// A record is a length, an entry, and the digest after it. An empty entry starts a new shard. Returns the number of entries.
+fn replay(mut log: &[u8]) -> usize {
+    let (mut model, mut count) = (Model::default(), 0);
+    while let Some((length, rest)) = log.split_first_chunk() {
+        let (bytes, rest) = rest.split_at(u32::from_le_bytes(*length) as usize);
+        let (expected, rest) = rest.split_first_chunk().expect("a digest");
+        log = rest;
+        if bytes.is_empty() {
+            model = Model::default();
+            continue;
+        }
+        let entry = decode_entry(bytes).expect("a released entry");
+        apply(&mut model, &entry);
+        assert_eq!(
+            digest(&model),
+            u64::from_le_bytes(*expected),
+            "entry {count}: {entry:?}"
+        );
+        count += 1;
+    }
+    count
+}
+
+#[test]
+fn format_1() {
+    assert!(replay(include_bytes!("format-1.bin")) > 300);
+}
+
+#[test]
+fn format_2() {
+    assert!(replay(include_bytes!("format-2.bin")) > 300);
+}
+
+#[test]
+fn format_3_with_clears_and_erasures_after_curation() {
+    assert!(replay(include_bytes!("format-3.bin")) > 1_000);
+}
