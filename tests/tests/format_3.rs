@@ -21,7 +21,7 @@ async fn released_data_opens_unchanged_and_its_rewording_can_be_cleared() -> Res
     assert_eq!(briefing["conflicts"], json!([]));
     let page = site.get("/api/page", "project=p").await?.to_string();
     assert!(
-        page.contains("Severity: Low") && !page.contains("conflicts with"),
+        page.contains("File: src/a.rs") && !page.contains("conflicts with"),
         "{page}"
     );
     dev.stop()

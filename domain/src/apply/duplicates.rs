@@ -1,5 +1,5 @@
 //! Exact duplicates and merging. Apply finds what fingerprints can tell, whatever the leader knew when it planned, so
-//! two concurrent stores of one fact end as one memory. A match found by [`waggle_language::repeats`] comes in the command.
+//! two concurrent stores of one fact end as one memory. A match found by `waggle_language::repeats` comes in the command.
 
 use super::transaction::{Transaction, is_open};
 use crate::base::format::FormatVersion;

@@ -7,7 +7,7 @@ use crate::state::command::Request;
 use crate::state::moving::Access;
 use crate::state::outcome::Outcome;
 use crate::state::tables::typed::{self};
-use crate::state::tables::{Key, ReadTables, RequestRow, Row, ShardKey, Tables, TenantKey};
+use crate::state::tables::{Key, RequestRow, Row, ShardKey, Tables, TenantKey};
 
 /// Most request ids forgotten by one entry.
 const EXPIRE_MAX: usize = 1_000;

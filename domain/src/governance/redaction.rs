@@ -55,7 +55,7 @@ impl Action {
 pub struct Definition<'a> {
     /// Appears in placeholders, errors and reports.
     pub name: &'a str,
-    /// `None` stands for the scanner in [`waggle_language::extract::secrets`].
+    /// `None` stands for the scanner in `waggle_language::extract::secrets`.
     pub regex: Option<&'a str>,
     /// Whether a match must also pass the Luhn check.
     pub luhn: bool,

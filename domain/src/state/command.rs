@@ -586,7 +586,7 @@ pub fn validity_agrees(there: &Memory, new: &NewMemory) -> bool {
 /// Most drafts of one turn.
 pub const DRAFTS_PER_TURN_MAX: usize = 64;
 
-/// Most pieces of one text given to [`decompose`].
+/// Most pieces of one text given to `decompose`.
 pub const PIECES_MAX: usize = 500;
 
 /// Undoes a merge: an alias becomes a memory of its own and takes its evidence along.

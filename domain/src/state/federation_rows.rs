@@ -8,7 +8,7 @@ use crate::federation::{PeerState, PeerView, Quarantined, Reach, Record, RecordK
 use crate::governance::policy::Pattern;
 use crate::state::tables::TenantKey;
 
-/// The row under a [`FederationKey`] of the same name.
+/// The row under a `FederationKey` of the same name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FederationRow {
     State(FeedState),

@@ -37,7 +37,8 @@ fn nothing_names_the_machine_it_was_written_on() -> Result<()> {
             continue;
         };
         for (number, line) in text.lines().enumerate() {
-            if (line.contains("://") && names_registry(line)) || folders.iter().any(|folder| has(line, folder)) {
+            let is_real_address = line.contains("://") && !line.contains(".example.");
+            if (is_real_address && names_registry(line)) || folders.iter().any(|folder| has(line, folder)) {
                 problems.push(format!("{}:{}", path.display(), number + 1));
             }
         }

@@ -35,7 +35,7 @@ pub struct TurnInfo {
     pub compressed_size: u64,
     /// The form of the text.
     pub codec: Codec,
-    /// Whether a memory rests on it. A linked turn is in no archive queue: see [`has_expired`].
+    /// Whether a memory rests on it. A linked turn is in no archive queue: see `turns::has_expired`.
     pub linked: bool,
     /// The start of its grace period.
     pub archived_at: Option<Millis>,
