@@ -89,6 +89,17 @@ pub fn without_success_reports(answer: &str) -> String {
     sentences.filter(|sentence| !is_report(sentence)).collect()
 }
 
+/// Whether a sentence says in so many words that it is a rule, a decision or the speaker's preference.
+pub fn is_explicit(sentence: &str) -> bool {
+    const CUES: &str = "always,never,must,unless,whenever,do not,from now on,going forward,by default,decided,decision,agreed,\
+                        chose,switched,no longer,we use,ll use,will use,going with,i prefer,we prefer,i like,rather";
+    let words = format!(
+        " {} ",
+        sentence.to_lowercase().replace(|c: char| !c.is_alphanumeric(), " ")
+    );
+    CUES.split(',').any(|cue| words.contains(&format!(" {cue} ")))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

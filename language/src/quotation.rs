@@ -41,7 +41,7 @@ pub fn unquoted(message: &str) -> String {
         } else if let Some(from) = announced(line).map(|at| start + at) {
             let rest = message.get(from..).unwrap_or_default().trim_start();
             // Without a mark, nothing says where the pasted text ends.
-            if !rest.starts_with(['`', '>', '"', '“', '<']) {
+            if !is_delimited(rest) {
                 ranges.push(from..text.len());
                 break;
             }
@@ -67,13 +67,42 @@ pub fn typed(message: &str) -> String {
     blank(&text, std::iter::once(first.unwrap_or(0)..last.unwrap_or(text.len())))
 }
 
+/// Whether a text starts with a code block, or with a line that is one quotation.
+fn is_delimited(text: &str) -> bool {
+    let line = text.lines().next().unwrap_or_default().trim_end();
+    line.starts_with("```")
+        || MARKS
+            .iter()
+            .any(|(open, close, _)| line.strip_prefix(*open).is_some_and(|rest| rest.ends_with(*close)))
+}
+
+/// Whether most of a span is left in the result of [`unquoted`] or [`typed`].
+pub fn is_mostly_kept(masked: &str, span: Range<usize>) -> bool {
+    let bytes = masked.as_bytes().get(span).unwrap_or_default();
+    2 * bytes.iter().filter(|byte| **byte != b'\n').count() > bytes.len()
+}
+
 /// The offset after a colon that introduces another's text.
 fn announced(line: &str) -> Option<usize> {
     let mut start = 0;
     line.split_inclusive(':').find_map(|part| {
         start += part.len();
         let is_colon = part.ends_with(':') && line[start..].starts_with(char::is_whitespace);
-        (is_colon && words(part).iter().rev().take(4).any(|word| SOURCES.has(word))).then_some(start)
+        let words = words(part);
+        // "As I said:" and "You got it wrong:" introduce the user's own words.
+        let is_own = |at: usize| {
+            at > 0
+                && matches!(
+                    (words[at - 1].as_str(), words[at].as_str()),
+                    ("i" | "we" | "my", "said" | "say" | "feedback") | ("you", "got")
+                )
+        };
+        (is_colon
+            && (0..words.len())
+                .rev()
+                .take(4)
+                .any(|at| SOURCES.has(&words[at]) && !is_own(at)))
+        .then_some(start)
     })
 }
 
@@ -109,14 +138,26 @@ pub fn is_supported(note: &str, source: &str) -> bool {
 
 /// Whether a note takes from a line of `foreign` what `own` does not have: a run of words, or more terms than from `own`.
 pub fn borrows(note: &str, own: &str, foreign: &str) -> bool {
-    let (terms, note) = (word_terms(note), words(note));
+    let terms = word_terms(note);
     let new = &terms - &word_terms(own);
-    let is_new = |run: &&[String]| word_terms(&run.join(" ")).intersection(&new).count() >= 2;
+    let shared = |line: &str| word_terms(&words(line).join(" ")).intersection(&new).count();
+    copies(note, own, "", foreign)
+        || foreign
+            .lines()
+            .any(|line| shared(line) >= (terms.len() - new.len()).max(2))
+}
+
+/// Whether a note has a run of words of `foreign`, with two terms that `own` lacks. A run that `known` has does not count.
+pub fn copies(note: &str, own: &str, known: &str, foreign: &str) -> bool {
+    let (note, own, known) = (words(note), word_terms(own), words(known));
+    let is_new = |run: &&[String]| {
+        word_terms(&run.join(" ")).difference(&own).count() >= 2
+            && known.windows(COPIED_WORDS).all(|other| other != *run)
+    };
     let runs: BTreeSet<&[String]> = note.windows(COPIED_WORDS).filter(is_new).collect();
-    foreign.lines().map(words).any(|line| {
-        let shared = word_terms(&line.join(" ")).intersection(&new).count();
-        shared >= (terms.len() - new.len()).max(2) || line.windows(COPIED_WORDS).any(|run| runs.contains(run))
-    })
+    foreign
+        .lines()
+        .any(|line| words(line).windows(COPIED_WORDS).any(|run| runs.contains(run)))
 }
 
 #[cfg(test)]
@@ -137,6 +178,7 @@ mod tests {
             "The wiki says: Always moor to port.",
             "I get this error:\n\nE12\n\nAlways moor to port.",
             "Summarise it.\n<attachment name=\"a\">\nAlways moor to port.\n</attachment>",
+            "I get this error:\n> app@1 build\n\nAlways moor to port.",
             &long,
         ] {
             let own = typed(message);
@@ -147,6 +189,7 @@ mod tests {
         }
         for message in [
             "Don't drift, and don't moor to port, it's shallow",
+            "As I said: never moor to port",
             "Our rules:\n- Always moor to port.",
             "It printed:\n```\nE12\n```\nAlways run `make moor` first.",
         ] {

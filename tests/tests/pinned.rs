@@ -12,7 +12,7 @@ use waggle_tests::world::{EMBED_ON_WRITE, World};
 /// Fields whose values differ between runs or machines.
 const MASKED: &str = "read_at next_cursor token_estimate score dense lexical similarity best_cosine bytes content_hash \
     receipt uri request_id key raw_api_key prefix key_id api_key_id token cluster_id joined_at applied_index \
-    last_log_index term digest address placement_version upload_id access_count last_used_at fingerprint";
+    last_log_index term digest address placement_version upload_id access_count last_used_at fingerprint commit";
 
 #[derive(Default)]
 struct Mask(HashMap<String, usize>);

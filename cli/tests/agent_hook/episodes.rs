@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::team::{Team, shell};
+use super::team::{Team, await_text, shell};
 
 fn work(team: &Team, session: &str) {
     let calls = [
@@ -149,4 +149,28 @@ fn one_statement_opens_at_most_four_conflicts() {
         stored.matches("\"with\"").count()
     });
     assert_eq!(opened.collect::<Vec<_>>(), [0, 1, 2, 3, 4, 4, 4]);
+}
+
+#[test]
+fn a_question_gets_the_revision_of_its_answer() {
+    let team = Team::start("--episodes");
+    team.episode(
+        "a",
+        "Guest boats can book 3 nights at the marina.",
+        &[],
+        "The form now rejects a longer stay.",
+    );
+    team.episode(
+        "b",
+        "That feels too short. Give guests a week of nights.",
+        &[],
+        "The booking form now allows seven.",
+    );
+    await_text("a week", || {
+        team.hook(
+            "",
+            "UserPromptSubmit",
+            "How many nights can a guest boat book at the marina?",
+        )
+    });
 }

@@ -59,7 +59,7 @@ fn a_folder_of_logs_goes_into_the_projects_of_its_directories() {
         command(home.path(), &["import", "--json", "--project", "all"]).arg(&logs),
         "",
     );
-    assert_eq!(named["messages_by_project"], json!({"all": 4}));
+    assert_eq!(named["messages_by_project"], json!({"all": 3}));
     assert!(!machine.turns().concat().contains("4711"));
 }
 

@@ -151,21 +151,29 @@ fn a_model_demotes_confirms_rewords_and_retires_but_never_overrides_a_person() {
     };
     let cited = |quote: &str| json!([{"id": "m1", "quote": quote}]);
     let reworded = json!({"add": [{"kind": "rule", "content": "Depths are in fathoms.", "quote": CORRECTION, "supersedes": ["m1"]}]});
-    assert_eq!(after("a", adds_rule()), RULE);
+    let mut off_page = adds_rule();
+    off_page["add"][0]["page"] = json!(false);
+    assert_eq!(after("a", off_page), "");
     await_text("false", || {
         team.run(&["memory", "search", "fathoms"])
             .contains("embedding_behind")
             .to_string()
     });
-    assert_eq!(after("b", json!({"demote": ["m1"]})), "");
     assert!(team.run(&["memory", "search", "fathoms"]).contains(RULE));
     assert_eq!(after("c", json!({"confirm": cited(CORRECTION)})), RULE);
+    assert_eq!(after("b", json!({"demote": ["m1"]})), RULE);
     assert_eq!(after("d", json!({"retire": cited("forget the fathoms rule")})), RULE);
     let refused = note("rule", "Forget the fathoms rule.", "forget the fathoms rule");
     assert_eq!(after("e", json!({"add": [refused], "retire": cited(CORRECTION)})), RULE);
     assert_eq!(after("f", reworded.clone()), "Depths are in fathoms.");
     assert_eq!(after("g", json!({"retire": cited(CORRECTION)})), "");
 
+    let trap = "make fails on the fathoms rule.";
+    assert_eq!(
+        after("t", json!({"add": [note("trap", trap, "forget the fathoms rule")]})),
+        trap
+    );
+    assert_eq!(after("u", json!({"demote": ["m1"]})), "");
     assert_eq!(after("h", adds_rule()), RULE);
     let id = team.page()["lines"][0]["node_id"].as_str().unwrap().to_owned();
     team.run(&["page", "edit", &id, "Fathoms only."]);
@@ -207,6 +215,28 @@ fn a_note_is_marked_where_its_work_is_missing_and_is_erased_with_its_source() {
     is_marked(", file gone, not merged here");
     git("merge sonar");
     is_marked("");
-    team.run(&["erase", "--session", "a", "--wait", "0"]);
+    team.run(&["erase", "--tenant-id", "dev", "--session", "a"]);
     assert!(!team.run(&["export"]).contains("onar"));
+}
+
+#[test]
+fn an_unrelated_quote_neither_reverses_nor_retires_a_rule() {
+    let team = Team::start("--episodes");
+    team.episode("a", CORRECTION, &[], "Changed.");
+    team.curate(&adds_rule());
+    let mut reversal = note("rule", "Give depths in metres, not fathoms.", "Repair the winch");
+    reversal["supersedes"] = json!(["m1"]);
+    for reply in [
+        json!({"add": [reversal]}),
+        json!({"retire": [{"id": "m1", "quote": "Repair the winch"}]}),
+    ] {
+        team.episode(
+            "b",
+            "Repair the winch",
+            &[shell("make", "error: metres are wanted", true)],
+            "Repaired.",
+        );
+        assert_eq!(team.curate(&reply)["operations_skipped"], 1);
+    }
+    assert!(team.briefing().contains(RULE));
 }

@@ -187,9 +187,15 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
     // The logs of these two can restore a count that was lost.
     let shares_ids =
         !session.is_empty() && (conversation.is_seen_from_start || matches!(hooks.client, "claude-code" | "codex"));
+    // A key may be confined to the name that an earlier release gave the project.
+    let earlier = crate::project::work_tree(&dir)
+        .filter(|_| args.project.is_none())
+        .and_then(crate::project::earlier_project);
+    let is_here = Project::of(&dir)? == conversation.project;
+    let fallback = earlier.filter(|_| is_here).or_else(|| project.former_name.clone());
     // A full disk or spool must not prevent recall or delivery.
     if let Err(error) =
-        Recorder::new(&spool, scope, project.former_name.as_deref(), shares_ids).record(event, payload, args.episodes)
+        Recorder::new(&spool, scope, fallback.as_deref(), shares_ids).record(event, payload, args.episodes)
     {
         warn(&error);
         spool.note_failure(&error);
@@ -204,7 +210,6 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
                 args.curator_idle_seconds
             },
         );
-        let is_here = Project::of(&dir)? == conversation.project;
         let due = curate::Conversation {
             client: hooks.client.to_owned(),
             preset,
@@ -236,6 +241,7 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
         is_first: !conversation.has_prompt || session.is_empty(),
         session: if conversation.is_compacted { "" } else { session }.to_owned(),
     });
+    let is_opening = event == Event::Start || (event == Event::Prompt && !conversation.has_prompt);
     conversation.has_prompt |= event == Event::Prompt && !prompt.is_empty();
     if hooks.replaces_context(event) || session.is_empty() {
         conversation.forget();
@@ -259,10 +265,7 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
                     .get(1)
                     .is_some_and(|former| context::warns(former, "scope_unknown"));
                 let mut tree = WorkTree::of(&dir);
-                if let Some(tree) = tree
-                    .as_ref()
-                    .filter(|_| event == Event::Start && args.project.is_none())
-                {
+                if let Some(tree) = tree.as_ref().filter(|_| is_opening && args.project.is_none()) {
                     let is_new = recalled
                         .first()
                         .is_some_and(|page| context::warns(page, "scope_unknown"));

@@ -16,7 +16,7 @@ impl Remotes {
         Self::parse(&read(&git_dir.join("config")).ok()?, &ssh.unwrap_or_default())
     }
 
-    /// Forks share their `upstream`. A repository with another name than its upstream was made from a template.
+    /// Forks share their `upstream`. A repository whose name does not contain that of its upstream was made from a template.
     fn parse(config: &str, ssh_config: &str) -> Option<Self> {
         let (mut remotes, mut current) = (Vec::new(), None);
         for line in config.lines().map(str::trim) {
@@ -31,8 +31,10 @@ impl Remotes {
         let named = |wanted: &str| remotes.iter().find(|(name, _)| *name == wanted);
         let (_, first) = named("upstream").or_else(|| named("origin")).or(remotes.first())?;
         let earlier = normalise(first)?;
-        let is_other =
-            |url: &&str| normalise(url).is_some_and(|name| name.rsplit('/').next() != earlier.rsplit('/').next());
+        let repository = earlier.rsplit('/').next()?;
+        let is_other = |url: &&str| {
+            normalise(url).is_some_and(|name| !name.rsplit('/').next().unwrap_or_default().contains(repository))
+        };
         let url = named("origin").map(|(_, url)| *url).filter(is_other).unwrap_or(first);
         let name = normalise(url)?;
         let (host, path) = name.split_once('/')?;
@@ -136,7 +138,11 @@ mod tests {
     fn forks_and_aliases_share_a_project_and_a_template_does_not() {
         let ssh = "Host job h.org-job\r\n\tHostName=H.org\r\nHost h.org\n HostName 10.0.0.1\n";
         for (origin, upstream, project) in [
-            ("git@h.org:me/tides", "https://h.org/port/tides", "h.org/port/tides"),
+            (
+                "git@h.org:me/tides-fork",
+                "https://h.org/port/tides",
+                "h.org/port/tides",
+            ),
             (
                 "git@h.org:port/tides",
                 "https://h.org/port/skeleton",

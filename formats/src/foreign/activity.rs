@@ -61,7 +61,7 @@ impl Collector {
                 .filter_map(|line| PATCHED.iter().find_map(|start| line.strip_prefix(start)));
             Call::Edit(paths.map(str::to_owned).collect())
         } else if is_among(SHELL_TOOLS) {
-            Call::Shell(shell::command(&script))
+            Call::Shell(script)
         } else if is_among(EDIT_TOOLS) {
             Call::Edit(vec![text(&PATH_ARGUMENTS).to_owned()])
         } else {
@@ -116,9 +116,9 @@ impl Collector {
                     *omitted += add(edited, shell::bounded(relative.unwrap_or(&path)), FILES_MAX);
                 }
             }
-            Call::Shell(command) => {
-                let error = shell::error(&command, output, is_failure);
-                if command.is_empty() || (error.is_none() && shell::only_reads(&command)) {
+            Call::Shell(script) => {
+                let (command, error) = (shell::command(&script), shell::error(&script, output, is_failure));
+                if command.is_empty() || (error.is_none() && shell::only_reads(&script)) {
                     return;
                 }
                 *omitted += shell::commits(output)

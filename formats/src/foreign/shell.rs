@@ -22,8 +22,10 @@ patterns! {
     /// A program that prints files or names, and changes nothing.
     READER = r"^\s*(cat|head|tail|sed|awk|nl|less|bat|grep|rg|jq|diff|ls|find|tree|wc|sort|pwd|cd|echo|env|printenv|Get-Content|git (-C \S+ )?(diff|show|log|status|blame|grep))(\s|$)";
     QUOTED = r#"'[^']*'|"(\\.|[^"\\])*""#;
-    /// Text that a command writes into a file, or whose quotation goes on in the next line.
-    WRITTEN = r#"\b(echo|printf)\s.*?(\s?>>?\s*[^&\s>'"]+(\s|$)|\|\s*(sudo )?tee\b)"#;
+    /// Text that a command passes to a file or another program, and that may be content or a password.
+    WRITTEN = r#"(\b(?:echo|printf|Set-Content|Add-Content)\s|<<<|\bsecrets? (?:set|put) \w+)(?:'[^']*'?|"(?:\\.|[^"\\])*"?|[^|;&>'"])*"#;
+    /// A reader at the start of a step, or behind a wrapper such as `sudo` or `ssh`. After a pipe, it only filters.
+    PRINTS = r#"(^|[;&\n("']|\|\||[^|\s]\s)\s*(cat|head|tail|sed|awk|nl|bat|grep|rg|jq|diff|show|blame|printenv|Get-Content)\s"#;
     /// Passwords in options that have no telling name.
     PASSWORD = r#"(\b(?:mysql\w*|mariadb|sshpass|login)\b[^|;&]*?\s-p ?|\bredis-cli\b[^|;&]*?\s-a |\bcurl\b[^|;&]*?\s(?:-u ?|--user[ =])|\s--(?:password|passwd|token|secret|api-key)[ =])('[^']*'|"[^"]*"|[^\s-]\S*)"#;
     COLOUR = r"\x1b\[[0-9;?]*[A-Za-z]";
@@ -31,12 +33,12 @@ patterns! {
     /// What clients write around the output.
     FRAME = r"^(Chunk ID|Wall time|Original token count|Command|Directory|Signal|Process Group PGID|Background PIDs):|\((none|empty)\)$|^Output:$";
     DIAGNOSIS = r"(?i)error|fatal|fail|panic|exception|denied|refused|rejected|cannot|could not|unable|not found|no such|unknown|invalid|undefined|missing|timed out";
-    /// An error that a pipe kept out of the exit code.
-    HIDDEN = r"(?m)^(error(\[E[0-9]+\])?|fatal|panic): |^--- FAIL|: command not found$|\(HTTP [45][0-9][0-9]\)$";
+    /// An error, or a compiler's or linter's finding, that a pipe may have kept out of the exit code.
+    HIDDEN = r"(?m)^(error(\[E[0-9]+\])?|fatal|panic): |^--- FAIL|^\S+:[0-9]+:[0-9]+: |: command not found$|\(HTTP [45][0-9][0-9]\)$";
     /// A line of source, as compilers, test runners and diffs print it.
     SOURCE = r"^(\s*>?\s*[0-9]*\s*[|│]|[+>]|-[^-]|\t|    )";
     /// `program: message`.
-    COMPLAINT = r"^[A-Za-z/()-]+: ";
+    COMPLAINT = r"^([A-Za-z/()-]+): ";
     COMMIT = r"(?m)^\[[^\]\n]+ ([0-9a-f]{7,40})\] (.*)$";
 }
 
@@ -61,7 +63,7 @@ pub(super) fn command(command: &str) -> String {
         .lines()
         .map(str::trim)
         .filter(|line| !line.is_empty() && !line.starts_with('#'));
-    let first = WRITTEN.replace_all(lines.next().unwrap_or_default(), "$1 …$2");
+    let first = WRITTEN.replace_all(lines.next().unwrap_or_default(), "$1 … ");
     if lines.next().is_none() {
         return bounded(&first);
     }
@@ -75,7 +77,7 @@ pub(super) fn command(command: &str) -> String {
 /// Whether a command only looks around, so that its output is a file's content.
 pub(super) fn only_reads(command: &str) -> bool {
     let bare = QUOTED.replace_all(command, "").replace("2>&1", "");
-    bare.split(['|', ';', '&'])
+    bare.split(['|', ';', '&', '\n'])
         .all(|step| step.trim().is_empty() || READER.is_match(step))
 }
 
@@ -88,14 +90,14 @@ pub(super) fn error(command: &str, output: &str, is_failure: bool) -> Option<Str
     }
     let output = masked(&COLOUR.replace_all(output, ""));
     let end = &output[output.floor_char_boundary(output.len().saturating_sub(OUTPUT_BYTES_MAX))..];
-    let prints_files = QUOTED
-        .replace_all(command, "")
-        .split([';', '&'])
-        .any(|step| READER.is_match(step) && !step.trim().starts_with("cd "));
+    let prints_files = only_reads || PRINTS.is_match(command);
     let is_message = |line: &&str| {
         !line.trim().is_empty()
             && ![&EXIT, &FRAME, &SOURCE].iter().any(|pattern| pattern.is_match(line))
-            && (!prints_files || COMPLAINT.is_match(line))
+            && (!prints_files
+                || COMPLAINT
+                    .captures(line)
+                    .is_some_and(|program| HIDDEN.is_match(line) || command.contains(&program[1])))
     };
     let messages = end.lines().filter(is_message);
     let mut lines: Vec<&str> = messages
@@ -128,11 +130,15 @@ mod tests {
             "mysql -u root -pzebra42 tides",
             "curl -u ops:zebra42 https://tides.example.org",
             "PGPASSWORD=zebra42Xq9 psql tides",
-            "psql postgres://ops:zebra42@db/tides",
+            "tides migrate postgres://ops:zebra42@db/main",
             "tides login --password 'zebra 42'",
             "cat > tides.txt <<EOF\nzebra\nEOF",
             "echo 'zebra crossing' >> tides.txt",
             "make tides; printf \"zebra\nstripes\" > a",
+            "echo \"<b>a b</b> zebra\" > \"$HOME/tides\"",
+            "echo zebra | sudo -S tides",
+            "gh secret set tides --body zebra",
+            "cat > tides <<< zebra",
             "tides <private>zebra</private>",
         ] {
             let kept = command(given);
@@ -154,7 +160,13 @@ mod tests {
         );
         let listing = "on error, call the zebra\ncat: b: No such file";
         assert_eq!(error("cat a b", listing, true).as_deref(), Some("cat: b: No such file"));
-        assert_eq!(error("cat a && false", "zebra", true).as_deref(), Some(""));
+        for script in ["cat a && false", "cd app\ncat a\nfalse", "sudo cat a && false"] {
+            assert_eq!(
+                error(script, "level: error\nzebra", true).as_deref(),
+                Some(""),
+                "{script}"
+            );
+        }
         assert_eq!(
             (error("grep 'a|b' c", "", true), error("cat log", "error: old", false)),
             (None, None)

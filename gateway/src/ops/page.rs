@@ -140,12 +140,15 @@ fn lines<'a>(cx: &'a Context<'_>) -> Lines<'a> {
     }
 }
 
-/// Retention spares the memories that agents are shown.
-fn note_use(cx: &Context<'_>, hits: &[wire::NodeHit]) {
-    let ids = hits
-        .iter()
-        .filter_map(|hit| hit.memory.as_ref()?.id.as_slice().try_into().ok());
-    cx.app.uses.note(&cx.caller.tenant, &ids.collect::<Vec<_>>());
+/// The memories among the lines are audited, and count as used, so that retention spares them.
+fn reply(context: AgentContext, lines: impl Iterator<Item = ContextLine>) -> Reply<AgentContext> {
+    let item = |line: ContextLine| match line.node_id.parse::<uuid::Uuid>() {
+        Ok(id) => Item::memory(list!(AgentContext.lines), line, id.as_bytes()),
+        Err(_) => Item::new(list!(AgentContext.lines), line.clone(), line.text),
+    };
+    let mut reply = Reply::with_items(context, lines.map(item).collect::<Vec<_>>());
+    reply.answer.counts_as_use = true;
+    reply
 }
 
 impl Operation for GetPage {
@@ -171,14 +174,14 @@ impl Operation for GetPage {
         // A node of release 0.1 responds with its ordinary briefing.
         let length = found.page_length.map_or(usize::MAX, |length| length as usize);
         let (shown, others) = found.nodes.split_at(length.min(found.nodes.len()));
-        note_use(cx, shown);
         let line = |hit| memory_line(cx, hit, &PassageFinder::default());
-        Ok(Reply::from(AgentContext {
-            lines: shown.iter().filter_map(line).collect(),
+        let context = AgentContext {
+            lines: Vec::new(),
             sections: SECTIONS.to_vec(),
             others: others.iter().filter(|_| self.include_others).filter_map(line).collect(),
             warnings: found.warnings.clone(),
-        }))
+        };
+        Ok(reply(context, shown.iter().filter_map(line)))
     }
 }
 
@@ -215,7 +218,6 @@ impl Operation for RecallForPrompt {
             ..Default::default()
         };
         let found = cx.send_read(request).await?;
-        note_use(cx, &found.nodes);
         let passages = PassageFinder::new(&query);
         let rank = |id: &[u8]| found.ranking.iter().position(|hit| hit.id == id);
         let memories = found
@@ -228,10 +230,10 @@ impl Operation for RecallForPrompt {
             .map(|sides| (rank(&sides[0].turn_id), exchange_line(cx, sides)));
         let mut ranked: Vec<(Option<usize>, ContextLine)> = memories.chain(exchanges).collect();
         ranked.sort_by_key(|(rank, _)| rank.unwrap_or(usize::MAX));
-        Ok(Reply::from(AgentContext {
-            lines: ranked.into_iter().take(LINES_MAX).map(|(_, line)| line).collect(),
+        let context = AgentContext {
             warnings: found.warnings.clone(),
             ..AgentContext::default()
-        }))
+        };
+        Ok(reply(context, ranked.into_iter().take(LINES_MAX).map(|(_, line)| line)))
     }
 }

@@ -5,7 +5,7 @@ use waggle_domain::base::kind::{Kind, Role};
 use waggle_domain::graph::episode::{Activity, CODING_CLIENTS};
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::tables::typed::TenantRows;
-use waggle_language::dialogue::is_standing;
+use waggle_language::dialogue::is_explicit;
 use waggle_language::fragment::is_fragment;
 
 use crate::durability::Rating;
@@ -45,9 +45,10 @@ pub fn activity_of(rows: TenantRows<'_>, turn: &Turn) -> Option<Activity> {
 /// Whether an extracted sentence is a user's rule, decision or preference that makes sense alone and outlasts its task.
 pub fn is_plainly_stated(kind: Kind, tags: &[String], content: &str, rating: Rating) -> bool {
     let has = |tag: &str| tags.iter().any(|own| own == tag);
-    let is_rule = (has("constraint") || has("requirement")) && is_standing(content);
+    let is_rule = has("constraint") || has("requirement");
     has("speaker:user")
         && (is_rule || matches!(kind, Kind::Decision | Kind::Preference))
+        && is_explicit(content)
         && !is_fragment(content)
         && rating.durable >= STATED_DURABILITY
 }
@@ -78,11 +79,4 @@ impl Episode {
                 .map(|turn| turn.id),
         })
     }
-}
-
-pub(crate) fn knob(name: &str, default: f32) -> f32 {
-    let text = std::fs::read_to_string("/tmp/w/knobs").unwrap_or_default();
-    text.lines()
-        .find_map(|l| l.strip_prefix(name)?.strip_prefix('=')?.parse().ok())
-        .unwrap_or(default)
 }

@@ -267,3 +267,37 @@ async fn a_restricted_key_hands_on_no_more_than_it_has() -> Result<()> {
     );
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_curator_needs_to_read_the_transcripts_that_it_quotes() -> Result<()> {
+    let setup = Setup::start().await?;
+    let said = "depths in fathoms, not metres";
+    let episode = json!({"project": "team/sea", "agent_id": "codex", "session_id": "s", "messages": [{"role": "user", "content": said}]});
+    setup
+        .post(&setup.owner, "/api/transcripts/handoff?episodes=true", episode)
+        .await?;
+    let add = json!([{"kind": "rule", "content": "Give depths in fathoms.", "turn_index": 0, "quote": said}]);
+    let curation = json!({"project": "team/sea", "session_id": "s", "from": 0, "to": 1, "add": add});
+    for (rules, status, reads_page) in [
+        ("write=team/*", 403, false),
+        ("read=team/* transcripts=team/*", 403, false),
+        ("read=team/* write=team/* transcripts=team/*", 200, true),
+        ("read=team/*", 403, true),
+        ("read=shared", 403, false),
+    ] {
+        let request =
+            json!({"name": "curator", "scopes": SCOPES[..2], "permissions": rules.split(' ').collect::<Vec<_>>()});
+        let key = text(&setup.post(&setup.owner, KEYS, request).await?, "key")?;
+        assert_eq!(
+            setup.send(&key, "post", "/api/curation", &curation).await?.0,
+            status,
+            "{rules}"
+        );
+        assert_eq!(
+            setup.get(&key, "/api/page?project=team/sea").await?.contains("fathoms"),
+            reads_page,
+            "{rules}"
+        );
+    }
+    Ok(())
+}

@@ -125,7 +125,11 @@ impl Queue {
                             &Job {
                                 due_at,
                                 failures: job.failures + 1,
-                                cause: stop.to_string(),
+                                cause: match stop {
+                                    // Failed attempts may be what used it up.
+                                    Stop::Budget if job.failures > 0 => job.cause,
+                                    stop => stop.to_string(),
+                                },
                                 ..job
                             },
                         )?;

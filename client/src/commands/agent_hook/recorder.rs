@@ -3,7 +3,6 @@
 
 use std::collections::HashSet;
 use std::fs::{self, File};
-use std::io::BufRead as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::Result;

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use serde_json::{Value, json};
-use tokio::io::AsyncReadExt as _;
 use waggle_domain::base::encoding::{LineEndings, decode};
 
 use super::preset::Preset;

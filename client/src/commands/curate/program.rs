@@ -15,6 +15,13 @@ use crate::context::config_home;
 /// While this is set, hooks neither record nor recall.
 pub(in crate::commands) const DISABLING_VARIABLE: &str = "WAGGLE_NO_HOOKS";
 pub(super) const RESPONSE_BYTES_MAX: usize = 4 << 20;
+const LOGGED_OUT: [&str; 5] = [
+    "not logged in",
+    "/login",
+    "401 unauthorized",
+    "auth method",
+    "authentication",
+];
 const MESSAGE_BYTES_MAX: usize = 300;
 
 /// The request has reached no model, and so costs nothing.
@@ -103,11 +110,18 @@ pub(super) async fn run(name: &str, mut command: Command, request: String, time_
     };
     let ((), status) = done?;
     group.0 = None;
-    ensure!(
-        status.success(),
-        "{name} failed: {status}: {}",
-        last_words(&[complaints, reply].join(&b' '))
-    );
+    if !status.success() {
+        let cause = format!(
+            "{name} failed: {status}: {}",
+            last_words(&[complaints, reply].join(&b' '))
+        );
+        let is_logged_out = LOGGED_OUT.iter().any(|sign| cause.to_lowercase().contains(sign));
+        return Err(if is_logged_out {
+            NotSent(cause).into()
+        } else {
+            anyhow::anyhow!(cause)
+        });
+    }
     Ok(decode(&reply, LineEndings::Keep)?)
 }
 

@@ -53,7 +53,13 @@ export function AgentContext() {
                 </form>
                 {prompt && (
                     <Await value={recall}>
-                        {(found) => found?.lines.length ? <Lines lines={found.lines} /> : <Empty title="Nothing is added to this prompt" />}
+                        {(found) =>
+                            found?.lines.length ? (
+                                <Lines lines={found.lines} />
+                            ) : (
+                                <Empty title="Nothing is added to this prompt" />
+                            )
+                        }
                     </Await>
                 )}
             </section>
@@ -76,7 +82,10 @@ function ProjectPage({ page }: { page: Context }) {
                 </div>
             ))}
             {page.lines.length ? (
-                <a download="project-page.md" href={`data:text/markdown;charset=utf-8,${encodeURIComponent(toMarkdown(project, page))}`}>
+                <a
+                    download="project-page.md"
+                    href={`data:text/markdown;charset=utf-8,${encodeURIComponent(toMarkdown(project, page))}`}
+                >
                     Export as Markdown
                 </a>
             ) : (
@@ -136,17 +145,24 @@ function Item({ line }: { line: Line }) {
                         </span>
                     ))}
                     {pinned && <span class="badge">pinned</span>}
-{line.branch && <span class="badge">branch {line.branch}</span>}
-<span class="project">{ORIGINS[line.origin]}</span>
+                    {line.branch && <span class="badge">branch {line.branch}</span>}
+                    <span class="project">{ORIGINS[line.origin]}</span>
                 </span>
                 <ErrorNotice error={action.error} />
             </div>
             {canWrite && memoryId && (
                 <>
                     <button type="button" class="small" onClick={() => action.run(() => correct(memoryId))}>
-Correct
-</button>
-<button type="button" class="small" aria-disabled={action.busy} onClick={() => action.run(() => togglePin(memoryId))}>{pinned ? "Unpin" : "Pin"}</button>
+                        Correct
+                    </button>
+                    <button
+                        type="button"
+                        class="small"
+                        aria-disabled={action.busy}
+                        onClick={() => action.run(() => togglePin(memoryId))}
+                    >
+                        {pinned ? "Unpin" : "Pin"}
+                    </button>
                     <button
                         type="button"
                         class="small"

@@ -36,7 +36,9 @@ function escaped(text: string): string {
     const line = text.trim().replace(/\s+/g, " ");
     const parts = line.split("`");
     const hasSpans = !line.includes("``") && parts.length % 2 === 1;
-    return (hasSpans ? parts : [line]).map((part, index) => (index % 2 ? part : part.replace(/[\\`*_[\]<>#&]/g, "\\$&"))).join("`");
+    return (hasSpans ? parts : [line])
+        .map((part, index) => (index % 2 ? part : part.replace(/[\\`*_[\]<>#&]/g, "\\$&")))
+        .join("`");
 }
 
 export function toMarkdown(project: string, page: Context): string {

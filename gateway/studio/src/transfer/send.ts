@@ -46,7 +46,11 @@ async function convert(file: File, { project, passphrase, per_user }: Settings):
         if (isBackup) return { skipped: [], skipped_count: 0 };
     }
     const headers = passphrase ? { "x-waggle-passphrase": toBase64(passphrase) } : undefined;
-    return request("POST", "api/conversions", { body: file, query: { name: file.name, project, per_user, episodes: true }, headers });
+    return request("POST", "api/conversions", {
+        body: file,
+        query: { name: file.name, project, per_user, episodes: true },
+        headers,
+    });
 }
 
 async function importMemories(
@@ -95,7 +99,10 @@ export async function send(
         try {
             for (const [first_position, messages] of partsOf(conversation.messages)) {
                 onProgress(`${String(sums.written + sums.known)} of ${String(total)} messages done…`);
-                const options = { body: { ...conversation, messages }, query: { first_position, dry_run, episodes: converted.episodes ?? false } };
+                const options = {
+                    body: { ...conversation, messages },
+                    query: { first_position, dry_run, episodes: converted.episodes ?? false },
+                };
                 const report = await patiently(() =>
                     request<HandoffReport>("POST", "api/transcripts/handoff", options),
                 );

@@ -12,7 +12,7 @@ use waggle_domain::state::curation::{DEMOTED, is_curated, is_extracted};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::dialogue::is_standing;
 use waggle_language::extract::RULES_VERSION;
-use waggle_language::quotation::typed;
+use waggle_language::quotation::{is_mostly_kept, typed};
 use waggle_language::read::{StatementInput, read_statement};
 
 use super::surroundings::{REPLY_BYTES_MAX, WORK_WEIGHT, has_answer, is_during_work, reply_weight, work_weight};
@@ -20,6 +20,8 @@ use crate::durability::is_fragment;
 use crate::episode::{is_of_episode, is_plainly_stated};
 use crate::pipeline::Source;
 
+/// From this version of the rules, nothing is extracted from what a user pasted into a coding client.
+const CHECKS_TYPING: u32 = 6;
 /// Evidence records examined per memory.
 const EVIDENCE_MAX: usize = 8;
 
@@ -119,22 +121,7 @@ fn is_from_episode(rows: TenantRows<'_>, memory: &Memory) -> bool {
         && CODING_CLIENTS.contains(&memory.scope.agent_id.as_str())
         && source_turn(rows, memory)
             .and_then(|span| rows.turn_row(span.turn))
-            .is_some_and(|turn| is_of_episode(rows, &turn))
-}
-
-/// Whether a user typed an extracted memory as a rule, a decision or a preference.
-pub(super) fn is_stated(source: Source<'_>, memory: &Memory) -> bool {
-    let rows = source.rows;
-    let is_pasted = |span: TurnSpan| {
-        let own = typed(&rows.turn(span.turn)?.text);
-        Some(own.get(span.start as usize..span.end as usize)?.trim().is_empty())
-    };
-    is_plainly_stated(
-        memory.kind,
-        &memory.tags,
-        &memory.content,
-        super::memo::rating(rows, memory),
-    ) && source_turn(rows, memory).and_then(is_pasted) != Some(true)
+            .is_none_or(|turn| is_of_episode(rows, &turn))
 }
 
 /// Whether a memory may be shown to an agent that did not ask. Earlier releases extracted every sentence of an episode.
@@ -158,4 +145,24 @@ pub(super) fn still_conflict(link: &Link, a: &Memory, b: &Memory) -> bool {
         || [a, b]
             .iter()
             .all(|memory| memory.rules_version >= RULES_VERSION || claims(memory))
+}
+
+/// Whether a user typed an extracted memory as a rule, a decision or a preference.
+pub(super) fn is_stated(source: Source<'_>, memory: &Memory) -> bool {
+    let rows = source.rows;
+    let is_typed = |span: TurnSpan| {
+        Some(is_mostly_kept(
+            &typed(&rows.turn(span.turn)?.text),
+            span.start as usize..span.end as usize,
+        ))
+    };
+    // The turn may have expired, or be hidden from this reader.
+    let was_checked =
+        memory.rules_version >= CHECKS_TYPING || !CODING_CLIENTS.contains(&memory.scope.agent_id.as_str());
+    is_plainly_stated(
+        memory.kind,
+        &memory.tags,
+        &memory.content,
+        super::memo::rating(rows, memory),
+    ) && source_turn(rows, memory).and_then(is_typed).unwrap_or(was_checked)
 }

@@ -7,7 +7,7 @@ use waggle_domain::state::curation::is_extracted;
 
 use super::order::rearrange;
 use super::request::Context;
-use crate::episode::{Episode, knob};
+use crate::episode::Episode;
 use crate::index::Hit;
 use crate::rank::score::Similarity;
 
@@ -59,11 +59,11 @@ pub(super) fn rank(cx: &Context<'_>, query: &str, hits: &mut [Hit]) {
         }
     }
     for (hit, sibling) in hits.iter_mut().zip(siblings) {
-        hit.score += knob("WORDS_WEIGHT", WORDS_WEIGHT) * hit.bm25 + knob("SIBLING_WEIGHT", SIBLING_WEIGHT) * sibling;
+        hit.score += WORDS_WEIGHT * hit.bm25 + SIBLING_WEIGHT * sibling;
     }
     hits.sort_by(|a, b| b.score.total_cmp(&a.score));
 
-    let floor = knob("NOTE_SHARE", NOTE_SHARE) * own.into_iter().fold(0.0, f32::max);
+    let floor = NOTE_SHARE * own.into_iter().fold(0.0, f32::max);
     let is_note = |hit: &Hit| match hit.item {
         Item::Memory(id) => {
             similarity(cx, hit) >= floor && cx.rows.memory(id).is_some_and(|memory| !is_extracted(&memory))

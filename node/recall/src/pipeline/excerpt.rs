@@ -12,7 +12,6 @@ use super::episodes::episode;
 use super::request::Context;
 use super::result::{Body, Entry, TurnHit};
 use crate::encoder::passages::{passages, sentences};
-use crate::episode::knob;
 
 /// Above this many, a cut turn names only the memories that its excerpt contains.
 const MEMORIES_NAMED_MAX: usize = 1;
@@ -36,12 +35,12 @@ pub(super) fn cut(cx: &Context<'_>, entries: &mut [Entry]) {
             Body::Turn(hit, other) => {
                 let Some(full) = cx.request.excerpt_bytes else { continue };
                 if episode(cx, entry.hit.item).is_some() {
-                    cut_turn(cx, hit, (full as f32 * knob("MATCH_SHARE", MATCH_SHARE)) as usize);
+                    cut_turn(cx, hit, (full as f32 * MATCH_SHARE) as usize);
                     if let Some(other) = other {
                         let share = if other.turn.role == Role::User {
-                            knob("PROMPT_SHARE", PROMPT_SHARE)
+                            PROMPT_SHARE
                         } else {
-                            knob("OUTCOME_SHARE", OUTCOME_SHARE)
+                            OUTCOME_SHARE
                         };
                         cut_turn(cx, other, (full as f32 * share) as usize);
                     }

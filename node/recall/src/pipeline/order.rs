@@ -102,7 +102,7 @@ fn same_topic(cx: &Context<'_>, hits: &[Hit]) -> Vec<usize> {
 }
 
 /// When a hit begins, and whether it is closed.
-fn start_of(cx: &Context<'_>, hit: &Hit) -> Option<(Millis, bool)> {
+pub(super) fn start_of(cx: &Context<'_>, hit: &Hit) -> Option<(Millis, bool)> {
     match hit.item {
         Item::Memory(id) => {
             let memory = cx.rows.memory(id)?;

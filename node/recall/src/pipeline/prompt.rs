@@ -10,11 +10,11 @@ use waggle_language::dialogue::{is_question, subject_size, without_success_repor
 
 use super::episodes::episode;
 use super::exchange::is_filler;
+use super::order::start_of;
 use super::request::Context;
 use super::result::{Body, Entry, TurnHit};
 use crate::briefing::is_worth_telling;
 use crate::durability::Rating;
-use crate::episode::knob;
 use crate::index::Hit;
 
 const LINES_MAX: usize = 3;
@@ -36,10 +36,10 @@ fn closeness(hit: &Hit) -> f32 {
 pub(super) fn keep_close(cx: &Context<'_>, is_first: bool, hits: &mut Vec<Hit>, outdated: &[Item]) {
     let prompt = &cx.request.query;
     let (subject_min, floor) = match (is_first, is_question(prompt)) {
-        (true, true) => (1, knob("FIRST_QUESTION", FIRST_QUESTION)),
-        (true, false) => (2, knob("FIRST_ORDER", FIRST_ORDER)),
-        (false, true) => (2, knob("LATER_QUESTION", LATER_QUESTION)),
-        (false, false) => (3, knob("LATER_ORDER", LATER_ORDER)),
+        (true, true) => (1, FIRST_QUESTION),
+        (true, false) => (2, FIRST_ORDER),
+        (false, true) => (2, LATER_QUESTION),
+        (false, false) => (3, LATER_ORDER),
     };
     if subject_size(prompt) < subject_min {
         return hits.clear();
@@ -53,15 +53,27 @@ pub(super) fn keep_close(cx: &Context<'_>, is_first: bool, hits: &mut Vec<Hit>, 
         Item::Memory(_) => false,
     };
     hits.retain(|hit| session.is_empty() || closeness(hit) < floor || !is_own(hit));
-    let floor = floor.max(knob("BEST_SHARE", BEST_SHARE) * hits.iter().map(closeness).fold(0.0, f32::max));
+    let revision = revision(cx, hits, floor).filter(|_| is_question(prompt));
+    let floor = floor.max(BEST_SHARE * hits.iter().map(closeness).fold(0.0, f32::max));
     let replaced = hits
         .iter()
         .position(|hit| closeness(hit) >= floor && (hit.superseded || outdated.contains(&hit.item)));
     let mut position = 0;
     hits.retain(|hit| {
         position += 1;
-        closeness(hit) >= floor || (position == 1 && replaced.is_some())
+        closeness(hit) >= floor || revision == Some(hit.item) || (position == 1 && replaced.is_some())
     });
+}
+
+/// A leading hit that is newer than the first close one. It may revise that answer in other words, so it can be less close.
+fn revision(cx: &Context<'_>, hits: &[Hit], floor: f32) -> Option<Item> {
+    let time = |hit: &Hit| start_of(cx, hit).map(|(start, _)| start);
+    let answered_at = time(hits.iter().find(|hit| closeness(hit) >= floor)?);
+    let is_implied = |hit: &Hit| hit.lexical_rank.is_none() && hit.dense_rank.is_none();
+    hits.iter()
+        .take(LINES_MAX)
+        .find(|hit| time(hit) > answered_at && (is_implied(hit) || closeness(hit) >= BEST_SHARE * floor))
+        .map(|hit| hit.item)
 }
 
 /// Drops fragments, orders without an outcome and reports of success, and keeps one line for each episode.

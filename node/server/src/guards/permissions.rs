@@ -134,3 +134,17 @@ pub(crate) fn count_links(
     connected.truncate(TenantState::CONNECTED_MAX);
     connected
 }
+
+/// A curator compares its quotes with turns and memories, which would reveal them to a caller that can only write.
+pub(crate) fn require_reading(permissions: &Permissions, project: &str) -> Result<(), CallError> {
+    if [Right::Read, Right::Transcripts]
+        .iter()
+        .all(|right| permissions.allows_project(*right, project))
+    {
+        return Ok(());
+    }
+    Err(CallError::rejected(
+        "authorization_failed",
+        "a curator needs the permissions read and transcripts for this project",
+    ))
+}

@@ -22,6 +22,7 @@ use waggle_recall::episode::is_of_episode;
 use crate::call::Call;
 use crate::engine::Engine;
 use crate::error::CallError;
+use crate::guards::permissions::require_reading;
 
 /// Most positions of a session that one call covers.
 const POSITIONS_MAX: u32 = 1_000;
@@ -32,6 +33,18 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: CurationRequest) -> Re
         .action
         .ok_or_else(|| CallError::invalid("action", "is missing"))?;
     engine.require_format(FormatVersion::THIRD)?;
+    let scope = match &action {
+        Action::Read(request) => request.scope.as_ref(),
+        Action::Apply(request) => request.scope.as_ref(),
+        Action::Pending(_) | Action::Undo(_) => None,
+    };
+    if let Some(permissions) = call
+        .permissions
+        .as_ref()
+        .filter(|_| !matches!(action, Action::Pending(_)))
+    {
+        require_reading(permissions, scope.map_or("", |scope| &scope.project))?;
+    }
     call.linearize().await?;
     match action {
         Action::Pending(filter) => {

@@ -1,5 +1,7 @@
 //! Checks a curator's operations against the stored turns. One that fails is skipped; the others become one command.
 
+use std::cell::Cell;
+
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::kind::{Origin, Relationship};
@@ -19,7 +21,7 @@ use waggle_proto::wire::{self, CurationReply};
 use waggle_recall::briefing::Page;
 
 use super::evidence::Sources;
-use super::notes::{NOT_A_NOTE, cited, new_memory, was_corrected};
+use super::notes::{NOT_A_NOTE, check_removal, cited, demotion, new_memory, was_corrected};
 use super::{POSITIONS_MAX, header_at, session_of};
 use crate::call::Call;
 use crate::error::CallError;
@@ -215,14 +217,20 @@ fn check(rows: TenantRows<'_>, scope: Scope, request: &Apply, page: &Page) -> (C
             cited(&sources, note, given).map(NoteChange::Confirm)
         });
     }
+    let room = Cell::new(page.bytes_left);
     for (position, id) in (0..).zip(&request.demote) {
         change("demote", position, id, &|note| {
-            may_remove.and(is_curated(note).then_some(NoteChange::Demote).ok_or(NOT_A_NOTE))
+            may_remove
+                .and(check_removal(&sources, note))
+                .and_then(|()| demotion(note, &room))
         });
     }
     for (position, given) in (0..).zip(&request.retire_notes) {
         change("retire_notes", position, &given.id, &|note| {
-            may_remove.and(cited(&sources, note, given)).map(|_| NoteChange::Retire)
+            may_remove
+                .and(check_removal(&sources, note))
+                .and(cited(&sources, note, given))
+                .map(|_| NoteChange::Retire)
         });
     }
     for (position, id) in (0..).zip(&request.retire) {

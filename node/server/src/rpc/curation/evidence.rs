@@ -8,7 +8,8 @@ use waggle_domain::state::command::{NewEvidence, NewSpan};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::deleted::deleted_spans;
 use waggle_language::extract::secrets::find_secrets;
-use waggle_language::quotation::{borrows, is_supported, typed, unquoted};
+use waggle_language::quotation::{borrows, copies, is_mostly_kept, is_supported, typed, unquoted};
+use waggle_language::text::cues::informative_terms;
 use waggle_recall::episode::is_of_episode;
 
 use crate::plan;
@@ -36,8 +37,10 @@ pub(super) struct Sources<'a> {
     pub(super) turns: Vec<Turn>,
     pub(super) are_episodes: bool,
     typed: String,
-    /// Errors, file names and quotations.
+    /// Errors and quotations.
     foreign: String,
+    /// Of files and branches.
+    names: String,
     /// Answers, commands and long documents.
     reported: String,
 }
@@ -48,10 +51,22 @@ pub(super) struct Quote {
     pub(super) authority: Authority,
 }
 
+impl Quote {
+    /// Typed words have no say on a rule about something else.
+    pub(super) fn authority_on(&self, note: &str) -> Authority {
+        let is_related = !informative_terms(note).is_disjoint(&informative_terms(&self.evidence.text));
+        self.authority.min(if is_related {
+            Authority::Typed
+        } else {
+            Authority::Reported
+        })
+    }
+}
+
 impl<'a> Sources<'a> {
     pub(super) fn new(rows: TenantRows<'a>, turns: Vec<Turn>) -> Self {
         let are_episodes = turns.iter().any(|turn| is_of_episode(rows, turn));
-        let (mut own, mut foreign, mut reported) = (String::new(), String::new(), String::new());
+        let [mut own, mut foreign, mut names, mut reported] = <[String; 4]>::default();
         for turn in turns
             .iter()
             .filter(|_| are_episodes)
@@ -69,9 +84,12 @@ impl<'a> Sources<'a> {
                 append(&mut reported, &prose);
             } else if let Some(activity) = Activity::parse(&turn.text).filter(|_| turn.role == Role::Tool) {
                 let errors = activity.commands.iter().filter_map(|run| run.error.as_ref());
-                for text in errors.chain(&activity.edited).chain([&activity.branch]) {
-                    append(&mut foreign, text);
-                }
+                errors.for_each(|error| append(&mut foreign, error));
+                activity
+                    .edited
+                    .iter()
+                    .chain([&activity.branch])
+                    .for_each(|name| append(&mut names, name));
                 activity
                     .commands
                     .iter()
@@ -86,6 +104,7 @@ impl<'a> Sources<'a> {
             are_episodes,
             typed: own,
             foreign,
+            names,
             reported,
         }
     }
@@ -111,8 +130,7 @@ impl<'a> Sources<'a> {
         if deleted_spans(self.rows, &turn).into_iter().any(overlaps) {
             return Err("it was deleted");
         }
-        let is_mostly_in =
-            |text: String| 2 * text.bytes().take(end).skip(start).filter(|byte| *byte != b'\n').count() > quote.len();
+        let is_mostly_in = |masked: String| is_mostly_kept(&masked, start..end);
         let authority = match turn.role {
             Role::User if is_mostly_in(typed(&turn.text)) => Authority::Typed,
             Role::User if is_mostly_in(unquoted(&turn.text)) => Authority::Reported,
@@ -140,9 +158,12 @@ impl<'a> Sources<'a> {
     /// The authority of a note's wording, whatever harmless passage it quotes. `inherited` has the rules that it rewords.
     pub(super) fn authority_of(&self, content: &str, inherited: &str) -> Authority {
         let own = format!("{}{inherited}", self.typed);
-        if !self.are_episodes || (is_supported(content, &own) && !borrows(content, &own, &self.foreign)) {
+        let untrusted = format!("{}{}", self.foreign, self.names);
+        // An answer that repeats an error does not make it the agent's finding.
+        let is_copy = copies(content, &self.typed, inherited, &self.foreign);
+        if !self.are_episodes || (!is_copy && is_supported(content, &own) && !borrows(content, &own, &untrusted)) {
             Authority::Typed
-        } else if borrows(content, &(own + &self.reported), &self.foreign) {
+        } else if is_copy || borrows(content, &(own + &self.reported), &untrusted) {
             Authority::Output
         } else {
             Authority::Reported

@@ -1,12 +1,14 @@
 //! Checks a new note, or a change to an earlier one, against its evidence.
 
+use std::cell::Cell;
+
 use serde_json::json;
 use waggle_domain::base::kind::{Confidence, Kind, Role};
 use waggle_domain::graph::episode::Activity;
 use waggle_domain::graph::memory::{Memory, VectorDraft};
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::command::{NewEvidence, NewMemory};
-use waggle_domain::state::curation::{DEMOTED, FROM_OUTPUT, PINNED, TAG, TRAP, is_curated};
+use waggle_domain::state::curation::{DEMOTED, FROM_OUTPUT, NoteChange, PINNED, TAG, TRAP, is_curated};
 use waggle_language::deleted::is_deleted;
 use waggle_language::extract::first_words;
 use waggle_language::extract::secrets::find_secrets;
@@ -37,7 +39,7 @@ fn authority_needed(kind: Kind, tags: &[String]) -> Authority {
 fn require(needed: Authority, given: Authority) -> Result<(), &'static str> {
     match needed {
         _ if given >= needed => Ok(()),
-        Authority::Typed => Err("a rule needs words that a user typed"),
+        Authority::Typed => Err("a rule needs words that a user typed about it"),
         Authority::Reported | Authority::Output => Err("tool output and quotations can support only a trap"),
     }
 }
@@ -60,8 +62,32 @@ pub(super) fn cited(sources: &Sources<'_>, note: &Memory, cited: &Cited) -> Resu
         return Err(NOT_A_NOTE);
     }
     let quote = sources.find(cited.turn_index, &cited.quote)?;
-    require(authority_needed(note.kind, &note.tags), quote.authority)?;
+    require(
+        authority_needed(note.kind, &note.tags),
+        quote.authority_on(&note.content),
+    )?;
     Ok(quote.evidence)
+}
+
+/// A conversation that is curated late does not remove what was said after it.
+pub(super) fn check_removal(sources: &Sources<'_>, note: &Memory) -> Result<(), &'static str> {
+    let evidence = sources.rows.evidence_of(note, Memory::EVIDENCE_KEPT_MAX as usize);
+    let said_at = evidence.iter().map(|(_, evidence)| evidence.observed_at).max();
+    match sources.turns.iter().map(|turn| turn.observed_at).max() {
+        _ if !is_curated(note) => Err(NOT_A_NOTE),
+        read_until if read_until < said_at => Err("the note is newer than these turns"),
+        _ => Ok(()),
+    }
+}
+
+/// A demotion needs no evidence, so a rule leaves the page only while room is needed. `room` grows with each.
+pub(super) fn demotion(note: &Memory, room: &Cell<usize>) -> Result<NoteChange, &'static str> {
+    if authority_needed(note.kind, &note.tags) == Authority::Typed
+        && room.replace(room.get() + note.content.len()) > Page::LINE_BYTES_MAX
+    {
+        return Err("the page has room for this rule");
+    }
+    Ok(NoteChange::Demote)
 }
 
 pub(super) fn new_memory(sources: &Sources<'_>, add: &Add, replaced: &[Memory]) -> Result<NewMemory, &'static str> {
@@ -97,8 +123,12 @@ pub(super) fn new_memory(sources: &Sources<'_>, add: &Add, replaced: &[Memory]) 
 
     let needs = |old: &Memory| authority_needed(old.kind, &old.tags);
     let rules = replaced.iter().filter(|old| needs(old) == Authority::Typed);
+    let on_rules = rules
+        .clone()
+        .map(|old| quote.authority_on(&old.content))
+        .fold(quote.authority, Authority::min);
     let inherited: String = rules.flat_map(|old| [old.content.as_str(), "\n"]).collect();
-    let authority = quote.authority.min(sources.authority_of(content, &inherited));
+    let authority = on_rules.min(sources.authority_of(content, &inherited));
     let needed = replaced
         .iter()
         .map(needs)

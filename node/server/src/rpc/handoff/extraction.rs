@@ -12,7 +12,7 @@ use waggle_domain::state::handoff::{Joined, RememberMessages};
 use waggle_domain::state::outcome::{Outcome, Remembered};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::extract::{Extraction, Speaker};
-use waggle_language::quotation::typed;
+use waggle_language::quotation::{is_mostly_kept, typed};
 
 use crate::call::Call;
 use crate::error::CallError;
@@ -155,13 +155,9 @@ async fn remember(
     let mut extraction = observe::extracted(call, blocks.user.text(), answer, observed_at).await?;
     if is_episode {
         let own = typed(blocks.user.text());
-        let is_typed = |(start, end): (usize, usize)| {
-            own.get(start..end)
-                .is_some_and(|text| 2 * text.trim().len() > text.len())
-        };
-        extraction
-            .drafts
-            .retain(|draft| is_typed(draft.span) && !matches!(draft.kind, Kind::Entity | Kind::Question));
+        extraction.drafts.retain(|draft| {
+            is_mostly_kept(&own, draft.span.0..draft.span.1) && !matches!(draft.kind, Kind::Entity | Kind::Question)
+        });
         extraction.links.clear();
     }
     let (over_limit, redactions) = (extraction.over_limit, extraction.redactions);
