@@ -53,7 +53,11 @@ pub(super) fn keep_close(cx: &Context<'_>, is_first: bool, hits: &mut Vec<Hit>, 
         Item::Memory(_) => false,
     };
     hits.retain(|hit| session.is_empty() || closeness(hit) < floor || !is_own(hit));
-    let revision = revision(cx, hits, floor).filter(|_| is_question(prompt));
+    let revisions = if is_question(prompt) {
+        revisions(cx, hits, floor)
+    } else {
+        Vec::new()
+    };
     let floor = floor.max(BEST_SHARE * hits.iter().map(closeness).fold(0.0, f32::max));
     let replaced = hits
         .iter()
@@ -61,19 +65,22 @@ pub(super) fn keep_close(cx: &Context<'_>, is_first: bool, hits: &mut Vec<Hit>, 
     let mut position = 0;
     hits.retain(|hit| {
         position += 1;
-        closeness(hit) >= floor || revision == Some(hit.item) || (position == 1 && replaced.is_some())
+        closeness(hit) >= floor || revisions.contains(&hit.item) || (position == 1 && replaced.is_some())
     });
 }
 
-/// A leading hit that is newer than the first close one. It may revise that answer in other words, so it can be less close.
-fn revision(cx: &Context<'_>, hits: &[Hit], floor: f32) -> Option<Item> {
+/// The leading hits that are newer than the first close one. They may revise it in other words, so they can be less close.
+fn revisions(cx: &Context<'_>, hits: &[Hit], floor: f32) -> Vec<Item> {
     let time = |hit: &Hit| start_of(cx, hit).map(|(start, _)| start);
-    let answered_at = time(hits.iter().find(|hit| closeness(hit) >= floor)?);
+    let Some(answered_at) = hits.iter().find(|hit| closeness(hit) >= floor).map(time) else {
+        return Vec::new();
+    };
     let is_implied = |hit: &Hit| hit.lexical_rank.is_none() && hit.dense_rank.is_none();
     hits.iter()
         .take(LINES_MAX)
-        .find(|hit| time(hit) > answered_at && (is_implied(hit) || closeness(hit) >= BEST_SHARE * floor))
+        .filter(|hit| time(hit) > answered_at && (is_implied(hit) || closeness(hit) >= BEST_SHARE * floor))
         .map(|hit| hit.item)
+        .collect()
 }
 
 /// Drops fragments, orders without an outcome and reports of success, and keeps one line for each episode.
