@@ -26,8 +26,24 @@ const STANDING: [&str; 12] = [
 
 /// Whether a sentence claims to hold beyond the task at hand.
 pub fn is_standing(text: &str) -> bool {
+    has_phrase(text, STANDING)
+}
+
+fn has_phrase<'a>(text: &str, phrases: impl IntoIterator<Item = &'a str>) -> bool {
     let words = format!(" {} ", text.to_lowercase().replace(|c: char| !c.is_alphanumeric(), " "));
-    STANDING.iter().any(|cue| words.contains(&format!(" {cue} ")))
+    phrases.into_iter().any(|phrase| words.contains(&format!(" {phrase} ")))
+}
+
+/// Whether a prompt has a clause that asserts something. A bare order has no subject and no auxiliary verb.
+pub fn asserts(prompt: &str) -> bool {
+    has_phrase(prompt, "we i is are was were has have isn aren doesn".split(' ')) || is_explicit(prompt)
+}
+
+/// Whether an answer names a cause, a repair or a rejected option.
+pub fn explains(answer: &str) -> bool {
+    const REASONS: &str =
+        "because,cause,caused,causes,due to,reason,the problem,the issue,otherwise,instead,rather than";
+    has_phrase(answer, REASONS.split(',').chain(REPAIRS))
 }
 
 /// A bare acknowledgement is no answer, and neither is a question in return.
@@ -93,11 +109,7 @@ pub fn without_success_reports(answer: &str) -> String {
 pub fn is_explicit(sentence: &str) -> bool {
     const CUES: &str = "always,never,must,unless,whenever,do not,from now on,going forward,by default,decided,decision,agreed,\
                         chose,switched,no longer,we use,ll use,will use,going with,i prefer,we prefer,i like,rather";
-    let words = format!(
-        " {} ",
-        sentence.to_lowercase().replace(|c: char| !c.is_alphanumeric(), " ")
-    );
-    CUES.split(',').any(|cue| words.contains(&format!(" {cue} ")))
+    has_phrase(sentence, CUES.split(','))
 }
 
 #[cfg(test)]

@@ -174,3 +174,36 @@ fn a_question_gets_the_revision_of_its_answer() {
         )
     });
 }
+
+#[test]
+fn an_order_gets_a_lesson_but_no_report() {
+    let team = Team::start("--episodes");
+    let reports = [
+        (
+            "squash everything and upload it",
+            "I squashed the five commits and force-pushed the branch to origin.",
+        ),
+        (
+            "save my work and send it upstream",
+            "Your work is saved and is now on the remote.",
+        ),
+        (
+            "Bump the invoice parser dependency",
+            "I have committed and pushed the invoice parser bump to the main branch.",
+        ),
+    ];
+    for (order, report) in reports {
+        team.episode(order, order, &[], report);
+    }
+    let order = "Upgrade the sonar driver";
+    team.episode(
+        "a",
+        order,
+        &[],
+        "The sonar driver stays at version 4, because 5 drops the serial port.",
+    );
+    await_text("serial port", || team.hook("", "UserPromptSubmit", order));
+    for (order, _) in reports {
+        assert_eq!(team.hook("", "UserPromptSubmit", order), "", "{order}");
+    }
+}

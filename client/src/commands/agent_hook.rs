@@ -171,7 +171,7 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
     let is_unnamed_turn = session.is_empty() && matches!(event, Event::Start | Event::Prompt);
     // Entering a directory that has opted out ends the recording permanently: the log and later answers would repeat it.
     if is_unnamed_turn || !conversation.has_begun || (here.is_none() && conversation.project.is_some()) {
-        (conversation.project, conversation.has_begun) = (here, true);
+        (conversation.project, conversation.has_begun) = (here.clone(), true);
         conversation.save()?;
     }
     let Some(project) = conversation.project.clone() else {
@@ -191,7 +191,7 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
     let earlier = crate::project::work_tree(&dir)
         .filter(|_| args.project.is_none())
         .and_then(crate::project::earlier_project);
-    let is_here = Project::of(&dir)? == conversation.project;
+    let is_here = here == conversation.project;
     let fallback = earlier.filter(|_| is_here).or_else(|| project.former_name.clone());
     // A full disk or spool must not prevent recall or delivery.
     if let Err(error) =

@@ -1,7 +1,7 @@
 //! The routes of `waggle curate`.
 
-use waggle_domain::base::kind::{Confidence, Kind, Relationship};
-use waggle_domain::state::curation::{TAG, TRAP};
+use waggle_domain::base::kind::{Kind, Relationship};
+use waggle_domain::state::curation::TRAP;
 use wire::curation_request as request;
 use wire::curation_request::Action;
 
@@ -276,12 +276,7 @@ impl Operation for ReadUncurated {
             id: id(&memory.id),
             section: super::page::section(&memory),
             evidence_count: memory.evidence_count,
-            origin: match memory.tags.iter().any(|tag| tag == TAG) {
-                _ if memory.confidence == u32::from(Confidence::Explicit.number()) => "explicit",
-                true => TAG,
-                false if memory.tags.iter().any(|tag| tag == "observed") => "extracted",
-                false => "explicit",
-            },
+            origin: super::page::origin(&memory),
             content: memory.content,
             valid_from: time(memory.valid_from),
         };

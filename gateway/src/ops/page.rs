@@ -73,6 +73,15 @@ fn has(memory: &wire::Memory, tag: &str) -> bool {
     memory.tags.iter().any(|own| own == tag)
 }
 
+pub(super) fn origin(memory: &wire::Memory) -> &'static str {
+    match has(memory, TAG) {
+        _ if memory.confidence == u32::from(Confidence::Explicit.number()) => "explicit",
+        true => TAG,
+        false if has(memory, "observed") => "extracted",
+        false => "explicit",
+    }
+}
+
 pub(super) fn section(memory: &wire::Memory) -> &'static str {
     let [rules, traps, decisions, unfinished, notes] = SECTIONS;
     match u8::try_from(memory.kind).ok().and_then(Kind::from_number) {
@@ -95,11 +104,7 @@ fn memory_line(cx: &Context<'_>, hit: &wire::NodeHit, passages: &PassageFinder) 
         text: lines(cx).memory(hit, memory, &content),
         content,
         author: memory.author.clone(),
-        origin: match has(memory, TAG) {
-            _ if memory.confidence == u32::from(Confidence::Explicit.number()) => "explicit",
-            true => TAG,
-            false => "extracted",
-        },
+        origin: origin(memory),
         section: section(memory),
         node_id: id(&memory.id),
         turn: None,

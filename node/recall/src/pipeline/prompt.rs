@@ -6,7 +6,7 @@ use waggle_domain::base::id::Item;
 use waggle_domain::base::kind::{Kind, Role};
 use waggle_domain::graph::episode::Activity;
 use waggle_domain::state::curation::is_extracted;
-use waggle_language::dialogue::{is_question, subject_size, without_success_reports};
+use waggle_language::dialogue::{asserts, explains, is_question, subject_size, without_success_reports};
 
 use super::episodes::episode;
 use super::exchange::is_filler;
@@ -52,7 +52,7 @@ pub(super) fn keep_close(cx: &Context<'_>, is_first: bool, hits: &mut Vec<Hit>, 
             .is_some_and(|turn| turn.scope.session_id == *session),
         Item::Memory(_) => false,
     };
-    hits.retain(|hit| session.is_empty() || closeness(hit) < floor || !is_own(hit));
+    hits.retain(|hit| session.is_empty() || closeness(hit) < BEST_SHARE * floor || !is_own(hit));
     let revisions = if is_question(prompt) {
         revisions(cx, hits, floor)
     } else {
@@ -85,6 +85,7 @@ fn revisions(cx: &Context<'_>, hits: &[Hit], floor: f32) -> Vec<Item> {
 
 /// Drops fragments, orders without an outcome and reports of success, and keeps one line for each episode.
 pub(super) fn keep_useful(cx: &Context<'_>, entries: &mut Vec<Entry>) {
+    let is_asked = is_question(&cx.request.query);
     let (mut shown, mut count) = (BTreeSet::new(), 0);
     entries.retain_mut(|entry| {
         let is_kept = count < LINES_MAX
@@ -95,6 +96,7 @@ pub(super) fn keep_useful(cx: &Context<'_>, entries: &mut Vec<Entry>) {
                 }
                 Body::Turn(hit, other) => {
                     is_informative(hit, other)
+                        && (is_asked || has_lesson(hit) || other.as_deref().is_some_and(has_lesson))
                         && episode(cx, entry.hit.item).is_none_or(|episode| shown.insert(episode.start))
                 }
             };
@@ -114,11 +116,26 @@ fn is_informative(hit: &mut TurnHit, other: &mut Option<Box<TurnHit>>) -> bool {
     match hit.turn.role {
         _ if hit.superseded => false,
         // A statement needs no outcome.
-        Role::User => {
-            other.is_some() || (!is_question(text) && Rating::of(text, None).task < 0.3 && subject_size(text) > 1)
-        }
+        Role::User => other.is_some() || is_statement(text),
         Role::Assistant => !is_filler(&hit.turn),
         Role::Tool => Activity::parse(text).is_some(),
+        Role::System => false,
+    }
+}
+
+fn is_statement(prompt: &str) -> bool {
+    !is_question(prompt) && Rating::of(prompt, None).task < 0.3 && subject_size(prompt) > 1
+}
+
+/// That a similar order was once carried out says nothing about this one, however the report is worded.
+fn has_lesson(side: &TurnHit) -> bool {
+    let text = &side.turn.text;
+    match side.turn.role {
+        Role::User => is_question(text) || (is_statement(text) && asserts(text)),
+        Role::Assistant => explains(text),
+        Role::Tool => {
+            Activity::parse(text).is_some_and(|activity| activity.commands.iter().any(|run| run.error.is_some()))
+        }
         Role::System => false,
     }
 }
