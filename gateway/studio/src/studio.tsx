@@ -1,7 +1,8 @@
 // The entry point on the public listener.
 import { render } from "preact";
 import { useCallback, useEffect, useMemo, useState } from "preact/hooks";
-import { PAGE_BUDGET, tool } from "./api/client.ts";
+import { PAGE_BUDGET, request, tool } from "./api/client.ts";
+import type { Schemas } from "./api/types.ts";
 import { SignIn } from "./auth/SignIn.tsx";
 import { Memories } from "./browse/Memories.tsx";
 import { AgentContext } from "./context/AgentContext.tsx";
@@ -9,9 +10,14 @@ import { Conversations } from "./conversations/Conversations.tsx";
 import { Explore } from "./explore/Explore.tsx";
 import { loadApprovals } from "./inbox/Approvals.tsx";
 import { Inbox } from "./inbox/Inbox.tsx";
+import { Overview } from "./overview/Overview.tsx";
+import { ClaimKey } from "./people/ClaimKey.tsx";
+import { loadNames } from "./people/load.ts";
+import { People } from "./people/People.tsx";
 import { Transfer } from "./transfer/Transfer.tsx";
 import { useLoad } from "./ui/async.ts";
 import { ignoreDoubleClicks } from "./ui/double-click.ts";
+import { projectName } from "./ui/format.ts";
 import { navigate, pageOf, useRoute } from "./ui/route.ts";
 import { Shell } from "./ui/Shell.tsx";
 import { initTheme } from "./ui/theme.ts";
@@ -26,6 +32,10 @@ const PAGES = [
     { id: "inbox", title: "Inbox" },
     { id: "transfer", title: "Import and export" },
 ];
+const ADMIN_PAGES = [
+    { id: "overview", title: "Overview" },
+    { id: "people", title: "People" },
+];
 
 async function identify() {
     const identity = await tool("memory_capabilities", {});
@@ -37,23 +47,37 @@ async function identify() {
     return identity;
 }
 
+const loadMe = () => request<Schemas["Me"]>("GET", "api/me");
 const loadProjects = async () => (await tool("list_context_scopes", { token_budget: PAGE_BUDGET })).projects;
 
 function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof identify>>; signOut: () => void }) {
     const route = useRoute();
     const project = route.project ?? "";
-    const page = PAGES.find(({ id }) => id === pageOf(route))?.id ?? "memories";
+    const authorFilter = route.person ?? "";
     const canWrite = identity.scopes.includes("graph:write");
     const [revision, setRevision] = useState(0);
     const [toast, setToast] = useState("");
+    const me = useLoad(loadMe, revision).data;
+    const names = useLoad(loadNames, revision).data;
+    const pages = identity.scopes.includes("admin:read") && names !== null ? [...PAGES, ...ADMIN_PAGES] : PAGES;
+    const page = pages.find(({ id }) => id === pageOf(route))?.id ?? "memories";
     const workspace = useMemo(() => {
         const changed = (message: string) => {
             setToast(message);
             setRevision((count) => count + 1);
         };
         const canApprove = canWrite && identity.scopes.includes("admin:write");
-        return { author: identity.author, canWrite, canApprove, project, revision, changed };
-    }, [identity, canWrite, project, revision]);
+        return {
+            author: identity.author,
+            canWrite,
+            canApprove,
+            project,
+            authorFilter,
+            names: names ?? [],
+            revision,
+            changed,
+        };
+    }, [identity, canWrite, project, authorFilter, names, revision]);
     useEffect(() => {
         const timer = setTimeout(() => setToast(""), TOAST_MS);
         return () => clearTimeout(timer);
@@ -71,13 +95,15 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
     return (
         <WorkspaceContext.Provider value={workspace}>
             <Shell
-                pages={PAGES.map((entry) => (entry.id === "inbox" ? { ...entry, count: waiting } : entry))}
+                pages={pages.map((entry) => (entry.id === "inbox" ? { ...entry, count: waiting } : entry))}
                 page={page}
+                warnings={me?.warnings}
                 signOut={signOut}
                 controls={
                     <>
                         {!canWrite && <span class="badge">Read-only</span>}
-                        <span class="muted tenant" title={`Signed in as ${identity.author}`}>
+                        {canWrite && me?.kind === "unclaimed" && <ClaimKey />}
+                        <span class="muted tenant" title={`Signed in as ${me?.person?.name ?? identity.author}`}>
                             {identity.tenant_id}
                         </span>
                         <select
@@ -88,11 +114,18 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
                             }
                         >
                             <option value="">All projects</option>
-                            {[...projects].map((name) => (
-                                <option key={name} value={name}>
-                                    {name}
-                                </option>
-                            ))}
+                            {me?.personal_project && (
+                                <optgroup label="Only you">
+                                    <option value={me.personal_project}>Personal</option>
+                                </optgroup>
+                            )}
+                            {[...projects]
+                                .filter((name) => name !== me?.personal_project)
+                                .map((name) => (
+                                    <option key={name} value={name}>
+                                        {projectName(name)}
+                                    </option>
+                                ))}
                         </select>
                     </>
                 }
@@ -105,6 +138,10 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
                 {page === "context" && <AgentContext key={project} />}
                 {page === "inbox" && <Inbox key={project} approvals={approvals} />}
                 {page === "transfer" && <Transfer />}
+                {page === "overview" && <Overview />}
+                {page === "people" && (
+                    <People ownId={me?.person?.id} canManage={identity.scopes.includes("admin:write")} />
+                )}
             </Shell>
             <div class="toast" role="status">
                 {toast}

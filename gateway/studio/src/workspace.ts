@@ -1,5 +1,6 @@
 import { createContext } from "preact";
 import { useContext } from "preact/hooks";
+import type { PersonName } from "./api/types.ts";
 
 export interface Workspace {
     author: string;
@@ -7,6 +8,10 @@ export interface Workspace {
     canApprove: boolean;
     /** Empty for all projects. */
     project: string;
+    /** The ID of the person whose memories and conversations are listed. Empty for everybody. */
+    authorFilter: string;
+    /** Empty if the credential may not list people. */
+    names: PersonName[];
     /** Incremented after each write, so that views reload. */
     revision: number;
     /** Reports a successful write to the user and reloads the views. */

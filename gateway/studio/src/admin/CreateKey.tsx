@@ -9,8 +9,8 @@ import { ErrorNotice } from "../ui/states.tsx";
 const SCOPES = {
     "graph:read": "search, history and export",
     "graph:write": "store, edit, delete and import",
-    "admin:read": "list keys, audit events and status",
-    "admin:write": "manage keys, approve writes and clear projects",
+    "admin:read": "list keys, people, audit events and status",
+    "admin:write": "manage keys and people, approve writes and clear projects",
 };
 
 interface Props {
@@ -25,19 +25,30 @@ export function CreateKey({ tenants, onCreated, onClose }: Props) {
     const [days, setDays] = useState("90");
     const [scopes, setScopes] = useState(["graph:read", "graph:write"]);
     const [rules, setRules] = useState("");
+    const [service, setService] = useState(false);
     const [secret, setSecret] = useState("");
     if (secret) return <NewKey secret={secret} onClose={onClose} />;
 
     const create = async () => {
         if (!scopes.length) throw new Error("Choose at least one scope.");
         const permissions = rules.match(/[^\s,]+/g) ?? undefined;
-        const body = { name, tenant_id: tenant.trim(), scopes, permissions, expires_in_days: Number(days) };
+        const body = { name, service, tenant_id: tenant.trim(), scopes, permissions, expires_in_days: Number(days) };
         setSecret((await request<Schemas["CreatedKey"]>("POST", "api/admin/keys", { body })).key);
         onCreated();
     };
     return (
         <FormDialog title="New key" submit="Create key" onSubmit={create} onClose={onClose}>
-            <TextField label="Name" hint="What the key is for." value={name} onChange={setName} required autofocus />
+            <TextField
+                label="Name"
+                hint="Whom the key is for. A person or service of this name is created with it."
+                value={name}
+                onChange={setName}
+                required
+                autofocus
+            />
+            <Checkbox value={service} onChange={setService}>
+                This is a service, such as an application or a CI job
+            </Checkbox>
             <div class="columns">
                 <TextField label="Tenant" value={tenant} onChange={setTenant} required />
                 <TextField

@@ -3,7 +3,7 @@ import { request } from "../api/client.ts";
 import type { Key, Schemas } from "../api/types.ts";
 import { fetchPages, useLoad } from "../ui/async.ts";
 import { FormDialog } from "../ui/Dialog.tsx";
-import { formatDate } from "../ui/format.ts";
+import { formatDate, formatLastUse } from "../ui/format.ts";
 import { Icon } from "../ui/Icon.tsx";
 import { Await, Empty } from "../ui/states.tsx";
 import { Table } from "../ui/Table.tsx";
@@ -32,7 +32,9 @@ export function KeysPage({ tenants }: { tenants: string[] }) {
     const [revoking, setRevoking] = useState<Key>();
     const matching = (loaded.data?.keys ?? [])
         .filter((key) =>
-            `${key.name} ${key.tenant_id} ${key.key_id}`.toLowerCase().includes(filter.trim().toLowerCase()),
+            `${key.name} ${key.person?.name ?? ""} ${key.tenant_id} ${key.key_id}`
+                .toLowerCase()
+                .includes(filter.trim().toLowerCase()),
         )
         .sort((a, b) => b.created_at.localeCompare(a.created_at));
 
@@ -50,7 +52,7 @@ export function KeysPage({ tenants }: { tenants: string[] }) {
                     <input
                         type="search"
                         aria-label="Filter keys"
-                        placeholder="Name, tenant or ID"
+                        placeholder="Name, person, tenant or ID"
                         value={filter}
                         onInput={(event) => setFilter(event.currentTarget.value)}
                     />
@@ -67,7 +69,17 @@ export function KeysPage({ tenants }: { tenants: string[] }) {
                         ) : (
                             <Table
                                 label="Keys"
-                                columns={["Name", "Tenant", "Scopes", "Created", "Expires", "Status", "Action"]}
+                                columns={[
+                                    "Name",
+                                    "Person",
+                                    "Tenant",
+                                    "Scopes",
+                                    "Created",
+                                    "Last used",
+                                    "Expires",
+                                    "Status",
+                                    "Action",
+                                ]}
                             >
                                 {matching.slice(0, ROWS_MAX).map((key) => (
                                     <KeyRow key={key.key_id} apiKey={key} onRevoke={() => setRevoking(key)} />
@@ -112,12 +124,14 @@ function KeyRow({ apiKey: key, onRevoke }: { apiKey: Key; onRevoke: () => void }
                     <code>{key.key_id}</code>
                 </small>
             </th>
+            <td title={key.person?.id}>{key.person?.name}</td>
             <td>{key.tenant_id}</td>
             <td>
                 {key.scopes.join(", ")}
                 <small>{key.permissions?.join(", ")}</small>
             </td>
             <td>{formatDate(key.created_at)}</td>
+            <td>{formatLastUse(key.last_used_at)}</td>
             <td>{key.expires_at ? formatDate(key.expires_at) : "Never"}</td>
             <td>
                 <span class={status === "active" ? "badge good" : "badge"}>{status}</span>

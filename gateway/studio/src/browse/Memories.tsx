@@ -5,6 +5,7 @@ import type { FullMemory, GraphPage, MemoryType } from "../api/types.ts";
 import { TypeChips } from "../explore/filters.tsx";
 import { SearchBox } from "../explore/SearchBox.tsx";
 import { CreateMemory } from "../inspector/CreateMemory.tsx";
+import { AuthorFilter } from "../people/AuthorFilter.tsx";
 import { useLoad } from "../ui/async.ts";
 import { Checkbox } from "../ui/fields.tsx";
 import { countMemories } from "../ui/format.ts";
@@ -26,7 +27,7 @@ interface Query {
 }
 
 export function Memories({ selected, total }: { selected?: string; total?: number }) {
-    const { canWrite } = useWorkspace();
+    const { canWrite, authorFilter } = useWorkspace();
     const [query, setQuery] = useState<Query>({ types: [], closed: false, newestFirst: true });
     const [creating, setCreating] = useState(false);
     useShortcut("n", canWrite && (() => setCreating(true)));
@@ -36,7 +37,7 @@ export function Memories({ selected, total }: { selected?: string; total?: numbe
                 <div class="page wide dense">
                     <div class="row">
                         <h1>Memories</h1>
-                        <span class="muted">{total !== undefined && countMemories(total)}</span>
+                        <span class="muted">{total !== undefined && !authorFilter && countMemories(total)}</span>
                         <SearchBox query="" />
                         {canWrite && (
                             <button
@@ -55,6 +56,7 @@ export function Memories({ selected, total }: { selected?: string; total?: numbe
                             <Checkbox value={query.closed} onChange={(closed) => setQuery({ ...query, closed })}>
                                 Include closed
                             </Checkbox>
+                            <AuthorFilter />
                             <select
                                 aria-label="Order"
                                 onChange={({ currentTarget }) =>
@@ -66,7 +68,7 @@ export function Memories({ selected, total }: { selected?: string; total?: numbe
                             </select>
                         </div>
                     </div>
-                    <Pages key={JSON.stringify(query)} query={query} opened={selected} />
+                    <Pages key={JSON.stringify([query, authorFilter])} query={query} opened={selected} />
                 </div>
             </div>
             {selected && <Selection key={selected} id={selected} />}
@@ -75,9 +77,10 @@ export function Memories({ selected, total }: { selected?: string; total?: numbe
     );
 }
 
-async function loadPage(project: string, { types, closed, newestFirst }: Query, cursor?: string) {
+async function loadPage(project: string, person: string, { types, closed, newestFirst }: Query, cursor?: string) {
     const filter = {
         project,
+        person,
         node_type: types.join(),
         include_invalidated: closed,
         order: newestFirst ? "newest" : "oldest",
@@ -87,13 +90,13 @@ async function loadPage(project: string, { types, closed, newestFirst }: Query, 
 }
 
 function Pages({ query, opened }: { query: Query; opened?: string }) {
-    const { project, revision, canWrite } = useWorkspace();
+    const { project, authorFilter, revision, canWrite } = useWorkspace();
     const [cursors, setCursors] = useState<string[]>([]);
     const [selected, setSelected] = useState<string[]>([]);
     const [action, setAction] = useState<{ kind: BulkAction; memories: FullMemory[] }>();
     const load = useCallback(
-        async () => ({ ...(await loadPage(project, query, cursors.at(-1))), cursors }),
-        [project, query, cursors],
+        async () => ({ ...(await loadPage(project, authorFilter, query, cursors.at(-1))), cursors }),
+        [project, authorFilter, query, cursors],
     );
     const page = useLoad(load, revision);
     const chosen = page.data?.memories.filter(({ id }) => selected.includes(id)) ?? [];
@@ -148,6 +151,8 @@ function Pages({ query, opened }: { query: Query; opened?: string }) {
                         <Empty title="Nothing on this page matches; there are more" />
                     ) : query.types.length || shown.length ? (
                         <Empty title="No more memories match" />
+                    ) : authorFilter ? (
+                        <Empty title="No memories by this author" />
                     ) : (
                         <Empty title="No memories yet">
                             <span>

@@ -42,7 +42,7 @@ export function MemoryTable({ memories, opened, selected, onSelect }: Props) {
                         </a>
                         <MemoryBadges memory={memory} withProject={!project} />
                     </td>
-                    <td class="muted">{memory.author && <Author id={memory.author} />}</td>
+                    <td class="muted">{memory.author && <Author id={memory.author} person={memory.person} />}</td>
                     <td class="muted date">{formatDate(memory.created_at ?? memory.updated_at)}</td>
                 </tr>
             ))}

@@ -1,6 +1,7 @@
 // The lines that hooks give a model, from the same routes that hooks call.
 import { memoryPath, request } from "../api/client.ts";
 import type { FullMemory, Schemas } from "../api/types.ts";
+import { projectName } from "../ui/format.ts";
 
 export type Context = Schemas["AgentContext"];
 export type Line = Schemas["ContextLine"];
@@ -45,5 +46,5 @@ export function toMarkdown(project: string, page: Context): string {
     const sections = sectionsOf(page).map(
         ({ title, lines }) => `\n## ${title}\n\n${lines.map(({ content }) => `- ${escaped(content)}\n`).join("")}`,
     );
-    return `# ${escaped(project)}\n${sections.join("")}`;
+    return `# ${escaped(projectName(project))}\n${sections.join("")}`;
 }

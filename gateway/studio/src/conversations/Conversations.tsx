@@ -1,8 +1,11 @@
 import { useCallback, useState } from "preact/hooks";
 import { PAGE_BUDGET, tool } from "../api/client.ts";
 import type { Session } from "../api/types.ts";
+import { AuthorFilter } from "../people/AuthorFilter.tsx";
 import { fetchPages, useLoad } from "../ui/async.ts";
-import { count, countMemories, formatDate, shorten } from "../ui/format.ts";
+import { Author } from "../ui/Author.tsx";
+import { count, countMemories, formatDate, projectName, shorten } from "../ui/format.ts";
+import { usePaged } from "../ui/paged.ts";
 import { Pager } from "../ui/Pager.tsx";
 import { href, navigate, toConversation, type Route } from "../ui/route.ts";
 import { Await, Empty } from "../ui/states.tsx";
@@ -12,9 +15,9 @@ import { Reader } from "./Reader.tsx";
 const PAGE_SIZE = 50;
 const REQUESTS_MAX = 20;
 
-async function loadSessions(project: string) {
+async function loadSessions(project: string, person: string) {
     const pages = await fetchPages(REQUESTS_MAX, (cursor) =>
-        tool("list_context_scopes", { project, token_budget: PAGE_BUDGET, cursor }),
+        tool("list_context_scopes", { project, person: person || undefined, token_budget: PAGE_BUDGET, cursor }),
     );
     const sessions = pages
         .flatMap((page) => page.details)
@@ -29,11 +32,10 @@ function titleOf({ title = "", session_id }: Session): string {
 }
 
 export function Conversations({ route: { session, of: project = "" } }: { route: Route }) {
-    const { project: scope, revision } = useWorkspace();
-    const [page, setPage] = useState(0);
+    const { project: scope, authorFilter, revision } = useWorkspace();
     const [filter, setFilter] = useState("");
     const loaded = useLoad(
-        useCallback(() => loadSessions(scope), [scope]),
+        useCallback(() => loadSessions(scope, authorFilter), [scope, authorFilter]),
         revision,
     );
     const isOpen = (other: Session) => other.session_id === session && (other.project ?? "") === project;
@@ -41,7 +43,7 @@ export function Conversations({ route: { session, of: project = "" } }: { route:
     const matches = (other: Session) =>
         `${other.title ?? ""} ${other.session_id}`.toLowerCase().includes(filter.toLowerCase());
     const matching = loaded.data?.sessions.filter(matches) ?? [];
-    const first = Math.min(page, Math.max(Math.ceil(matching.length / PAGE_SIZE) - 1, 0)) * PAGE_SIZE;
+    const { shown, ...pager } = usePaged(matching, PAGE_SIZE);
     return (
         <main class="explore">
             <h1 class="visually-hidden">Conversations</h1>
@@ -54,25 +56,17 @@ export function Conversations({ route: { session, of: project = "" } }: { route:
                         placeholder="Filter by title"
                         onInput={(event) => setFilter(event.currentTarget.value)}
                     />
+                    <AuthorFilter />
                 </div>
                 <Await value={loaded}>
                     {({ truncated }) => (
                         <>
-                            <Pager
-                                previous={first > 0 ? () => setPage(first / PAGE_SIZE - 1) : undefined}
-                                next={
-                                    first + PAGE_SIZE < matching.length
-                                        ? () => setPage(first / PAGE_SIZE + 1)
-                                        : undefined
-                                }
-                            >
-                                {count(matching.length, "conversation")}
-                            </Pager>
+                            <Pager {...pager}>{count(matching.length, "conversation")}</Pager>
                             {truncated && (
                                 <p class="notice">These are the most recent ones. Choose a project to see others.</p>
                             )}
                             <ul class="results" aria-label="Conversations">
-                                {matching.slice(first, first + PAGE_SIZE).map((other) => (
+                                {shown.map((other) => (
                                     <li key={JSON.stringify([other.project, other.session_id])}>
                                         <a
                                             class="result"
@@ -83,8 +77,13 @@ export function Conversations({ route: { session, of: project = "" } }: { route:
                                             <span class="badges">
                                                 {other.last_used_at && `${formatDate(other.last_used_at)} · `}
                                                 {count(other.turns ?? 0, "turn")} · {countMemories(other.nodes ?? 0)}
+                                                {other.author && (
+                                                    <span class="project">
+                                                        <Author id={other.author} person={other.person} />
+                                                    </span>
+                                                )}
                                                 {!scope && other.project && (
-                                                    <span class="project">{other.project}</span>
+                                                    <span class="project">{projectName(other.project)}</span>
                                                 )}
                                             </span>
                                         </a>

@@ -93,7 +93,7 @@ function Message({ turn, onDelete }: { turn: Turn; onDelete?: () => void }) {
                     {role === "user" && author && (
                         <>
                             {" "}
-                            · <Author id={author} />
+                            · <Author id={author} person={turn.person} />
                         </>
                     )}{" "}
                     · {formatTime(observed_at)}

@@ -2,7 +2,7 @@ import { useState } from "preact/hooks";
 import { hasStatus, request } from "../api/client.ts";
 import type { Approval, Schemas } from "../api/types.ts";
 import { fetchPages, useAction, type Loaded } from "../ui/async.ts";
-import { capitalize, formatTime, words } from "../ui/format.ts";
+import { capitalize, formatTime, projectName, words } from "../ui/format.ts";
 import { Await, Empty, ErrorNotice } from "../ui/states.tsx";
 import { Table } from "../ui/Table.tsx";
 import { useWorkspace } from "../workspace.ts";
@@ -102,7 +102,7 @@ function ApprovalCard({ listed, onProblem }: { listed: Approval; onProblem: (pro
         <article class="card stack approval" aria-label={`Approval ${id}`}>
             <div>
                 <strong>
-                    {capitalize(words(operation))} in {namespace}
+                    {capitalize(words(operation))} in {projectName(namespace)}
                 </strong>
                 <p>
                     <small>
@@ -145,7 +145,7 @@ function Ended({ approvals }: { approvals: Approval[] }) {
                         <tr key={id}>
                             <th scope="row">{id}</th>
                             <td>
-                                {capitalize(words(operation))} in {namespace}
+                                {capitalize(words(operation))} in {projectName(namespace)}
                                 <small>{formatTime(created_at)}</small>
                             </td>
                             <td>{requester}</td>

@@ -4,7 +4,7 @@ import type { MemoryType } from "../api/types.ts";
 import { MEMORY_TYPES } from "../graph/model.ts";
 import { FormDialog } from "../ui/Dialog.tsx";
 import { SelectField, TextField } from "../ui/fields.tsx";
-import { shorten, splitTags } from "../ui/format.ts";
+import { projectName, shorten, splitTags } from "../ui/format.ts";
 import { navigate, toMemory } from "../ui/route.ts";
 import { useWorkspace } from "../workspace.ts";
 
@@ -15,6 +15,7 @@ export function CreateMemory({ onClose }: { onClose: () => void }) {
     const [type, setType] = useState<MemoryType>("fact");
     const [project, setProject] = useState(workspace.project);
     const [tags, setTags] = useState("");
+    const isPersonal = projectName(workspace.project) !== workspace.project;
 
     const create = async () => {
         const stored = await tool("store_node", {
@@ -46,7 +47,12 @@ export function CreateMemory({ onClose }: { onClose: () => void }) {
             <TextField label="Label" hint="Optional. A short name for the graph." value={label} onChange={setLabel} />
             <div class="columns">
                 <SelectField label="Type" options={MEMORY_TYPES} value={type} onChange={setType} />
-                <TextField label="Project" value={project} onChange={setProject} />
+                <TextField
+                    label="Project"
+                    value={isPersonal ? projectName(project) : project}
+                    onChange={setProject}
+                    readOnly={isPersonal}
+                />
             </div>
             <TextField label="Tags" hint="Separated by commas." value={tags} onChange={setTags} />
         </FormDialog>

@@ -87,7 +87,7 @@ export function MemoryInspector({ id, children, ...props }: Props & { children?:
                                     </a>
                                 ),
                                 Due: memory.due && formatTime(memory.due),
-                                Author: memory.author && <Author id={memory.author} />,
+                                Author: memory.author && <Author id={memory.author} person={memory.person} />,
                                 "Origin site": memory.origin_site ?? "This site",
                                 Agent: memory.agent_id,
                                 Session: memory.session_id,

@@ -2,6 +2,7 @@ import { useState } from "preact/hooks";
 import { send } from "../api/client.ts";
 import { useAction } from "../ui/async.ts";
 import { SelectField } from "../ui/fields.tsx";
+import { projectName } from "../ui/format.ts";
 import { ErrorNotice, Spinner } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
 
@@ -49,7 +50,9 @@ export function Export() {
 
     return (
         <>
-            <p class="muted">A consistent snapshot of {project ? `the project “${project}”` : "all projects"}.</p>
+            <p class="muted">
+                A consistent snapshot of {project ? `the project “${projectName(project)}”` : "all projects"}.
+            </p>
             <div class="columns">
                 <SelectField label="Format" options={FORMATS} value={format} onChange={setFormat} />
                 {format !== "vault" && format !== "html" && (

@@ -1,4 +1,5 @@
 import type { ComponentChildren } from "preact";
+import { capitalize } from "./format.ts";
 import { IconButton } from "./Icon.tsx";
 import { href } from "./route.ts";
 import { toggleTheme } from "./theme.ts";
@@ -8,11 +9,12 @@ interface Props {
     pages: { id: string; title: string; count?: number }[];
     page: string;
     controls?: ComponentChildren;
+    warnings?: string[];
     signOut: () => void;
     children: ComponentChildren;
 }
 
-export function Shell({ pages, page, controls, signOut, children }: Props) {
+export function Shell({ pages, page, controls, warnings, signOut, children }: Props) {
     return (
         <div class="shell">
             <header>
@@ -35,6 +37,11 @@ export function Shell({ pages, page, controls, signOut, children }: Props) {
                         Sign out
                     </button>
                 </div>
+                {warnings?.map((warning) => (
+                    <p key={warning} class="notice" role="note">
+                        {capitalize(warning)}
+                    </p>
+                ))}
             </header>
             {children}
         </div>

@@ -1,4 +1,5 @@
 import type { Memory } from "../api/types.ts";
+import { projectName } from "./format.ts";
 
 export const TypeBadge = ({ type }: { type: string }) => (
     <span class="type" data-type={type}>
@@ -18,7 +19,7 @@ export function MemoryBadges({ memory, withProject = true }: { memory: Memory; w
             {memory.confidence === "weak" && <span class="badge">weak</span>}
             {memory.confidence === "inferred" && memory.tags?.includes("curated") && <span class="badge">curated</span>}
             {memory.origin_site && <span class="badge">from {memory.origin_site}</span>}
-            {withProject && memory.project && <span class="project">{memory.project}</span>}
+            {withProject && memory.project && <span class="project">{projectName(memory.project)}</span>}
         </span>
     );
 }

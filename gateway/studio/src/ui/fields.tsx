@@ -15,6 +15,7 @@ interface TextProps extends Field<string> {
     placeholder?: string;
     suggestions?: string[];
     required?: boolean;
+    readOnly?: boolean;
     autofocus?: boolean;
 }
 

@@ -30,3 +30,10 @@ export function toLocalInput(time: string | number): string {
 }
 
 export const splitTags = (text: string) => text.split(",").flatMap((tag) => tag.trim() || []);
+
+export const countPeople = (value: number) => count(value, "person", "people");
+
+export const formatLastUse = (time?: string | null) => (time ? formatTime(time) : "No use recorded");
+
+/** Only its owner sees a personal project, so the ID in its name says nothing. */
+export const projectName = (project: string) => project.replace(/^\.personal\/[^/]+/, "Personal");

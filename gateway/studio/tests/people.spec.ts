@@ -1,0 +1,192 @@
+import type { Page } from "@playwright/test";
+import { Api, createKey, type Site } from "./dev-server.ts";
+import { button, expect, expectAccessible, inspector, openPage, signIn, test } from "./fixtures.ts";
+
+const MEMBER = ["graph:read", "graph:write"];
+const ADMIN = [...MEMBER, "admin:read", "admin:write"];
+const MARKUP = "<img src=x> Bo";
+
+const rows = (page: Page, name: string) => page.getByRole("table", { name, exact: true }).locator("tbody tr");
+const select = (page: Page, name: string) => page.getByRole("combobox", { name, exact: true });
+const adminLinks = (page: Page) => page.getByRole("navigation").getByRole("link", { name: /Overview|People/ });
+const me = (api: Api) =>
+    api.call<{ person: { id: string }; kind: string; personal_project?: string }>("GET", "/api/me");
+
+async function keyWith(dev: Site, tenant_id: string, fields: object): Promise<Api> {
+    const operator = new Api(dev.adminUrl, dev.operatorKey);
+    await operator.call("POST", "/api/admin/tenants", { tenant_id });
+    const body = { tenant_id, name: "laptop", scopes: MEMBER, unlimited: true, ...fields };
+    return new Api(dev.url, (await operator.call<{ key: string }>("POST", "/api/admin/keys", body)).key);
+}
+
+async function expectFitsPhone(page: Page): Promise<void> {
+    await page.setViewportSize({ width: 375, height: 700 });
+    expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBeLessThanOrEqual(375);
+}
+
+test("an administrator adds, finds, renames, groups, removes and readmits a person", async ({ page, dev, tenant }) => {
+    await signIn(page, await createKey(dev, tenant, ADMIN, "Ada"));
+    await expect(page.getByRole("heading", { level: 1 })).toHaveText("Memories");
+    await openPage(page, "People");
+    const people = rows(page, "People");
+    const dialog = page.getByRole("dialog");
+    await expect(people).toHaveText([/^Ada.*you/]);
+    await expect(button(page, "Remove Ada")).toHaveCount(0);
+
+    await button(page, "Add person").click();
+    await dialog.getByLabel("Name").fill(MARKUP);
+    await dialog.getByLabel("Groups").fill("payments, support");
+    await dialog.getByLabel("Attach credentials").fill("nonsense");
+    await button(dialog, "Add").click();
+    await expect(dialog.getByRole("alert")).toBeVisible();
+    await dialog.getByLabel("Attach credentials").fill("user:bo");
+    await button(dialog, "Add").click();
+    const command = await dialog.getByText(/^waggle key create --person \S+ --name laptop$/).innerText();
+    const bo = await keyWith(dev, tenant, { person: command.split(" ")[4] });
+    const memory = await bo.store("Invoices are monthly", { project: "p" });
+    await button(dialog, "Done").click();
+    await expect(people).toHaveCount(2);
+    await expectAccessible(page);
+
+    await page.getByLabel("Search people").fill("USER:BO");
+    await expect(people.getByRole("link")).toHaveText([MARKUP]);
+    await page.getByLabel("Search people").fill("nobody");
+    await expect(page.getByText("Nobody matches")).toBeVisible();
+    await page.getByLabel("Search people").clear();
+    await select(page, "Group").selectOption("payments");
+    await expect(people.getByRole("link")).toHaveText([MARKUP]);
+    await button(page, `Edit ${MARKUP}`).click();
+    await dialog.getByLabel("Name").fill("Bo");
+    await dialog.getByLabel("Groups").fill("platform");
+    await button(dialog, "Save").click();
+    await expect(people).toHaveText([/^Ada/, /^Bo.*platform/]);
+
+    await button(page, "Remove Bo").click();
+    await button(dialog, "Cancel").click();
+    await bo.memory(memory);
+    await button(page, "Remove Bo").click();
+    await button(dialog, "Remove").click();
+    await expect(people.last()).toContainText("removed");
+    await expect.poll(async () => (await bo.fetch("GET", "/api/me")).status).toBe(401);
+    await expectFitsPhone(page);
+    await button(page, "Readmit Bo").click();
+    await button(dialog, "Readmit").click();
+    await button(dialog, "Done").click();
+    await expect(people.last()).not.toContainText("removed");
+    await people.last().getByRole("link").click();
+    await expect(rows(page, "Memories")).toHaveText([/Invoices are monthly.*Bo/]);
+});
+
+test("the overview counts a colleague's recall, and shows no personal memory", async ({ page, dev, tenant }) => {
+    const ada = await createKey(dev, tenant, ADMIN, "Ada");
+    const bo = await createKey(dev, tenant, MEMBER, MARKUP);
+    await signIn(page, ada, "#page=overview");
+    await expect(page.getByText("Nothing was recalled")).toBeVisible();
+    await bo.store("<b>Invoices</b> are monthly", { project: "p" });
+    await ada.tool("query_graph", { query: "invoices", project: "p" });
+    const { personal_project: project } = await me(bo);
+    await bo.store("I have decided to resign", { project });
+    await bo.tool("query_graph", { query: "resign", project });
+
+    const counts = (name: string) => rows(page, "Activity").filter({ hasText: name }).getByRole("cell");
+    const connected = page.getByRole("region", { name: "Connected" }).getByRole("listitem");
+    await expect(async () => {
+        await button(page, "Refresh").click();
+        await expect(connected).toHaveText([MARKUP, "Ada"], { timeout: 1000 });
+        await expect(counts("Everybody").first()).toHaveText("2", { timeout: 1000 });
+    }).toPass({ timeout: 40_000 });
+    const recalled = rows(page, "Most recalled memories");
+    await expect(recalled.getByRole("link")).toHaveText(["<b>Invoices</b> are monthly"]);
+    await expect(recalled).toContainText(MARKUP);
+    await expect(recalled.getByRole("cell")).toHaveText(["1", "1"]);
+    await expect(page.getByText(/^1 of [12] recalled$/)).toBeVisible();
+    await expectAccessible(page);
+
+    await select(page, "Period").selectOption("90");
+    await expect(counts("Ada")).toHaveCount(92);
+    // The total and one day, which need not be today if the test runs at midnight.
+    const nonZero = counts("Ada").filter({ hasNotText: /^0$/ });
+    await expect(nonZero).toHaveText(["1", "1"]);
+    await select(page, "Daily count").selectOption("writes");
+    await expect(nonZero).toHaveText(["1"]);
+    await expect(counts(MARKUP).nth(1)).toHaveText("2");
+    await expectFitsPhone(page);
+    await recalled.getByRole("link").click();
+    await expect(inspector(page)).toContainText("are monthly");
+});
+
+test("a member filters memories and conversations by author, across keys", async ({ page, dev, tenant }) => {
+    const ada = await createKey(dev, tenant, MEMBER, "Ada");
+    const bo = await createKey(dev, tenant, MEMBER, "Bo");
+    const laptop = await keyWith(dev, tenant, { person: (await me(bo)).person.id });
+    await ada.store("The office is in Berlin", { project: "p" });
+    await bo.store("Invoices are monthly", { project: "p" });
+    await laptop.store("Releases go out on Tuesday", { project: "p" });
+    await signIn(page, ada, "#page=people");
+    await expect(rows(page, "Memories")).toHaveCount(3);
+    await expect(adminLinks(page)).toHaveCount(0);
+    await select(page, "Author").selectOption({ label: "Bo" });
+    await expect(rows(page, "Memories")).toHaveText([/Releases.*Bo/, /Invoices.*Bo/]);
+
+    for (const [session_id, api] of Object.entries({ first: ada, second: laptop })) {
+        await api.tool("observe_conversation", {
+            project: "p",
+            session_id,
+            user_message: `The ${session_id} question`,
+            assistant_response: "Understood.",
+        });
+    }
+    await page.reload();
+    await openPage(page, "Conversations");
+    const conversations = page.getByRole("list", { name: "Conversations" }).getByRole("link");
+    await expect(conversations).toHaveText([/second question.*Bo/]);
+    await select(page, "Author").selectOption({ label: "All authors" });
+    await expect(conversations).toHaveText([/Bo/, /Ada/]);
+});
+
+test("admin:read changes nobody, and a restricted key sees nobody", async ({ page, dev, tenant }) => {
+    await signIn(page, await createKey(dev, tenant, ["graph:read", "admin:read"]), "#page=people");
+    await expect(rows(page, "People")).toHaveCount(1);
+    await expect(page.getByRole("button", { name: /^(Add|Edit|Remove)/ })).toHaveCount(0);
+    await button(page, "Sign out").click();
+
+    await signIn(page, await keyWith(dev, tenant, { scopes: ADMIN, permissions: ["read=team/*"] }), "#page=people");
+    await expect(page.getByText("No memories yet")).toBeVisible();
+    await expect(adminLinks(page).or(select(page, "Author")).or(page.getByRole("alert"))).toHaveCount(0);
+});
+
+test("a person is warned of their key's expiry, and writes to Personal", async ({ page, dev, tenant }) => {
+    const api = await keyWith(dev, tenant, { expires_in_days: 1 });
+    await signIn(page, api);
+    await expect(page.getByRole("note")).toContainText(/expire/i);
+    await select(page, "Project").selectOption({ label: "Personal" });
+    await button(page, "New memory").click();
+    await expect(page.getByRole("dialog").getByLabel("Project")).toHaveValue("Personal");
+    await page.getByLabel("Content").fill("I prefer tea");
+    await button(page, "Create").click();
+    await expect(inspector(page)).toContainText("Personal");
+    await expect(page.locator("body")).not.toContainText(".personal/");
+    expect((await api.graph()).nodes).toMatchObject([{ project: (await me(api)).personal_project }]);
+});
+
+test("claiming a key gives it personal memory", async ({ page, dev }) => {
+    await signIn(page, dev);
+    await button(page, "Claim key").click();
+    const personal = page.locator("option", { hasText: "Personal" });
+    await expect(personal).toHaveCount(0);
+    await button(page, "Only I use this key").click();
+    await expect(personal).toHaveCount(1);
+    await expect(button(page, "Claim key")).toHaveCount(0);
+});
+
+test("the Keys page shows whose a key is, and creates one for a service", async ({ page, dev, tenant }) => {
+    const ada = await createKey(dev, tenant, ADMIN, "Ada");
+    await keyWith(dev, tenant, { person: (await me(ada)).person.id });
+    await signIn(page, { url: dev.adminUrl, key: ada.key });
+    await expect(page.getByRole("row", { name: "laptop" })).toContainText(/Ada.*No use recorded/);
+    await button(page, "New key").click();
+    await page.getByLabel("Name", { exact: true }).fill("ci");
+    await page.getByLabel("This is a service").check();
+    await button(page, "Create key").click();
+    expect((await me(new Api(dev.url, await page.locator(".secret").innerText()))).kind).toBe("service");
+});
