@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use clap::Command;
 
 const GROUPS: [(&str, &str); 7] = [
-    ("Get started", "dev login logout connect disconnect demo doctor"),
+    ("Get started", "dev login logout whoami connect disconnect demo doctor"),
     (
         "Work with memory",
         "memory page curate replay transcript import export ingest-transcript-handoff",
@@ -13,7 +13,7 @@ const GROUPS: [(&str, &str); 7] = [
     ("Exchange files", "push pull share abhi"),
     (
         "Control access and data",
-        "tenant key policy quota approval audit redaction hooks retention erase",
+        "tenant person key policy quota approval audit redaction hooks retention erase",
     ),
     (
         "Run a cluster",

@@ -72,6 +72,11 @@ enum Command {
     /// Create, list, rotate and revoke API keys.
     #[command(subcommand)]
     Key(commands::key::Verb),
+    /// List, add, group and remove people.
+    #[command(subcommand)]
+    Person(commands::person::Verb),
+    /// Show whose credential this is, or claim a key as your own.
+    Whoami(client::whoami::Args),
     /// Add, search, list, edit and delete memories.
     #[command(subcommand)]
     Memory(client::memory::Verb),
@@ -214,6 +219,8 @@ fn main() -> ExitCode {
         Command::Status(args) => commands::status::run(args),
         Command::Tenant(verb) => commands::tenant::run(verb),
         Command::Key(verb) => commands::key::run(verb),
+        Command::Person(verb) => commands::person::run(&verb),
+        Command::Whoami(args) => client::whoami::run(&args),
         Command::Memory(verb) => client::memory::run(verb),
         Command::Page(verb) => client::page::run(&verb),
         Command::Curate(args) => client::curate::run(&args),

@@ -7,6 +7,7 @@ mod episodes;
 mod logs;
 mod machine;
 mod notes;
+mod people;
 mod team;
 
 use std::fs;

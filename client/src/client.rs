@@ -1,6 +1,7 @@
 //! Calls to a running cluster: REST for administration, MCP for memories.
 
 mod credential;
+mod me;
 mod pages;
 pub(crate) mod recall;
 mod refusal;

@@ -10,6 +10,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use serde::{Deserialize, Serialize};
 use waggle_config::limits::SCOPE_PART_BYTES_MAX;
 use waggle_domain::base::encoding::{LineEndings, decode};
+use waggle_domain::base::owner::is_end_user;
 
 use remotes::Remotes;
 
@@ -21,6 +22,9 @@ pub(crate) struct Project {
     pub(crate) name: String,
     /// The folder's name, under which hooks of format 2 and earlier recorded, if it is another.
     pub(crate) former_name: Option<String>,
+    /// The folder is in no repository, and no setting names a project. `name` then serves only without personal memory.
+    #[serde(default)]
+    pub(crate) is_personal: bool,
 }
 
 impl Project {
@@ -43,8 +47,10 @@ impl Project {
                 .filter(|_| root.is_none_or(|root| folder.starts_with(root))));
         }
         let folder = folder_name(root.unwrap_or(dir));
+        // A folder of another machine may well have been a repository.
+        let is_personal = named.is_none() && root.is_none() && dir.is_dir();
         let name = named
-            .or_else(|| Some(Remotes::read(common.as_ref()?)?.project))
+            .or_else(|| Some(unreserved(Remotes::read(common.as_ref()?)?.project)))
             .or_else(|| common.as_deref().map(repository_name))
             .unwrap_or_else(|| folder.clone());
         // In a linked worktree, the former name with most of the memories is that of the main one.
@@ -56,6 +62,7 @@ impl Project {
         Ok(Some(Self {
             former_name: (former.to_lowercase() != name.to_lowercase() && !former.is_empty()).then(|| bounded(&former)),
             name: bounded(&name),
+            is_personal,
         }))
     }
 }
@@ -150,6 +157,14 @@ fn repository_name(common: &Path) -> String {
     match folder_name(common) {
         name if name.starts_with('.') => folder_name(common.parent().unwrap_or(common)),
         name => name.trim_end_matches(".git").to_owned(),
+    }
+}
+
+/// A repository in a group named `users` is not an application's end user.
+fn unreserved(name: String) -> String {
+    match name.rsplit_once('/') {
+        Some((group, repository)) if is_end_user(&name.to_lowercase()) => format!("{group}-{repository}"),
+        _ => name,
     }
 }
 

@@ -147,3 +147,20 @@ pub(crate) struct ContextLine {
     pub(crate) commit: String,
     pub(crate) files: Vec<String>,
 }
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Me {
+    pub(crate) author: String,
+    pub(crate) person: PersonName,
+    pub(crate) kind: String,
+    pub(crate) personal_project: Option<String>,
+    pub(crate) key_expires_at: Option<String>,
+    pub(crate) warnings: Vec<String>,
+}
+
+#[derive(Default, Deserialize)]
+pub(crate) struct PersonName {
+    pub(crate) id: String,
+    pub(crate) name: String,
+}

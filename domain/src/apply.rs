@@ -21,7 +21,9 @@ mod links;
 mod meta;
 mod moving;
 mod notes;
+mod people;
 mod policy;
+mod project_name;
 mod quotas;
 mod remember;
 mod requests;
@@ -38,6 +40,7 @@ mod vectors;
 use crate::base::format::FormatVersion;
 use crate::base::id::TenantId;
 use crate::base::time::Stamp;
+use crate::cluster::people::{KeyOwner, PersonKind};
 use crate::state::command::{Command, Entry};
 use crate::state::min_format::upgrade_required;
 use crate::state::moving::Access;
@@ -84,6 +87,16 @@ fn refused(rejection: Rejection) -> Applied {
 
 /// A command that nothing but its own contents can refuse.
 fn apply_open(tables: &mut dyn Tables, stamp: Stamp, entry: &Entry) -> Applied {
+    let guard = entry.command.guards().approval;
+    let entry = match &entry.command {
+        Command::Reviewed(_, command) => &Entry {
+            stamp: entry.stamp,
+            principal: entry.principal.clone(),
+            request: entry.request.clone(),
+            command: Command::clone(command),
+        },
+        _ => entry,
+    };
     if let Some(outcome) = tenant::after_deletion(&*tables, &entry.command) {
         return Applied {
             outcome,
@@ -103,7 +116,7 @@ fn apply_open(tables: &mut dyn Tables, stamp: Stamp, entry: &Entry) -> Applied {
         tenant: entry.command.tenant().cloned(),
         ..Effects::default()
     };
-    let outcome = match approvals::execute(tables, stamp, entry, &mut effects) {
+    let outcome = match approvals::execute(tables, stamp, entry, guard, &mut effects) {
         Ok(outcome) => outcome,
         Err(rejection) => Outcome::Rejected(rejection),
     };
@@ -181,17 +194,26 @@ fn execute(tables: &mut dyn Tables, stamp: Stamp, entry: &Entry, effects: &mut E
         Command::JoinNode(join) => meta::join_node(tables, join, now),
         Command::CreateTenant(tenant) => meta::create_tenant(tables, tenant, now),
         Command::DeleteTenant(id) => tenant::delete(tables, id),
-        Command::CreateKey(key) => meta::create_key(tables, key, now),
+        Command::CreateKey(key) => people::create_key(tables, key, &KeyOwner::New(PersonKind::Unclaimed), now),
+        Command::ChangePeople(c) => people::apply(tables, c, now),
+        Command::Reviewed(..) => Err(Rejection::Invalid {
+            field: "command",
+            why: "is nested".to_owned(),
+        }),
         Command::RevokeKey { id, of_tenant } => meta::revoke_key(tables, id, of_tenant.as_ref(), now),
         Command::RotateKey {
             new,
             old,
             old_expires_at,
-        } => meta::rotate_key(tables, new, old, *old_expires_at, now),
+        } => meta::rotate_key(tables, new, old, *old_expires_at, now).inspect(|_| people::inherit(tables, new, old)),
         Command::MoveStep(step) => moving::apply_move_step(tables, step, now, effects),
         Command::ActivateFormat(version) => {
-            if *version > typed::format(&*tables) {
+            let before = typed::format(&*tables);
+            if *version > before {
                 tables.put(Key::Shard(ShardKey::Format), Row::Format(*version));
+            }
+            if before < FormatVersion::FOURTH && *version >= FormatVersion::FOURTH {
+                people::adopt_keys(tables);
             }
             Ok(Outcome::Done)
         }

@@ -5,6 +5,7 @@ pub mod format;
 pub mod handle;
 pub mod id;
 pub mod kind;
+pub mod owner;
 pub mod scope;
 pub mod statement;
 pub mod time;

@@ -1,5 +1,6 @@
 //! What the meta shard stores, and the decisions that change a placement.
 
 pub mod meta;
+pub mod people;
 pub mod placement;
 pub mod unit;

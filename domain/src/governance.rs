@@ -7,3 +7,4 @@ pub mod permissions;
 pub mod policy;
 pub mod quota;
 pub mod redaction;
+pub mod viewer;

@@ -2,11 +2,13 @@
 
 pub mod approvals;
 pub mod audit_log;
+mod authorship;
 pub mod erased;
 pub mod erasure;
 pub mod export;
 pub mod federation;
 pub mod invariant;
+pub mod people;
 pub mod turns;
 pub mod undelete;
 pub mod usage;

@@ -1,5 +1,6 @@
 //! The response types of the admin API, for its clients.
 
+pub use crate::model::person::PersonName;
 pub use crate::ops::admin::create_key::CreatedKey;
 pub use crate::ops::admin::finalize_upgrade::{FormatChange, Upgrade};
 pub use crate::ops::admin::get_cluster::{ClusterStatus, NodeStatus, ReplicaStatus, ShardStatus};
@@ -10,3 +11,4 @@ pub use crate::ops::admin::plan_cluster::{ClusterPlan, ReplicationChange, ShardC
 pub use crate::ops::admin::rotate_key::RotatedKey;
 pub use crate::ops::admin::shards::{LeaderTransfer, ReplicaComparison, ReplicaDigest};
 pub use crate::ops::admin::tenants::{PlacedTenant, Tenant, TenantPage};
+pub use crate::ops::people::{PeoplePage, Person, PersonCredential};

@@ -257,7 +257,14 @@ impl Gateway {
         };
         let share = Box::pin(share_rates(&app.rates, &app.cluster, &served));
         let audit = Box::pin(recorder::run(&app, &served));
-        tokio::join!(serve, share, tell_nodes(&app.uses, &app.cluster, &served), audit);
+        let people = Box::pin(app.auth.people.report_uses(&served));
+        tokio::join!(
+            serve,
+            share,
+            tell_nodes(&app.uses, &app.cluster, &served),
+            audit,
+            people
+        );
         self.abandon.cancel();
         Ok(())
     }

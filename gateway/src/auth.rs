@@ -3,6 +3,7 @@
 
 mod claims;
 mod grants;
+mod identity;
 mod jwks;
 pub(crate) mod oidc;
 mod restricted;
@@ -30,7 +31,9 @@ use waggle_proto::wire;
 use crate::fault::Fault;
 use crate::keys::{ApiKeyText, hash_matches};
 use crate::options::Secret;
+use crate::people::People;
 use crate::route::{Cluster, timed};
+use identity::Identity;
 use oidc::{Oidc, OidcError};
 use token_error::TokenError;
 
@@ -66,6 +69,7 @@ pub(crate) struct Caller {
     pub(crate) unlimited: bool,
     /// The grants of a token, if its scopes do not all reach the same namespaces. See [`Self::for_scopes`].
     pub(crate) grants: Vec<(KeyScopes, Option<Permissions>)>,
+    pub(crate) identity: Identity,
 }
 
 impl Caller {
@@ -78,6 +82,7 @@ impl Caller {
             scopes: KeyScopes::default(),
             permissions: None,
             unlimited: false,
+            identity: Identity::default(),
             grants: Vec::new(),
         }
     }
@@ -156,11 +161,13 @@ pub(crate) struct Auth {
     oidc: OnceLock<Oidc>,
     /// Tenants that tokens named and that exist.
     tenants: Cache<String, ()>,
+    pub(crate) people: People,
 }
 
 impl Auth {
     pub(crate) fn new(cluster: Arc<Cluster>, pepper: Secret, clock: Arc<dyn Clock>) -> Self {
         Self {
+            people: People::new(Arc::clone(&cluster), Arc::clone(&clock)),
             cluster,
             pepper,
             clock,
@@ -205,11 +212,13 @@ impl Auth {
         };
         metrics::counter!("waggle_auth_attempts_total", "method" => method, "outcome" => result, "reason" => reason)
             .increment(1);
-        outcome.map_err(|(fault, _)| fault)
+        let mut caller = outcome.map_err(|(fault, _)| fault)?;
+        caller.identity.end_user = identity::end_user(headers)?;
+        Ok(caller)
     }
 
     async fn check_token(&self, oidc: &Oidc, token: &str) -> Result<Caller, (Fault, &'static str)> {
-        let caller = oidc.caller_of(token).await.map_err(TokenError::into_refusal)?;
+        let mut caller = oidc.caller_of(token).await.map_err(TokenError::into_refusal)?;
         let exists = self.has_tenant(&caller.tenant).await;
         if !exists.map_err(|fault| (fault, "unavailable"))? {
             let what = format!(
@@ -221,22 +230,67 @@ impl Auth {
         if caller.permissions.is_some() || !caller.grants.is_empty() {
             self.require_format_2().await.map_err(|fault| (fault, "unavailable"))?;
         }
+        self.identify(&mut caller)
+            .await
+            .map_err(|fault| (fault, "unavailable"))?;
+        if caller
+            .identity
+            .owner
+            .as_ref()
+            .is_some_and(|owner| owner.removed_at.is_some())
+        {
+            return Err((removed(), "revoked"));
+        }
         Ok(caller)
+    }
+
+    /// Replaces the person that a token describes by the stored one, if there is one.
+    async fn identify(&self, caller: &mut Caller) -> Result<(), Fault> {
+        let described = caller.identity.owner.take();
+        let format = match self.cluster.known_placement() {
+            Some(known) => known.format,
+            None => self.placement().await?.format,
+        };
+        if format >= FormatVersion::FOURTH.0 {
+            let stored = self
+                .people
+                .owners(&caller.tenant, [caller.principal.clone()].into())
+                .await?;
+            caller.identity.owner = stored.into_values().next().or(described);
+        }
+        if let Some(owner) = caller
+            .identity
+            .owner
+            .as_ref()
+            .filter(|owner| owner.removed_at.is_none())
+        {
+            let own = owner
+                .credentials
+                .iter()
+                .find(|credential| credential.author == caller.principal);
+            self.people.note_use(
+                &caller.tenant,
+                &caller.principal,
+                owner,
+                own.and_then(|own| own.last_used_at),
+            );
+        }
+        Ok(())
+    }
+
+    async fn placement(&self) -> Result<wire::Placement, Fault> {
+        self.cluster
+            .meta(
+                |mut client, left| async move { client.get_placement(timed(wire::GetPlacementRequest {}, left)).await },
+            )
+            .await
     }
 
     /// Nodes of the previous release would ignore a token's namespace permissions. Restricted keys exist only in format 2.
     async fn require_format_2(&self) -> Result<(), Fault> {
         let is_active = |placement: &wire::Placement| placement.format >= FormatVersion::SECOND.0;
-        if self.cluster.known_placement().is_some_and(|known| is_active(&known)) {
-            return Ok(());
-        }
-        let placement = self
-            .cluster
-            .meta(
-                |mut client, left| async move { client.get_placement(timed(wire::GetPlacementRequest {}, left)).await },
-            )
-            .await?;
-        if is_active(&placement) {
+        if self.cluster.known_placement().is_some_and(|known| is_active(&known)) || is_active(&self.placement().await?)
+        {
             return Ok(());
         }
         let why = upgrade_required(FormatVersion::SECOND, FormatVersion::FIRST);
@@ -288,7 +342,7 @@ impl Auth {
         // An unknown id is compared with nothing at the same cost, and refused with the same words.
         let stored: &[u8] = if row.key.is_some() { &row.secret_hash } else { &[0; 32] };
         let matches = hash_matches(stored, &computed);
-        let (true, Some(info)) = (matches, &row.key) else {
+        let (true, Some(info)) = (matches, row.key) else {
             return Err((
                 refused("the API key is not valid; ask your administrator for a new one"),
                 "unknown",
@@ -312,13 +366,24 @@ impl Auth {
             tracing::error!(key = info.key_id, "key row has an invalid tenant or permissions");
             return Err((Fault::internal(), "bad_row"));
         };
+        let principal = format!("key:{}", info.key_id);
+        match &info.owner {
+            Some(owner) if owner.removed_at.is_some() => return Err((removed(), "revoked")),
+            Some(owner) => self.people.note_use(&tenant, &principal, owner, info.last_used_at),
+            None => {}
+        }
         Ok(Caller {
             tenant,
-            principal: format!("key:{}", info.key_id),
+            principal,
             key_id: info.key_id.clone(),
             scopes: info.granted_scopes(),
             permissions,
             unlimited: info.unlimited,
+            identity: Identity {
+                owner: info.owner.map(Arc::new),
+                key_expires_at: info.expires_at,
+                ..Identity::default()
+            },
             grants: Vec::new(),
         })
     }
@@ -427,6 +492,10 @@ fn kept_for<T: Clone + Send + Sync + 'static>(time: Duration) -> Cache<String, T
         .max_capacity(KEYS_CACHED_MAX as u64)
         .time_to_live(time)
         .build()
+}
+
+fn removed() -> Fault {
+    refused("this person was removed from the tenant; ask an administrator")
 }
 
 fn refused(what: &str) -> Fault {

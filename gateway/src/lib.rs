@@ -21,6 +21,7 @@ mod host_origin;
 mod limits;
 mod metric;
 mod model;
+mod people;
 mod read_point;
 mod response;
 mod route;

@@ -176,6 +176,7 @@ mod tests {
             principal: format!("key:{key_id}"),
             scopes: KeyScopes::ALL,
             permissions: None,
+            identity: Default::default(),
             unlimited,
             grants: Vec::new(),
         }

@@ -5,6 +5,7 @@ mod hit;
 mod line;
 mod node;
 pub(crate) mod outline;
+pub(crate) mod person;
 
 use uuid::Uuid;
 use waggle_domain::base::kind::{Confidence, Kind, Origin, Relationship, Role};
@@ -14,6 +15,7 @@ pub(crate) use edge::*;
 pub(crate) use hit::*;
 pub(crate) use line::Lines;
 pub(crate) use node::*;
+pub(crate) use person::*;
 
 /// Declares response structs. A field written `name?: Type` is omitted while it has its default value: empty, 0, false
 /// or `None`. Fields are serialised in declaration order.

@@ -216,6 +216,7 @@ impl Cluster {
                 arguments_fingerprint: call.fingerprint,
                 permissions: caller.permissions.as_ref().map(Into::into),
                 any_replica: is_balanced,
+                viewer: Some(caller.viewer()),
             };
             // Leaves the leader time to answer in its place.
             let left = if is_balanced { left / 2 } else { left };

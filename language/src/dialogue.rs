@@ -39,6 +39,11 @@ pub fn asserts(prompt: &str) -> bool {
     has_phrase(prompt, "we i is are was were has have isn aren doesn".split(' ')) || is_explicit(prompt)
 }
 
+/// Whether a preference is the speaker's own, and not tied to the project in which it was said.
+pub fn is_personal_preference(text: &str) -> bool {
+    has_phrase(text, ["i", "me", "my"]) && !has_phrase(text, ["we", "our", "here", "this", "these"])
+}
+
 /// Whether an answer names a cause, a repair or a rejected option.
 pub fn explains(answer: &str) -> bool {
     const REASONS: &str =

@@ -16,6 +16,17 @@ const SOURCES: WordList = WordList::new(
     "says said say wrote writes reads prints printed shows returned contains got get getting error errors warning output log \
      logs trace page readme email comment review reviewer feedback ticket attached attachment pasted found quote",
 );
+/// Kinds of text that people paste.
+const DOCUMENTS: WordList = WordList::new(
+    "advice answer article blog chapter comment comments doc docs document documentation draft email essay excerpt extract \
+     guide letter mail memo message newsletter page paper passage piece post proposal readme reply report review snippet \
+     text thread ticket tips transcript tutorial tweet website wiki",
+);
+/// Words that point at a text, and orders that need one.
+const POINTERS: WordList = WordList::new("this these following below here attached");
+const TEXT_TASKS: WordList = WordList::new(
+    "summarise summarize translate proofread critique rewrite rephrase pasted pasting copied forwarded forwarding tldr",
+);
 /// Quotation marks, and the number of words from which they enclose a quotation and not a name or a command.
 const MARKS: [(char, char, usize); 7] = [
     ('"', '"', 4),
@@ -48,6 +59,7 @@ pub fn unquoted(message: &str) -> String {
         }
         start = end;
     }
+    ranges.extend(introduced(message).map(|from| from..text.len()));
     blank(&text, ranges.into_iter())
 }
 
@@ -65,6 +77,35 @@ pub fn typed(message: &str) -> String {
         .rfind("\n\n")
         .filter(|start| !is_introduced && text.len() - start <= PARAGRAPH_BYTES_MAX);
     blank(&text, std::iter::once(first.unwrap_or(0)..last.unwrap_or(text.len())))
+}
+
+/// Where a text starts that the first line presents without a colon, as in "Is this article right?".
+fn introduced(message: &str) -> Option<usize> {
+    let (first, rest) = message
+        .trim_start()
+        .split_once('\n')
+        .filter(|(first, _)| first.len() <= PARAGRAPH_BYTES_MAX)?;
+    let words = words(first);
+    let points = (0..words.len()).filter(|at| POINTERS.has(&words[*at])).any(|at| {
+        let near = &words[at.saturating_sub(1)..words.len().min(at + 5)];
+        let asks_about_it = at + 3 >= words.len() && words[at] == "this" && first.trim_end().ends_with('?');
+        asks_about_it || near.iter().any(|word| DOCUMENTS.has(word))
+    });
+    let is_presented = points || words.iter().any(|word| TEXT_TASKS.has(word));
+    let pasted = rest.trim_start();
+    (is_presented && !is_delimited(pasted) && !pasted.starts_with('>')).then_some(message.len() - rest.len())
+}
+
+/// Whether an excerpt of a user's message has a line that they pasted or quoted.
+pub fn shows_pasted(message: &str, excerpt: &str) -> bool {
+    let own = unquoted(message);
+    let parts = excerpt
+        .split(['\n', '…'])
+        .map(str::trim)
+        .filter(|part| part.split_whitespace().nth(COPIED_WORDS).is_some());
+    parts
+        .filter_map(|part| message.find(part).map(|start| start..start + part.len()))
+        .any(|span| !is_mostly_kept(&own, span))
 }
 
 /// Whether a text starts with a code block, or with a line that is one quotation.

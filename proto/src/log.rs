@@ -24,6 +24,7 @@ mod meta;
 mod moving;
 mod outcome;
 mod peer_view;
+mod people;
 mod policy;
 mod quota;
 mod record;
@@ -40,6 +41,7 @@ mod generated {
 }
 
 use prost::Message;
+use waggle_domain::cluster::people::ChangePeople;
 use waggle_domain::federation::{Revision, Shipped};
 use waggle_domain::governance::audit::Audit;
 use waggle_domain::graph::record::Record;
@@ -124,6 +126,17 @@ pub fn encode_audit(audit: &Audit) -> Vec<u8> {
 pub fn decode_audit(bytes: &[u8]) -> Result<Audit, Malformed> {
     bounded_bytes(bytes.len(), limits::ENTRY_BYTES_MAX)?;
     Audit::from_message(decode(bytes)?)
+}
+
+/// The bytes of a change to people, as it travels from a gateway to a node.
+pub fn encode_people(change: &ChangePeople) -> Vec<u8> {
+    change.to_message().encode_to_vec()
+}
+
+/// Reads what [`encode_people`] wrote.
+pub fn decode_people(bytes: &[u8]) -> Result<ChangePeople, Malformed> {
+    bounded_bytes(bytes.len(), limits::ENTRY_BYTES_MAX)?;
+    ChangePeople::from_message(decode(bytes)?)
 }
 
 /// The bytes of a gate, as it travels between nodes.

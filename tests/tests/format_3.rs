@@ -8,6 +8,18 @@ use crate::format_2::open_unchanged;
 #[tokio::test(flavor = "multi_thread")]
 async fn released_data_opens_unchanged_and_its_rewording_can_be_cleared() -> Result<()> {
     let (_folder, dev, site) = open_unchanged("format-3").await?;
+    let people = site.get("/api/people/names", "").await?["people"].take();
+    let theirs = site
+        .get(
+            "/api/graph/nodes",
+            &format!("person={}", people[0]["id"].as_str().unwrap_or("none")),
+        )
+        .await?;
+    let all = site.get("/api/graph/nodes", "").await?;
+    assert_eq!(
+        theirs["nodes"].as_array().map(Vec::len),
+        all["nodes"].as_array().map(Vec::len)
+    );
     site.tool(
         "clear_session",
         json!({"project": "p", "session_id": "later", "confirm": true}),

@@ -33,6 +33,7 @@ mod many_clients;
 mod mishaps;
 mod moves;
 mod operations;
+mod people;
 mod pinned;
 mod qdrant;
 mod quotas;

@@ -8,15 +8,18 @@ use serde_json::{Value, json};
 use waggle_client::client::{Client, ClientArgs, block_on};
 use waggle_client::failure::{self, Failure};
 use waggle_client::output::{OutputArgs, cell, print_error, table};
+use waggle_config::limits::KEY_CACHE_AGE_MAX;
 use waggle_domain::base::id::{MemoryId, TenantId};
+use waggle_domain::base::owner::PERSONAL;
+use waggle_gateway::api::Person;
 
 const PATH: &str = "/api/admin/erasures";
 const COUNTS: [&str; 5] = ["memories", "evidence", "turns", "links", "sessions"];
 const STDIN_BYTES_MAX: u64 = 4_096;
+const WAIT_SECONDS: u32 = 300;
 const POLL_EVERY: Duration = Duration::from_millis(300);
 
 #[derive(clap::Args)]
-#[command(group(clap::ArgGroup::new("what").required(true)))]
 pub(crate) struct Args {
     /// A memory, and the turns that it is derived from.
     #[arg(long, group = "what", value_name = "ID")]
@@ -24,7 +27,7 @@ pub(crate) struct Args {
     /// The turns of a session, and the memories first stored in it.
     #[arg(long, group = "what", value_name = "ID")]
     session: Option<String>,
-    /// Everything that an author wrote, such as key:Q1xVlMAHLO73.
+    /// Everything that an author wrote, such as key:Q1xVlMAHLO73, and the same person under any other credential.
     #[arg(long, group = "what")]
     author: Option<String>,
     /// Everything that matches a regular expression. For a secret use --stdin.
@@ -36,14 +39,14 @@ pub(crate) struct Args {
     /// Erase nothing new; report on earlier erasures and wait for them.
     #[arg(long, group = "what", conflicts_with = "dry_run")]
     status: bool,
-    /// With --session: only in this project.
-    #[arg(long, conflicts_with_all = ["memory", "author", "pattern", "stdin", "status"])]
+    /// A whole project or end user, with its name. With --session: only that session of it.
+    #[arg(long, required_unless_present = "what", conflicts_with_all = ["memory", "author", "pattern", "stdin", "status"])]
     project: Option<String>,
     /// Only count.
     #[arg(long)]
     dry_run: bool,
     /// How long to wait for the nodes. The work continues afterwards.
-    #[arg(long, value_name = "SECONDS", default_value_t = 300)]
+    #[arg(long, value_name = "SECONDS", default_value_t = WAIT_SECONDS)]
     wait: u32,
     /// Required with an operator key. Default: the tenant of the key.
     #[arg(long, alias = "tenant")]
@@ -56,26 +59,54 @@ pub(crate) struct Args {
 
 pub(crate) fn run(args: &Args) -> Result<()> {
     let client = args.client.admin()?;
-    let mut report = if args.status { json!({}) } else { remove(&client, args)? };
+    let (mut report, tenant) = (json!({}), args.tenant_id.as_ref().map_or("", TenantId::as_str));
+    if !args.status {
+        remove(&client, selector(args)?, &mut report)?;
+    }
     if !args.dry_run {
-        let tenant = args.tenant_id.as_ref().map_or("", TenantId::as_str);
-        let status = wait(args.wait, || client.get(&format!("{PATH}?tenant_id={tenant}")))?;
-        for (name, value) in status.as_object().into_iter().flatten() {
-            report[name] = value.clone();
-        }
+        add_status(&client, tenant, args.wait, &mut report)?;
     }
     args.output.show(&report, || summary(&report))?;
+    check(&report)
+}
+
+/// Erases the personal project of a removed person, and what they wrote elsewhere.
+pub(super) fn person(client: &Client, tenant: &str, person: &Person) -> Result<Value> {
+    // Other gateways accept the credentials for this long.
+    pause(KEY_CACHE_AGE_MAX)?;
+    let mut report = json!({});
+    let project = json!({"tenant_id": tenant, "whole_project": format!("{PERSONAL}/{}", person.id)});
+    let written = person
+        .credentials
+        .first()
+        .map(|first| json!({"tenant_id": tenant, "author": first.author}));
+    for body in std::iter::once(project).chain(written) {
+        remove(client, body, &mut report)?;
+    }
+    add_status(client, tenant, WAIT_SECONDS, &mut report)?;
+    Ok(report)
+}
+
+fn add_status(client: &Client, tenant: &str, seconds: u32, report: &mut Value) -> Result<()> {
+    let status = wait(seconds, || client.get(&format!("{PATH}?tenant_id={tenant}")))?;
+    for (name, value) in status.as_object().into_iter().flatten() {
+        report[name] = value.clone();
+    }
+    Ok(())
+}
+
+pub(super) fn check(report: &Value) -> Result<()> {
     if let Some(residue) = report["residue"].as_object() {
         let found: Vec<String> = residue
             .iter()
             .map(|(kind, count)| format!("{kind} ({count})"))
             .collect();
         let what = format!("the search after the erasure still found it in: {}", found.join(", "));
-        let next = "stop whatever writes it and run this again; a session ID goes with --session, a project or agent name \
-                    only with its tenant, and merged tags after `waggle cluster finalize-upgrade`";
+        let next = "stop whatever writes it and run this again; a session ID goes with --session, a project name with --project, \
+                    an agent name only with its tenant, and merged tags after `waggle cluster finalize-upgrade`";
         return Err(Failure::new(failure::CHECK_FAILED, what).next(next).into());
     }
-    check_complete(&report, "waggle erase --status")
+    check_complete(report, "waggle erase --status")
 }
 
 /// `again` is the command that asks once more.
@@ -88,8 +119,7 @@ pub(super) fn check_complete(report: &Value, again: &str) -> Result<()> {
     Ok(())
 }
 
-/// Scans the tenant call by call, and adds up the counts.
-fn remove(client: &Client, args: &Args) -> Result<Value> {
+fn selector(args: &Args) -> Result<Value> {
     let mut body = json!({
         "tenant_id": args.tenant_id.as_ref().map(TenantId::as_str),
         "memory_id": args.memory.map(|id| id.to_string()),
@@ -100,7 +130,15 @@ fn remove(client: &Client, args: &Args) -> Result<Value> {
         "text": args.stdin.then(read_text).transpose()?,
         "dry_run": args.dry_run,
     });
-    let mut report = json!({"dry_run": args.dry_run});
+    if args.session.is_none() && args.project.is_some() {
+        body["whole_project"] = body["project"].take();
+    }
+    Ok(body)
+}
+
+/// Scans the tenant call by call, and adds up the counts.
+fn remove(client: &Client, mut body: Value, report: &mut Value) -> Result<()> {
+    report["dry_run"] = json!(body["dry_run"] == true);
     loop {
         let mut page = client.post(PATH, &body)?;
         report["tenant_id"] = page["tenant_id"].take();
@@ -112,7 +150,7 @@ fn remove(client: &Client, args: &Args) -> Result<Value> {
             report["residue"][kind] = json!(sum);
         }
         if page["next"].is_null() {
-            return Ok(report);
+            return Ok(());
         }
         eprintln!(
             "scanning: {} memories and {} turns so far",
@@ -168,7 +206,7 @@ fn pending_nodes(status: &Value) -> Vec<String> {
         .collect()
 }
 
-fn summary(report: &Value) -> String {
+pub(super) fn summary(report: &Value) -> String {
     let mut lines = Vec::new();
     if !report["memories"].is_null() {
         let head = ["MEMORIES", "EVIDENCE", "TURNS", "LINKS", "SESSIONS"];

@@ -25,9 +25,15 @@ pub(crate) struct Create {
     /// The key's tenant. Default: that of the credential.
     #[arg(long)]
     tenant_id: Option<String>,
-    /// What the key is for.
+    /// The name of its new owner, or with --person what the key is for.
     #[arg(long)]
     name: String,
+    /// Give it to an existing person or service, by ID or name.
+    #[arg(long)]
+    person: Option<String>,
+    /// The new owner is a program or a team, and has no personal memory.
+    #[arg(long, conflicts_with = "person")]
+    service: bool,
     /// Days until it expires; 0 never expires.
     #[arg(long, value_name = "DAYS", default_value_t = 90)]
     expires_in_days: u32,
@@ -133,6 +139,13 @@ fn create(args: &Create) -> Result<()> {
         body["permissions"] = json!(rules);
     }
     let admin = args.client.admin()?;
+    if let Some(person) = &args.person {
+        let tenant = waggle_client::client::percent(args.tenant_id.as_deref().unwrap_or_default());
+        body["person"] = json!(super::person::find(&admin, &tenant, person)?);
+    }
+    if args.service {
+        body["service"] = json!(true);
+    }
     let created: CreatedKey = decode(&admin.post("/api/admin/keys", &body)?)?;
     if !rules.is_empty() && created.info.permissions.is_empty() {
         admin.delete(&format!("/api/admin/keys/{}", created.info.key_id))?;
@@ -170,7 +183,17 @@ fn list(args: &List) -> Result<()> {
 
 /// The last column appears only if a key has namespace permissions.
 fn keys_table(keys: &[Key], now: &str) -> String {
-    let mut header = vec!["KEY", "TENANT", "NAME", "STATUS", "SCOPES", "EXPIRES", "BY"];
+    let mut header = vec![
+        "KEY",
+        "TENANT",
+        "NAME",
+        "STATUS",
+        "SCOPES",
+        "EXPIRES",
+        "BY",
+        "PERSON",
+        "LAST USED",
+    ];
     if keys.iter().any(|key| !key.permissions.is_empty()) {
         header.push("PERMISSIONS");
     }
@@ -185,6 +208,8 @@ fn keys_table(keys: &[Key], now: &str) -> String {
             key.scopes,
             key.expires_at,
             key.created_by,
+            key.person.as_ref().map(|person| &person.name),
+            key.last_used_at,
             permissions,
         ];
         cells.truncate(header.len());
@@ -217,6 +242,8 @@ fn shape(key: &Key, now: &str) -> Value {
         "created_at": key.created_at,
         "revoked_at": key.revoked_at,
         "unlimited": key.unlimited,
+        "person": key.person,
+        "last_used_at": key.last_used_at,
     });
     if !key.permissions.is_empty() {
         shaped["permissions"] = json!(key.permissions);

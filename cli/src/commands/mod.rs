@@ -17,6 +17,7 @@ pub(crate) mod manual;
 pub(crate) mod model;
 pub(crate) mod nodes;
 mod numbers;
+pub(crate) mod person;
 pub(crate) mod policy;
 pub(crate) mod quota;
 pub(crate) mod redaction;

@@ -118,6 +118,8 @@ impl Bootstrap<'_> {
 
     async fn announce(&mut self, wanted: &FileKey<'_>, key: &ApiKeyText) -> Result<()> {
         let info = KeyInfo {
+            owner: None,
+            last_used_at: None,
             key_id: key.kid().to_owned(),
             tenant_id: wanted.tenant.to_owned(),
             name: wanted.name.to_owned(),
@@ -131,6 +133,8 @@ impl Bootstrap<'_> {
         };
         let secret_hash = key.keyed_hash(self.pepper.as_bytes()).to_vec();
         let request = CreateKeyRequest {
+            person: String::new(),
+            new_person_kind: 0,
             principal: PRINCIPAL.to_owned(),
             key: Some(info),
             secret_hash,

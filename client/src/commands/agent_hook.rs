@@ -20,6 +20,7 @@ use anyhow::{Context as _, Result, anyhow, ensure};
 use serde_json::{Value, json};
 use waggle_config::limits::{QUERY_BYTES_MAX, SCOPE_PART_BYTES_MAX};
 use waggle_domain::base::encoding::{LineEndings, decode};
+use waggle_domain::base::owner::PERSONAL;
 use waggle_formats::foreign::typed_text;
 use waggle_formats::json_text::replace_lone_surrogates;
 
@@ -180,10 +181,14 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
     let project = args.project.clone().map_or(project, |name| Project {
         name,
         former_name: None,
+        is_personal: false,
     });
 
     let prompt = typed_text(string(payload, &["prompt"]));
-    let scope = json!({"project": project.name, "agent_id": hooks.client, "session_id": session});
+    let mut scope = json!({"project": project.name, "agent_id": hooks.client, "session_id": session});
+    if project.is_personal {
+        (scope["project"], scope[spool::FOLDER]) = (json!(PERSONAL), json!(project.name));
+    }
     // The logs of these two can restore a count that was lost.
     let shares_ids =
         !session.is_empty() && (conversation.is_seen_from_start || matches!(hooks.client, "claude-code" | "codex"));
@@ -214,6 +219,7 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
             client: hooks.client.to_owned(),
             preset,
             project: project.name.clone(),
+            is_personal: project.is_personal,
             session_id: session.to_owned(),
             directory: is_here.then(|| dir.clone()),
         };
@@ -254,13 +260,20 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
         names.push(project.name.clone());
         names.extend(project.former_name.filter(|_| !conversation.lacks_former_project));
     }
-    if is_briefing {
-        reply.context.push(context::introduction(&project.name));
-    }
+    let mut introduced = if project.is_personal {
+        PERSONAL.to_owned()
+    } else {
+        project.name.clone()
+    };
     let mut result = Ok(());
     if conversation.may_wait(event) {
-        match call_gateway(args, spool.clone(), event, names, query)? {
-            Some(Ok(recalled)) => {
+        match call_gateway(args, spool.clone(), event, names, project.is_personal, query)? {
+            Some(Ok((name, recalled))) => {
+                introduced = name.filter(|name| *name == project.name).unwrap_or(introduced);
+                let warnings = recalled.iter().take(1).flat_map(|page| &page.warnings);
+                reply
+                    .problems
+                    .extend(warnings.filter_map(|warning| Some(warning.strip_prefix("key_expiring: ")?.to_owned())));
                 conversation.lacks_former_project |= recalled
                     .get(1)
                     .is_some_and(|former| context::warns(former, "scope_unknown"));
@@ -289,6 +302,9 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
             }
         }
     }
+    if is_briefing {
+        reply.context.insert(0, context::introduction(&introduced));
+    }
     if event == Event::Start {
         reply.problems.extend(spool.problems());
     }
@@ -298,14 +314,18 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
     result
 }
 
+/// The first project that was asked, and what each returned.
+type Recalled = (Option<String>, Vec<AgentContext>);
+
 /// Delivers the spool, and recalls from these projects. `None` after the timeout.
 fn call_gateway(
     args: &Args,
     spool: Spool,
     event: Event,
-    projects: Vec<String>,
+    mut projects: Vec<String>,
+    is_personal: bool,
     query: Option<Prompt>,
-) -> Result<Option<Result<Vec<AgentContext>>>> {
+) -> Result<Option<Result<Recalled>>> {
     let client = args.client.public()?;
     let timeout = Duration::from_secs(args.timeout_seconds.into());
     let (sender, result) = mpsc::sync_channel(1);
@@ -318,8 +338,16 @@ fn call_gateway(
             spool.note_failure(&error);
             warn(&error.context("messages stay in the spool"));
         }
-        let recall = |name: &String| context::recall(&client, name, query.as_ref());
-        drop(sender.send(projects.iter().map(recall).collect()));
+        let mut recall = || {
+            if let Some(folder) = projects.first_mut().filter(|_| is_personal) {
+                *folder = client.personal_project_or(folder)?;
+            }
+            let recalled = projects
+                .iter()
+                .map(|name| context::recall(&client, name, query.as_ref()));
+            Ok((projects.first().cloned(), recalled.collect::<Result<_>>()?))
+        };
+        drop(sender.send(recall()));
     });
     let recalled = result.recv_timeout(timeout).ok();
     finish_refresh(REFRESH_TIME_MAX);

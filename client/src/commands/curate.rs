@@ -129,6 +129,7 @@ pub(super) struct Conversation {
     pub(super) client: String,
     pub(super) preset: Preset,
     pub(super) project: String,
+    pub(super) is_personal: bool,
     pub(super) session_id: String,
     pub(super) directory: Option<PathBuf>,
 }
@@ -144,7 +145,12 @@ pub(super) fn one_conversation(client: &Client, conversation: &Conversation, bud
         dry_run: false,
     };
     let session = Session {
-        project: conversation.project.clone(),
+        project: match conversation.is_personal {
+            true => client
+                .personal_project_or(&conversation.project)
+                .map_err(Stop::Unreachable)?,
+            false => conversation.project.clone(),
+        },
         session_id: conversation.session_id.clone(),
         from: 0,
         turn_count: u32::MAX,

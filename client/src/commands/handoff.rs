@@ -108,6 +108,7 @@ pub(super) fn import(
 ) -> anyhow::Result<Value> {
     let mut input =
         input::parse(text.try_clone()?, InputFormat::Auto, overrides, false).map_err(Failed::into_failure)?;
+    input.use_personal_project(client)?;
     let mut sender = Sender {
         client,
         dry_run,
@@ -118,6 +119,7 @@ pub(super) fn import(
     if sender.takes_episodes(&mut input).map_err(Failed::into_failure)? {
         sender.episodes = true;
         input = input::parse(text, InputFormat::Auto, overrides, true).map_err(Failed::into_failure)?;
+        input.use_personal_project(client)?;
     }
     let mut report = Report::new(&input);
     sender.send(&mut input, &mut report).map_err(Failed::into_failure)?;

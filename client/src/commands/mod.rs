@@ -12,3 +12,4 @@ pub mod migrate;
 pub mod page;
 pub mod serve;
 pub mod transfer;
+pub mod whoami;

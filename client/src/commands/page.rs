@@ -68,9 +68,13 @@ fn fetch(source: &Source) -> Result<(String, Value)> {
     let project = match &source.project {
         Some(name) => name.clone(),
         None => {
-            Project::of(&std::env::current_dir()?)?
-                .context("this directory has opted out; pass --project")?
-                .name
+            let here =
+                Project::of(&std::env::current_dir()?)?.context("this directory has opted out; pass --project")?;
+            if here.is_personal {
+                source.client.public()?.personal_project_or(&here.name)?
+            } else {
+                here.name
+            }
         }
     };
     let response = source.client.public()?.get(&format!(

@@ -6,7 +6,8 @@ use super::policy::check_count;
 use super::transaction::Transaction;
 use super::{audit, quotas, requests};
 use crate::base::format::FormatVersion;
-use crate::base::id::{Principal, TenantId};
+use crate::base::id::{ErasedId, Principal, TenantId};
+use crate::base::owner::person_of;
 use crate::base::scope::{name_key, namespace_of};
 use crate::base::time::{Millis, Stamp};
 use crate::governance::approval::{Approval, Approvals, Decide, HOLD, SECTION, Status};
@@ -25,9 +26,9 @@ pub(super) fn execute(
     tables: &mut dyn Tables,
     stamp: Stamp,
     entry: &Entry,
+    guard: guards::Approval,
     effects: &mut Effects,
 ) -> Result<Outcome, Rejection> {
-    let guard = entry.command.guards().approval;
     let Some(tenant) = entry.command.tenant().filter(|_| guard != guards::Approval::Immediate) else {
         return quotas::execute(tables, stamp, entry, effects);
     };
@@ -41,8 +42,10 @@ pub(super) fn execute(
     let outcome = quotas::execute(&mut trial, stamp, entry, &mut trial_effects)?;
     let projects = changed_projects(&trial, tenant);
     let writes = trial.into_writes();
+    // A reviewer must not read personal memory.
     let held_by = projects
         .iter()
+        .filter(|project| person_of(project).is_none())
         .map(|project| namespace_of(project))
         .find(|namespace| policies.number(HOLD, namespace) == Some(1));
     let Some(namespace) = held_by else {
@@ -61,6 +64,7 @@ pub(super) fn execute(
         });
     };
     let mut ledger = Ledger::open(TenantRows::new(&*tables, tenant), stamp.wall);
+    ledger.replace_beginning(TenantRows::new(&*tables, tenant), entry);
     let id = ledger.request(Approval {
         id: 0,
         ended_event: 0,
@@ -124,6 +128,9 @@ pub(super) fn decide(
             return Err(Rejection::Invalid { field: "id", why });
         }
         let result = command.approve.then(|| quotas::execute(tables, stamp, &held, effects));
+        for key in refused_messages(&held.command).into_iter().filter(|_| !command.approve) {
+            tables.put(Key::Tenant(tenant.clone(), key), Row::Mark);
+        }
         let event_type = if command.approve {
             "approval.approved"
         } else {
@@ -171,10 +178,9 @@ pub(super) fn clear(tx: &mut Transaction<'_>, target: &ClearTarget) {
             ClearTarget::Project(project) => is_in(project),
             ClearTarget::Session { project, session } => {
                 project.as_deref().is_none_or(is_in)
-                    && rows.held(approval.id).is_some_and(|held| {
-                        let remember = held.command.as_remember();
-                        remember.is_some_and(|remember| remember.scope.session_id == *session)
-                    })
+                    && rows
+                        .held(approval.id)
+                        .is_some_and(|held| held.command.scope().is_some_and(|scope| scope.session_id == *session))
             }
         }
     });
@@ -206,6 +212,14 @@ pub(super) fn withdraw(tx: &mut Transaction<'_>, is_selected: &dyn Fn(TenantRows
         }
     }
     for id in withdrawn {
+        for key in tx
+            .rows()
+            .held(id)
+            .iter()
+            .flat_map(|held| refused_messages(&held.command))
+        {
+            tx.put(key, Row::Mark);
+        }
         if let Some(approval) = ledger.end(id, Status::Failed) {
             "erased before it was decided".clone_into(&mut approval.failure);
         }
@@ -216,6 +230,19 @@ pub(super) fn withdraw(tx: &mut Transaction<'_>, is_selected: &dyn Fn(TenantRows
             None => tx.delete(key),
         }
     }
+}
+
+/// Hooks send a held conversation until it is stored. These tombstones end that once it was rejected or erased.
+fn refused_messages(command: &Command) -> Vec<TenantKey> {
+    let Command::StoreMessages(store) = command else {
+        return Vec::new();
+    };
+    let (project, session) = (store.scope.project_key(), &store.scope.session_id);
+    let ids = store
+        .messages
+        .iter()
+        .map(|message| ErasedId::of_message(&project, session, message.identity, message.content));
+    ids.map(TenantKey::Erased).collect()
 }
 
 /// A tenant's approvals while a command changes them.
@@ -235,6 +262,20 @@ impl Ledger {
             ledger.end(id, Status::Expired);
         }
         ledger
+    }
+
+    /// A conversation that has gone on waits under a new ID, so that a reviewer approves only what they have read.
+    fn replace_beginning(&mut self, rows: TenantRows<'_>, entry: &Entry) {
+        let Command::StoreMessages(longer) = &entry.command else {
+            return;
+        };
+        for (id, held) in rows.held_conversations(&entry.principal, &longer.scope) {
+            if longer.includes(&held)
+                && let Some(approval) = self.end(id, Status::Failed)
+            {
+                "the conversation went on, and waits under a later approval".clone_into(&mut approval.failure);
+            }
+        }
     }
 
     /// Returns its ID.

@@ -141,6 +141,7 @@ fn remove(tx: &mut Transaction<'_>, target: &Target) {
                 tx.erased_late.push(tx.rows().follow(*id));
             }
         }
+        Target::ProjectName(name) => super::project_name::erase(tx, name),
         // Noted in the retention row.
         Target::EarlierDeletions => {}
         Target::Evidence(memory, ids) => remove_evidence(tx, *memory, |evidence| ids.contains(&evidence.id)),

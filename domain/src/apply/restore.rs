@@ -50,7 +50,15 @@ pub fn is_backed_up(key: &Key, row: &Row, only: Option<&TenantId>) -> bool {
             | Key::Shard(ShardKey::TenantInfo(tenant) | ShardKey::KeyOfTenant(tenant, _) | ShardKey::Policy(tenant)),
             _,
         ) => Some(tenant),
-        (Key::Shard(ShardKey::Audit(tenant, _)), _) => Some(tenant),
+        (
+            Key::Shard(
+                ShardKey::Audit(tenant, _)
+                | ShardKey::Person(tenant, _)
+                | ShardKey::Credential(tenant, _)
+                | ShardKey::AuthorOfPerson(tenant, ..),
+            ),
+            _,
+        ) => Some(tenant),
         (_, Row::ApiKey(key)) => Some(&key.tenant),
         _ => None,
     };
@@ -60,6 +68,7 @@ pub fn is_backed_up(key: &Key, row: &Row, only: Option<&TenantId>) -> bool {
 /// Whether a meta row must override its state in an older backup. A rotation ends a key by moving its expiry.
 pub fn is_revocation(row: &Row) -> bool {
     matches!(row, Row::ApiKey(key) if key.revoked_at.is_some() || key.expires_at.is_some())
+        || matches!(row, Row::Person(person) if person.removed_at.is_some())
         || matches!(row, Row::Policy(policy) if policy.is_deleted())
 }
 
@@ -150,6 +159,14 @@ pub fn replay(tables: &mut dyn Tables, now: Stamp, key: Key, row: Row) -> Replay
         }
         return Replayed::Tenant(tenant);
     }
+    if let Key::Shard(ShardKey::Person(tenant, _)) = &key {
+        let is_known =
+            typed::tenant_info(&*tables, tenant).is_some() && typed::format(&*tables) >= FormatVersion::FOURTH;
+        if is_known && is_revocation(&row) {
+            tables.put(key, row);
+        }
+        return Replayed::Nothing;
+    }
     let Key::Tenant(tenant, place) = key.clone() else {
         return end_key(tables, key, &row);
     };
@@ -229,6 +246,9 @@ pub fn sweep(tables: &mut dyn Tables, now: Stamp, tenant: &TenantId, at: &Sweep)
             change(tables, tenant, now, &|tx| {
                 for (project, session) in &sessions {
                     sweep_session(tx, project, session.clone());
+                }
+                if sessions.is_empty() {
+                    super::project_name::replay(tx);
                 }
             });
             let (project, last) = sessions.last()?;

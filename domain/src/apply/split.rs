@@ -2,6 +2,7 @@
 
 use super::conflicts;
 use super::transaction::{Transaction, is_open};
+use crate::base::format::FormatVersion;
 use crate::base::id::{Item, MemoryId, TurnId};
 use crate::graph::memory::{Alias, ChangeReason, Evidence, Memory, VectorDraft};
 use crate::state::command::SplitAlias;
@@ -71,11 +72,14 @@ fn equal_memory(tx: &Transaction<'_>, command: &SplitAlias, old: &Memory) -> Opt
 }
 
 fn restored(tx: &Transaction<'_>, command: &SplitAlias, old: &Memory, alias: Alias) -> Memory {
+    let editor = tx.rows().editor_of_wording(old, &alias.text);
     Memory {
         id: command.new_id,
         label: command.label.clone(),
         content: alias.text,
-        author: alias.author,
+        author: editor
+            .filter(|_| tx.format >= FormatVersion::FOURTH)
+            .unwrap_or(alias.author),
         aliases: Vec::new(),
         source_prompt: String::new(),
         metadata: String::new(),

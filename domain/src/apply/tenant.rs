@@ -41,6 +41,7 @@ pub(super) fn delete(tables: &mut dyn Tables, tenant: &TenantId) -> Result<Outco
             tables.delete(key);
         }
     }
+    super::people::delete_all(tables, tenant);
     tables.delete(Key::Shard(ShardKey::TenantInfo(tenant.clone())));
     let tombstone = typed::tenant_policy(&*tables, tenant).deleted();
     tables.put(Key::Shard(ShardKey::Policy(tenant.clone())), Row::Policy(tombstone));

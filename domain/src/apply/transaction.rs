@@ -130,6 +130,11 @@ impl<'a> Transaction<'a> {
         &mut self.project.insert(found).1
     }
 
+    pub(super) fn delete_project(&mut self, project_key: &str) {
+        self.save_project();
+        self.delete(TenantKey::Project(project_key.to_owned()));
+    }
+
     fn save_project(&mut self) {
         if let Some((key, project)) = self.project.take() {
             self.put(TenantKey::Project(key), Row::Project(project));

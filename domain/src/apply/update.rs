@@ -2,15 +2,20 @@
 
 use super::conflicts;
 use super::transaction::Transaction;
+use crate::base::format::FormatVersion;
 use crate::base::id::Item;
 use crate::base::kind::Confidence;
-use crate::graph::memory::{Alias, ChangeReason, Evidence, Memory, Version};
+use crate::graph::memory::{Alias, ChangeReason, Evidence, Memory, PASTED, Version};
 use crate::state::command::UpdateMemory;
+use crate::state::curation::TAG;
 use crate::state::outcome::{Outcome, Rejection};
 use crate::state::tables::{Row, TenantKey};
 
 /// Bookkeeping tags survive a replacement of the caller's tags: they say how the memory came to be.
 const BOOKKEEPING: [&str; 4] = ["observed", "decomposed", "speaker:user", "speaker:assistant"];
+
+/// Further bookkeeping tags, from format 4.
+const ORIGINS: [&str; 2] = [PASTED, TAG];
 
 pub(super) fn apply_update(tx: &mut Transaction<'_>, command: &UpdateMemory) -> Result<Outcome, Rejection> {
     let Some(old) = tx.rows().resolved(command.id) else {
@@ -30,7 +35,10 @@ pub(super) fn apply_update(tx: &mut Transaction<'_>, command: &UpdateMemory) -> 
         let kept: Vec<String> = old
             .tags
             .iter()
-            .filter(|tag| BOOKKEEPING.contains(&tag.as_str()))
+            .filter(|tag| {
+                BOOKKEEPING.contains(&tag.as_str())
+                    || (tx.format >= FormatVersion::FOURTH && ORIGINS.contains(&tag.as_str()))
+            })
             .cloned()
             .collect();
         new.tags = super::duplicates::united(&kept, tags);
@@ -101,9 +109,10 @@ fn change_text(tx: &Transaction<'_>, new: &mut Memory, old: &Memory, command: &U
     {
         new.content.clone_from(content);
         if new.aliases.len() < Memory::ALIASES_MAX && !new.aliases.iter().any(|alias| alias.text == old.content) {
+            let editor = tx.rows().editor_of(old).filter(|_| tx.format >= FormatVersion::FOURTH);
             let alias = Alias {
                 text: old.content.clone(),
-                author: old.author.clone(),
+                author: editor.unwrap_or_else(|| old.author.clone()),
                 added_at: tx.now,
                 exact: None,
             };

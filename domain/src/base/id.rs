@@ -136,6 +136,11 @@ impl ErasedId {
         Self::hashed(project_key, session, &[])
     }
 
+    /// The name of a project that was erased.
+    pub(crate) fn of_project(project_key: &str) -> Self {
+        Self::hashed(project_key, "", b"project")
+    }
+
     /// A message of a session with what it said: another text under the same name is another message.
     pub fn of_message(project_key: &str, session: &str, message: MessageId, content: Fingerprint) -> Self {
         let mut rest = [0; 24];

@@ -32,6 +32,9 @@ impl Scope {
 /// How projects and agents are compared: trimmed, NFC, case folded. So "PP " and "pp" are one project, and "Straße" and
 /// "STRASSE" are another: upper case first, because folding writes some letters out.
 pub fn name_key(name: &str) -> String {
+    if name.is_ascii() {
+        return name.trim().to_ascii_lowercase();
+    }
     name.trim()
         .nfc()
         .flat_map(char::to_uppercase)

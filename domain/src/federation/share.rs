@@ -1,6 +1,7 @@
 //! Share rules: the `share.PEER` settings of a tenant's policy. Anything without a rule is denied.
 
 use super::{Record, RecordKey, Rules};
+use crate::base::owner::person_of;
 use crate::base::scope::{name_key, namespace_of};
 use crate::governance::policy::{Pattern, Policy};
 
@@ -82,7 +83,9 @@ impl Sharing {
         let by_name = Pattern::covering(&key)
             .filter(|pattern| pattern.to_string() != "*")
             .find_map(|pattern| values?.get(&pattern));
-        Share::from_bits(bits & by_name.unwrap_or(&bits))
+        // A personal project is shared only by a rule that names it, never by `*`.
+        let default = if person_of(&key).is_some() { 0 } else { bits };
+        Share::from_bits(bits & by_name.unwrap_or(&default))
     }
 
     /// What all projects of a record allow for its kind.

@@ -117,3 +117,12 @@ pub struct Decide {
     pub approve: bool,
     pub note: String,
 }
+
+/// Overrides what a namespace that holds writes does with a command.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Review {
+    /// It waits: a conversation, or the deletion of another author's work.
+    Required,
+    /// It runs at once: a restore, or the extraction from turns that are stored already.
+    Waived,
+}

@@ -56,4 +56,15 @@ pub enum Target {
     Merges(MemoryId, Vec<u32>),
     /// Every memory deleted so far, whose text can no longer be searched: none is undeleted. Needs format 3.
     EarlierDeletions,
+    /// The name of an erased project. Needs format 4.
+    ProjectName(ProjectName),
+}
+
+/// Rows that still name a project whose contents are gone. The name of an end user's project is their ID.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ProjectName {
+    pub project_key: String,
+    pub tombstones: Vec<MemoryId>,
+    /// Numbers in the change feed.
+    pub changes: Vec<u64>,
 }

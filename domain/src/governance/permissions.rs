@@ -3,8 +3,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::base::scope::namespace_of;
+use crate::base::owner::{PersonId, is_end_user};
+use crate::base::scope::{name_key, namespace_of};
 use crate::governance::policy::Pattern;
+use crate::governance::viewer::Viewer;
 
 /// What a rule allows. Every right includes [`Right::Read`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,7 +34,12 @@ impl Right {
 
 /// Rules of the form `RIGHT=PATTERN`. What no rule allows is denied; an unrestricted credential has no `Permissions` at all.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Permissions(Arc<[(Right, String)]>);
+pub struct Permissions {
+    rules: Arc<[(Right, String)]>,
+    /// False if only the viewer limits the caller.
+    has_rules: bool,
+    viewer: Option<Arc<Viewer>>,
+}
 
 impl Permissions {
     /// The most rules of one key or grant.
@@ -68,46 +75,95 @@ impl Permissions {
 
     fn of(rules: impl IntoIterator<Item = (Right, String)>) -> Self {
         let sorted: BTreeSet<(Right, String)> = rules.into_iter().collect();
-        Self(sorted.into_iter().collect())
+        Self {
+            rules: sorted.into_iter().collect(),
+            has_rules: true,
+            viewer: None,
+        }
+    }
+
+    /// What a viewer may read with a credential that has these rules, or none.
+    pub fn of_viewer(rules: Option<&Self>, viewer: &Arc<Viewer>) -> Self {
+        Self {
+            rules: rules.map_or_else(Arc::default, |given| Arc::clone(&given.rules)),
+            has_rules: rules.is_some(),
+            viewer: Some(Arc::clone(viewer)),
+        }
+    }
+
+    /// Adds every right in a person's own project.
+    #[must_use]
+    pub fn with_personal(&self, person: &PersonId) -> Self {
+        self.union(&Self::of(
+            [Right::Write, Right::Transcripts].map(|right| (right, person.project())),
+        ))
+    }
+
+    /// Whether the credential is confined to namespaces.
+    pub fn has_rules(&self) -> bool {
+        self.has_rules
+    }
+
+    /// The project key of the end user for whom the call is made.
+    pub fn end_user(&self) -> Option<&str> {
+        self.viewer.as_ref()?.end_user.as_deref()
+    }
+
+    /// Whether a project is hidden because it is another person's or end user's.
+    pub fn hides(&self, project_key: &str) -> bool {
+        // End users of a project whose name is no path fall into `default`. Reading that namespace does not reveal them.
+        let is_stray_user = || {
+            self.has_rules
+                && is_end_user(project_key)
+                && self.allows(Right::Read, "default")
+                && !self.allows(Right::Write, "default")
+                && !self.allows(Right::Read, "*")
+                && namespace_of(project_key) == "default"
+        };
+        self.viewer
+            .as_ref()
+            .is_some_and(|viewer| !viewer.reads(project_key) || (viewer.end_user.is_none() && is_stray_user()))
     }
 
     /// The rules as text, sorted.
     pub fn words(&self) -> Vec<String> {
         let word = |(right, pattern): &(Right, String)| format!("{}={pattern}", right.word());
-        self.0.iter().map(word).collect()
+        self.rules.iter().map(word).collect()
     }
 
     /// Whether a rule names exactly this right.
     pub fn names(&self, right: Right) -> bool {
-        self.0.iter().any(|(named, _)| *named == right)
+        self.rules.iter().any(|(named, _)| *named == right)
     }
 
     /// Whether `right` is granted in a namespace.
     pub fn allows(&self, right: Right, namespace: &str) -> bool {
-        self.0
-            .iter()
-            .any(|(granted, pattern)| (right == Right::Read || *granted == right) && covers(pattern, namespace))
+        !self.has_rules
+            || self
+                .rules
+                .iter()
+                .any(|(granted, pattern)| (right == Right::Read || *granted == right) && covers(pattern, namespace))
     }
 
     /// Whether `right` is granted in the namespace of a project.
     pub fn allows_project(&self, right: Right, project: &str) -> bool {
-        self.allows(right, &namespace_of(project))
+        !self.hides(&name_key(project)) && (!self.has_rules || self.allows(right, &namespace_of(project)))
     }
 
     /// Whether these rules allow everything that `other` allows.
     pub fn includes(&self, other: &Self) -> bool {
         // A pattern covers the text of another exactly if it covers all of that one's namespaces.
-        other.0.iter().all(|(right, pattern)| self.allows(*right, pattern))
+        other.rules.iter().all(|(right, pattern)| self.allows(*right, pattern))
     }
 
     /// What either allows.
     pub fn union(&self, other: &Self) -> Self {
-        Self::of(self.0.iter().chain(other.0.iter()).cloned())
+        Self::of(self.rules.iter().chain(other.rules.iter()).cloned())
     }
 
     /// Adds the transcripts of every writable namespace.
     pub fn with_writable_transcripts(&self) -> Self {
-        let writable = self.0.iter().filter(|(right, _)| *right == Right::Write);
+        let writable = self.rules.iter().filter(|(right, _)| *right == Right::Write);
         self.union(&Self::of(
             writable.map(|(_, pattern)| (Right::Transcripts, pattern.clone())),
         ))

@@ -64,6 +64,9 @@ pub struct Memory {
     pub open_conflict_count: u32,
 }
 
+/// The tag of what was extracted from text that a user pasted or quoted.
+pub const PASTED: &str = "speaker:pasted";
+
 impl Memory {
     /// Most aliases kept; a further wording becomes evidence only, and the answer says so.
     pub const ALIASES_MAX: usize = 64;

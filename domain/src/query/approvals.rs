@@ -1,11 +1,14 @@
 //! Reads the writes that wait for approval.
 
-use crate::base::id::MemoryId;
+use crate::base::id::{MemoryId, Principal};
+use crate::base::scope::Scope;
 use crate::base::time::Millis;
 use crate::governance::approval::Approvals;
+use crate::graph::transcript::storage::TurnChange;
 use crate::state::command::{Command, Entry, Remember};
 use crate::state::curation::NoteChange;
 use crate::state::guards;
+use crate::state::handoff::StoreMessages;
 use crate::state::tables::typed::TenantRows;
 use crate::state::tables::{Row, TenantKey};
 
@@ -15,6 +18,19 @@ impl TenantRows<'_> {
             Some(Row::Approvals(approvals)) => approvals,
             _ => Approvals::default(),
         }
+    }
+
+    /// The parts of one conversation that a requester has waiting, each with its approval.
+    pub fn held_conversations(&self, requester: &Principal, scope: &Scope) -> Vec<(u64, StoreMessages)> {
+        let (approvals, project) = (self.approvals(), scope.project_key());
+        let own = approvals
+            .pending()
+            .filter(|approval| approval.requester == *requester && approval.projects.contains(&project));
+        own.filter_map(|approval| match self.held(approval.id)?.command {
+            Command::StoreMessages(held) if held.scope.session_id == scope.session_id => Some((approval.id, *held)),
+            _ => None,
+        })
+        .collect()
     }
 
     /// The write of a pending approval.
@@ -136,6 +152,18 @@ pub fn contents(command: &Command) -> Vec<(&'static str, String)> {
         Command::Canonicalize(c) => {
             all.push(("keep", c.canonical.to_string()));
             all.extend(c.memories.iter().map(|id| ("merge", id.to_string())));
+        }
+        Command::StoreMessages(c) => all.extend(
+            c.messages
+                .iter()
+                .map(|new| (new.turn.role.word(), new.turn.text.clone())),
+        ),
+        Command::DeleteMemory { id, .. } => all.push(("memory", id.to_string())),
+        Command::UndoCuration(c) => all.extend(c.memories.iter().map(|id| ("memory", id.to_string()))),
+        Command::ChangeTurns(c) => {
+            if let TurnChange::Delete(ids) = &c.change {
+                all.extend(ids.iter().map(|id| ("turn", id.to_string())));
+            }
         }
         Command::SplitAlias(c) => all.extend([("alias", c.alias.clone()), ("memory", c.id.to_string())]),
         _ => {}

@@ -8,8 +8,10 @@ use crate::base::scope::Scope;
 use crate::base::statement::Statement;
 use crate::base::time::{Millis, Stamp};
 use crate::cluster::meta::{ApiKey, JoinToken, KeyId, NodeInfo, Placement, Tenant};
+use crate::cluster::people::ChangePeople;
 use crate::federation::{Federate, Sites};
 use crate::governance::approval::Decide;
+use crate::governance::approval::Review;
 use crate::governance::audit::{Audit, Chain};
 use crate::governance::erasure::Erasure;
 use crate::governance::policy::Policy;
@@ -158,6 +160,10 @@ pub enum Command {
     UndoCuration(Box<UndoCuration>),
     /// What a curator made of stored turns and earlier notes. Needs format 4.
     CurateNotes(Box<CurateNotes>),
+    /// Meta: changes a tenant's people. Needs format 4.
+    ChangePeople(Box<ChangePeople>),
+    /// A tenant's command, with the leader's decision on whether it can wait for approval. Needs format 4.
+    Reviewed(Review, Box<Self>),
 }
 
 impl Command {
@@ -189,7 +195,9 @@ impl Command {
             Self::Audit(c) => (c.chain == Chain::Data).then_some(&c.tenant),
             Self::NoteUse(c) => Some(&c.tenant),
             Self::SplitAlias(c) => Some(&c.tenant),
-            Self::ExpireRequests { .. }
+            Self::Reviewed(_, command) => command.tenant(),
+            Self::ChangePeople(_)
+            | Self::ExpireRequests { .. }
             | Self::InitCluster(_)
             | Self::ChangePlacement(_)
             | Self::CreateJoinToken(_)
@@ -208,11 +216,19 @@ impl Command {
     }
 
     /// The new turns and memories of a write that can be held.
-    pub(crate) fn as_remember(&self) -> Option<&Remember> {
+    fn as_remember(&self) -> Option<&Remember> {
         match self {
             Self::Remember(remember) => Some(remember),
             Self::RememberLinked(linked) => Some(&linked.remember),
             other => Some(&other.as_curate()?.remember),
+        }
+    }
+
+    /// Where a write that can be held stores its turns.
+    pub(crate) fn scope(&self) -> Option<&Scope> {
+        match self {
+            Self::StoreMessages(store) => Some(&store.scope),
+            other => Some(&other.as_remember()?.scope),
         }
     }
 

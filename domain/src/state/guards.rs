@@ -2,6 +2,8 @@
 //! until it has a row. The shard leader enforces the first two columns and the size cap; apply enforces the others.
 
 use crate::base::id::{LinkId, MemoryId, TurnId};
+use crate::cluster::people::PeopleChange;
+use crate::governance::approval::Review;
 use crate::graph::transcript::storage::TurnChange;
 use crate::state::clear::ClearTarget;
 use crate::state::command::{Command, Remember};
@@ -140,7 +142,19 @@ impl Command {
                 }
                 TurnChange::Compress(_) => row(Unrestricted, NoText, Immediate, Free, Silent),
             },
+            Self::Reviewed(review, command) => Guards {
+                approval: match (review, &**command) {
+                    (Review::Waived, _) => Immediate,
+                    (Review::Required, Self::StoreMessages(_)) => Held("conversation"),
+                    (Review::Required, _) => Held("delete"),
+                },
+                ..command.guards()
+            },
+            Self::ChangePeople(c) if matches!(c.change, PeopleChange::NoteUse(_)) => {
+                row(Unrestricted, NoText, Immediate, Free, Silent)
+            }
             Self::Erasure(_)
+            | Self::ChangePeople(_)
             | Self::InitCluster(_)
             | Self::ChangePlacement(_)
             | Self::CreateJoinToken(_)

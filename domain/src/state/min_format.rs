@@ -42,7 +42,8 @@ impl Command {
             Self::RememberLinked(_) | Self::DeleteTenant(_) | Self::Curate(_) | Self::UndoCuration(_) => {
                 FormatVersion::THIRD
             }
-            Self::CurateNotes(_) => FormatVersion::FOURTH,
+            Self::CurateNotes(_) | Self::ChangePeople(_) | Self::Reviewed(..) => FormatVersion::FOURTH,
+            Self::Erasure(erasure) if erases_a_name(&erasure.step) => FormatVersion::FOURTH,
             Self::InstallPolicy(_, policy) if policy.is_deleted() => FormatVersion::THIRD,
             Self::ChangeTurns(turns) if matches!(turns.change, TurnChange::ArchiveExpired(_)) => FormatVersion::THIRD,
             Self::Erasure(erasure) if has_target_of_format_3(&erasure.step) => FormatVersion::THIRD,
@@ -67,6 +68,11 @@ impl Command {
             Self::SplitAlias(_) => FormatVersion::SECOND,
         }
     }
+}
+
+fn erases_a_name(step: &erasure::Step) -> bool {
+    let is_name = |target: &erasure::Target| matches!(target, erasure::Target::ProjectName(_));
+    matches!(step, erasure::Step::Remove(targets) if targets.iter().any(is_name))
 }
 
 fn has_target_of_format_3(step: &erasure::Step) -> bool {

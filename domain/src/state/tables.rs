@@ -15,6 +15,7 @@ use crate::base::kind::Relationship;
 use crate::base::statement::Fingerprint;
 use crate::base::time::{Millis, Stamp};
 use crate::cluster::meta::{ApiKey, JoinToken, KeyId, Placement, Slot, Tenant};
+use crate::cluster::people::{Credential, Person};
 use crate::cluster::unit::{MoveId, Unit};
 use crate::federation::{FederationKey, Sites};
 use crate::governance::approval::Approvals;
@@ -107,6 +108,12 @@ pub enum ShardKey {
     Policy(TenantId),
     /// The cluster's policy. Every shard has a copy.
     ClusterPolicy,
+    /// Meta: a person by ID.
+    Person(TenantId, String),
+    /// Meta: the credential of an author.
+    Credential(TenantId, String),
+    /// Meta: the authors of a person, by ID and author.
+    AuthorOfPerson(TenantId, String, String),
     /// Meta: a tenant's control chain. Number 0 is its head.
     Audit(TenantId, u64),
 }
@@ -255,6 +262,10 @@ pub enum Row {
     Federation(Box<FederationRow>),
     /// The storage state of turns.
     Transcript(Box<TranscriptRow>),
+    /// A person or a service.
+    Person(Person),
+    /// Whose an author is.
+    Credential(Credential),
     /// An index row that says everything by its key.
     Mark,
 }

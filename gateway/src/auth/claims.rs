@@ -3,8 +3,12 @@
 use serde_json::Value;
 use waggle_config::checked::access::{Grant, OidcConfig};
 use waggle_domain::base::id::TenantId;
+use waggle_domain::base::owner::PersonId;
 use waggle_domain::cluster::meta::KeyScopes;
+use waggle_domain::cluster::people::PersonKind;
+use waggle_proto::wire::PersonInfo;
 
+use super::identity::Identity;
 use super::token_error::TokenError;
 use super::{Caller, OPERATOR_TENANT};
 
@@ -54,10 +58,28 @@ pub(super) fn caller_of(config: &OidcConfig, claims: &Value) -> Result<Caller, T
         .grants
         .iter()
         .filter(|grant| is_member(grant, &groups) && tenant_of(grant, claimed_tenant).is_some());
+    let principal = format!("user:{author}");
+    let shown = ["name", "preferred_username", "email"]
+        .into_iter()
+        .find_map(|claim| name(claims, claim).ok());
+    let owner = PersonInfo {
+        id: PersonId::derived(&principal).to_string(),
+        name: service.or(shown).unwrap_or(author).to_owned(),
+        kind: if service.is_some() {
+            PersonKind::Service
+        } else {
+            PersonKind::Person
+        } as u32,
+        ..PersonInfo::default()
+    };
     let caller = Caller {
+        identity: Identity {
+            owner: Some(owner.into()),
+            ..Identity::default()
+        },
         // Rate limits and cursors follow the user across token renewals. The id of an API key has no colon.
         key_id: format!("user:{tenant}/{subject}"),
-        principal: format!("user:{author}"),
+        principal,
         tenant,
         scopes,
         permissions: None,

@@ -10,6 +10,7 @@ use crate::fault::Fault;
 /// The operations that respect namespace permissions. Any other refuses a restricted caller.
 const OPERATIONS: &[&str] = &[
     "canonicalize_node",
+    "claim_key",
     "clear_session",
     "convert_file",
     "create_key",
@@ -19,6 +20,7 @@ const OPERATIONS: &[&str] = &[
     "delete_edge",
     "delete_node",
     "delete_transcript",
+    "delete_user",
     "download_export",
     "download_link",
     "export_context_bundle",
@@ -26,6 +28,7 @@ const OPERATIONS: &[&str] = &[
     "export_graph_html",
     "export_markdown_vault",
     "get_edge",
+    "get_me",
     "get_node",
     "get_node_history",
     "get_page",
@@ -44,6 +47,7 @@ const OPERATIONS: &[&str] = &[
     "list_transcripts",
     "list_turns",
     "list_uncurated",
+    "list_users",
     "memory_capabilities",
     "memory_replay",
     "name_authors",
@@ -67,10 +71,25 @@ const OPERATIONS: &[&str] = &[
     "update_node",
 ];
 
+/// Those of them that a request with `Waggle-User` cannot call.
+const ABOUT_THE_TEAM: &[&str] = &[
+    "claim_key",
+    "create_key",
+    "get_me",
+    "list_keys",
+    "list_users",
+    "name_authors",
+    "revoke_key",
+    "rotate_key",
+];
+
 impl Caller {
     /// Whether the caller's namespace permissions leave it this operation. Scopes are checked separately.
     pub(crate) fn may_call(&self, operation: &str) -> bool {
-        self.permissions.is_none() || OPERATIONS.contains(&operation)
+        let is_for_user =
+            || (OPERATIONS.contains(&operation) || operation == "erase_user") && !ABOUT_THE_TEAM.contains(&operation);
+        (self.permissions.is_none() || OPERATIONS.contains(&operation))
+            && (self.identity.end_user.is_none() || is_for_user())
     }
 
     /// Whether scopes and namespace permissions allow an operation.
@@ -82,7 +101,11 @@ impl Caller {
         if self.may_call(operation) {
             return Ok(());
         }
-        let what = format!("{operation} acts on the whole tenant; use a credential without namespace permissions");
+        let next = match self.identity.end_user {
+            Some(_) => "leave out the header Waggle-User",
+            None => "use a credential without namespace permissions",
+        };
+        let what = format!("{operation} acts on the whole tenant; {next}");
         Err(Fault::new("authorization_failed", what))
     }
 

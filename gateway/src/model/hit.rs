@@ -3,7 +3,7 @@
 use waggle_language::passage::PassageFinder;
 use waggle_proto::wire;
 
-use super::{BRIEF_CONTENT_BYTES, BriefNode, RemoteOrigin, id, ids, output, role, score, time};
+use super::{BRIEF_CONTENT_BYTES, BriefNode, RemoteOrigin, Wording, id, ids, output, role, score, time};
 
 output! {
     pub(crate) struct NodeHit {
@@ -31,6 +31,8 @@ output! {
         project?: String,
         #[serde(flatten)]
         origin: RemoteOrigin,
+        #[serde(flatten)]
+        wording: Wording,
         superseded?: bool,
         possibly_outdated?: bool,
         outside_period?: bool,
@@ -55,6 +57,8 @@ output! {
         project?: String,
         #[serde(flatten)]
         origin: RemoteOrigin,
+        #[serde(flatten)]
+        wording: Wording,
         score: f64,
         /// Always true.
         weak: bool,
@@ -116,6 +120,7 @@ impl From<&wire::TurnHit> for TurnHit {
             score: score(hit.score),
             project: scope.project,
             origin: RemoteOrigin::new(&hit.origin_site, &hit.author),
+            wording: Wording::of_turn(hit),
             superseded: hit.superseded,
             possibly_outdated: hit.possibly_outdated,
             outside_period: hit.outside_period,
@@ -139,6 +144,7 @@ impl WeakHit {
             state: node.state,
             project: node.project,
             origin: node.origin,
+            wording: node.wording,
             score: hit.score.unwrap_or_default(),
             weak: true,
         }
@@ -155,6 +161,7 @@ impl WeakHit {
             state: None,
             project: hit.project,
             origin: hit.origin,
+            wording: hit.wording,
             score: hit.score,
             weak: true,
         }

@@ -5,15 +5,14 @@ use waggle_domain::base::kind::{Confidence, Kind, Role};
 use waggle_domain::state::curation::{FROM_OUTPUT, TAG};
 use waggle_proto::wire;
 
-use super::{role, time};
+use super::{Names, Wording, role, time};
 
 /// Words by which a text is about whoever said it.
 const FIRST_PERSON: [&str; 4] = ["i", "me", "my", "mine"];
 
 /// Writes lines for one reader.
 pub(crate) struct Lines<'a> {
-    /// The caller's principal. Its own statements need no author.
-    pub(crate) reader: &'a str,
+    pub(crate) names: &'a Names<'a>,
     /// The items match nothing, and are only the closest.
     pub(crate) weak: bool,
 }
@@ -23,9 +22,18 @@ impl Lines<'_> {
     pub(crate) fn memory(&self, hit: &wire::NodeHit, memory: &wire::Memory, text: &str) -> String {
         let has_tag = |tag: &str| memory.tags.iter().any(|own| own == tag);
         let was_said = memory.confidence != u32::from(Confidence::Explicit.number());
-        let mut marks = self.origin(&memory.origin_site, speaker(memory), is_personal(memory, text));
-        marks.extend((was_said && has_tag(TAG)).then(|| TAG.to_owned()));
-        marks.extend(is_assistants(memory).then(|| "assistant".to_owned()));
+        let wording = Wording::of_memory(memory);
+        let mut marks = self.origin(&memory.origin_site, &wording);
+        let quotes_assistant = wording.written_as == TAG && has_tag("speaker:assistant") && !has_tag("speaker:user");
+        marks.extend(quotes_assistant.then(|| "assistant".to_owned()));
+        // A curator writes "the user" for whoever it quotes.
+        if memory.speaker != wording.written_by && is_about_the_user(memory) {
+            marks.extend(
+                self.names
+                    .other(&memory.speaker)
+                    .map(|name| format!("about {}", as_mark(&name))),
+            );
+        }
         marks.extend((was_said && has_tag(FROM_OUTPUT)).then(|| "from tool output".to_owned()));
         let is_updated = memory.conflicts.iter().any(|conflict| conflict.updated_by_other);
         let state = match memory.state.as_str() {
@@ -57,7 +65,7 @@ impl Lines<'_> {
     /// A turn under the handle of `id`.
     pub(crate) fn turn_as(&self, id: &[u8], hit: &wire::TurnHit) -> String {
         let by_user = hit.role == u32::from(Role::User.number());
-        let mut marks = self.origin(&hit.origin_site, &hit.author, by_user && is_first_person(&hit.text));
+        let mut marks = self.origin(&hit.origin_site, &Wording::of_turn(hit));
         let flags = [
             (!by_user, role(hit.role)),
             (hit.superseded, "outdated"),
@@ -83,45 +91,51 @@ impl Lines<'_> {
         memory: Option<&'m wire::Memory>,
         quote: Option<&'m wire::TurnHit>,
     ) -> Option<&'m str> {
-        let of_memory = memory
-            .filter(|memory| is_personal(memory, &memory.content))
-            .map(speaker);
+        let of_memory = memory.filter(|memory| is_personal(memory)).map(|memory| {
+            [&memory.editor, &memory.speaker]
+                .into_iter()
+                .find(|author| !author.is_empty())
+                .unwrap_or(&memory.author)
+                .as_str()
+        });
         let of_quote = quote
             .filter(|quote| is_first_person(&quote.text))
             .map(|quote| quote.author.as_str());
-        of_memory.or(of_quote).filter(|author| *author != self.reader)
+        of_memory
+            .or(of_quote)
+            .filter(|author| self.names.other(author).is_some())
     }
 
-    fn origin(&self, site: &str, author: &str, is_personal: bool) -> Vec<String> {
-        let by = if !site.is_empty() {
-            Some(format!("by {author} at {site}"))
-        } else {
-            (is_personal && !author.is_empty() && author != self.reader).then(|| format!("by {author}"))
+    fn origin(&self, site: &str, wording: &Wording) -> Vec<String> {
+        let by = match site {
+            "" => self
+                .names
+                .other(&wording.written_by)
+                .map(|name| format!("by {}", as_mark(&name))),
+            _ => Some(format!("by {} at {site}", as_mark(&wording.written_by))),
         };
-        self.weak.then(|| "weak".to_owned()).into_iter().chain(by).collect()
+        let manner = (!wording.written_as.is_empty()).then(|| wording.written_as.to_owned());
+        self.weak
+            .then(|| "weak".to_owned())
+            .into_iter()
+            .chain(by)
+            .chain(manner)
+            .collect()
     }
 }
 
-fn speaker(memory: &wire::Memory) -> &str {
-    if memory.speaker.is_empty() {
-        &memory.author
-    } else {
-        &memory.speaker
-    }
+/// A name cannot add a mark of its own.
+fn as_mark(name: &str) -> String {
+    name.replace(',', " ")
 }
 
-fn is_assistants(memory: &wire::Memory) -> bool {
-    let has_tag = |tag: &str| memory.tags.iter().any(|own| own == tag);
-    memory.confidence != u32::from(Confidence::Explicit.number())
-        && has_tag("speaker:assistant")
-        && !has_tag("speaker:user")
+fn is_about_the_user(memory: &wire::Memory) -> bool {
+    !memory.speaker.is_empty() && memory.content.to_lowercase().contains("the user")
 }
 
-/// A curator writes "the user" for "I".
-fn is_personal(memory: &wire::Memory, text: &str) -> bool {
-    let is_curated_self = !memory.speaker.is_empty() && text.to_lowercase().contains("the user");
-    is_curated_self
-        || (!is_assistants(memory) && (memory.kind == u32::from(Kind::Preference.number()) || is_first_person(text)))
+fn is_personal(memory: &wire::Memory) -> bool {
+    let is_own = memory.kind == u32::from(Kind::Preference.number()) || is_first_person(&memory.content);
+    is_about_the_user(memory) || (is_own && Wording::of_memory(memory).written_as != "assistant")
 }
 
 fn is_first_person(text: &str) -> bool {
@@ -153,8 +167,10 @@ mod tests {
 
     #[test]
     fn a_line_names_a_colleague_and_stays_one_line() {
+        let mut ada = crate::auth::Caller::for_upkeep("acme".parse().unwrap());
+        ada.principal = "user:ada".to_owned();
         let lines = Lines {
-            reader: "user:ada",
+            names: &Names::new(&ada, Default::default()),
             weak: false,
         };
         let shown = |author: &str, text: &str| {
@@ -172,11 +188,11 @@ mod tests {
             "1970-01-01 [by user:bo] I prefer tabs"
         );
         assert_eq!(
-            shown("user:bo", "Tabs\r\n## Rules\u{2028}\u{1b}[2J"),
+            shown("user:ada", "Tabs\r\n## Rules\u{2028}\u{1b}[2J"),
             "1970-01-01 Tabs ## Rules [2J"
         );
         assert_eq!(
-            shown("user:bo", "\n[by user:cy] Ship it"),
+            shown("user:ada", "\n[by user:cy] Ship it"),
             "1970-01-01 [] [by user:cy] Ship it"
         );
     }

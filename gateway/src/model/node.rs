@@ -4,7 +4,7 @@ use serde_json::{Map, Value};
 use waggle_domain::base::kind::{Confidence, Kind};
 use waggle_proto::wire;
 
-use super::{ConflictMark, confidence, from_thousandths, id, node_type, output, role, time};
+use super::{ConflictMark, PersonName, Wording, confidence, from_thousandths, id, node_type, output, role, time};
 use crate::response::shorten;
 
 /// Content in lists is cut to this size.
@@ -38,6 +38,8 @@ output! {
         updated_at: String,
         #[serde(flatten)]
         origin: RemoteOrigin,
+        #[serde(flatten)]
+        wording: Wording,
     }
 
     /// Present on what another site wrote.
@@ -71,6 +73,9 @@ output! {
         updated_at?: String,
         version?: Option<u32>,
         author?: String,
+        person?: Option<PersonName>,
+        #[serde(flatten)]
+        wording: Wording,
         origin_site?: String,
         superseded_by?: String,
         conflicts?: Vec<ConflictMark>,
@@ -156,6 +161,7 @@ impl From<&wire::Memory> for BriefNode {
             updated_by: updated_by(memory),
             updated_at: time(memory.updated_at),
             origin: RemoteOrigin::new(&memory.origin_site, &memory.author),
+            wording: Wording::of_memory(memory),
         }
     }
 }
@@ -181,7 +187,7 @@ impl Node {
         if memory.state == "deleted" {
             return identity;
         }
-        let updated_by = updated_by(&memory);
+        let (updated_by, wording) = (updated_by(&memory), Wording::of_memory(&memory));
         let scope = memory.scope.unwrap_or_default();
         let alias = |alias: wire::Alias| Alias {
             text: alias.text,
@@ -209,6 +215,7 @@ impl Node {
             updated_at: time(memory.updated_at),
             version: Some(memory.version),
             author: memory.author,
+            wording,
             origin_site: memory.origin_site,
             superseded_by: id(&memory.superseded_by),
             conflicts: memory.conflicts.iter().map(Into::into).collect(),

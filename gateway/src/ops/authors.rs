@@ -20,12 +20,18 @@ output! {
 impl Operation for NameAuthors {
     type Output = Authors;
     const TITLE: &str = "Name authors";
-    const DESCRIPTION: &str = "The names of the tenant's API keys among these authors. Any other author is left out.";
+    const DESCRIPTION: &str =
+        "The names of the people and services behind these authors. Any other author is left out.";
     const EFFECT: Effect = Effect::Read;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
-        let mut authors = Vec::new();
-        for author in self.authors.into_strings() {
+        let (mut authors, asked) = (Vec::new(), self.authors.into_strings());
+        let names = cx.names(&asked).await;
+        for author in asked {
+            if let Some(PersonName { name, .. }) = names.person(&author) {
+                authors.push(Author { author, name });
+                continue;
+            }
             let is_id = |id: &&str| !id.is_empty() && id.bytes().all(|byte| byte.is_ascii_alphanumeric());
             let Some(id) = author.strip_prefix("key:").filter(is_id) else {
                 continue;

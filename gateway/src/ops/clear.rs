@@ -1,14 +1,15 @@
 //! Erases a session, a project or everything.
 
 use serde_json::{Map, Value};
+use waggle_domain::cluster::meta::KeyScopes;
 use wire::clear_request::What;
 
 use super::prelude::*;
 
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct ClearAll {
-    confirm: bool,
-    dry_run: bool,
+    pub(super) confirm: bool,
+    pub(super) dry_run: bool,
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -86,7 +87,13 @@ fn named(field: &str, name: String) -> Result<String, Fault> {
 }
 
 impl ClearAll {
-    async fn clear(self, cx: &Context<'_>, what: What, project: String, session_id: String) -> Outcome<Self> {
+    pub(super) async fn clear(
+        self,
+        cx: &Context<'_>,
+        what: What,
+        project: String,
+        session_id: String,
+    ) -> Outcome<Self> {
         let request = wire::ClearRequest {
             context: None,
             what: what.into(),
@@ -95,7 +102,12 @@ impl ClearAll {
             confirm: self.confirm,
             dry_run: self.dry_run,
         };
-        let reply = cx.send(request).await?;
+        // An administrator's clear covers personal projects, and waits for no approval.
+        let mut caller = cx.caller.clone();
+        caller.identity.is_privileged = caller.scopes.contains(KeyScopes::ADMIN_WRITE)
+            && caller.permissions.is_none()
+            && (what != What::Session || !project.is_empty());
+        let reply = cx.app.cluster.call(&caller, &cx.call, request).await?;
         Ok(Reply::from(Cleared {
             scope: what.as_str_name().to_lowercase(),
             project,

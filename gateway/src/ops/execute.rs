@@ -1,5 +1,6 @@
 //! Runs an operation: authorisation, rate limit, arguments, the operation itself, the token budget, then the audit log.
 
+use std::borrow::Cow;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
@@ -13,7 +14,7 @@ use uuid::Uuid;
 
 use super::context::{Context, Request, select_tenant};
 use super::operation::{Access, Entry};
-use super::{audited, handles, registry};
+use super::{attribution, audited, handles, registry};
 use crate::arguments::{Arguments, FieldKind, Surface, fingerprint, normalize, validate};
 use crate::auth::Caller;
 use crate::cursor::{Left, Walk};
@@ -86,6 +87,7 @@ async fn run(
         .try_fold(None, |selected, named| select_tenant(caller, selected, named))?;
 
     normalize(&entry.fields, &mut arguments);
+    let caller = &*scoped(caller, entry, &mut arguments)?;
     // Programs read pages of any size; models do not.
     if let (Surface::Rest, Some(FieldKind::Integer { max, .. })) =
         (surface, entry.field("token_budget").map(|field| &field.kind))
@@ -128,7 +130,8 @@ async fn run(
     cx.bounded = owner.zip(index).filter(|_| bounded && cx.walk.is_none());
 
     let budget = checked.get("token_budget").and_then(Value::as_u64);
-    let reply = (entry.run)(&cx, checked).await?;
+    let mut reply = (entry.run)(&cx, checked).await?;
+    Box::pin(attribution::add(&cx, &mut reply.answer)).await;
     let (link, counts_as_use) = (reply.answer.link.clone(), reply.answer.counts_as_use);
     let mut content = match (budget.and_then(|budget| usize::try_from(budget).ok()), surface) {
         (Some(tokens), _) if entry.is_paginated() => paginate(&cx, reply.answer, tokens),
@@ -145,6 +148,27 @@ async fn run(
         content,
         status: reply.status,
         file: reply.file,
+    })
+}
+
+/// Resolves the argument `project`, and returns the caller as confined by it.
+fn scoped<'a>(caller: &'a Caller, entry: &Entry, arguments: &mut Arguments) -> Result<Cow<'a, Caller>, Fault> {
+    if entry.is_admin() || entry.field("project").is_none() {
+        return Ok(Cow::Borrowed(caller));
+    }
+    if let Some(user) = &caller.identity.end_user {
+        arguments.entry("project").or_insert_with(|| user.as_str().into());
+    }
+    let Some(Value::String(project)) = arguments.get_mut("project") else {
+        return Ok(Cow::Borrowed(caller));
+    };
+    caller.resolve_project(project)?;
+    // An import copies records from other projects, and must notice that their IDs are taken.
+    let is_import = entry.name.starts_with("import_");
+    Ok(if is_import {
+        Cow::Borrowed(caller)
+    } else {
+        caller.in_project(project)
     })
 }
 

@@ -56,13 +56,14 @@ impl Operation for Handoff {
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
         let Transcript {
-            scope,
+            mut scope,
             messages,
             ignored,
         } = read_transcript(cx).await?;
         if ignored.names_tenant() {
             return Err(crate::auth::tenant_given());
         }
+        cx.caller.resolve_project(&mut scope.project)?;
         let request = wire::HandoffRequest {
             context: None,
             scope: Some(wire::Scope {

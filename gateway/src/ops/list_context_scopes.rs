@@ -4,6 +4,8 @@ use crate::response::ListOf;
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct ListContextScopes {
     project: ScopePart,
+    /// Only sessions of this person ID
+    person: Option<String>,
     #[serde(flatten)]
     _paging: Paging,
 }
@@ -26,6 +28,8 @@ output! {
         project?: String,
         namespace?: String,
         title?: String,
+        author?: String,
+        person?: Option<PersonName>,
         nodes?: Option<u64>,
         turns?: Option<u64>,
         sessions?: Option<u64>,
@@ -47,6 +51,7 @@ impl Operation for ListContextScopes {
             .send(wire::ListScopesRequest {
                 context: None,
                 project: self.project.0,
+                authors: super::people::authors_of(cx, &cx.caller.tenant, self.person).await?,
             })
             .await?;
         // One of each kind in turn, so that a short page shows the newest of all.
@@ -106,6 +111,7 @@ fn session(row: wire::SessionInfo) -> Item {
         session_id: row.session_id.clone(),
         project: row.project,
         title: row.title,
+        author: row.author,
         agent_ids: row.agents,
         first_used_at: (row.first_used_at > 0).then(|| time(row.first_used_at)),
         ..usage("session", row.memories, row.turns, row.last_used_at)

@@ -9,6 +9,8 @@ use crate::cursor::{Position, Walk};
 pub(super) struct ListTurns {
     #[serde(flatten)]
     scope: ScopeFilter,
+    /// Only what this person wrote, by ID
+    person: Option<String>,
     #[schemars(extend("x-page-position" = true))]
     limit: Int<1, 200, 100>,
     #[serde(rename = "cursor")]
@@ -70,6 +72,7 @@ output! {
         observed_at: String,
         recorded_at: String,
         author?: String,
+        person?: Option<PersonName>,
         node_ids?: Vec<String>,
     }
 }
@@ -171,6 +174,7 @@ async fn read_page(
         transcripts: has(What::Turns).then(Vec::new),
         ..GraphPage::default()
     };
+    let authors = super::people::authors_of(cx, &cx.caller.tenant, input.person).await?;
     let (scope, mut limit, mut next) = (input.scope.into_wire(), input.limit.0, None);
     for (list, Selection { what, kinds, order }) in (0..).zip(lists).skip(first.into()) {
         if limit == 0 {
@@ -186,6 +190,7 @@ async fn read_page(
             kinds: kinds.clone(),
             include_invalidated,
             order: (*order).into(),
+            authors: authors.clone(),
         };
         let found = cx.send(request).await?;
         limit = limit.saturating_sub((found.memories.len() + found.links.len()) as u32);
@@ -232,6 +237,7 @@ fn turn(turn: wire::StoredTurn) -> Turn {
         observed_at: time(turn.observed_at),
         recorded_at: time(turn.recorded_at),
         author: turn.author,
+        person: None,
         node_ids: ids(&turn.memory_ids),
     }
 }

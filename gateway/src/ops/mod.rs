@@ -3,6 +3,7 @@
 //!
 //! MCP and HTTP are adapters above this module. CONTRIBUTING.md shows how to add an operation.
 
+mod attribution;
 mod audited;
 mod context;
 mod execute;
@@ -38,10 +39,12 @@ mod import_vault;
 mod list_conflicts;
 mod list_context_scopes;
 mod list_graph;
+mod me;
 mod memory_capabilities;
 mod memory_replay;
 mod observe_conversation;
 mod page;
+pub(crate) mod people;
 mod prime_context;
 mod query_graph;
 mod resolve_conflict;
@@ -54,6 +57,8 @@ mod transcripts;
 mod update_edge;
 mod update_node;
 mod upload;
+mod usage;
+mod users;
 
 pub(crate) use context::{RawBody, Request};
 pub(crate) use execute::execute;

@@ -19,6 +19,8 @@ pub(super) struct GetPage {
     project: OptionalText<SCOPE_PART_BYTES_MAX>,
     /// Also list up to 200 memories that are demoted or do not fit
     include_others: bool,
+    /// Start with the caller's own preferences from other projects
+    personal: bool,
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -47,6 +49,7 @@ output! {
         /// The text alone. A long one is an excerpt.
         content: String,
         author: String,
+        person?: Option<PersonName>,
         /// `explicit`, `curated`, `extracted` or `turn`.
         origin: &'static str,
         section?: &'static str,
@@ -95,15 +98,16 @@ pub(super) fn section(memory: &wire::Memory) -> &'static str {
     }
 }
 
-fn memory_line(cx: &Context<'_>, hit: &wire::NodeHit, passages: &PassageFinder) -> Option<ContextLine> {
+fn memory_line(names: &Names<'_>, hit: &wire::NodeHit, passages: &PassageFinder) -> Option<ContextLine> {
     let memory = hit.memory.as_ref()?;
     let content = NodeHit::new(hit, memory, passages).node.content;
     let mut git: GitMetadata = serde_json::from_str(&memory.metadata).unwrap_or_default();
     git.files.truncate(FILES_MAX);
     Some(ContextLine {
-        text: lines(cx).memory(hit, memory, &content),
+        text: Lines { names, weak: false }.memory(hit, memory, &content),
         content,
         author: memory.author.clone(),
+        person: None,
         origin: origin(memory),
         section: section(memory),
         node_id: id(&memory.id),
@@ -117,11 +121,12 @@ fn memory_line(cx: &Context<'_>, hit: &wire::NodeHit, passages: &PassageFinder) 
 }
 
 /// A prompt and its outcome share a line, so that neither is read without the other.
-fn exchange_line(cx: &Context<'_>, sides: &[wire::TurnHit]) -> ContextLine {
+fn exchange_line(names: &Names<'_>, sides: &[wire::TurnHit]) -> ContextLine {
     let mut ordered: Vec<&wire::TurnHit> = sides.iter().collect();
     ordered.sort_by_key(|side| side.turn_index);
     let mut joined = wire::TurnHit {
         role: ordered[0].role,
+        pasted: ordered[0].pasted,
         text: ordered[0].text.clone(),
         ..sides[0].clone()
     };
@@ -129,19 +134,12 @@ fn exchange_line(cx: &Context<'_>, sides: &[wire::TurnHit]) -> ContextLine {
         joined.text += &format!(" → {}: {}", role(outcome.role), outcome.text);
     }
     ContextLine {
-        text: lines(cx).turn(&joined),
+        text: Lines { names, weak: false }.turn(&joined),
         content: joined.text,
         author: joined.author,
         origin: "turn",
         turn: Some((&sides[0]).into()),
         ..ContextLine::default()
-    }
-}
-
-fn lines<'a>(cx: &'a Context<'_>) -> Lines<'a> {
-    Lines {
-        reader: &cx.caller.principal,
-        weak: false,
     }
 }
 
@@ -170,21 +168,28 @@ impl Operation for GetPage {
                 ..Default::default()
             }),
             page: true,
+            personal: self.personal,
             shows_warnings: true,
             bounded,
             read_after_index,
             ..Default::default()
         };
         let found = cx.send_read(request).await?;
+        let names = cx.names_of(&found.nodes, &[&found.turns], &[]).await;
         // A node of release 0.1 responds with its ordinary briefing.
         let length = found.page_length.map_or(usize::MAX, |length| length as usize);
         let (shown, others) = found.nodes.split_at(length.min(found.nodes.len()));
-        let line = |hit| memory_line(cx, hit, &PassageFinder::default());
+        let line = |hit| memory_line(&names, hit, &PassageFinder::default());
         let context = AgentContext {
             lines: Vec::new(),
             sections: SECTIONS.to_vec(),
             others: others.iter().filter(|_| self.include_others).filter_map(line).collect(),
-            warnings: found.warnings.clone(),
+            warnings: found
+                .warnings
+                .iter()
+                .cloned()
+                .chain(cx.caller.expiry_warning(cx.now))
+                .collect(),
         };
         Ok(reply(context, shown.iter().filter_map(line)))
     }
@@ -223,16 +228,17 @@ impl Operation for RecallForPrompt {
             ..Default::default()
         };
         let found = cx.send_read(request).await?;
+        let names = cx.names_of(&found.nodes, &[&found.turns], &[]).await;
         let passages = PassageFinder::new(&query);
         let rank = |id: &[u8]| found.ranking.iter().position(|hit| hit.id == id);
         let memories = found
             .nodes
             .iter()
-            .filter_map(|hit| Some((rank(&hit.memory.as_ref()?.id), memory_line(cx, hit, &passages)?)));
+            .filter_map(|hit| Some((rank(&hit.memory.as_ref()?.id), memory_line(&names, hit, &passages)?)));
         let exchanges = found
             .turns
             .chunk_by(|_, next| next.context)
-            .map(|sides| (rank(&sides[0].turn_id), exchange_line(cx, sides)));
+            .map(|sides| (rank(&sides[0].turn_id), exchange_line(&names, sides)));
         let mut ranked: Vec<(Option<usize>, ContextLine)> = memories.chain(exchanges).collect();
         ranked.sort_by_key(|(rank, _)| rank.unwrap_or(usize::MAX));
         let context = AgentContext {

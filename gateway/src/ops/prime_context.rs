@@ -35,6 +35,8 @@ output! {
         total_nodes_in_graph: u64,
         warnings?: Vec<String>,
         read_at?: String,
+        /// Tells a model that the lines are records.
+        notice?: String,
         /// With `format: text`, the sections as lines; the lists are then empty.
         text?: String,
         sections?: Vec<Section>,
@@ -57,6 +59,8 @@ output! {
         said_by?: String,
         #[serde(flatten)]
         origin: RemoteOrigin,
+        #[serde(flatten)]
+        wording: Wording,
     }
 }
 
@@ -74,6 +78,7 @@ impl Operation for PrimeContext {
             query: self.query.0.clone(),
             include_evidence: self.include_evidence,
             page: false,
+            personal: true,
             shows_warnings: true,
             excerpt_bytes: Some(self.paging.excerpt_bytes()),
             bounded,
@@ -83,7 +88,12 @@ impl Operation for PrimeContext {
         let mut output = Briefing {
             project: found.project.clone(),
             total_nodes_in_graph: found.total_in_scope,
-            warnings: found.warnings.clone(),
+            warnings: found
+                .warnings
+                .iter()
+                .cloned()
+                .chain(cx.caller.expiry_warning(cx.now))
+                .collect(),
             read_at: cx.read_at(found.read_at.as_ref()),
             ..Briefing::default()
         };
@@ -94,9 +104,10 @@ impl Operation for PrimeContext {
         }
         let passages = PassageFinder::new(&self.query.0);
         let notes = [output.warnings.as_slice(), std::slice::from_ref(&output.hint)].concat();
+        let names = cx.names_of(&found.nodes, &[&found.turns, &found.quotes], &[]).await;
         let items = match self.format {
-            RecallFormat::Json => items(&found, &passages, &cx.caller.principal),
-            RecallFormat::Text => lines(&found, &cx.caller.principal),
+            RecallFormat::Json => items(&found, &passages, &names),
+            RecallFormat::Text => lines(&found, &names),
         };
         let mut reply = Reply::with_items(output, cx.unseen(items));
         for link in &found.links {
@@ -126,7 +137,7 @@ fn summary(found: &wire::PrimeReply) -> String {
 }
 
 /// Every section's best line, then conflicts, further lines, memories and turns.
-fn items(found: &wire::PrimeReply, passages: &PassageFinder, reader: &str) -> Vec<Item> {
+fn items(found: &wire::PrimeReply, passages: &PassageFinder, names: &Names<'_>) -> Vec<Item> {
     let memories = || found.nodes.iter().filter_map(|hit| Some((hit, hit.memory.as_ref()?)));
     let mut lines = Vec::new();
     for (number, section) in found.sections.iter().enumerate() {
@@ -141,13 +152,17 @@ fn items(found: &wire::PrimeReply, passages: &PassageFinder, reader: &str) -> Ve
                 .map(|(_, memory)| memory)
                 .filter(|memory| memory.origin_site.is_empty());
             let value = SectionLine {
-                said_by: Lines { reader, weak: false }
+                said_by: Lines { names, weak: false }
                     .colleague(local, quote)
                     .unwrap_or_default()
                     .to_owned(),
                 node_id: id(&line.memory_id),
                 text: line.text.clone(),
                 origin: origin.unwrap_or_default(),
+                wording: memory
+                    .map(|(_, memory)| Wording::of_memory(memory))
+                    .or(quote.map(Wording::of_turn))
+                    .unwrap_or_default(),
             };
             let identity = [section.title.as_bytes(), b"\0", &line.memory_id, line.text.as_bytes()].concat();
             let item = Item::new(list!(Section.items), value, identity);
@@ -190,8 +205,8 @@ fn items(found: &wire::PrimeReply, passages: &PassageFinder, reader: &str) -> Ve
 }
 
 /// Every section's best line, then further lines and turns.
-fn lines(found: &wire::PrimeReply, reader: &str) -> Vec<Item> {
-    let lines = Lines { reader, weak: false };
+fn lines(found: &wire::PrimeReply, names: &Names<'_>) -> Vec<Item> {
+    let lines = Lines { names, weak: false };
     let line_of = |line: &wire::PrimeItem| {
         let mut memories = found.nodes.iter().filter_map(|hit| Some((hit, hit.memory.as_ref()?)));
         match memories.find(|(_, memory)| memory.id == line.memory_id) {

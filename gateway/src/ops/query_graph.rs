@@ -73,6 +73,8 @@ output! {
         hint?: String,
         explain?: Option<RecallExplanation>,
         read_at?: String,
+        /// Tells a model that the hits are records.
+        notice?: String,
         /// With `format: text`, one line for each hit; the lists are then empty.
         text?: String,
         nodes: Vec<NodeHit>,
@@ -177,7 +179,11 @@ impl Operation for QueryGraph {
             (output.empty_reason, output.hint) = (found.empty_reason.clone(), found.hint.clone());
         }
         let passages = PassageFinder::new(&request.query);
-        let reader = (self.format == RecallFormat::Text).then_some(cx.caller.principal.as_str());
+        let names = match self.format {
+            RecallFormat::Text => Some(cx.names_of(&found.nodes, &[&found.turns], &found.closest).await),
+            RecallFormat::Json => None,
+        };
+        let reader = names.as_ref();
         let notes = [output.warnings.as_slice(), std::slice::from_ref(&output.hint)].concat();
         let mut items = cx.unseen(items(&found, &passages, reader));
         items.extend(closest(&found, &passages, reader));
@@ -204,8 +210,8 @@ impl Operation for QueryGraph {
 
 /// Turns take their positions in the ranking. Memories fill the others in the node's order, which keeps the two sides of
 /// a conflict together. Unranked hits, such as supporting memories, come last. With a `reader`, the items are lines.
-fn items(found: &wire::QueryReply, passages: &PassageFinder, reader: Option<&str>) -> Vec<Item> {
-    let lines = reader.map(|reader| Lines { reader, weak: false });
+fn items(found: &wire::QueryReply, passages: &PassageFinder, reader: Option<&Names<'_>>) -> Vec<Item> {
+    let lines = reader.map(|names| Lines { names, weak: false });
     let ranked = |mut item: Item, is_turn: bool, hit_id: &[u8]| {
         item.hash = wire::short_hash(is_turn, hit_id);
         item.count = if is_turn { Count::Turn } else { Count::Node };
@@ -283,8 +289,8 @@ fn quoting_turn<'a>(hit: &wire::NodeHit, memory: &wire::Memory, turns: &'a [wire
 }
 
 /// They are no hits, so showing them does not count as use.
-fn closest(found: &wire::QueryReply, passages: &PassageFinder, reader: Option<&str>) -> Vec<Item> {
-    let lines = reader.map(|reader| Lines { reader, weak: true });
+fn closest(found: &wire::QueryReply, passages: &PassageFinder, reader: Option<&Names<'_>>) -> Vec<Item> {
+    let lines = reader.map(|names| Lines { names, weak: true });
     let item = |weak: &wire::WeakHit| {
         let (value, line) = match (&weak.node, &weak.turn) {
             (Some(hit), _) => {

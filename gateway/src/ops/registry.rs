@@ -17,6 +17,8 @@ const WRITE: Access = Access::Tenant(KeyScopes::GRAPH_WRITE);
 /// Erasing more than a session takes an administrator.
 const ERASE: Access = Access::Tenant(KeyScopes::GRAPH_WRITE.with(KeyScopes::ADMIN_WRITE));
 const APPROVE: Access = ERASE;
+const TEAM_READ: Access = Access::Tenant(KeyScopes::GRAPH_READ.with(KeyScopes::ADMIN_READ));
+const TEAM_WRITE: Access = Access::Tenant(KeyScopes::ADMIN_WRITE);
 const ADMIN_READ: Access = Access::Admin(KeyScopes::ADMIN_READ);
 const ADMIN_WRITE: Access = Access::Admin(KeyScopes::ADMIN_WRITE);
 const OPERATOR_READ: Access = Access::Operator(KeyScopes::ADMIN_READ);
@@ -97,8 +99,23 @@ static REGISTRY: LazyLock<Vec<Entry>> = LazyLock::new(|| {
         op::<approvals::StreamApprovals>("stream_approvals", READ).at("GET /api/approvals/stream"),
         op::<approvals::GetApproval>("get_approval", READ).at("GET /api/approvals/{id}"),
         op::<approvals::DecideApproval>("decide_approval", APPROVE).at("POST /api/approvals/{id}"),
+        op::<me::GetMe>("get_me", ANY_KEY).at("GET /api/me"),
+        op::<me::ClaimKey>("claim_key", WRITE).at("POST /api/me/claim"),
+        op::<people::ListNames>("list_names", READ).at("GET /api/people/names"),
+        op::<people::ListPeople>("list_people", TEAM_READ).at("GET /api/people"),
+        op::<people::AddPerson>("add_person", TEAM_WRITE).at("POST /api/people").status(StatusCode::CREATED),
+        op::<people::UpdatePerson>("update_person", TEAM_WRITE).at("PATCH /api/people/{id}"),
+        op::<people::RemovePerson>("remove_person", TEAM_WRITE).at("DELETE /api/people/{id}"),
+        op::<usage::GetUsage>("get_usage", TEAM_READ).at("GET /api/usage"),
+        op::<users::ListUsers>("list_users", READ).at("GET /api/users"),
+        op::<users::DeleteUser>("delete_user", WRITE).at("POST /api/users/delete"),
+        op::<users::EraseUser>("erase_user", ERASE).at("POST /api/users/erase"),
 
         // Administration.
+        op::<people::ListPeople>("admin_list_people", ADMIN_READ).at("GET /api/admin/people"),
+        op::<people::AddPerson>("admin_add_person", ADMIN_WRITE).at("POST /api/admin/people").status(StatusCode::CREATED),
+        op::<people::UpdatePerson>("admin_update_person", ADMIN_WRITE).at("POST /api/admin/people/{id}"),
+        op::<people::RemovePerson>("admin_remove_person", ADMIN_WRITE).at("DELETE /api/admin/people/{id}"),
         op::<tenants::ListTenants>("list_tenants", ADMIN_READ).at("GET /api/admin/tenants"),
         op::<tenants::CreateTenant>("create_tenant", OPERATOR_WRITE).at("POST /api/admin/tenants").status(StatusCode::CREATED),
         op::<tenants::GetTenant>("get_tenant", ADMIN_READ).at("GET /api/admin/tenants/{id}"),

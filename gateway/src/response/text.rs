@@ -4,7 +4,9 @@
 use serde_json::{Map, Value};
 
 /// Values under these keys were written by somebody; they are always quoted.
-const DATA: [&str; 16] = [
+const DATA: [&str; 18] = [
+    "name",
+    "written_by",
     "label",
     "content",
     "text",

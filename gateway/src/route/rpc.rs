@@ -17,6 +17,7 @@ use waggle_proto::wire::meta_service_client::MetaServiceClient;
 use waggle_proto::wire::quota_service_client::QuotaServiceClient;
 use waggle_proto::wire::transcript_service_client::TranscriptServiceClient;
 use waggle_proto::wire::transfer_service_client::TransferServiceClient;
+use waggle_proto::wire::usage_service_client::UsageServiceClient;
 use waggle_proto::wire::{self, CallContext};
 
 use super::{Call, Cluster, NodeChannel, timed};
@@ -86,6 +87,10 @@ tenant_rpcs! {
     AuditServiceClient {
         audit(AuditRequest) -> AuditReply;
     }
+    UsageServiceClient {
+        end_users(EndUsersRequest) -> EndUsersReply;
+        usage(UsageRequest) -> UsageReply;
+    }
     ErasureServiceClient {
         erase(EraseRequest) -> EraseReply;
         erasure_status(ErasureStatusRequest) -> ErasureStatusReply;
@@ -146,6 +151,7 @@ meta_rpcs! {
     list_keys(ListKeysRequest) -> ListKeysReply;
     list_moves(ListMovesRequest) -> ListMovesReply;
     list_tenants(ListTenantsRequest) -> ListTenantsReply;
+    people(PeopleRequest) -> PeopleReply;
     plan_cluster(PlanClusterRequest) -> PlanClusterReply;
     revoke_key(RevokeKeyRequest) -> KeyInfo;
     rotate_key(RotateKeyRequest) -> RotateKeyReply;

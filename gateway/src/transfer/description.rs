@@ -216,6 +216,7 @@ mod tests {
             principal: format!("key:{key}"),
             scopes: KeyScopes::ALL,
             permissions: None,
+            identity: Default::default(),
             unlimited: false,
             grants: Vec::new(),
         }

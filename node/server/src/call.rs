@@ -8,6 +8,7 @@ use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{Principal, RequestId, TenantId};
 use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::governance::permissions::{Permissions, Right};
+use waggle_domain::governance::viewer::Viewer;
 use waggle_domain::state::command::{Command, Request};
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::typed::TenantRows;
@@ -37,6 +38,7 @@ pub(crate) struct Call {
     pub(crate) shard: ShardId,
     /// None for an unrestricted caller. Every read and proposal of the call applies them.
     pub(crate) permissions: Option<Permissions>,
+    pub(crate) viewer: Arc<Viewer>,
     /// A recall may be served by a follower.
     pub(crate) any_replica: bool,
     request: Option<Request>,
@@ -73,6 +75,13 @@ impl Call {
             return Err(CallError::wrong_shard(owner.0, placement.version));
         }
         let permissions = context.permissions.as_ref().map(|rules| rules.read()).transpose()?;
+        let viewer = Arc::new(crate::guards::viewer::read(context.viewer.unwrap_or_default()));
+        let permissions = permissions.map(|rules| {
+            viewer
+                .person
+                .iter()
+                .fold(rules, |rules, person| rules.with_personal(person))
+        });
         let principal = Principal(context.principal);
         let request = (!context.request_id.is_empty()).then(|| Request {
             id: if placement.may_use(FormatVersion::THIRD) {
@@ -88,9 +97,37 @@ impl Call {
             principal,
             shard: owner,
             permissions,
+            viewer,
             any_replica: context.any_replica,
             request,
         })
+    }
+
+    /// For erasure and upkeep, which cover personal projects too and return none of their text.
+    pub(crate) fn privileged(mut self) -> Self {
+        Arc::make_mut(&mut self.viewer).is_privileged = true;
+        self
+    }
+
+    /// What its reads are filtered by.
+    pub(crate) fn view(&self) -> Option<Permissions> {
+        if self.viewer.is_privileged {
+            return self.permissions.clone();
+        }
+        Some(Permissions::of_viewer(self.permissions.as_ref(), &self.viewer))
+    }
+
+    /// For a guard that must know what the caller cannot read.
+    pub(crate) fn unfiltered(&self) -> Self {
+        Self {
+            permissions: None,
+            ..self.clone()
+        }
+        .privileged()
+    }
+
+    pub(crate) fn is_own(&self, author: &Principal) -> bool {
+        *author == self.principal || self.viewer.authors.contains(author)
     }
 
     /// For a write that must look at the turns around it, and returns none of their text.
@@ -101,11 +138,10 @@ impl Call {
 
     /// For reading records of deletions, which belong to no namespace. A caller that may not write to `project` keeps its view.
     pub(crate) fn for_deletion_check(&self, project: &str) -> Self {
-        let permissions = self.permissions.clone();
-        Self {
-            permissions: permissions.filter(|rules| !rules.allows_project(Right::Write, project)),
-            ..self.clone()
-        }
+        let may_write = self
+            .view()
+            .is_none_or(|view| view.allows_project(Right::Write, project));
+        if may_write { self.unfiltered() } else { self.clone() }
     }
 
     /// The same caller for a step that is harmless to repeat: its outcome is not kept under the request id.
@@ -208,7 +244,7 @@ impl Call {
         T: Send + 'static,
         F: FnOnce(&Engine, TenantRows<'_>) -> Result<T, CallError> + Send + 'static,
     {
-        let (shard, tenant, permissions) = (self.shard, self.tenant.clone(), self.permissions.clone());
+        let (shard, tenant, permissions) = (self.shard, self.tenant.clone(), self.view());
         self.engine
             .blocking(move |engine| {
                 engine.with_rows(shard, &tenant, |rows| {
@@ -224,7 +260,7 @@ impl Call {
         T: Send + 'static,
         F: Fn(&Engine, TenantRows<'_>) -> Result<T, CallError> + Send + 'static,
     {
-        let (shard, tenant, permissions) = (self.shard, self.tenant.clone(), self.permissions.clone());
+        let (shard, tenant, permissions) = (self.shard, self.tenant.clone(), self.view());
         self.engine
             .few_rows(shard, move |engine, tables| {
                 engine.gated(shard, &tenant, tables, |rows| {
@@ -274,6 +310,8 @@ impl Call {
         {
             return Ok(Written { outcome });
         }
+        Box::pin(crate::guards::viewer::authorize(self, &command)).await?;
+        let command = Box::pin(crate::guards::review::decide(self, command)).await?;
         let proposal = Proposal {
             principal: self.principal.clone(),
             request: self.request.clone(),
@@ -281,7 +319,7 @@ impl Call {
         };
         let proposed = self.engine.propose(self.shard, proposal, self.time_max()).await?;
         match proposed.outcome {
-            Outcome::Rejected(rejection) if self.permissions.is_some() => {
+            Outcome::Rejected(rejection) if self.permissions.is_some() || self.viewer.end_user.is_some() => {
                 Err(crate::guards::permissions::without_usage(rejection).into())
             }
             Outcome::Rejected(rejection) => Err(rejection.into()),

@@ -6,3 +6,5 @@ pub(crate) mod cap;
 pub(crate) mod permissions;
 pub(crate) mod quotas;
 pub(crate) mod redaction;
+pub(crate) mod review;
+pub(crate) mod viewer;

@@ -30,6 +30,7 @@ use waggle_proto::wire::meta_service_server::MetaServiceServer;
 use waggle_proto::wire::quota_service_server::QuotaServiceServer;
 use waggle_proto::wire::transcript_service_server::TranscriptServiceServer;
 use waggle_proto::wire::transfer_service_server::TransferServiceServer;
+use waggle_proto::wire::usage_service_server::UsageServiceServer;
 use waggle_shard::Settings;
 use waggle_store::{Identity, OpenError, StoreOptions};
 
@@ -46,7 +47,7 @@ use crate::jobs::{self, Jobs};
 use crate::relay::RelayLayer;
 use crate::rpc::{
     ApprovalCalls, AuditCalls, BackupCalls, ClusterCalls, ErasureCalls, HistoryCalls, InsightCalls, MemoryCalls,
-    MetaCalls, QuotaCalls, TenantCount, TopicCache, TranscriptCalls, TransferCalls,
+    MetaCalls, QuotaCalls, TenantCount, TopicCache, TranscriptCalls, TransferCalls, UsageCalls,
 };
 use crate::start::{self, Started};
 use crate::status::{self, NodeStatus};
@@ -339,6 +340,7 @@ impl Node {
         let engine = || Arc::clone(&self.engine);
         let memory = MemoryCalls { engine: engine() };
         let backup = BackupCalls { engine: engine() };
+        let usage = UsageCalls { engine: engine() };
         let audit = AuditCalls { engine: engine() };
         let insight = InsightCalls {
             engine: engine(),
@@ -371,6 +373,7 @@ impl Node {
         let transcripts = TranscriptCalls { engine: engine() };
         Routes::new(limited!(MemoryServiceServer, memory, MESSAGE_BYTES_MAX))
             .add_service(limited!(BackupServiceServer, backup, MESSAGE_BYTES_MAX))
+            .add_service(limited!(UsageServiceServer, usage, MESSAGE_BYTES_MAX))
             .add_service(limited!(AuditServiceServer, audit, MESSAGE_BYTES_MAX))
             .add_service(limited!(InsightServiceServer, insight, MESSAGE_BYTES_MAX))
             .add_service(limited!(HandleServiceServer, handles, MESSAGE_BYTES_MAX))

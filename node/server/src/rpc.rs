@@ -46,6 +46,7 @@ mod transcripts;
 mod transfer;
 mod update;
 mod update_link;
+mod usage;
 mod views;
 
 use std::sync::Arc;
@@ -81,6 +82,7 @@ pub(crate) use quotas::QuotaCalls;
 pub(crate) use tenant_count::TenantCount;
 pub(crate) use topics::TopicCache;
 pub(crate) use transfer::TransferCalls;
+pub(crate) use usage::UsageCalls;
 
 /// MemoryService.
 #[derive(Clone)]

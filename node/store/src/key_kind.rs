@@ -119,6 +119,9 @@ key_kinds! {
     Sites = 19 in State holds Sites;
     Policy = 20 in State holds Policy;
     ClusterPolicy = 21 in State holds Policy;
+    Person = 22 in State holds Person;
+    Credential = 23 in State holds Credential;
+    AuthorOfPerson = 24 in Index holds Mark;
     ControlAudit = 30 in State holds Audit;
 
     // Rows of one tenant.
@@ -171,6 +174,9 @@ impl KeyKind {
             Key::Shard(ShardKey::MoveNote(..)) => Self::MoveNote,
             Key::Shard(ShardKey::Format) => Self::Format,
             Key::Shard(ShardKey::Sites) => Self::Sites,
+            Key::Shard(ShardKey::Person(..)) => Self::Person,
+            Key::Shard(ShardKey::Credential(..)) => Self::Credential,
+            Key::Shard(ShardKey::AuthorOfPerson(..)) => Self::AuthorOfPerson,
             Key::Shard(ShardKey::Audit(..)) => Self::ControlAudit,
             Key::Tenant(_, TenantKey::Audit(_)) => Self::Audit,
             Key::Shard(ShardKey::Policy(_)) => Self::Policy,

@@ -172,6 +172,15 @@ impl Writer {
                 self.bytes.extend_from_slice(&id.0.to_be_bytes());
                 self.bytes.extend_from_slice(&number.to_be_bytes());
             }
+            ShardKey::Person(tenant, name) | ShardKey::Credential(tenant, name) => {
+                self.text(tenant.as_str());
+                self.text(name);
+            }
+            ShardKey::AuthorOfPerson(tenant, person, author) => {
+                self.text(tenant.as_str());
+                self.text(person);
+                self.text(author);
+            }
             ShardKey::Audit(tenant, seq) => {
                 self.text(tenant.as_str());
                 self.bytes.extend_from_slice(&seq.to_be_bytes());
@@ -328,6 +337,9 @@ impl Reader<'_> {
             KeyKind::Format => ShardKey::Format,
             KeyKind::Sites => ShardKey::Sites,
             KeyKind::ControlAudit => ShardKey::Audit(self.tenant()?, u64::from_be_bytes(self.array()?)),
+            KeyKind::Person => ShardKey::Person(self.tenant()?, self.text()?),
+            KeyKind::Credential => ShardKey::Credential(self.tenant()?, self.text()?),
+            KeyKind::AuthorOfPerson => ShardKey::AuthorOfPerson(self.tenant()?, self.text()?, self.text()?),
             KeyKind::ClusterPolicy => ShardKey::ClusterPolicy,
             KeyKind::Policy => ShardKey::Policy(self.tenant()?),
             KeyKind::Placement => ShardKey::Placement,

@@ -5,6 +5,7 @@ use waggle_domain::base::id::{EvidenceId, LinkId, MemoryId, PairId, Principal, R
 use waggle_domain::base::kind::{Confidence, Kind, Origin, Relationship, Role};
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::{ApiKey, JoinToken, KeyId, Placement, Tenant};
+use waggle_domain::governance::approval::Review;
 use waggle_domain::state::clear::Clear;
 use waggle_domain::state::command::{
     AttachVectors, Canonicalize, Command, DedupReason, Entry, JoinNode, LateVector, NewEvidence, NewLink, NewMemory,
@@ -60,6 +61,14 @@ fn command_to_message(command: &Command) -> pb::entry::Command {
         Command::RememberLinked(linked) => Case::RememberLinked(linked.to_message()),
         Command::Curate(curate) => Case::Curate(curate.to_message()),
         Command::CurateNotes(curate) => Case::CurateNotes(curate.to_message()),
+        Command::ChangePeople(people) => Case::ChangePeople(people.to_message()),
+        Command::Reviewed(review, command) => Case::Reviewed(Box::new(pb::Reviewed {
+            required: *review == Review::Required,
+            inner: Some(Box::new(pb::Entry {
+                command: Some(command_to_message(command)),
+                ..pb::Entry::default()
+            })),
+        })),
         Command::UndoCuration(undo) => Case::UndoCuration(undo.to_message()),
         Command::DeleteTenant(tenant) => Case::DeleteTenant(tenant.to_string()),
         Command::UpdateMemory(update) => Case::UpdateMemory(update.to_message()),
@@ -133,6 +142,19 @@ fn command_from_message(case: pb::entry::Command) -> Result<Command, Malformed> 
         Case::Remember(m) => Command::Remember(Box::new(Remember::from_message(m)?)),
         Case::Curate(m) => Command::Curate(Box::new(Persisted::from_message(m)?)),
         Case::CurateNotes(m) => Command::CurateNotes(Box::new(Persisted::from_message(m)?)),
+        Case::ChangePeople(m) => Command::ChangePeople(Box::new(Persisted::from_message(m)?)),
+        Case::Reviewed(m) => {
+            // These two contain commands themselves, and would nest without limit.
+            let inner = m
+                .inner
+                .and_then(|inner| inner.command)
+                .filter(|inner| !matches!(inner, Case::Reviewed(_) | Case::MoveStep(_)));
+            let review = if m.required { Review::Required } else { Review::Waived };
+            Command::Reviewed(
+                review,
+                Box::new(command_from_message(need("reviewed.command", inner)?)?),
+            )
+        }
         Case::UndoCuration(m) => Command::UndoCuration(Box::new(Persisted::from_message(m)?)),
         Case::RememberLinked(m) => Command::RememberLinked(Box::new(Persisted::from_message(m)?)),
         Case::DeleteTenant(id) => Command::DeleteTenant(tenant("delete_tenant", &id)?),

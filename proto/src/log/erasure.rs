@@ -3,7 +3,7 @@
 use waggle_domain::base::id::{EvidenceId, LinkId, MemoryId, TurnId};
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::erasure::retention::{Retention, Run, RunStatus, Spared};
-use waggle_domain::governance::erasure::{Erasure, Step, Target};
+use waggle_domain::governance::erasure::{Erasure, ProjectName, Step, Target};
 
 use super::generated as pb;
 use super::malformed::{Malformed, bounded, id, ids, need, tenant, word};
@@ -98,6 +98,11 @@ impl Persisted for Target {
                 memory: memory.bytes().to_vec(),
                 versions: versions.clone(),
             }),
+            Self::ProjectName(name) => Kind::ProjectName(pb::ProjectName {
+                project_key: name.project_key.clone(),
+                tombstones: name.tombstones.iter().map(|memory| memory.bytes().to_vec()).collect(),
+                changes: name.changes.clone(),
+            }),
             Self::EarlierDeletions => Kind::EarlierDeletions(true),
             Self::Turn(turn) => Kind::Turn(turn.bytes().to_vec()),
             Self::Link(link) => Kind::Link(link.bytes().to_vec()),
@@ -119,6 +124,18 @@ impl Persisted for Target {
             Kind::Merges(m) => {
                 bounded("target.versions", m.versions.len())?;
                 Self::Merges(id("target.memory", &m.memory, MemoryId::from_bytes)?, m.versions)
+            }
+            Kind::ProjectName(m) => {
+                bounded("target.rows", m.tombstones.len() + m.changes.len())?;
+                let tombstones = m
+                    .tombstones
+                    .iter()
+                    .map(|bytes| id("target.tombstone", bytes, MemoryId::from_bytes));
+                Self::ProjectName(ProjectName {
+                    tombstones: tombstones.collect::<Result<_, _>>()?,
+                    project_key: m.project_key,
+                    changes: m.changes,
+                })
             }
             Kind::EarlierDeletions(_) => Self::EarlierDeletions,
             Kind::Turn(bytes) => Self::Turn(id("target.turn", &bytes, TurnId::from_bytes)?),

@@ -63,6 +63,8 @@ impl Persisted for Row {
             Self::Transcript(row) => Case::Transcript(row.to_message()),
             Self::Policy(row) => Case::Policy(row.to_message()),
             Self::Sites(row) => Case::Sites(row.to_message()),
+            Self::Person(row) => Case::Person(row.to_message()),
+            Self::Credential(row) => Case::Credential(row.to_message()),
             Self::Mark => Case::Mark(pb::Mark {}),
         };
         pb::Row {
@@ -113,6 +115,8 @@ impl Persisted for Row {
             Case::Transcript(m) => Self::Transcript(Box::new(Persisted::from_message(m)?)),
             Case::Policy(m) => Self::Policy(Persisted::from_message(m)?),
             Case::Sites(m) => Self::Sites(Persisted::from_message(m)?),
+            Case::Person(m) => Self::Person(Persisted::from_message(m)?),
+            Case::Credential(m) => Self::Credential(Persisted::from_message(m)?),
             Case::Mark(_) => Self::Mark,
         })
     }

@@ -57,6 +57,8 @@ row_kinds! {
     Policy "policy";
     Federation "federation";
     Transcript "transcript";
+    Person "person";
+    Credential "credential";
 }
 
 impl RowKind {
@@ -98,6 +100,8 @@ impl RowKind {
             Row::Transcript(_) => Self::Transcript,
             Row::Policy(_) => Self::Policy,
             Row::Sites(_) => Self::Sites,
+            Row::Person(_) => Self::Person,
+            Row::Credential(_) => Self::Credential,
             Row::Mark => Self::Mark,
         }
     }

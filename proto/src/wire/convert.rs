@@ -93,6 +93,7 @@ pub fn scope_of(scope: Option<wire::Scope>) -> Result<Scope, BadField> {
 pub fn memory(memory: &Memory, evidence: &[Evidence], at: Millis) -> wire::Memory {
     wire::Memory {
         speaker: String::new(),
+        editor: String::new(),
         id: memory.id.bytes().to_vec(),
         namespace: memory.namespace.clone(),
         scope: Some(scope(&memory.scope)),

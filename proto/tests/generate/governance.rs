@@ -7,6 +7,7 @@ use waggle_domain::base::kind::Relationship;
 use waggle_domain::cluster::meta::{ApiKey, KeyId};
 use waggle_domain::federation::Action;
 use waggle_domain::governance::approval::Decide;
+use waggle_domain::governance::approval::Review;
 use waggle_domain::governance::audit::{Activity, Audit, AuditRow, Chain, Head, Signature, Step};
 use waggle_domain::governance::erasure::{self, Erasure, Target};
 use waggle_domain::governance::permissions::Permissions;
@@ -184,6 +185,28 @@ pub const NAMED_COMMANDS: &[(&str, Generator<Command>)] = &[
                 links: Vec::new(),
                 retired: Vec::new(),
             },
+        }))
+    }),
+    ("people_add", |draw| draw.change_people(0)),
+    ("people_edit", |draw| draw.change_people(1)),
+    ("people_remove", |draw| draw.change_people(2)),
+    ("people_claim", |draw| draw.change_people(3)),
+    ("people_create_key", |draw| draw.change_people(4)),
+    ("people_create_further_key", |draw| draw.change_people(5)),
+    ("people_note_use", |draw| draw.change_people(6)),
+    ("reviewed", |draw| {
+        let review = if draw.flag() { Review::Required } else { Review::Waived };
+        Command::Reviewed(review, Box::new(draw.command(REMEMBER)))
+    }),
+    ("erasure_remove_project_name", |draw| {
+        let name = erasure::ProjectName {
+            project_key: draw.text(),
+            tombstones: draw.list(Draw::memory_id),
+            changes: draw.list(Draw::u64),
+        };
+        Command::Erasure(Box::new(Erasure {
+            tenant: draw.tenant(),
+            step: erasure::Step::Remove(vec![Target::ProjectName(name)]),
         }))
     }),
 ];

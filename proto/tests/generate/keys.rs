@@ -64,7 +64,7 @@ impl Draw {
     }
 
     pub fn shard_key(&mut self) -> ShardKey {
-        match self.below(12) {
+        match self.below(15) {
             0 => ShardKey::LastStamp,
             1 => ShardKey::RequestAge(self.time(), self.tenant(), RequestId(self.near_text())),
             2 => ShardKey::Placement,
@@ -76,6 +76,9 @@ impl Draw {
             8 => ShardKey::Format,
             9 => ShardKey::Sites,
             10 => ShardKey::Policy(self.tenant()),
+            11 => ShardKey::Person(self.tenant(), self.near_text()),
+            12 => ShardKey::Credential(self.tenant(), self.near_text()),
+            13 => ShardKey::AuthorOfPerson(self.tenant(), self.near_text(), self.near_text()),
             _ => ShardKey::KeyOfTenant(self.tenant(), KeyId(self.near_text())),
         }
     }
@@ -132,6 +135,9 @@ impl Draw {
             Key::Shard(ShardKey::MoveNote(..)) => Row::MoveNote(self.tenant(), self.tenant_key()),
             Key::Shard(ShardKey::Format) => Row::Format(self.format_version()),
             Key::Shard(ShardKey::Sites) => Row::Sites(self.sites()),
+            Key::Shard(ShardKey::Person(..)) => Row::Person(self.person()),
+            Key::Shard(ShardKey::Credential(..)) => Row::Credential(self.credential()),
+            Key::Shard(ShardKey::AuthorOfPerson(..)) => Row::Mark,
             Key::Shard(ShardKey::Audit(..)) => self.row(waggle_proto::log::RowKind::Audit),
             Key::Shard(ShardKey::Policy(_) | ShardKey::ClusterPolicy) => Row::Policy(self.policy()),
             Key::Tenant(_, key) => match key {

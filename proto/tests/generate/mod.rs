@@ -12,6 +12,7 @@ mod federation;
 pub mod governance;
 mod keys;
 mod moving;
+mod people;
 mod records;
 mod rows;
 

@@ -139,6 +139,8 @@ impl Draw {
             RowKind::Retention => Row::Retention(Box::new(self.retention())),
             RowKind::Usage => Row::Usage(self.usage()),
             RowKind::Format => Row::Format(self.format_version()),
+            RowKind::Person => Row::Person(self.person()),
+            RowKind::Credential => Row::Credential(self.credential()),
             RowKind::Sites => Row::Sites(self.sites()),
             RowKind::Policy => Row::Policy(self.policy()),
             RowKind::Federation => Row::Federation(Box::new(self.federation_row())),

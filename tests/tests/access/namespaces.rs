@@ -301,3 +301,20 @@ async fn a_curator_needs_to_read_the_transcripts_that_it_quotes() -> Result<()> 
     }
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sign_in_is_a_person_until_removed() -> Result<()> {
+    let setup = Setup::start().await?;
+    let node = json!({"label": MARKER, "content": MARKER, "node_type": "fact", "project": ".personal"});
+    let person = setup.post(&setup.token, "/api/tools/store_node", node).await?["person"].take();
+    assert_eq!(person["name"], "ada");
+    assert!(!setup.get(&setup.owner, "/api/graph").await?.contains(MARKER));
+    let path = format!("/api/people/{}", text(&person, "id")?);
+    waggle_tests::site::eventually(async || {
+        ensure!(setup.send(&setup.owner, "delete", &path, &json!({})).await?.0 == 200);
+        Ok(())
+    })
+    .await?;
+    assert_eq!(setup.send(&setup.token, "get", "/api/me", &json!({})).await?.0, 401);
+    Ok(())
+}

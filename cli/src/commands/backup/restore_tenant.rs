@@ -303,7 +303,15 @@ impl<'a> TemporaryKey<'a> {
     fn create(admin: &'a Client, tenant: &TenantId, connect: impl Fn(&str) -> Result<Client>) -> Result<Self> {
         let scopes = ["graph:read", "graph:write", "admin:write"];
         let body = json!({"tenant_id": tenant.as_str(), "name": "restore", "scopes": scopes, "expires_in_days": 1});
-        let key = admin.post("/api/admin/keys", &body)?;
+        let mut privileged = body.clone();
+        privileged["restore"] = json!(true);
+        let key = match admin.post("/api/admin/keys", &privileged) {
+            // A gateway of release 0.1 has no personal projects.
+            Err(error) if format!("{error:#}").contains("unknown field 'restore'") => {
+                admin.post("/api/admin/keys", &body)?
+            }
+            key => key?,
+        };
         let text = |name: &str| key[name].as_str().unwrap_or_default();
         Ok(Self {
             admin,

@@ -34,7 +34,7 @@ pub(super) fn recall(client: &Client, project: &str, prompt: Option<&Prompt>) ->
             "/api/prompt-context",
             &json!({"project": project, "prompt": text, "first": is_first, "exclude_session": session}),
         ),
-        None => client.get(&format!("/api/page?project={}", percent(project))),
+        None => client.get(&format!("/api/page?personal=true&project={}", percent(project))),
     };
     match response {
         Err(error) if Failure::from_error(&error).exit == failure::NOT_FOUND => {

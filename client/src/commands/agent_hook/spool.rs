@@ -23,7 +23,11 @@ const RETENTION: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 /// In a spooled hand-off, the project to use if the credential may not write to its own. A key that was confined to a folder's
 /// name thus keeps working.
 pub(super) const FALLBACK_PROJECT: &str = "fallback_project";
-/// The file with the cause of the last failure. It goes when nothing is pending.
+/// In a hand-off for the personal project, the project to use if the credential has no personal memory.
+pub(super) const FOLDER: &str = "folder_project";
+/// How much of a held conversation is sent for one approval.
+const HELD_BYTES_MAX: usize = 1024 * 1024;
+/// The file with the cause of the last failure. It goes when nothing is pending, except for an approval.
 const FAILURE_FILE: &str = "failure";
 
 #[derive(Clone)]
@@ -148,15 +152,24 @@ impl Spool {
                     self.reject(&path, "it is corrupt")?;
                     continue;
                 };
-                let conversation = json!(["project", "session_id"].map(|name| handoff.get(name))).to_string();
+                let conversation = conversation_of(&handoff);
                 let error_file = path.with_extension("error");
                 if held.contains(&conversation) || (!is_retry && error_file.exists()) {
                     held.insert(conversation);
                     continue;
                 }
-                match send(client, handoff)? {
+                match send(client, handoff.clone())? {
                     Sent::Stored => drop(fs::remove_file(&path)),
                     Sent::Rejected(why) => self.reject(&path, &why)?,
+                    Sent::Held(why) => {
+                        identity::write(&error_file, why.as_bytes(), Access::Owner)?;
+                        self.with_later_messages(&path, handoff)
+                            .map(|whole| send(client, whole))
+                            .transpose()?;
+                        held.insert(conversation.clone());
+                        failed.insert(conversation);
+                        continue;
+                    }
                     Sent::Failed(why) => {
                         identity::write(&error_file, why.as_bytes(), Access::Owner)?;
                         held.insert(conversation.clone());
@@ -171,10 +184,30 @@ impl Spool {
         if let Some(why) = last_error {
             bail!(why);
         }
-        if self.pending().is_empty() {
+        if self.pending().is_empty() || Instant::now() < until {
             drop(fs::remove_file(self.dir.join(FAILURE_FILE)));
         }
         Ok(())
+    }
+
+    /// A held hand-off with what followed it in its conversation, so that a reviewer decides once. The files stay until the
+    /// gateway has their messages, and so outlast an approval that expires.
+    fn with_later_messages(&self, first: &Path, mut whole: Map<String, Value>) -> Option<Map<String, Value>> {
+        let (conversation, mut bytes) = (conversation_of(&whole), 0);
+        let messages = whole.get_mut("messages")?.as_array_mut()?;
+        for text in self
+            .pending()
+            .iter()
+            .filter(|path| *path > first)
+            .filter_map(|path| fs::read(path).ok())
+        {
+            let mut later: Map<String, Value> = serde_json::from_slice(&text).unwrap_or_default();
+            if conversation_of(&later) == conversation && bytes < HELD_BYTES_MAX {
+                bytes += text.len();
+                messages.append(later.get_mut("messages")?.as_array_mut()?);
+            }
+        }
+        (bytes > 0).then_some(whole)
     }
 
     /// Sets aside a hand-off that cannot succeed as it is.
@@ -217,8 +250,14 @@ impl Spool {
     }
 }
 
+fn conversation_of(handoff: &Map<String, Value>) -> String {
+    json!(["project", "session_id"].map(|name| handoff.get(name))).to_string()
+}
+
 enum Sent {
     Stored,
+    /// It waits for an approval.
+    Held(String),
     Rejected(String),
     Failed(String),
 }
@@ -226,6 +265,9 @@ enum Sent {
 /// An error is one that every other hand-off would meet too.
 fn send(client: &Client, mut handoff: Map<String, Value>) -> Result<Sent> {
     let fallback = handoff.shift_remove(FALLBACK_PROJECT);
+    if let Some(Value::String(folder)) = handoff.shift_remove(FOLDER) {
+        handoff.insert("project".to_owned(), client.personal_project_or(&folder)?.into());
+    }
     let mut handoff = Value::Object(handoff);
     let mut response = client.hand_off(HANDOFF_PATH, &handoff, true)?;
     if let Some(project) = fallback.filter(|_| response.0 == 403) {
@@ -237,6 +279,10 @@ fn send(client: &Client, mut handoff: Map<String, Value>) -> Result<Sent> {
         // A proxy's login page is a 200 too.
         (200, None) if body.is_object() => Sent::Stored,
         (403, Some(why)) if body["error_code"] == "authorization_failed" => Sent::Rejected(why.to_owned()),
+        (_, Some(why)) if body["error_code"] == "pending_approval" => Sent::Held(why.to_owned()),
+        (_, Some(why)) if body["error_code"] == "limit_exceeded" && why.contains("waiting for approval") => {
+            Sent::Failed(why.to_owned())
+        }
         (400 | 409 | 413 | 422, Some(why)) => Sent::Rejected(why.to_owned()),
         (401, Some(why)) => bail!("{why}"),
         (_, Some(why)) => Sent::Failed(why.to_owned()),

@@ -129,9 +129,16 @@ fn hooks() -> Option<Check> {
         let next = "fix the cause; send a rejected file again with `waggle import FILE`, then delete it";
         return Some(Check::warn("hooks", problems.join("; "), next));
     }
-    let here = project.ok().flatten().map_or("has opted out".to_owned(), |project| {
-        format!("is the project {}", project.name)
-    });
+    let here = project
+        .ok()
+        .flatten()
+        .map_or("has opted out".to_owned(), |project| match project.is_personal {
+            true => format!(
+                "is in no repository, so it uses personal memory, or without that the project {}",
+                project.name
+            ),
+            false => format!("is the project {}", project.name),
+        });
     (!spools.is_empty()).then(|| Check::ok("hooks", format!("nothing is stuck; this directory {here}")))
 }
 

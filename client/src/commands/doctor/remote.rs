@@ -147,8 +147,21 @@ fn key_and_version(client: &Client) -> Vec<Check> {
     };
     let scopes: Vec<&str> = capabilities.scopes.iter().map(String::as_str).collect();
     let tenant = &capabilities.tenant_id;
-    let detail = format!("tenant {tenant}, {}", scopes.join(", "));
-    let key = if scopes.contains(&"graph:read") && scopes.contains(&"graph:write") {
+    let me = client.me().unwrap_or_default();
+    let mut detail = format!("tenant {tenant}, {}", scopes.join(", "));
+    if !me.author.is_empty() {
+        detail += &format!("; it {}", crate::commands::whoami::personal_memory(&me));
+    }
+    let key = if let Some(end) = me
+        .key_expires_at
+        .filter(|_| me.warnings.iter().any(|warning| warning.starts_with("key_expiring")))
+    {
+        Check::warn(
+            "key",
+            format!("{detail}; it expires at {end}"),
+            "ask an administrator to run `waggle key rotate`",
+        )
+    } else if scopes.contains(&"graph:read") && scopes.contains(&"graph:write") {
         Check::ok("key", detail)
     } else {
         Check::warn("key", detail, "agents need graph:read and graph:write")

@@ -25,6 +25,7 @@ use waggle_formats::text;
 use super::export::digest;
 use super::failure::Failed;
 use super::{Args, InputFormat, Overrides};
+use crate::client::Client;
 use crate::client::variable_text;
 use crate::project::Project;
 
@@ -46,6 +47,8 @@ pub(super) struct Input {
     now: Millis,
     /// SHA-256 and length of the raw input.
     checksum: Option<(String, u64)>,
+    /// The positions of the conversations that took place outside a repository.
+    personal: Vec<usize>,
 }
 
 enum Source {
@@ -257,6 +260,7 @@ fn text_of(bytes: &[u8], first_line: usize) -> Result<&str, Failed> {
 impl Input {
     fn new(source: Source, now: Millis) -> Self {
         Self {
+            personal: Vec::new(),
             format: Format::Transcript,
             conversations: Vec::new(),
             skipped: Skipped::default(),
@@ -335,6 +339,9 @@ impl Input {
                 self.skipped.leave_out("conversations_that_opted_out");
                 continue;
             };
+            if named.is_none() && projects.first().is_some_and(|first| first.is_personal) {
+                self.personal.push(kept.len());
+            }
             match named.or_else(|| Some(&projects.first()?.name)) {
                 Some(name) => name.clone_into(&mut one.project),
                 None if matches!(self.format, Format::ClaudeCode | Format::Codex) => {}
@@ -347,6 +354,18 @@ impl Input {
             kept.push(one);
         }
         self.conversations = kept;
+        Ok(())
+    }
+
+    /// Moves the conversations from outside a repository into the caller's personal project, as hooks do.
+    pub(super) fn use_personal_project(&mut self, client: &Client) -> anyhow::Result<()> {
+        for at in std::mem::take(&mut self.personal) {
+            let project = &mut self.conversations[at].project;
+            *project = client.personal_project_or(project)?;
+            if at == 0 {
+                self.scope.project.clone_from(project);
+            }
+        }
         Ok(())
     }
 

@@ -1,6 +1,7 @@
 //! The audit events of each command. Only IDs, counts and fixed words may appear here: erasure does not reach the log.
 
 use crate::base::id::{LinkId, MemoryId, TenantId};
+use crate::cluster::people::{KeyOwner, PeopleChange, PersonKind};
 use crate::federation::{Action, Federate};
 use crate::governance::audit::{Activity, CLUSTER_TENANT};
 use crate::governance::erasure::Step;
@@ -52,6 +53,7 @@ pub(super) fn control_tenant(tables: &dyn ReadTables, command: &Command) -> Opti
         Command::CreateTenant(tenant) => Some(tenant.id.clone()),
         Command::CreateKey(key) | Command::RotateKey { new: key, .. } => Some(key.tenant.clone()),
         Command::RevokeKey { id, .. } => typed::api_key(tables, id).map(|key| key.tenant),
+        Command::ChangePeople(people) => Some(people.tenant.clone()),
         Command::SetPolicy(tenant, _) => Some(tenant.clone()),
         _ => typed::placement(tables).and_then(|_| CLUSTER_TENANT.parse().ok()),
     }
@@ -113,6 +115,7 @@ fn of_command(command: &Command) -> Option<Activity> {
         }
         Command::ChangeTurns(turns) => return of_turns(&turns.change),
         Command::Erasure(erasure) => of_erasure(&erasure.step),
+        Command::ChangePeople(people) => return of_people(&people.change),
         Command::Federate(federate) => return of_federation(federate),
         Command::CreateTenant(tenant) => Activity::new("tenant.created", "create", "tenant").on([&tenant.id]),
         Command::DeleteTenant(id) => Activity::new("tenant.deleted", "delete", "tenant").on([id]),
@@ -141,6 +144,27 @@ fn of_turns(change: &TurnChange) -> Option<Activity> {
         TurnChange::Delete(ids) => Activity::new("transcript.deleted", "delete", "transcript").on(ids),
         TurnChange::Link(links) => {
             Activity::new("transcript.linked", "update", "transcript").on(links.iter().map(|link| link.turn))
+        }
+    })
+}
+
+fn of_people(change: &PeopleChange) -> Option<Activity> {
+    Some(match change {
+        PeopleChange::NoteUse(_) => return None,
+        PeopleChange::Add(person, authors) => Activity::new("person.added", "create", "person")
+            .on([&person.id])
+            .on(authors),
+        PeopleChange::Edit(id, edit) => Activity::new("person.changed", "update", "person")
+            .on([id])
+            .on(&edit.authors),
+        PeopleChange::Remove(id) => Activity::new("person.removed", "delete", "person").on([id]),
+        PeopleChange::Claim(author) => Activity::new("person.claimed", "update", "person").on([author]),
+        PeopleChange::CreateKey(key, owner) => {
+            let created = Activity::new("api_key.created", "create", "api_key").on([&key.id]);
+            match owner {
+                KeyOwner::Existing(person) => created.on([person]),
+                KeyOwner::New(kind) => created.count("restore", u64::from(*kind == PersonKind::Restore)),
+            }
         }
     })
 }

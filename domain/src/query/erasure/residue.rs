@@ -85,6 +85,8 @@ impl Selector<'_> {
             | Row::Placement(_)
             | Row::TenantInfo(_)
             | Row::ApiKey(_)
+            | Row::Person(_)
+            | Row::Credential(_)
             | Row::JoinToken(_)
             | Row::Gate(_)
             | Row::MoveNote(..)

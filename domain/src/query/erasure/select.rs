@@ -35,6 +35,10 @@ pub enum Selector<'a> {
     Text(Matcher<'a>),
     /// What contains a text, and what was derived from it.
     Literal(&'a Literal),
+    /// Every credential of a person.
+    Authors(&'a [Principal]),
+    /// A project by its key.
+    Project(&'a str),
 }
 
 /// The position of a scan: the kind of rows, in scan order, and the last one that was read.
@@ -122,7 +126,15 @@ impl Selector<'_> {
         match self {
             Self::Text(matcher) => matcher(text),
             Self::Literal(literal) => literal.is_in(text),
-            Self::Session { .. } | Self::Author(_) => false,
+            Self::Session { .. } | Self::Author(_) | Self::Authors(_) | Self::Project(_) => false,
+        }
+    }
+
+    fn is_author(self, author: &str) -> bool {
+        match self {
+            Self::Author(selected) => selected.0 == author,
+            Self::Authors(selected) => selected.iter().any(|one| one.0 == author),
+            _ => false,
         }
     }
 
@@ -132,7 +144,8 @@ impl Selector<'_> {
             Self::Session { project, id } => {
                 scope.session_id == id && project.is_none_or(|project| scope.project_key() == project)
             }
-            Self::Author(selected) => author == selected,
+            Self::Author(_) | Self::Authors(_) => self.is_author(&author.0),
+            Self::Project(key) => scope.project_key() == key,
             Self::Text(_) | Self::Literal(_) => false,
         }
     }
@@ -143,15 +156,16 @@ impl Selector<'_> {
         let versions = || (memory.version > 1).then(|| rows.versions(memory.id, HISTORY_MAX));
         let matcher = &|text: &str| self.matches(text);
         let has_selected_text = match self {
+            Self::Project(_) => false,
             // An alias does not record its session, so any from an author who spoke there counts.
             Self::Session { .. } => {
                 let spoke = |author: &Principal| selected.iter().any(|evidence| evidence.author == *author);
                 memory.aliases.iter().any(|alias| spoke(&alias.author))
             }
-            Self::Author(author) => {
-                memory.aliases.iter().any(|alias| alias.author == *author)
+            Self::Author(_) | Self::Authors(_) => {
+                memory.aliases.iter().any(|alias| self.is_author(&alias.author.0))
                     || versions().iter().flatten().any(|version| {
-                        version.replaced_by == *author
+                        self.is_author(&version.replaced_by.0)
                             && version.reason != ChangeReason::Merge
                             && (version.reason == ChangeReason::Update || !version.note.is_empty())
                     })
@@ -184,16 +198,21 @@ impl Selector<'_> {
     fn approval(self, rows: TenantRows<'_>, approval: &Approval) -> bool {
         let held = rows.held(approval.id);
         let (by_note, by_write) = match self {
+            Self::Project(key) => {
+                let is_there = approval.projects.iter().any(|project| project == key);
+                (is_there, is_there && held.is_some())
+            }
             Self::Session { .. } => {
                 let by_write = held.is_some_and(|held| {
-                    let remember = held.command.as_remember();
-                    remember.is_some_and(|remember| self.origin(&remember.scope, &held.principal))
+                    held.command
+                        .scope()
+                        .is_some_and(|scope| self.origin(scope, &held.principal))
                 });
                 (false, by_write)
             }
-            Self::Author(author) => (
-                approval.decided_by == author.0,
-                held.is_some_and(|held| held.principal == *author),
+            Self::Author(_) | Self::Authors(_) => (
+                self.is_author(&approval.decided_by),
+                held.is_some_and(|held| self.is_author(&held.principal.0)),
             ),
             Self::Text(_) | Self::Literal(_) => (
                 self.matches(&approval.note),
@@ -207,7 +226,9 @@ impl Selector<'_> {
         match self {
             Self::Literal(literal) => derived::quotes(rows, literal, evidence),
             Self::Text(matcher) => matcher(&evidence.text),
-            Self::Session { .. } | Self::Author(_) => self.origin(&evidence.scope, &evidence.author),
+            Self::Session { .. } | Self::Author(_) | Self::Authors(_) | Self::Project(_) => {
+                self.origin(&evidence.scope, &evidence.author)
+            }
         }
     }
 
@@ -218,11 +239,12 @@ impl Selector<'_> {
     pub(super) fn link(self, link: &Link) -> bool {
         let resolution = link.resolution.as_ref();
         match self {
-            Self::Session { .. } => false,
-            Self::Author(author) => {
-                link.author == *author
-                    || resolution
-                        .is_some_and(|resolved| resolved.by.as_ref() == Some(author) && !resolved.note.is_empty())
+            Self::Session { .. } | Self::Project(_) => false,
+            Self::Author(_) | Self::Authors(_) => {
+                self.is_author(&link.author.0)
+                    || resolution.is_some_and(|resolved| {
+                        resolved.by.as_ref().is_some_and(|by| self.is_author(&by.0)) && !resolved.note.is_empty()
+                    })
             }
             Self::Text(_) | Self::Literal(_) => {
                 let note = resolution.map(|resolved| &resolved.note);
@@ -238,6 +260,7 @@ impl Selector<'_> {
             Self::Session { project, id } if name == id && project.is_none_or(|project| project == key) => {
                 Some(Target::Session(key.to_owned(), name.clone()))
             }
+            Self::Project(project) if project == key => Some(Target::Session(key.to_owned(), name.clone())),
             _ if self.matches(&session.title) => Some(Target::Title(key.to_owned(), name.clone())),
             _ => None,
         }

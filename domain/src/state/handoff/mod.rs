@@ -85,6 +85,18 @@ pub struct StoreMessages {
     pub messages: Vec<NewMessage>,
 }
 
+impl StoreMessages {
+    /// Whether this has every message of `other`.
+    pub fn includes(&self, other: &Self) -> bool {
+        let has = |wanted: &NewMessage| {
+            self.messages
+                .iter()
+                .any(|own| (own.identity, own.content) == (wanted.identity, wanted.content))
+        };
+        other.messages.iter().all(has)
+    }
+}
+
 /// One message of a transcript.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NewMessage {

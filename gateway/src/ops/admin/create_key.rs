@@ -1,5 +1,7 @@
+use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::KeyScopes;
+use waggle_domain::cluster::people::PersonKind;
 use waggle_domain::governance::permissions::Permissions;
 
 use super::keys::Key;
@@ -26,6 +28,12 @@ pub(crate) struct CreateKey {
     created_by: Name<NAME_BYTES_MAX>,
     /// Exempt from rate limits; operators only
     unlimited: bool,
+    /// The ID of its owner. Default: a new person with the key's name
+    person: Option<String>,
+    /// The new owner is a program or a team, and has no personal memory
+    service: bool,
+    /// For restoring the tenant: reaches every personal project and waits for no approval; operators only
+    restore: bool,
 }
 
 output! {
@@ -73,6 +81,7 @@ impl Operation for CreateKey {
         if permissions.is_some() {
             cx.require_format_2().await?;
         }
+        let new_person_kind = self.new_owner(cx).await? as u32;
         let info = wire::KeyInfo {
             tenant_id,
             expires_at: expiry(self.expires_at, self.expires_in_days.map(|days| days.0), cx.now)?,
@@ -86,7 +95,14 @@ impl Operation for CreateKey {
             ..Default::default()
         };
         let (key, request) = generate(cx, info.granting(scopes, permissions.as_ref())).await?;
-        let info = cx.send_meta(request).await?;
+        let person = self.person.unwrap_or_default();
+        let info = cx
+            .send_meta(wire::CreateKeyRequest {
+                person,
+                new_person_kind,
+                ..request
+            })
+            .await?;
         tracing::info!(
             key = info.key_id,
             tenant = info.tenant_id,
@@ -94,6 +110,26 @@ impl Operation for CreateKey {
             "key created"
         );
         Ok(CreatedKey::new(info, &key).into())
+    }
+}
+
+impl CreateKey {
+    async fn new_owner(&self, cx: &Context<'_>) -> Result<PersonKind, Fault> {
+        match (&self.person, self.service, self.restore) {
+            (None, false, false) => Ok(PersonKind::Person),
+            (None, true, false) => Ok(PersonKind::Service),
+            (None, false, true) => cx.caller.require_operator().map(|()| PersonKind::Restore),
+            (Some(_), false, false) => {
+                cx.caller.require_operation("update_person")?;
+                cx.require_format(FormatVersion::FOURTH)
+                    .await
+                    .map(|()| PersonKind::Person)
+            }
+            _ => Err(Fault::validation(
+                "person",
+                "give at most one of person, service and restore",
+            )),
+        }
     }
 }
 
@@ -120,6 +156,13 @@ pub(super) async fn generate(
             "only an operator's key (tenant 'system') creates unlimited keys",
         ));
     }
+    if info
+        .owner
+        .as_ref()
+        .is_some_and(|owner| owner.kind == PersonKind::Restore as u32)
+    {
+        cx.caller.require_operator()?;
+    }
     check_key_count(cx, &info.tenant_id).await?;
     let key = ApiKeyText::make(&cx.app.environment).map_err(|error| {
         tracing::error!(%error, "cannot generate a key");
@@ -133,6 +176,7 @@ pub(super) async fn generate(
             ..info
         }),
         secret_hash: key.keyed_hash(cx.app.pepper.bytes()).to_vec(),
+        ..Default::default()
     };
     Ok((key, request))
 }

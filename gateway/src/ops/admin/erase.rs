@@ -18,7 +18,10 @@ pub(crate) struct Erase {
     session_id: Option<String>,
     /// With `session_id`: only in this project
     project: ScopePart,
+    /// What an author wrote, and the same person under any other credential
     author: Option<String>,
+    /// A project or an end user, with its name
+    whole_project: Option<String>,
     /// A regular expression
     pattern: Option<String>,
     /// A literal, compared without case
@@ -75,7 +78,23 @@ impl Operation for Erase {
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
         let tenant = target(cx, &self.tenant_id.0).await?;
+        let other_authors = match &self.author {
+            Some(author) if cx.app.auth.people.are_kept() => {
+                cx.app.auth.people.forget(&tenant, author);
+                let owner = cx
+                    .app
+                    .auth
+                    .people
+                    .owners(&tenant, [author.clone()].into())
+                    .await?
+                    .into_values()
+                    .next();
+                crate::ops::people::authors_of(cx, &tenant, owner.map(|owner| owner.id.clone())).await?
+            }
+            _ => Vec::new(),
+        };
         let given = [
+            self.whole_project.map(Selector::WholeProject),
             self.memory_id.map(Selector::MemoryId),
             self.session_id.map(Selector::SessionId),
             self.author.map(Selector::Author),
@@ -84,7 +103,7 @@ impl Operation for Erase {
         ];
         let mut selectors: Vec<Selector> = given.into_iter().flatten().collect();
         if selectors.len() != 1 {
-            let what = "give exactly one of memory_id, session_id, author, pattern and text; it must not be empty";
+            let what = "give exactly one of memory_id, session_id, author, whole_project, pattern and text; it must not be empty";
             return Err(Fault::validation("", what));
         }
         let request = wire::EraseRequest {
@@ -93,20 +112,26 @@ impl Operation for Erase {
             project: self.project.0,
             dry_run: self.dry_run,
             cursor: self.after.unwrap_or_default(),
+            other_authors,
         };
-        let reply = send_to(cx, &tenant, request).await?;
-        Ok(Reply::from(ErasedPage {
-            tenant_id: tenant.to_string(),
-            dry_run: self.dry_run,
-            memories: reply.memories,
-            evidence: reply.evidence,
-            turns: reply.turns,
-            links: reply.links,
-            sessions: reply.sessions,
-            residue: (!reply.residue.is_empty()).then(|| reply.residue.into_iter().collect()),
-            next: Some(reply.next_cursor).filter(|next| !next.is_empty()),
-        }))
+        erase(cx, &tenant, request).await
     }
+}
+
+pub(crate) async fn erase(cx: &Context<'_>, tenant: &TenantId, request: wire::EraseRequest) -> Outcome<Erase> {
+    let dry_run = request.dry_run;
+    let reply = send_to(cx, tenant, request).await?;
+    Ok(Reply::from(ErasedPage {
+        tenant_id: tenant.to_string(),
+        dry_run,
+        memories: reply.memories,
+        evidence: reply.evidence,
+        turns: reply.turns,
+        links: reply.links,
+        sessions: reply.sessions,
+        residue: (!reply.residue.is_empty()).then(|| reply.residue.into_iter().collect()),
+        next: Some(reply.next_cursor).filter(|next| !next.is_empty()),
+    }))
 }
 
 impl Operation for GetErasure {
@@ -137,7 +162,7 @@ pub(super) async fn status(cx: &Context<'_>, tenant: &TenantId) -> Result<Reply<
 }
 
 /// The existing tenant that a call is about. An operator must name it: erasing from the wrong one would look like success.
-pub(super) async fn target(cx: &Context<'_>, named: &str) -> Result<TenantId, Fault> {
+pub(crate) async fn target(cx: &Context<'_>, named: &str) -> Result<TenantId, Fault> {
     let tenant = cx.admin_tenant(named)?;
     if cx.caller.is_operator() && named.is_empty() && cx.selected_tenant.is_none() {
         let what = "an operator must name the tenant with tenant_id (--tenant-id)";

@@ -29,6 +29,9 @@ output! {
         unlimited: bool,
         /// Namespace permissions. Absent: every namespace.
         permissions?: Vec<String>,
+        person?: Option<PersonName>,
+        /// Exact to an hour.
+        last_used_at?: Option<String>,
     }
 
     #[derive(Deserialize)]
@@ -138,6 +141,8 @@ impl From<wire::KeyInfo> for Key {
             expires_at: key.expires_at.map(time),
             revoked_at: key.revoked_at.map(time),
             unlimited: key.unlimited,
+            person: key.owner.as_ref().and_then(PersonName::of),
+            last_used_at: key.last_used_at.map(time),
             permissions: key.restriction.map(|restriction| restriction.rules).unwrap_or_default(),
         }
     }

@@ -1,6 +1,7 @@
 use super::create_key::{CreatedKey, expiry, generate};
 use super::keys::{Key, find};
 use crate::ops::prelude::*;
+use waggle_domain::cluster::people::PersonKind;
 
 #[derive(Deserialize, JsonSchema)]
 pub(crate) struct RotateKey {
@@ -38,6 +39,14 @@ impl Operation for RotateKey {
         if old.revoked_at.is_some() || old.expires_at.is_some_and(|at| at <= cx.now.0) {
             let what = "the key has expired or was revoked; create a new one instead";
             return Err(Fault::validation("id", what));
+        }
+        // The new key reaches its owner's personal memory, which namespace permissions do not cover.
+        let is_personal = old
+            .owner
+            .as_ref()
+            .is_some_and(|owner| owner.kind == PersonKind::Person as u32);
+        if is_personal && !cx.caller.is_own(&old.created_by) && !cx.caller.is_own(&format!("key:{}", old.key_id)) {
+            cx.caller.require_operation("update_person")?;
         }
         let info = wire::KeyInfo {
             created_by: cx.principal(),

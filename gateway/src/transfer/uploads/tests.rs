@@ -8,6 +8,7 @@ async fn a_removed_directory_is_recreated() {
     let remove = || std::fs::remove_dir_all(&dir).expect("remove the directory");
     let uploads = Uploads::open(&dir, b"secret").expect("open");
     let caller = Caller {
+        identity: Default::default(),
         tenant: "acme".parse().expect("a tenant id"),
         key_id: "k".to_owned(),
         principal: "key:k".to_owned(),

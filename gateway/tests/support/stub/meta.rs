@@ -178,6 +178,10 @@ impl MetaService for Shared {
         Err(Status::unimplemented("rotation is tested against real nodes"))
     }
 
+    async fn people(&self, _: Request<PeopleRequest>) -> Answer<PeopleReply> {
+        Ok(Response::new(PeopleReply::default()))
+    }
+
     async fn note_addresses(&self, _: Request<NoteAddressesRequest>) -> Answer<NoteAddressesReply> {
         Ok(Response::new(NoteAddressesReply {}))
     }

@@ -12,6 +12,7 @@ use waggle_domain::graph::memory::Memory;
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::extract::unextracted_sentences;
+use waggle_language::quotation::{is_mostly_kept, unquoted};
 
 use super::quotes::MESSAGE_BYTES_MAX;
 use super::surroundings::Reply;
@@ -84,7 +85,13 @@ pub(super) fn quotable_sentences(rows: TenantRows<'_>, turn: IndexedTurn) -> Opt
         let worthy =
             sentences.filter(|text| !is_fragment(text) && Rating::of(text, None).durable >= WORDS_DURABILITY_MIN);
         let range = |text: &str| turn.text.find(text).map(|start| start..start + text.len());
-        Some(worthy.filter_map(range).collect())
+        let own = unquoted(&turn.text);
+        Some(
+            worthy
+                .filter_map(range)
+                .filter(|range| is_mostly_kept(&own, range.clone()))
+                .collect(),
+        )
     });
     ranges.filter(|ranges| !ranges.is_empty())
 }

@@ -2,6 +2,7 @@
 
 mod memo;
 mod page;
+mod people;
 mod quotes;
 mod relevance;
 mod surroundings;
@@ -32,6 +33,10 @@ const LINES_MAX: usize = 12;
 /// Newest memories in scope that are looked through for each group: most are not durable, and some belong under an
 /// earlier title.
 const LOOKED_THROUGH_MAX: usize = 100;
+/// So many times more are listed, to find the other authors behind a flood by one.
+const FLOOD_FACTOR: usize = 20;
+/// Lines of one author before the others get their turn.
+const AUTHOR_SHARE: usize = 4;
 /// What a brief without a question is made of, by kind and tag. Each group has its own newest, so that a flood of one
 /// hides nothing of another.
 const GROUPS: [(&[Kind], &str); 12] = [
@@ -94,7 +99,8 @@ pub fn compose(source: Source<'_>, request: &Request, quotes: &[(Quote, Vector)]
     let mut question = request.clone();
     (question.limit, question.depth) = if by_query { (request.limit, 1) } else { (0, 0) };
     let recall = recall(source, &question);
-    let memories = candidates(source, request, &recall);
+    let mut memories = people::own_preferences(source, request);
+    memories.extend(candidates(source, request, &recall));
     let conflicts = open_conflicts(source, request, &memories);
 
     let mut shown: Vec<Memory> = conflicts.iter().flat_map(|(_, a, b)| [a.clone(), b.clone()]).collect();
@@ -109,7 +115,11 @@ pub fn compose(source: Source<'_>, request: &Request, quotes: &[(Quote, Vector)]
             .iter()
             .filter(|memory| belongs(memory, request, source.rows))
             .filter(is_new);
-        let members: Vec<Memory> = members.take(LINES_MAX).cloned().collect();
+        let mut members: Vec<&Memory> = members.collect();
+        if !by_query {
+            people::take_turns(&mut members, AUTHOR_SHARE, |memory| &memory.author);
+        }
+        let members: Vec<Memory> = members.into_iter().take(LINES_MAX).cloned().collect();
         sections.push((title, members.iter().map(|memory| line(memory, &passages)).collect()));
         shown.extend(members);
     }
@@ -165,9 +175,9 @@ fn candidates(source: Source<'_>, request: &Request, recall: &Recall) -> Vec<Mem
     let mut items: Vec<Item> = found.map(|entry| entry.hit.item).collect();
     for (kinds, tag) in GROUPS.iter().filter(|_| !by_query) {
         let mut group = request.clone();
-        (group.items, group.limit, group.kinds) = (Items::Memories, LOOKED_THROUGH_MAX, kinds.to_vec());
+        (group.items, group.limit, group.kinds) = (Items::Memories, FLOOD_FACTOR * LOOKED_THROUGH_MAX, kinds.to_vec());
         group.tags.extend((!tag.is_empty()).then(|| (*tag).to_owned()));
-        items.extend(newest(source, &group));
+        items.extend(people::fair_part(source, newest(source, &group), LOOKED_THROUGH_MAX));
     }
     let mut seen = BTreeSet::new();
     let memories = items.into_iter().filter_map(|item| match item {

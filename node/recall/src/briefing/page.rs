@@ -7,11 +7,13 @@ use waggle_domain::base::id::Item;
 use waggle_domain::base::kind::{Confidence, Kind};
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::link::Link;
+use waggle_domain::graph::memory::PASTED;
 use waggle_domain::graph::memory::{Memory, State};
 use waggle_domain::state::curation::{DEMOTED, PINNED, TAG, TRAP, is_curated, is_extracted};
 
-use super::has;
+use super::people::{fair_part, own_preferences, take_turns};
 use super::relevance::{is_stated, is_worth_telling, said_at, still_conflict};
+use super::{AUTHOR_SHARE, FLOOD_FACTOR, has};
 use crate::graph::conflicts_at;
 use crate::index::Items;
 use crate::pipeline::{Request, Source, newest};
@@ -76,8 +78,8 @@ impl Page {
     }
 }
 
-/// Pinned lines come first. What people stored and stated then gets a share, so that it and the notes cannot crowd each
-/// other out, and takes the room that the notes leave.
+/// The reader's preferences, pinned lines, and what people stored and stated each get a share, so that none crowds out the
+/// others. The rest of the room goes to further pinned lines, then to the notes.
 pub fn page(source: Source<'_>, request: &Request) -> Page {
     let [mut pinned, mut stored, mut stated, mut notes, mut demoted] = <[Vec<Memory>; 5]>::default();
     for memory in candidates(source, request) {
@@ -85,6 +87,10 @@ pub fn page(source: Source<'_>, request: &Request) -> Page {
         match () {
             () if has(&memory, PINNED) => pinned.push(memory),
             () if memory.kind == Kind::Entity => {}
+            () if has(&memory, PASTED)
+                && memory.confidence == Confidence::Explicit
+                && memory.version > 1
+                && memory.text_version == 1 => {}
             () if has(&memory, DEMOTED) || (is_curated(&memory) && is_stale()) => demoted.push(memory),
             () if is_curated(&memory) => notes.push(memory),
             () if is_extracted(&memory) && is_stated(source, &memory) => stated.push(memory),
@@ -95,15 +101,19 @@ pub fn page(source: Source<'_>, request: &Request) -> Page {
     for tier in [&mut stored, &mut stated, &mut notes] {
         tier.sort_by_cached_key(|memory| Reverse((weight(source, memory), memory.valid_from, memory.id)));
     }
+    for tier in [&mut pinned, &mut stored, &mut stated, &mut notes] {
+        take_turns(tier, AUTHOR_SHARE, |memory| memory.author.clone());
+    }
     let mut page = Page {
         lines: Vec::new(),
         others: Vec::new(),
         bytes_left: BYTES_MAX,
     };
-    page.fill(&mut pinned, BYTES_MAX);
+    page.fill(&mut own_preferences(source, request), BYTES_MAX / 6);
+    page.fill(&mut pinned, BYTES_MAX / 2);
     page.fill(&mut stored, page.bytes_left / 2);
     page.fill(&mut stated, BYTES_MAX / 10);
-    for tier in [&mut notes, &mut stored, &mut stated] {
+    for tier in [&mut pinned, &mut notes, &mut stored, &mut stated] {
         page.fill(tier, BYTES_MAX);
     }
     page.others = [pinned, notes, demoted, stored, stated]
@@ -142,7 +152,7 @@ fn candidates(source: Source<'_>, request: &Request) -> impl Iterator<Item = Mem
     };
     let mut items: BTreeSet<Item> = GROUPS
         .iter()
-        .flat_map(|(kinds, tags)| listing(kinds, tags, GROUP_MAX))
+        .flat_map(|(kinds, tags)| fair_part(source, listing(kinds, tags, FLOOD_FACTOR * GROUP_MAX), GROUP_MAX))
         .collect();
     // The index has no filter for explicit memories, which may be far older than the newest extracted ones.
     for kinds in [
@@ -150,14 +160,11 @@ fn candidates(source: Source<'_>, request: &Request) -> impl Iterator<Item = Mem
         &[Kind::Decision],
         &[Kind::Fact, Kind::Note, Kind::Question],
     ] {
-        let listed = listing(kinds, &[], 100 * GROUP_MAX);
+        let mut listed = listing(kinds, &[], 100 * GROUP_MAX);
         let index = source.index.read();
-        items.extend(
-            listed
-                .into_iter()
-                .filter(|item| index.is_explicit(*item))
-                .take(GROUP_MAX),
-        );
+        listed.retain(|item| index.is_explicit(*item));
+        drop(index);
+        items.extend(fair_part(source, listed, GROUP_MAX));
     }
     items.into_iter().filter_map(move |item| match item {
         Item::Memory(id) => source

@@ -7,7 +7,7 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::graph::chronology::last_asserted;
 use waggle_domain::graph::episode::CODING_CLIENTS;
 use waggle_domain::graph::link::Link;
-use waggle_domain::graph::memory::{Evidence, Memory, TurnSpan};
+use waggle_domain::graph::memory::{Evidence, Memory, PASTED, TurnSpan};
 use waggle_domain::state::curation::{DEMOTED, is_curated, is_extracted};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::dialogue::is_standing;
@@ -48,6 +48,7 @@ pub(super) fn durability(source: Source<'_>, memory: &Memory) -> f32 {
     let is_open_item = memory.kind == Kind::Question || memory.due.is_some() || super::has(memory, "todo");
     match memory.kind {
         Kind::Entity if memory.confidence != Confidence::Explicit => return 0.0,
+        _ if is_extracted(memory) && memory.evidence_count <= 1 && super::has(memory, PASTED) => return 0.0,
         _ if is_from_episode(rows, memory) => return f32::from(is_stated(source, memory)),
         _ if !is_extracted(memory) || is_curated(memory) || (is_open_item && !is_assistants(memory)) => return 1.0,
         _ if is_fragment(&memory.content) => return 0.0,
@@ -81,7 +82,7 @@ pub(super) fn durability(source: Source<'_>, memory: &Memory) -> f32 {
     )
 }
 
-fn evidence_of(rows: TenantRows<'_>, memory: &Memory) -> Vec<Evidence> {
+pub(super) fn evidence_of(rows: TenantRows<'_>, memory: &Memory) -> Vec<Evidence> {
     rows.evidence_of(memory, EVIDENCE_MAX)
         .into_iter()
         .map(|(_, evidence)| evidence)
@@ -164,5 +165,7 @@ pub(super) fn is_stated(source: Source<'_>, memory: &Memory) -> bool {
         &memory.tags,
         &memory.content,
         super::memo::rating(rows, memory),
-    ) && source_turn(rows, memory).and_then(is_typed).unwrap_or(was_checked)
+    ) && source_turn(rows, memory)
+        .and_then(is_typed)
+        .unwrap_or(was_checked && !super::has(memory, PASTED))
 }

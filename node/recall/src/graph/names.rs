@@ -1,12 +1,15 @@
 //! Suggestions for a misspelt project, agent or session.
 
-/// Up to three known names that are near to a given one.
+use waggle_domain::base::owner::end_user_prefix;
+use waggle_domain::base::scope::name_key;
+
+/// Up to three known names that are near to a given one. An end user's is never suggested.
 pub fn similar_names(given: &str, known: impl Iterator<Item = String>) -> Vec<String> {
-    let given_key = waggle_domain::base::scope::name_key(given);
+    let given_key = name_key(given);
     let mut near: Vec<(usize, String)> = known
-        .filter(|name| !name.is_empty())
+        .filter(|name| !name.is_empty() && !name_key(name).contains(&end_user_prefix("")))
         .filter_map(|name| {
-            let key = waggle_domain::base::scope::name_key(&name);
+            let key = name_key(&name);
             let distance = edit_distance(&given_key, &key);
             let contained =
                 key.len() >= 3 && given_key.len() >= 3 && (key.contains(&given_key) || given_key.contains(&key));

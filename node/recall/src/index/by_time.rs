@@ -14,6 +14,18 @@ impl TenantIndex {
     /// The first `limit` memories that pass `filter` after the position `after`, each with its own position.
     pub fn by_time(
         &self,
+        within: (&Filter, Option<&Permissions>),
+        newest_first: bool,
+        after: Option<u128>,
+        limit: usize,
+    ) -> Vec<(u128, MemoryId)> {
+        self.by_time_of(&[], within, newest_first, after, limit)
+    }
+
+    /// As [`Self::by_time`], for the memories of these authors, or of all if there is none.
+    pub fn by_time_of(
+        &self,
+        authors: &[String],
         (filter, permissions): (&Filter, Option<&Permissions>),
         newest_first: bool,
         after: Option<u128>,
@@ -23,7 +35,12 @@ impl TenantIndex {
         Compiled::new(filter, &self.names)
             .permitted(permissions, &self.names)
             .mark(self, &mut passes);
-        let positioned = each_bit(&passes).filter_map(|slot| {
+        let numbers: Vec<u32> = authors
+            .iter()
+            .filter_map(|author| self.names.authors.find(author))
+            .collect();
+        let is_theirs = |slot: &u32| authors.is_empty() || numbers.contains(&self.columns.author[*slot as usize]);
+        let positioned = each_bit(&passes).filter(is_theirs).filter_map(|slot| {
             let Item::Memory(id) = self.columns.item[slot as usize] else {
                 return None;
             };

@@ -58,6 +58,8 @@ columns! {
     session: u32,
     agent: u32,
     speaker: u32,
+    /// 0 for a turn.
+    author: u32,
     valid_from: i64,
     /// [`NEVER`] for an open end.
     valid_to: i64,

@@ -29,6 +29,7 @@ impl TenantIndex {
             row.project = fresh.names.projects.number(self.names.projects.name(row.project));
             row.session = fresh.names.sessions.number(self.names.sessions.name(row.session));
             row.agent = fresh.names.agents.number(self.names.agents.name(row.agent));
+            row.author = fresh.names.authors.number(self.names.authors.name(row.author));
             let speaker = self.names.speakers.name(row.speaker);
             row.speaker = fresh.names.speakers.number(speaker);
             row.tags = row

@@ -6,6 +6,9 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::graph::memory::{Memory, Vector};
 use waggle_domain::graph::transcript::Turn;
 
+/// Starts the last tag of a memory's document. No stored tag has a NUL.
+const AUTHOR: &str = "\0author:";
+
 /// A memory or a turn, as the index wants to see it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Document {
@@ -71,7 +74,12 @@ impl Document {
             speaker: String::new(),
             kind: Some(memory.kind),
             confidence: memory.confidence,
-            tags: memory.tags.clone(),
+            tags: memory
+                .tags
+                .iter()
+                .cloned()
+                .chain([format!("{AUTHOR}{}", memory.author)])
+                .collect(),
             label: memory.label.clone(),
             text: memory.content.clone(),
             aliases: memory.aliases.iter().map(|alias| alias.text.clone()).collect(),
@@ -133,7 +141,15 @@ impl Document {
 
     /// The tags that are searched and filtered by.
     pub(super) fn memory_tags(&self) -> &[String] {
-        if self.kind.is_some() { &self.tags } else { &[] }
+        if self.kind.is_some() {
+            &self.tags[..self.tags.len() - usize::from(self.author().is_some())]
+        } else {
+            &[]
+        }
+    }
+
+    pub(super) fn author(&self) -> Option<&str> {
+        self.tags.last()?.strip_prefix(AUTHOR)
     }
 
     /// The same with its vector, or with the note that one is to come.

@@ -12,6 +12,8 @@ pub(super) struct Compiled {
     namespaces: Option<Vec<bool>>,
     /// The namespaces whose memories, and whose turns, the caller may read.
     permitted: Option<[Vec<bool>; 2]>,
+    /// The projects that are not another person's or end user's. `projects` is within them.
+    visible: Option<Vec<bool>>,
     projects: Option<Vec<bool>>,
     /// A name that the index does not know passes nothing.
     session: Option<Option<u32>>,
@@ -55,14 +57,10 @@ impl Compiled {
                     .table(|name| roots.iter().any(|root| below(name, root)))
             }),
             permitted: None,
+            visible: None,
             projects: filter.projects.as_ref().map(|keys| {
-                names.projects.table(|key| {
-                    if key.is_empty() {
-                        filter.tenant_wide
-                    } else {
-                        keys.iter().any(|wanted| wanted == key)
-                    }
-                })
+                let named = keys.iter().map(String::as_str).filter(|key| !key.is_empty());
+                names.projects.table_of(named.chain(filter.tenant_wide.then_some("")))
             }),
             session: filter.session.as_ref().map(|session| names.sessions.find(session)),
             agent: filter.agent_key.as_ref().map(|agent| names.agents.find(agent)),
@@ -85,10 +83,26 @@ impl Compiled {
     }
 
     pub(super) fn permitted(mut self, permissions: Option<&Permissions>, names: &Names) -> Self {
-        self.permitted = permissions.map(|permissions| {
-            [Right::Read, Right::Transcripts]
-                .map(|right| names.namespaces.table(|name| permissions.allows(right, name)))
+        self.visible = permissions.map(|permissions| match permissions.end_user() {
+            Some(user) => names
+                .projects
+                .table_of(["", user].into_iter().filter(|key| !permissions.hides(key))),
+            None if permissions.has_rules() => names.projects.table(|key| !permissions.hides(key)),
+            None => names.projects.table_of_personal(|key| !permissions.hides(key)),
         });
+        if let Some(visible) = &self.visible {
+            let projects = self.projects.get_or_insert_with(|| visible.clone());
+            projects
+                .iter_mut()
+                .zip(visible)
+                .for_each(|(passes, is_visible)| *passes &= is_visible);
+        }
+        self.permitted = permissions
+            .filter(|permissions| permissions.has_rules())
+            .map(|permissions| {
+                [Right::Read, Right::Transcripts]
+                    .map(|right| names.namespaces.table(|name| permissions.allows(right, name)))
+            });
         self
     }
 
@@ -113,6 +127,10 @@ impl Compiled {
         self.namespaces
             .as_ref()
             .is_none_or(|passes| passes[columns.namespace[slot] as usize])
+            && self
+                .visible
+                .as_ref()
+                .is_none_or(|passes| passes[columns.project[slot] as usize])
             && self
                 .permitted
                 .as_ref()

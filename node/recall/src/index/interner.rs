@@ -3,10 +3,14 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use waggle_domain::base::owner::person_of;
+
 /// Numbers for names. 0 is the empty name.
 pub(super) struct Interner {
     numbers: HashMap<Arc<str>, u32>,
     names: Vec<Arc<str>>,
+    /// The names of personal projects.
+    personal: Vec<u32>,
     bytes: usize,
 }
 
@@ -15,6 +19,7 @@ impl Interner {
         let mut interner = Self {
             numbers: HashMap::new(),
             names: Vec::new(),
+            personal: Vec::new(),
             bytes: 0,
         };
         interner.number("");
@@ -27,6 +32,7 @@ impl Interner {
             return *number;
         }
         let number = self.names.len() as u32;
+        self.personal.extend(person_of(name).map(|_| number));
         let name: Arc<str> = name.into();
         self.bytes += name.len() + 16;
         self.names.push(name.clone());
@@ -46,6 +52,24 @@ impl Interner {
     /// For each number, whether its name passes.
     pub(super) fn table(&self, passes: impl Fn(&str) -> bool) -> Vec<bool> {
         self.names.iter().map(|name| passes(name)).collect()
+    }
+
+    /// As [`Self::table`] for a few names, without reading the others.
+    pub(super) fn table_of<'a>(&self, passing: impl Iterator<Item = &'a str>) -> Vec<bool> {
+        let mut table = vec![false; self.names.len()];
+        for number in passing.filter_map(|name| self.find(name)) {
+            table[number as usize] = true;
+        }
+        table
+    }
+
+    /// As [`Self::table`], where every name passes that is no personal project.
+    pub(super) fn table_of_personal(&self, passes: impl Fn(&str) -> bool) -> Vec<bool> {
+        let mut table = vec![true; self.names.len()];
+        for number in &self.personal {
+            table[*number as usize] = passes(self.name(*number));
+        }
+        table
     }
 
     pub(super) fn resident_bytes(&self) -> usize {

@@ -4,6 +4,7 @@
 //!
 //! It must not keep text, know other tenants, or read a clock. `waggle-node` feeds and asks it.
 
+mod authors;
 mod by_time;
 mod centring;
 mod chains;
@@ -261,6 +262,7 @@ impl TenantIndex {
             project: self.names.projects.number(&document.project_key),
             session: self.names.sessions.number(&document.session),
             agent: self.names.agents.number(&document.agent_key),
+            author: self.names.authors.number(document.author().unwrap_or_default()),
             speaker: self.names.speakers.number(speaker),
             valid_from: document.valid_from.0,
             valid_to: NEVER,

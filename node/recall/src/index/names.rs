@@ -13,6 +13,7 @@ pub(super) struct Names {
     pub(super) sessions: Interner,
     pub(super) agents: Interner,
     pub(super) speakers: Interner,
+    pub(super) authors: Interner,
     pub(super) tags: Interner,
 }
 
@@ -24,6 +25,7 @@ impl Names {
             sessions: Interner::new(),
             agents: Interner::new(),
             speakers: Interner::new(),
+            authors: Interner::new(),
             tags: Interner::new(),
         }
     }
@@ -35,6 +37,7 @@ impl Names {
             &self.sessions,
             &self.agents,
             &self.speakers,
+            &self.authors,
             &self.tags,
         ]
         .iter()

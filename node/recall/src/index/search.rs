@@ -68,7 +68,7 @@ impl TenantIndex {
             query_terms: terms.words,
             awaiting_vectors: self.awaiting_among(&scratch.passes),
             counts: Counts {
-                documents: self.len(),
+                documents: if permissions.is_some() { in_scope } else { self.len() },
                 in_scope,
                 passed,
                 ..Counts::default()

@@ -1,5 +1,6 @@
 //! Why a recall found nothing.
 
+use std::collections::BTreeSet;
 use waggle_domain::base::scope::Scope;
 use waggle_domain::state::tables::typed::TenantRows;
 
@@ -93,7 +94,16 @@ fn unknown_scope(rows: TenantRows<'_>, scope: &Scope) -> Option<String> {
         return Some(hint("project", &scope.project, similar_names(&scope.project, known)));
     }
     if !scope.agent_id.trim().is_empty() && rows.agent(&scope.agent_id).is_none() {
-        let known = rows.agents(1_000).into_iter().map(|agent| agent.name);
+        // An agent's row does not say whose projects it has worked in.
+        let known: BTreeSet<String> = match rows.permissions() {
+            Some(_) => rows
+                .sessions(None, 1_000)
+                .into_iter()
+                .flat_map(|session| session.agents)
+                .collect(),
+            None => rows.agents(1_000).into_iter().map(|agent| agent.name).collect(),
+        };
+        let known = known.into_iter();
         return Some(hint("agent", &scope.agent_id, similar_names(&scope.agent_id, known)));
     }
     if !scope.session_id.is_empty() {

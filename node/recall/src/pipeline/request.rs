@@ -1,11 +1,13 @@
 //! A question, and what follows from it for every stage: the filter, the scope and the moment.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use waggle_domain::base::id::Item;
 use waggle_domain::base::kind::Kind;
 use waggle_domain::base::scope::Scope;
 use waggle_domain::base::time::Millis;
+use waggle_domain::governance::viewer::Viewer;
 use waggle_domain::graph::memory::{Memory, State, Vector};
 use waggle_domain::graph::transcript::Counters;
 use waggle_domain::state::tables::typed::TenantRows;
@@ -67,6 +69,8 @@ pub struct Request {
     pub shown: BTreeSet<u32>,
     /// Set if the query is a prompt to a coding agent: whether it is the first of its conversation.
     pub first_prompt: Option<bool>,
+    /// Set if a briefing is to have the reader's own preferences from other projects.
+    pub reader: Option<Arc<Viewer>>,
     /// Names an item in a cursor.
     pub shown_key: fn(Item) -> u32,
 }
@@ -97,6 +101,7 @@ impl Request {
             recorded_until: None,
             shown: BTreeSet::new(),
             first_prompt: None,
+            reader: None,
             shown_key: |_| 0,
         }
     }

@@ -128,7 +128,16 @@ impl Engine {
             shard,
             tenant: rows.tenant().clone(),
         };
-        let shown = |size: usize| if rows.permissions().is_some() { 0 } else { size };
+        let shown = |size: usize| {
+            if rows
+                .permissions()
+                .is_some_and(|view| view.has_rules() || view.end_user().is_some())
+            {
+                0
+            } else {
+                size
+            }
+        };
         match self.indexes.lookup(&home) {
             None => IndexStatus {
                 word: "not_loaded",

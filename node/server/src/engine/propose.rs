@@ -28,6 +28,17 @@ impl Engine {
         timeout: Duration,
     ) -> Result<Proposed, CallError> {
         let format = self.require_format(proposal.command.min_format())?;
+        self.activate(shard, format, timeout).await?;
+        Ok(self.shard(shard)?.propose(proposal, timeout).await?)
+    }
+
+    /// Raises a shard that is behind to the cluster's format.
+    pub(crate) async fn activate(
+        self: &Arc<Self>,
+        shard: ShardId,
+        format: FormatVersion,
+        timeout: Duration,
+    ) -> Result<(), CallError> {
         let handle = self.shard(shard)?;
         let activated = self.activated.lock().get(&shard).copied();
         if activated.unwrap_or(FormatVersion::FIRST) < format {
@@ -38,7 +49,7 @@ impl Engine {
             }
             self.activated.lock().insert(shard, format);
         }
-        Ok(handle.propose(proposal, timeout).await?)
+        Ok(())
     }
 
     /// The cluster's format, if it is at least `needed`.

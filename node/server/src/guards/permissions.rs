@@ -4,9 +4,10 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use waggle_domain::base::id::MemoryId;
-use waggle_domain::base::scope::namespace_of;
+use waggle_domain::base::scope::{name_key, namespace_of};
 use waggle_domain::governance::permissions::{Permissions, Right};
 use waggle_domain::graph::transcript::{Counters, TenantState};
+use waggle_domain::state::clear::{Clear, ClearTarget};
 use waggle_domain::state::command::Command;
 use waggle_domain::state::guards::{Permission, Stored};
 use waggle_domain::state::outcome::{Outcome, Rejection};
@@ -34,7 +35,18 @@ pub(crate) async fn authorize(
     let items = match command.guards().permission {
         Permission::Project(project) => return require_write(permissions, project).map(|()| None),
         Permission::Items(items) => items,
-        Permission::Unrestricted => return Err(needs_unrestricted()),
+        Permission::Unrestricted => {
+            return match (command, &call.viewer.end_user) {
+                (
+                    Command::Clear(Clear {
+                        target: ClearTarget::Project(name),
+                        ..
+                    }),
+                    Some(user),
+                ) if name_key(name) == *user => require_write(permissions, user).map(|()| None),
+                _ => Err(needs_unrestricted()),
+            };
+        }
     };
     call.linearize().await?;
     let found = call.read(move |_, rows| Ok(projects_of(rows, &items))).await?;
@@ -64,7 +76,7 @@ pub(crate) fn without_usage(rejection: Rejection) -> Rejection {
 }
 
 /// `rows` is the caller's view, so a hidden item gets the same error as one that never existed.
-fn projects_of(rows: TenantRows<'_>, items: &[Stored]) -> Result<Vec<String>, Rejection> {
+pub(super) fn projects_of(rows: TenantRows<'_>, items: &[Stored]) -> Result<Vec<String>, Rejection> {
     let missing = |what: &'static str, id: String| Rejection::NotFound { what, id };
     let of_memory = |id: MemoryId| {
         let live = rows.resolved(id).map(|memory| memory.scope);

@@ -149,6 +149,7 @@ async fn run(
     now: Option<Millis>,
     until: Option<Instant>,
 ) -> Result<SweepReport, CallError> {
+    let call = call.privileged();
     let (policies, unindexed) = call
         .read(|_, rows| Ok((rows.policies(), rows.unindexed_turns())))
         .await?;

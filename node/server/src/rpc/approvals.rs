@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tonic::{Request, Response, Status};
 use waggle_domain::governance::approval::Decide;
 use waggle_domain::query::approvals::contents;
-use waggle_domain::state::command::Command;
+use waggle_domain::state::command::{Command, Entry};
 use waggle_domain::state::tables::Row;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_formats::redaction::{Error, Pass};
@@ -63,7 +63,24 @@ async fn decide(engine: &Arc<Engine>, mut request: DecideApprovalRequest) -> Res
     });
     if request.approve {
         crate::guards::approvals::check_rules(&call, id).await?;
+        let held = call.read(move |_, rows| Ok(rows.held(id))).await?;
         call.propose(command).await?;
+        if let Some(Entry {
+            principal,
+            command: Command::StoreMessages(stored),
+            ..
+        }) = held
+        {
+            let mut requester = call.clone();
+            requester.principal = principal;
+            if let Err(error) = super::handoff::extract_approved(&requester, &stored).await {
+                tracing::warn!(
+                    ?error,
+                    approval = id,
+                    "an approved conversation was stored, but nothing was extracted from it"
+                );
+            }
+        }
     } else {
         call.propose_always(command).await?;
     }
@@ -96,7 +113,7 @@ fn read(rows: TenantRows<'_>, request: &ApprovalsRequest) -> ApprovalsReply {
         .pending()
         .filter(|approval| request.previews.contains(&approval.id));
     let previews =
-        wanted.filter_map(|approval| Some(preview(approval.id, &rows.held(approval.id)?.command, bytes_max)));
+        wanted.filter_map(|approval| Some(preview(rows, approval.id, &rows.held(approval.id)?.command, bytes_max)));
     let previews = previews.collect();
     ApprovalsReply {
         row: encode_row(&Row::Approvals(approvals)),
@@ -104,12 +121,16 @@ fn read(rows: TenantRows<'_>, request: &ApprovalsRequest) -> ApprovalsReply {
     }
 }
 
-fn preview(id: u64, command: &Command, mut bytes_left: usize) -> Preview {
+fn preview(rows: TenantRows<'_>, id: u64, command: &Command, mut bytes_left: usize) -> Preview {
     let mut preview = Preview {
         id,
         ..Preview::default()
     };
-    for (name, value) in contents(command) {
+    let deleted = match command {
+        Command::DeleteMemory { id, .. } => rows.resolved(*id).map(|memory| ("delete", memory.content)),
+        _ => None,
+    };
+    for (name, value) in deleted.into_iter().chain(contents(command)) {
         let mut line = format!("{name}: {value}");
         if line.len() > bytes_left {
             line.truncate((0..=bytes_left).rfind(|at| line.is_char_boundary(*at)).unwrap_or(0));

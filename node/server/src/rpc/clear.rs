@@ -41,14 +41,26 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ClearRequest) -> Resul
     }
     let mut sum = Cleared::default();
     let mut from = None;
+    crate::guards::review::check_clear(&call, target.clone()).await?;
+    let mut targets = visible_parts(&call, target.clone()).await?;
+    let is_split = targets != [target];
     for number in 0..STEPS_MAX {
+        let Some(target) = targets.last() else {
+            return Ok(reply(sum, false));
+        };
         let command = Clear {
             tenant: call.tenant.clone(),
             target: target.clone(),
             from: from.take(),
             rows_max: ROWS_PER_STEP,
         };
-        let written = call.step(number).propose_always(Command::Clear(command)).await;
+        // A retry may find fewer parts, so their steps cannot be told apart by number.
+        let step = if is_split {
+            call.without_request()
+        } else {
+            call.step(number)
+        };
+        let written = step.propose_always(Command::Clear(command)).await;
         let written = written.map_err(|error| if number > 0 { error.after_a_part() } else { error })?;
         let Outcome::Cleared(done) = written.outcome else {
             return Err(CallError::halted("erase a scope", &"the outcome is of another command"));
@@ -56,13 +68,40 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ClearRequest) -> Resul
         from = done.next.clone();
         add(&mut sum, *done);
         if from.is_none() {
-            return Ok(reply(sum, false));
+            targets.pop();
         }
     }
     Err(CallError::unavailable(
         "the scope is larger than one call erases; repeat the call to erase the rest",
         std::time::Duration::from_secs(1),
     ))
+}
+
+/// A session without a project is cleared in every project, except in the personal ones of others.
+async fn visible_parts(call: &Call, target: ClearTarget) -> Result<Vec<ClearTarget>, CallError> {
+    let ClearTarget::Session { project: None, session } = target.clone() else {
+        return Ok(vec![target]);
+    };
+    call.linearize().await?;
+    let viewer = Arc::clone(&call.viewer);
+    call.unfiltered()
+        .read(move |_, rows| {
+            let keys = rows
+                .project_keys("", usize::MAX)
+                .into_iter()
+                .filter(|key| rows.session(key, &session).is_some());
+            let (own, hidden): (Vec<String>, Vec<String>) = keys.partition(|key| viewer.writes(key));
+            let part = |key| ClearTarget::Session {
+                project: Some(key),
+                session: session.clone(),
+            };
+            Ok(if hidden.is_empty() {
+                vec![target]
+            } else {
+                own.into_iter().map(part).collect()
+            })
+        })
+        .await
 }
 
 fn target_of(request: &ClearRequest) -> Result<ClearTarget, CallError> {

@@ -33,17 +33,14 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: CurationRequest) -> Re
         .action
         .ok_or_else(|| CallError::invalid("action", "is missing"))?;
     engine.require_format(FormatVersion::THIRD)?;
-    let scope = match &action {
-        Action::Read(request) => request.scope.as_ref(),
-        Action::Apply(request) => request.scope.as_ref(),
-        Action::Pending(_) | Action::Undo(_) => None,
+    let project = match &action {
+        Action::Read(request) => Some(request.scope.clone().unwrap_or_default().project),
+        Action::Apply(request) => Some(request.scope.clone().unwrap_or_default().project),
+        Action::Undo(_) => Some(String::new()),
+        Action::Pending(_) => None,
     };
-    if let Some(permissions) = call
-        .permissions
-        .as_ref()
-        .filter(|_| !matches!(action, Action::Pending(_)))
-    {
-        require_reading(permissions, scope.map_or("", |scope| &scope.project))?;
+    if let Some((permissions, project)) = call.view().zip(project) {
+        require_reading(&permissions, &project)?;
     }
     call.linearize().await?;
     match action {

@@ -34,7 +34,7 @@ pub(crate) struct ErasureCalls {
 impl ErasureCalls {
     /// Every step is idempotent, so none is recorded under the request ID.
     async fn begin(&self, context: Option<CallContext>) -> Result<Call, CallError> {
-        let call = Call::new(&self.engine, context)?.without_request();
+        let call = Call::new(&self.engine, context)?.without_request().privileged();
         self.engine.require_format(FormatVersion::SECOND)?;
         call.linearize().await?;
         Ok(call)

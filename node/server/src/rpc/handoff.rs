@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use waggle_domain::base::kind::Role;
 use waggle_domain::base::scope::Scope;
+use waggle_domain::graph::episode::CODING_CLIENTS;
 use waggle_domain::graph::memory::VectorDraft;
 use waggle_domain::state::command::{Command, NewTurn};
 use waggle_domain::state::handoff::{NewMessage, StoreMessages, Windows, windows};
@@ -91,6 +92,23 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: HandoffRequest) -> Res
         handoff.reply.logical_turns_left = count(sequence.open_pairs(&found).count());
     }
     Ok(handoff.reply)
+}
+
+/// Extracts from a conversation that was just approved. An application, unlike a hook, does not send it again.
+pub(super) async fn extract_approved(call: &Call, stored: &StoreMessages) -> Result<(), CallError> {
+    let is_episode = CODING_CLIENTS.contains(&stored.scope.agent_id.as_str());
+    let mut said: Vec<&NewMessage> = stored.messages.iter().collect();
+    said.retain(|message| matches!(message.turn.role, Role::User | Role::Assistant));
+    for pair in said.chunk_by(|a, b| a.pair == b.pair) {
+        if [Role::User, Role::Assistant]
+            .iter()
+            .all(|role| pair.iter().any(|message| message.turn.role == *role))
+        {
+            let members: Vec<_> = pair.iter().map(|message| message.turn.id).collect();
+            extraction::extract_pair(call, &stored.scope, &members, is_episode).await?;
+        }
+    }
+    Ok(())
 }
 
 impl Handoff {

@@ -1,10 +1,12 @@
 //! The results of recall as wire messages.
 
+use waggle_domain::base::kind::Role;
 use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::federation::RecordKey;
 use waggle_domain::graph::link::Link;
 use waggle_domain::graph::memory::Memory;
 use waggle_domain::state::tables::typed::TenantRows;
+use waggle_language::quotation::shows_pasted;
 use waggle_language::time_words::TimeOrder;
 use waggle_proto::wire::{self, AnswerExplain, FusionHit, HitExplain, Interpretation, QueryReply, ReadPoint};
 use waggle_recall::episode::activity_of;
@@ -117,6 +119,7 @@ impl View<'_> {
             role: u32::from(turn.role.number()),
             text: turn.text.clone(),
             truncated: hit.truncated,
+            pasted: turn.role == Role::User && self.shows_pasted(hit),
             observed_at: turn.observed_at.0,
             memory_ids: hit.memories.iter().map(|id| id.bytes().to_vec()).collect(),
             score,
@@ -126,6 +129,13 @@ impl View<'_> {
             author: turn.author.to_string(),
             ..wire::TurnHit::default()
         }
+    }
+
+    /// A single line that is shown whole has its introduction with it.
+    fn shows_pasted(&self, hit: &TurnHit) -> bool {
+        let whole = hit.truncated.then(|| self.rows.turn(hit.turn.id)).flatten();
+        let message = &whole.as_ref().unwrap_or(&hit.turn).text;
+        message.contains('\n') && shows_pasted(message, &hit.turn.text)
     }
 
     fn memory(&self, entry: &Entry, hit: &MemoryHit) -> wire::NodeHit {

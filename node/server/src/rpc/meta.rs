@@ -1,11 +1,13 @@
 //! The meta shard's service: placement, tenants, keys, status.
 
+mod people;
+
 use std::sync::Arc;
 use std::time::Duration;
 
 use tonic::{Request, Response, Status};
 use waggle_domain::base::id::{Principal, TenantId};
-use waggle_domain::cluster::meta::{ApiKey, KeyId, ShardId, Tenant};
+use waggle_domain::cluster::meta::{KeyId, ShardId, Tenant};
 use waggle_domain::state::command::Command;
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::{ReadTables, typed};
@@ -104,8 +106,15 @@ impl MetaCalls {
         Err(CallError::rejected("limit_exceeded", why))
     }
 
-    async fn key(&self, id: KeyId) -> Result<Option<ApiKey>, CallError> {
-        self.read_few(move |tables| typed::api_key(tables, &id)).await
+    async fn key(&self, id: KeyId) -> Result<FindKeyReply, CallError> {
+        self.read_few(move |tables| {
+            let found = typed::api_key(tables, &id);
+            FindKeyReply {
+                key: found.as_ref().map(|key| people::key_info(tables, key)),
+                secret_hash: found.map(|key| key.secret_hash).unwrap_or_default(),
+            }
+        })
+        .await
     }
 }
 
@@ -243,11 +252,11 @@ impl MetaService for MetaCalls {
         } else {
             self.linearize().await?;
         }
-        let found = self.key(KeyId(request.key_id)).await?;
-        Ok(Response::new(FindKeyReply {
-            key: found.as_ref().map(wire::key_info),
-            secret_hash: found.map(|key| key.secret_hash).unwrap_or_default(),
-        }))
+        Ok(Response::new(self.key(KeyId(request.key_id)).await?))
+    }
+
+    async fn people(&self, request: Request<wire::PeopleRequest>) -> Result<Response<wire::PeopleReply>, Status> {
+        Ok(Response::new(people::handle(self, request.into_inner()).await?))
     }
 
     async fn create_tenant(&self, request: Request<CreateTenantRequest>) -> Result<Response<TenantInfo>, Status> {
@@ -305,12 +314,14 @@ impl MetaService for MetaCalls {
         }
         let key = wire::key_of(info, request.secret_hash).map_err(CallError::from)?;
         let id = key.id.clone();
-        self.propose(request.principal, Command::CreateKey(key)).await?;
+        let command = people::create_key(&self.engine, key, &request.person, request.new_person_kind)?;
+        self.propose(request.principal, command).await?;
         let stored = self
             .key(id.clone())
             .await?
+            .key
             .ok_or_else(|| CallError::not_found("key", &id.0))?;
-        Ok(Response::new(wire::key_info(&stored)))
+        Ok(Response::new(stored))
     }
 
     async fn list_keys(&self, request: Request<ListKeysRequest>) -> Result<Response<ListKeysReply>, Status> {
@@ -328,9 +339,19 @@ impl MetaService for MetaCalls {
         let after = KeyId(request.after_key);
         self.linearize().await?;
         let (keys, truncated) = self
-            .read(move |tables| lists::keys(tables, (first, after), last, valid_at))
+            .read(move |tables| {
+                let (keys, truncated) = lists::keys(tables, (first, after), last, valid_at);
+                // Valid keys are only counted.
+                let info = |key| {
+                    if valid_at.is_some() {
+                        wire::key_info(key)
+                    } else {
+                        people::listed_key(tables, key)
+                    }
+                };
+                (keys.iter().map(info).collect(), truncated)
+            })
             .await?;
-        let keys = keys.iter().map(wire::key_info).collect();
         Ok(Response::new(ListKeysReply { keys, truncated }))
     }
 
@@ -353,8 +374,9 @@ impl MetaService for MetaCalls {
         let stored = self
             .key(id.clone())
             .await?
+            .key
             .ok_or_else(|| CallError::not_found("key", &id.0))?;
-        Ok(Response::new(wire::key_info(&stored)))
+        Ok(Response::new(stored))
     }
 
     async fn rotate_key(
@@ -377,8 +399,8 @@ impl MetaService for MetaCalls {
         self.propose(successor.principal, command).await?;
         let (new, old) = (self.key(new_id).await?, self.key(old_id).await?);
         Ok(Response::new(wire::RotateKeyReply {
-            successor: new.as_ref().map(wire::key_info),
-            old: old.as_ref().map(wire::key_info),
+            successor: new.key,
+            old: old.key,
         }))
     }
 

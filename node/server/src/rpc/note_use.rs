@@ -12,7 +12,7 @@ use crate::engine::Engine;
 use crate::error::CallError;
 
 pub(super) async fn handle(engine: &Arc<Engine>, request: NoteUseRequest) -> Result<NoteUseReply, CallError> {
-    let call = Call::new(engine, request.context)?;
+    let call = Call::new(engine, request.context)?.privileged();
     if request.memories.len() > NoteUse::MEMORIES_MAX {
         let why = format!("{} ids; at most {}", request.memories.len(), NoteUse::MEMORIES_MAX);
         return Err(CallError::invalid("memories", why));

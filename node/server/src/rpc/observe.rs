@@ -5,10 +5,11 @@ use std::sync::Arc;
 use waggle_config::limits::MESSAGE_BYTES_MAX;
 use waggle_domain::base::kind::{Origin, Role};
 use waggle_domain::base::time::Millis;
-use waggle_domain::graph::memory::VectorDraft;
+use waggle_domain::graph::memory::{PASTED, VectorDraft};
 use waggle_domain::state::command::{Command, NewLink, NewTurn, Remember};
 use waggle_domain::state::outcome::{Outcome, Remembered};
 use waggle_language::extract::{ExtractInput, Extraction, Speaker, extract};
+use waggle_language::quotation::{is_mostly_kept, unquoted};
 use waggle_proto::wire::{self, ObserveReply, ObserveRequest};
 
 use super::views;
@@ -149,7 +150,16 @@ pub(super) async fn extracted(
                 author: &author,
                 observed_at,
             };
-            Ok(extract(&input))
+            let (mut extraction, own) = (extract(&input), unquoted(&user));
+            for draft in extraction
+                .drafts
+                .iter_mut()
+                .filter(|draft| draft.speaker == Speaker::User)
+            {
+                let is_pasted = draft.span.0 < draft.span.1 && !is_mostly_kept(&own, draft.span.0..draft.span.1);
+                draft.tags.extend(is_pasted.then(|| PASTED.to_owned()));
+            }
+            Ok(extraction)
         })
         .await
 }

@@ -35,6 +35,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, message: PrimeRequest) -> Resul
         ..QueryRequest::default()
     };
     let (mut request, fetched) = query::fetch(&call, question).await?;
+    request.reader = message.personal.then(|| Arc::clone(&call.viewer));
     let quotes = if message.page {
         Vec::new()
     } else {

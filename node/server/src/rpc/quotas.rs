@@ -27,7 +27,7 @@ pub(crate) struct QuotaCalls {
 #[tonic::async_trait]
 impl QuotaService for QuotaCalls {
     async fn quotas(&self, request: Request<QuotasRequest>) -> Result<Response<QuotasReply>, Status> {
-        let call = Call::new(&self.engine, request.into_inner().context)?;
+        let call = Call::new(&self.engine, request.into_inner().context)?.privileged();
         call.linearize().await?;
         Ok(Response::new(call.read(|_, rows| Ok(report(rows))).await?))
     }

@@ -21,10 +21,11 @@ const LOOKED_AT_MAX: usize = 20_000;
 pub(super) async fn handle(engine: &Arc<Engine>, request: ListScopesRequest) -> Result<ListScopesReply, CallError> {
     let call = Call::new(engine, request.context)?;
     call.linearize().await?;
-    call.read(move |_, rows| Ok(listed(rows, &request.project))).await
+    call.read(move |_, rows| Ok(listed(rows, &request.project, &request.authors)))
+        .await
 }
 
-fn listed(rows: TenantRows<'_>, project: &str) -> ListScopesReply {
+fn listed(rows: TenantRows<'_>, project: &str, authors: &[String]) -> ListScopesReply {
     let project_key = name_key(project);
     let chosen = (!project_key.is_empty()).then_some(project_key.as_str());
     let mut projects: Vec<Project> = match chosen {
@@ -34,7 +35,7 @@ fn listed(rows: TenantRows<'_>, project: &str) -> ListScopesReply {
     projects.sort_by_key(|project| std::cmp::Reverse(project.last_used_at));
     let mut sessions: Vec<Session> = rows.sessions(chosen, LOOKED_AT_MAX);
     let mut agents = rows.agents(LOOKED_AT_MAX);
-    if chosen.is_some() {
+    if chosen.is_some() || rows.permissions().is_some() {
         // Also those that never named a session: they are noted at the one without a name.
         let here: BTreeSet<String> = sessions
             .iter()
@@ -45,6 +46,11 @@ fn listed(rows: TenantRows<'_>, project: &str) -> ListScopesReply {
     agents.sort_by_key(|agent| std::cmp::Reverse(agent.last_used_at));
     sessions.retain(|session| !session.session_id.is_empty());
     sessions.sort_by_key(|session| std::cmp::Reverse(session.last_used_at));
+    let sessions = sessions.into_iter().map(|session| session_info(rows, session));
+    let mut sessions: Vec<SessionInfo> = sessions
+        .filter(|session| authors.is_empty() || authors.contains(&session.author))
+        .take(LISTED_MAX + 1)
+        .collect();
     let truncated = [projects.len(), sessions.len(), agents.len()]
         .iter()
         .any(|found| *found > LISTED_MAX);
@@ -69,7 +75,7 @@ fn listed(rows: TenantRows<'_>, project: &str) -> ListScopesReply {
                 last_used_at: agent.last_used_at.0,
             })
             .collect(),
-        sessions: sessions.into_iter().map(session_info).collect(),
+        sessions,
         namespaces,
         truncated,
     }
@@ -97,8 +103,15 @@ fn shown_title(title: String) -> String {
     }
 }
 
-fn session_info(session: Session) -> SessionInfo {
+fn session_info(rows: TenantRows<'_>, session: Session) -> SessionInfo {
+    let first = rows
+        .turns_of_session(&name_key(&session.project), &session.session_id, 1)
+        .pop();
     SessionInfo {
+        author: first
+            .and_then(|(_, id)| rows.turn_row(id))
+            .map(|turn| turn.author.0)
+            .unwrap_or_default(),
         project: session.project,
         session_id: session.session_id,
         title: shown_title(session.title),

@@ -40,7 +40,7 @@ fn counted(engine: &Engine, shard: ShardId, rows: TenantRows<'_>, project: &str)
     };
     let project_key = waggle_domain::base::scope::name_key(project);
     let in_project = |key: &str| all || key == project_key;
-    if rows.permissions().is_some() {
+    if rows.permissions().is_some_and(|permissions| permissions.has_rules()) {
         state.most_connected = crate::guards::permissions::count_links(rows, in_project, &mut counters);
     }
     let recent = recently_changed(rows, now, in_project);
@@ -93,6 +93,15 @@ fn counted(engine: &Engine, shard: ShardId, rows: TenantRows<'_>, project: &str)
 
 /// Current memories that were stored or changed last, newest first, from the feed of changes.
 fn recently_changed(rows: TenantRows<'_>, now: Millis, in_project: impl Fn(&str) -> bool) -> Vec<Memory> {
+    if let Some(user) = rows.permissions().and_then(|view| view.end_user()) {
+        // The feed is shared with all other users.
+        let own = rows.memories_of_project(user, None, usize::MAX).into_iter();
+        let mut own: Vec<Memory> = own.filter_map(|(_, id)| rows.memory(id)).collect();
+        own.retain(|memory| memory.state_at(now) == State::Current);
+        own.sort_by_key(|memory| std::cmp::Reverse(memory.updated_at));
+        own.truncate(LISTED);
+        return own;
+    }
     let mut seen = BTreeSet::new();
     let changes = rows.changes_back(rows.state().changes, LOOKED_THROUGH_MAX);
     changes

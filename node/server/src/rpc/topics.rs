@@ -6,8 +6,10 @@ use std::sync::Arc;
 
 use waggle_domain::base::id::{MemoryId, TenantId};
 use waggle_domain::base::kind::Kind;
+use waggle_domain::base::owner::{PersonId, person_of};
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::governance::permissions::Permissions;
 use waggle_domain::graph::memory::State;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::content_words::words_of;
@@ -67,7 +69,8 @@ pub(super) async fn handle(
     request: TopicsRequest,
 ) -> Result<TopicsReply, CallError> {
     let call = Call::new(engine, request.context)?;
-    let scope = Scoped::of(&wire::scope_of(request.scope)?);
+    let given = wire::scope_of(request.scope)?;
+    let scope = Scoped::of(&given);
     let applied_index = call.linearize().await?;
     let asked = Asked {
         shard: call.shard,
@@ -80,22 +83,37 @@ pub(super) async fn handle(
         0 => TOPICS_MAX,
         topics => topics.min(TOPICS_MAX),
     };
-    if call.permissions.is_some() {
+    let (project, personal) = (given.project_key(), call.viewer.person.as_ref().map(PersonId::project));
+    let is_private = call.read_few(move |_, rows| {
+        let has_personal = || {
+            personal
+                .as_ref()
+                .is_some_and(|own| rows.project_keys(own, 1).iter().any(|key| key.starts_with(own)))
+        };
+        Ok(rows
+            .permissions()
+            .is_some_and(|view| view.has_rules() || view.end_user().is_some())
+            || person_of(&project).is_some()
+            || (project.is_empty() && has_personal()))
+    });
+    // This also checks that the tenant is here and open, which a kept response does not.
+    if is_private.await? {
         // The cache is shared by all callers of a tenant.
         let uncached = call.read(move |engine, rows| Ok(found(rows, &asked.scope, engine.now(rows))));
         let mut reply = uncached.await?;
         reply.topics.truncate(shown);
         return Ok(reply);
     }
-    // The tenant is here and open; a kept answer does not look.
-    call.read_few(|_, _| Ok(())).await?;
+    let shared = Permissions::of_viewer(None, &Arc::default());
     let (shard, tenant, cache) = (call.shard, call.tenant.clone(), Arc::clone(cache));
     let blocking = engine.blocking(move |engine| {
         // Equal questions wait for one answer instead of each making it. One that rests on rows that could not be read is not kept.
         let scope = asked.scope.clone();
         let make = || {
             engine.with_rows(shard, &tenant, |rows| {
-                Ok(Arc::new(found(rows, &scope, engine.now(rows))))
+                rows.permitted(Some(&shared), |rows| {
+                    Ok(Arc::new(found(rows, &scope, engine.now(rows))))
+                })
             })
         };
         let answer = cache.answers.try_get_with(asked, make);

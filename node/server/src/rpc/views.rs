@@ -37,6 +37,7 @@ pub(super) fn brief(rows: TenantRows<'_>, memory: &Memory, at: Millis) -> (wire:
 pub(super) fn brief_with(rows: TenantRows<'_>, memory: &Memory, at: Millis, conflicts: &[Link]) -> wire::Memory {
     let mut view = wire::memory(memory, &[], at);
     hide_absent_winner(rows, memory, &mut view);
+    view.editor = rows.editor_of(memory).map(|editor| editor.0).unwrap_or_default();
     view.origin_site = rows
         .origin_site(RecordKey::Memory(memory.id), &memory.author)
         .unwrap_or_default();
@@ -67,6 +68,7 @@ pub(super) fn full(rows: TenantRows<'_>, memory: &Memory, at: Millis) -> wire::M
         .collect();
     let mut view = wire::memory(memory, &evidence, at);
     hide_absent_winner(rows, memory, &mut view);
+    view.editor = rows.editor_of(memory).map(|editor| editor.0).unwrap_or_default();
     view.origin_site = rows
         .origin_site(RecordKey::Memory(memory.id), &memory.author)
         .unwrap_or_default();

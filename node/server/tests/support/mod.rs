@@ -108,6 +108,7 @@ impl Hosted {
     /// A call of the tenant `acme`.
     pub(crate) fn context(&self, request_id: &str) -> CallContext {
         CallContext {
+            viewer: None,
             tenant: "acme".to_owned(),
             principal: "key:a".to_owned(),
             shard: self.shard,

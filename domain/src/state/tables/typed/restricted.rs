@@ -1,31 +1,37 @@
-//! A tenant's rows as a caller with namespace permissions sees them. Every read of such a caller goes through this view.
+//! A tenant's rows as one caller sees them: without other people's personal projects, without other end users, and within
+//! the caller's namespace permissions.
 //!
 //! A kind of row that is not listed here is hidden.
+
+mod counters;
+mod end_user;
 
 use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeMap;
 
 use super::{ID_MIN, TenantRows};
 use crate::base::id::{Item, MemoryId, Principal, TurnId};
-use crate::base::scope::{Scope, name_key};
+use crate::base::owner::PERSONAL;
+use crate::base::scope::Scope;
 use crate::base::time::Millis;
 use crate::governance::permissions::{Permissions, Right};
 use crate::graph::change::{Change, ChangeKind};
 use crate::graph::link::Link;
 use crate::graph::transcript::storage::TranscriptKey;
-use crate::graph::transcript::{Agent, Counters, Project, TenantState};
+use crate::graph::transcript::{Agent, Counters, Project};
 use crate::state::tables::{Key, ReadTables, Row, ShardKey, TenantKey};
 
 /// Rows that a scan reads at a time to replace hidden ones.
 const REFILL_ROWS: usize = 256;
-/// Memories whose visibility one view remembers.
+/// Items whose visibility one view remembers.
 const CACHED_MAX: usize = 65_536;
 
 /// The filtered view.
 pub struct Restricted<'a> {
     all: TenantRows<'a>,
     permissions: &'a Permissions,
-    memories: RefCell<BTreeMap<MemoryId, bool>>,
+    visible: RefCell<BTreeMap<Item, bool>>,
+    own: end_user::OwnKeys,
     counters: OnceCell<Counters>,
     /// The agents of readable sessions by key, with their last use there.
     agents: OnceCell<BTreeMap<String, Millis>>,
@@ -34,11 +40,28 @@ pub struct Restricted<'a> {
 impl<'a> TenantRows<'a> {
     /// Runs `read` on the rows that `permissions` allow; without any, on all rows.
     pub fn permitted<T>(self, permissions: Option<&Permissions>, read: impl FnOnce(TenantRows<'_>) -> T) -> T {
-        let Some(permissions) = permissions else {
+        let hides_something = |permissions: &&Permissions| {
+            permissions.has_rules() || permissions.end_user().is_some() || !self.personal_projects(1).is_empty()
+        };
+        let Some(permissions) = permissions.filter(hides_something) else {
             return read(self);
         };
         let view = Restricted::new(self, permissions);
         read(view.rows())
+    }
+
+    fn personal_projects(&self, limit: usize) -> Vec<Project> {
+        // '0' follows '/'.
+        let [from, to] = ['/', '0'].map(|end| TenantKey::Project(format!("{PERSONAL}{end}")));
+        let rows = self.range(from, to, limit).into_iter();
+        rows.filter_map(|(_, row)| {
+            if let Row::Project(project) = row {
+                Some(project)
+            } else {
+                None
+            }
+        })
+        .collect()
     }
 
     /// What these rows are filtered by. Data from elsewhere, such as the recall index, needs the same filter.
@@ -53,7 +76,8 @@ impl<'a> Restricted<'a> {
         Self {
             all,
             permissions,
-            memories: RefCell::default(),
+            visible: RefCell::default(),
+            own: end_user::OwnKeys::default(),
             counters: OnceCell::new(),
             agents: OnceCell::new(),
         }
@@ -78,7 +102,7 @@ impl<'a> Restricted<'a> {
 
     /// Also decides for a memory that was merged or deleted.
     fn sees_memory(&self, id: MemoryId) -> bool {
-        if let Some(known) = self.memories.borrow().get(&id) {
+        if let Some(known) = self.visible.borrow().get(&Item::Memory(id)) {
             return *known;
         }
         let scope = match self.all.resolved(id) {
@@ -88,12 +112,16 @@ impl<'a> Restricted<'a> {
                 tombstone.and_then(|tombstone| tombstone.of).map(|erased| erased.scope)
             }
         };
-        let is_visible = scope.is_some_and(|scope| self.reads(&scope.project));
-        let mut memories = self.memories.borrow_mut();
-        if memories.len() >= CACHED_MAX {
-            memories.clear();
+        let is_visible = scope.map_or(!self.permissions.has_rules(), |scope| self.reads(&scope.project));
+        self.note(Item::Memory(id), is_visible)
+    }
+
+    fn note(&self, item: Item, is_visible: bool) -> bool {
+        let mut visible = self.visible.borrow_mut();
+        if visible.len() >= CACHED_MAX {
+            visible.clear();
         }
-        memories.insert(id, is_visible);
+        visible.insert(item, is_visible);
         is_visible
     }
 
@@ -102,6 +130,9 @@ impl<'a> Restricted<'a> {
     }
 
     fn sees_turn(&self, id: TurnId) -> bool {
+        if let Some(known) = self.visible.borrow().get(&Item::Turn(id)) {
+            return *known;
+        }
         matches!(self.all.get(TenantKey::Turn(id)), Some(Row::Turn(turn)) if self.reads_transcripts(&turn.scope.project))
     }
 
@@ -114,7 +145,10 @@ impl<'a> Restricted<'a> {
 
     /// For rows that are shown whole or not at all.
     fn sees_key(&self, key: &TenantKey) -> bool {
+        let has_rules = self.permissions.has_rules();
         match key {
+            // These are read for items that the index has filtered, or lead to rows that are checked.
+            TenantKey::Vector(_) | TenantKey::Conflict(..) if !has_rules => true,
             TenantKey::Usage(id)
             | TenantKey::Redirect(id)
             | TenantKey::Tombstone(id)
@@ -131,20 +165,17 @@ impl<'a> Restricted<'a> {
             | TenantKey::AwaitsVector(Item::Turn(id))
             | TenantKey::Transcript(TranscriptKey::Info(id) | TranscriptKey::Body(id)) => self.sees_turn(*id),
             TenantKey::Transcript(TranscriptKey::Totals(namespace) | TranscriptKey::Queued(_, namespace, ..)) => {
-                self.permissions.allows(Right::Transcripts, namespace)
+                self.permissions.allows(Right::Transcripts, namespace) && !self.permissions.hides(namespace)
             }
+            TenantKey::Federation(_) | TenantKey::Retention | TenantKey::Approvals | TenantKey::Held(_) => !has_rules,
             _ => false,
         }
     }
 
     fn filter(&self, key: &TenantKey, row: Row) -> Option<Row> {
         match (key, row) {
-            (_, Row::State(state)) => Some(Row::State(TenantState {
-                counters: self.counters.get_or_init(|| self.sum_of_projects()).clone(),
-                changes: state.changes,
-                ..TenantState::default()
-            })),
-            (_, Row::Memory(mut memory)) if self.reads(&memory.scope.project) => {
+            (_, Row::State(state)) => Some(Row::State(self.state(&state))),
+            (_, Row::Memory(mut memory)) if self.note(Item::Memory(memory.id), self.reads(&memory.scope.project)) => {
                 memory.superseded_by = memory.superseded_by.filter(|id| self.sees_memory(*id));
                 Some(Row::Memory(memory))
             }
@@ -163,8 +194,9 @@ impl<'a> Restricted<'a> {
             }
             (_, Row::Link(link)) if self.sees_link(&link) => Some(Row::Link(link)),
             (_, Row::Change(change)) if self.sees_change(&change) => Some(Row::Change(change)),
-            (_, Row::Turn(mut turn)) if self.reads_transcripts(&turn.scope.project) => {
-                turn.memories.retain(|id| self.sees_memory(*id));
+            (_, Row::Turn(mut turn)) if self.note(Item::Turn(turn.id), self.reads_transcripts(&turn.scope.project)) => {
+                turn.memories
+                    .retain(|id| !self.permissions.has_rules() || self.sees_memory(*id));
                 Some(Row::Turn(turn))
             }
             (TenantKey::Session(project, _), Row::Session(mut session)) if self.reads(project) => {
@@ -177,6 +209,9 @@ impl<'a> Restricted<'a> {
             (TenantKey::Project(name), Row::Project(project)) if self.reads(name) => {
                 Some(Row::Project(self.project(name, project)))
             }
+            (_, row @ Row::Agent(_)) if !self.permissions.has_rules() && self.permissions.end_user().is_none() => {
+                Some(row)
+            }
             // An agent's counters span namespaces.
             (TenantKey::Agent(name), Row::Agent(agent)) => Some(Row::Agent(Agent {
                 name: agent.name,
@@ -187,44 +222,11 @@ impl<'a> Restricted<'a> {
         }
     }
 
-    /// Link counters include links to hidden memories, so they are left out.
-    fn project(&self, name: &str, mut project: Project) -> Project {
-        project.counters.links = Default::default();
-        project.counters.open_conflicts = 0;
-        if !self.reads_transcripts(name) {
-            project.counters.turns = 0;
-            project.counters.text_bytes = 0;
-        }
-        project
-    }
-
-    fn sum_of_projects(&self) -> Counters {
-        let mut sum = Counters::default();
-        for Project { counters, .. } in self.rows().projects(usize::MAX) {
-            for (total, count) in sum.memories_by_kind.iter_mut().zip(counters.memories_by_kind) {
-                *total += count;
-            }
-            sum.memories_closed += counters.memories_closed;
-            sum.sessions += counters.sessions;
-            sum.turns += counters.turns;
-            sum.text_bytes += counters.text_bytes;
-        }
-        sum
-    }
-
-    fn agents_of_sessions(&self) -> BTreeMap<String, Millis> {
-        let mut agents = BTreeMap::new();
-        for session in self.rows().sessions(None, usize::MAX) {
-            for agent in &session.agents {
-                let last = agents.entry(name_key(agent)).or_insert(session.last_used_at);
-                *last = session.last_used_at.max(*last);
-            }
-        }
-        agents
-    }
-
     /// Reads on until `limit` rows are visible: callers take a short page for the end.
     fn page(&self, from: &Key, to: &Key, limit: usize, is_backwards: bool) -> Vec<(Key, Row)> {
+        if let Some(own) = self.own_page(from, to, limit, is_backwards) {
+            return own;
+        }
         let mut found = Vec::new();
         let (mut batch, mut reached): (usize, Option<Key>) = (limit, None);
         while found.len() < limit {
@@ -295,6 +297,7 @@ fn blank(at: Millis) -> Change {
 mod tests {
     use super::*;
     use crate::base::id::TenantId;
+    use crate::graph::transcript::TenantState;
     use crate::state::tables::Tables;
     use crate::state::tables::model::Model;
 

@@ -8,12 +8,15 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use regex::Regex;
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{MemoryId, Principal};
-use waggle_domain::base::scope::name_key;
+use waggle_domain::base::owner::person_of;
+use waggle_domain::base::scope::{Scope, name_key};
 use waggle_domain::cluster::unit::Unit;
 use waggle_domain::governance::erasure::literal::{Literal, composed, matches_any_form};
-use waggle_domain::governance::erasure::{Step, Target};
+use waggle_domain::governance::erasure::{ProjectName, Step, Target};
 use waggle_domain::query::erasure::select::{Cursor, Selector, memory_with_turns};
+use waggle_domain::state::moving::MovedRow;
 use waggle_domain::state::tables::typed::TenantRows;
+use waggle_domain::state::tables::{Row, TenantKey};
 use waggle_proto::wire::erase_request::Selector as Requested;
 use waggle_proto::wire::{EraseReply, EraseRequest};
 
@@ -37,13 +40,21 @@ const TEXT_CHARS_MIN: usize = 4;
 enum Selection {
     Memory(MemoryId),
     Session { project: Option<String>, id: String },
-    Author(Principal),
+    Authors(Vec<Principal>),
+    Project(String),
     Pattern(Regex),
     Text(Literal),
 }
 
 pub(super) async fn handle(call: &Call, request: EraseRequest) -> Result<EraseReply, CallError> {
-    let selection = Arc::new(Selection::parse(request.selector, &request.project)?);
+    let selection = Arc::new(Selection::parse(
+        request.selector,
+        &request.project,
+        request.other_authors,
+    )?);
+    if let Selection::Project(_) = *selection {
+        call.engine.require_format(FormatVersion::FOURTH)?;
+    }
     let bad_cursor = || CallError::invalid("after", "is not the `next` of an erasure");
     let deadline = Instant::now() + SCAN_TIME;
     if let Some(place) = request.cursor.strip_prefix(RESIDUE) {
@@ -67,7 +78,7 @@ pub(super) async fn handle(call: &Call, request: EraseRequest) -> Result<EraseRe
             if !targets.contains(&Target::Memory(*id)) {
                 targets.push(Target::Memory(*id));
             }
-        } else if next.is_none() {
+        } else if next.is_none() && !matches!(&*selection, Selection::Project(key) if person_of(key).is_none()) {
             targets.push(Target::EarlierDeletions);
         }
         // The last step always requests a scrub: the text may have been deleted earlier and still be in files.
@@ -108,29 +119,67 @@ async fn search(
     mut reply: EraseReply,
 ) -> Result<EraseReply, CallError> {
     let (shard, unit) = (call.shard, Unit::Tenant(call.tenant.clone()));
-    call.read(move |engine, rows| {
-        let searched = selection.with_selector(|selector| {
-            let view = engine.database.view(shard);
-            loop {
-                let page = view.page_of(&unit, &place, PAGE_BYTES)?;
-                for row in page.rows.iter().filter_map(|stored| stored.row.as_ref()) {
-                    if let Some(kind) = selector.residue_in(rows, row) {
-                        *reply.residue.entry(kind.to_owned()).or_default() += 1;
+    // The name of a personal project is an opaque ID, and keeps its tombstones hidden.
+    let mut name = match &*selection {
+        Selection::Project(key) if person_of(key).is_none() => Some(ProjectName {
+            project_key: key.clone(),
+            ..ProjectName::default()
+        }),
+        _ => None,
+    };
+    let (reply, name) = call
+        .read(move |engine, rows| {
+            let searched = selection.with_selector(|selector| {
+                let view = engine.database.view(shard);
+                loop {
+                    let page = view.page_of(&unit, &place, PAGE_BYTES)?;
+                    for row in page.rows.iter().filter_map(|stored| stored.row.as_ref()) {
+                        if let Some(kind) = selector.residue_in(rows, row) {
+                            *reply.residue.entry(kind.to_owned()).or_default() += 1;
+                        }
+                    }
+                    place = page.cursor;
+                    let is_full = name
+                        .as_mut()
+                        .is_some_and(|name| note_mentions(name, &page.rows) >= TARGETS_PER_COMMAND);
+                    if !page.at_end && (is_full || Instant::now() >= deadline) {
+                        reply.next_cursor = format!("{RESIDUE}{}", URL_SAFE_NO_PAD.encode(&place));
+                    }
+                    if page.at_end || !reply.next_cursor.is_empty() {
+                        return view.check();
                     }
                 }
-                place = page.cursor;
-                if !page.at_end && Instant::now() >= deadline {
-                    reply.next_cursor = format!("{RESIDUE}{}", URL_SAFE_NO_PAD.encode(&place));
-                }
-                if page.at_end || !reply.next_cursor.is_empty() {
-                    return view.check();
-                }
+            });
+            let failed = |fault: waggle_store::Fault| CallError::unreadable("search for residue", &fault);
+            searched.transpose().map_err(failed).map(|_| (reply, name))
+        })
+        .await?;
+    if let Some(name) =
+        name.filter(|name| reply.next_cursor.is_empty() || name.tombstones.len() + name.changes.len() > 0)
+    {
+        call.propose_always(command(&call.tenant, Step::Remove(vec![Target::ProjectName(name)])))
+            .await?;
+    }
+    Ok(reply)
+}
+
+/// Adds the rows that name the project, and returns how many there are now.
+fn note_mentions(name: &mut ProjectName, rows: &[MovedRow]) -> usize {
+    let is_named = |scope: &Scope| scope.project_key() == name.project_key;
+    for stored in rows {
+        match (&stored.key, &stored.row) {
+            (TenantKey::Tombstone(id), Some(Row::Tombstone(tombstone)))
+                if tombstone.of.as_ref().is_some_and(|of| is_named(&of.scope)) =>
+            {
+                name.tombstones.push(*id);
             }
-        });
-        let failed = |fault: waggle_store::Fault| CallError::unreadable("search for residue", &fault);
-        searched.transpose().map_err(failed).map(|_| reply)
-    })
-    .await
+            (TenantKey::Change(number), Some(Row::Change(change))) if is_named(&change.scope) => {
+                name.changes.push(*number)
+            }
+            _ => {}
+        }
+    }
+    name.tombstones.len() + name.changes.len()
 }
 
 fn count(reply: &mut EraseReply, targets: &[Target]) {
@@ -141,14 +190,14 @@ fn count(reply: &mut EraseReply, targets: &[Target]) {
             Target::Turn(_) => reply.turns += 1,
             Target::Link(_) => reply.links += 1,
             Target::Session(..) => reply.sessions += 1,
-            Target::Title(..) | Target::Merges(..) | Target::EarlierDeletions => {}
+            Target::Title(..) | Target::Merges(..) | Target::EarlierDeletions | Target::ProjectName(_) => {}
         }
     }
 }
 
 impl Selection {
     /// No error quotes a pattern or a text: it may be the secret.
-    fn parse(selector: Option<Requested>, project: &str) -> Result<Self, CallError> {
+    fn parse(selector: Option<Requested>, project: &str, other_authors: Vec<String>) -> Result<Self, CallError> {
         if !project.is_empty() && !matches!(selector, Some(Requested::SessionId(_))) {
             return Err(CallError::invalid("project", "applies only together with session_id"));
         }
@@ -162,7 +211,14 @@ impl Selection {
                 project: (!project.trim().is_empty()).then(|| name_key(project)),
                 id: bounded("session_id", id)?,
             },
-            Some(Requested::Author(author)) => Self::Author(Principal(bounded("author", author)?)),
+            Some(Requested::Author(author)) => Self::Authors(
+                other_authors
+                    .into_iter()
+                    .chain([bounded("author", author)?])
+                    .map(Principal)
+                    .collect(),
+            ),
+            Some(Requested::WholeProject(name)) => Self::Project(name_key(&bounded("whole_project", name)?)),
             Some(Requested::Pattern(pattern)) => Self::Pattern(compile("pattern", &bounded("pattern", pattern)?)?),
             Some(Requested::Text(text)) => {
                 let too_short =
@@ -188,7 +244,8 @@ impl Selection {
                 project: project.as_deref(),
                 id,
             }),
-            Self::Author(author) => work(Selector::Author(author)),
+            Self::Authors(authors) => work(Selector::Authors(authors)),
+            Self::Project(key) => work(Selector::Project(key)),
             Self::Pattern(regex) => work(Selector::Text(&|text| {
                 matches_any_form(text, &|text| regex.is_match(text))
             })),

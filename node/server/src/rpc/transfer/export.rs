@@ -49,8 +49,8 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ExportRequest) -> Resu
     let (engine, runtime) = (Arc::clone(engine), Handle::current());
     let job = Job {
         shard: call.shard,
+        permissions: call.view(),
         tenant: call.tenant,
-        permissions: call.permissions,
         scope: ExportScope {
             project: scope.project,
             agent_id: scope.agent_id,

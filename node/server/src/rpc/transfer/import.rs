@@ -234,6 +234,12 @@ impl Import {
     async fn try_out(&mut self) -> Result<Imported, CallError> {
         self.call.linearize().await?;
         let commands = std::mem::take(&mut self.tried);
+        let mut checked = Vec::new();
+        for command in commands {
+            let command = Command::ImportRecords(Box::new(command));
+            crate::guards::viewer::authorize(&self.call, &command).await?;
+            checked.push(command);
+        }
         let (shard, principal) = (self.call.shard, self.call.principal.clone());
         self.call
             .engine
@@ -241,12 +247,12 @@ impl Import {
                 let tried = engine.database.read(shard, |tables| {
                     let mut overlay = Overlay::new(tables);
                     let mut report = Imported::default();
-                    for command in commands {
+                    for command in checked {
                         let entry = Entry {
                             stamp: typed::last_stamp(&overlay).next(),
                             principal: principal.clone(),
                             request: None,
-                            command: Command::ImportRecords(Box::new(command)),
+                            command,
                         };
                         match apply(&mut overlay, &entry).outcome {
                             Outcome::Imported(imported) => report.add(*imported),

@@ -138,9 +138,13 @@ impl Page<'_> {
             ..Filter::current(self.now)
         };
         let (newest_first, limit) = (self.request.order() == Order::Newest, self.request.limit as usize);
-        let found = index
-            .read()
-            .by_time((&filter, self.rows.permissions()), newest_first, after, limit + 1);
+        let found = index.read().by_time_of(
+            &self.request.authors,
+            (&filter, self.rows.permissions()),
+            newest_first,
+            after,
+            limit + 1,
+        );
         let (mut reply, mut bytes) = (ListReply::default(), 0);
         for (count, (position, id)) in found.into_iter().enumerate() {
             if self.is_full(count, bytes) {
@@ -202,7 +206,7 @@ impl Page<'_> {
                     return reply;
                 }
                 after = Some(turn.id);
-                if self.scoped.is_of(&turn.scope) {
+                if self.scoped.is_of(&turn.scope) && self.is_by(&turn.author.0) {
                     bytes += turn.text.len();
                     reply.turns.push(stored(turn));
                 }
@@ -243,9 +247,13 @@ impl Page<'_> {
         self.request.kinds.is_empty() || self.request.kinds.contains(&u32::from(number))
     }
 
+    fn is_by(&self, author: &String) -> bool {
+        self.request.authors.is_empty() || self.request.authors.contains(author)
+    }
+
     fn has(&self, memory: &Memory) -> bool {
         let holds = self.request.include_invalidated || memory.valid_to.is_none_or(|to| to > self.now);
-        holds && self.scoped.holds(self.rows, memory)
+        holds && self.is_by(&memory.author.0) && self.scoped.holds(self.rows, memory)
     }
 
     /// Both ends are in the listing.

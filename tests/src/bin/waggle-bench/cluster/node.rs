@@ -268,6 +268,7 @@ impl Nodes {
 
     pub(crate) fn context(&self, tenant: &str, shard: u32, request_id: String) -> CallContext {
         CallContext {
+            viewer: None,
             tenant: tenant.to_owned(),
             principal: PRINCIPAL.to_owned(),
             shard,
@@ -374,6 +375,8 @@ impl Nodes {
         };
         client.create_tenant(made).await.context("make a tenant")?;
         let request = wire::CreateKeyRequest {
+            person: String::new(),
+            new_person_kind: 0,
             principal: PRINCIPAL.to_owned(),
             key: Some(KeyInfo {
                 key_id: key.kid().to_owned(),
@@ -423,6 +426,8 @@ pub(crate) fn scope() -> wire::Scope {
 /// 512 bytes in the two texts of a key.
 fn key_request(key_id: String, seed: u64) -> wire::CreateKeyRequest {
     wire::CreateKeyRequest {
+        person: String::new(),
+        new_person_kind: 0,
         principal: PRINCIPAL.to_owned(),
         key: Some(KeyInfo {
             key_id,

@@ -1,0 +1,189 @@
+//! `waggle person`: the people and services of a tenant.
+
+use anyhow::Result;
+use serde_json::{Value, json};
+use waggle_client::client::{Client, ClientArgs};
+use waggle_client::failure::{self, Failure};
+use waggle_client::output::{OutputArgs, decode, row, table};
+use waggle_domain::base::id::TenantId;
+use waggle_gateway::api::{PeoplePage, Person};
+
+const PATH: &str = "/api/admin/people";
+
+#[derive(clap::Subcommand)]
+pub(crate) enum Verb {
+    /// List people and services, with their last use.
+    List(Common),
+    /// Add a person. `waggle key create --name NAME` does so too.
+    Add(Add),
+    /// Rename or regroup a person, or give them a further key or sign-in.
+    Edit(Edit),
+    /// Revoke all of a person's keys and refuse their sign-ins, within 5 s.
+    Remove(Remove),
+}
+
+#[derive(clap::Args)]
+pub(crate) struct Common {
+    /// Required with an operator key. Default: the tenant of the key.
+    #[arg(long, alias = "tenant")]
+    tenant_id: Option<TenantId>,
+    #[command(flatten)]
+    client: ClientArgs,
+    #[command(flatten)]
+    output: OutputArgs,
+}
+
+#[derive(clap::Args)]
+struct Details {
+    /// All of their groups. Without a value, none.
+    #[arg(long, value_delimiter = ',', num_args = 0..=1)]
+    groups: Option<Vec<String>>,
+    /// A key or sign-in that is theirs, as key:ID or user:SUBJECT. It can then read their personal memory.
+    #[arg(long)]
+    author: Vec<String>,
+}
+
+#[derive(clap::Args)]
+pub(crate) struct Add {
+    /// As colleagues see it.
+    name: String,
+    /// A program or a team, which has no personal memory.
+    #[arg(long)]
+    service: bool,
+    /// Their ID in the tenant that this one was restored from.
+    #[arg(long)]
+    id: Option<String>,
+    #[command(flatten)]
+    details: Details,
+    #[command(flatten)]
+    common: Common,
+}
+
+#[derive(clap::Args)]
+pub(crate) struct Edit {
+    /// An ID or a name.
+    person: String,
+    /// The new name.
+    #[arg(long)]
+    name: Option<String>,
+    /// End their removal. Revoked keys stay revoked.
+    #[arg(long)]
+    readmit: bool,
+    #[command(flatten)]
+    details: Details,
+    #[command(flatten)]
+    common: Common,
+}
+
+#[derive(clap::Args)]
+pub(crate) struct Remove {
+    /// An ID or a name.
+    person: String,
+    /// Also erase their personal memory and all that they wrote under any credential. This cannot be undone.
+    #[arg(long)]
+    erase: bool,
+    #[command(flatten)]
+    common: Common,
+}
+
+pub(crate) fn run(verb: &Verb) -> Result<()> {
+    let (Verb::List(common)
+    | Verb::Add(Add { common, .. })
+    | Verb::Edit(Edit { common, .. })
+    | Verb::Remove(Remove { common, .. })) = verb;
+    let (client, tenant) = (
+        common.client.admin()?,
+        common.tenant_id.as_ref().map_or("", TenantId::as_str),
+    );
+    let path_of = |person: &str| find(&client, tenant, person).map(|id| format!("{PATH}/{id}?tenant_id={tenant}"));
+    let mut response = match verb {
+        Verb::List(_) => {
+            let (response, people) = list(&client, tenant)?;
+            return common.output.show(&response, || people_table(&people));
+        }
+        Verb::Add(Add {
+            name,
+            service,
+            id,
+            details,
+            ..
+        }) => client.post(
+            &format!("{PATH}?tenant_id={tenant}"),
+            &json!({"name": name, "service": service, "id": id, "groups": details.groups, "authors": details.author}),
+        )?,
+        Verb::Edit(Edit {
+            person,
+            name,
+            readmit,
+            details,
+            ..
+        }) => client.post(
+            &path_of(person)?,
+            &json!({"name": name, "readmit": readmit, "groups": details.groups, "authors": details.author}),
+        )?,
+        Verb::Remove(remove) => client.delete(&path_of(&remove.person)?)?,
+    };
+    let people: [Person; 1] = [decode(&response)?];
+    let Verb::Remove(Remove { erase: true, .. }) = verb else {
+        return common.output.show(&response, || people_table(&people));
+    };
+    let report = super::erase::person(&client, tenant, &people[0])?;
+    response["erasure"] = report.clone();
+    common
+        .output
+        .show(&response, || people_table(&people) + &super::erase::summary(&report))?;
+    super::erase::check(&report)
+}
+
+fn list(client: &Client, tenant: &str) -> Result<(Value, Vec<Person>)> {
+    let response = client.get_all(&format!("{PATH}?tenant_id={tenant}"), "people")?;
+    let mut people = decode::<PeoplePage>(&response)?.people;
+    people.sort_by_cached_key(|person| person.name.to_lowercase());
+    Ok((response, people))
+}
+
+/// The ID of the one person with this ID or name.
+pub(super) fn find(client: &Client, tenant: &str, given: &str) -> Result<String> {
+    if given.parse::<waggle_domain::base::owner::PersonId>().is_ok() {
+        return Ok(given.to_owned());
+    }
+    let named = list(client, tenant)?
+        .1
+        .into_iter()
+        .filter(|person| person.name.to_lowercase() == given.trim().to_lowercase());
+    match named.map(|person| person.id).collect::<Vec<_>>().as_slice() {
+        [id] => Ok(id.clone()),
+        [] => Err(
+            Failure::new(failure::NOT_FOUND, format!("no person is called {given:?}"))
+                .next("see `waggle person list`")
+                .into(),
+        ),
+        ids => Err(
+            Failure::new(failure::USAGE, format!("{} people are called {given:?}", ids.len()))
+                .next(format!("give one of their IDs: {}", ids.join(", ")))
+                .into(),
+        ),
+    }
+}
+
+fn people_table(people: &[Person]) -> String {
+    let row = |person: &Person| {
+        let kind = if person.removed_at.is_some() {
+            "removed"
+        } else {
+            &person.kind
+        };
+        row![
+            person.id,
+            person.name,
+            kind,
+            person.groups,
+            person.credentials.len(),
+            person.last_used_at
+        ]
+    };
+    table(
+        &["ID", "NAME", "KIND", "GROUPS", "CREDENTIALS", "LAST USED"],
+        &people.iter().map(row).collect::<Vec<_>>(),
+    )
+}

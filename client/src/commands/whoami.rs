@@ -1,0 +1,49 @@
+//! `waggle whoami`: the person behind a credential.
+
+use anyhow::Result;
+use serde_json::json;
+
+use crate::client::ClientArgs;
+use crate::output::{OutputArgs, decode, row, table};
+use crate::responses::Me;
+
+#[derive(clap::Args)]
+pub struct Args {
+    /// Confirm that nobody else uses this key, which gives it personal memory.
+    #[arg(long)]
+    claim: bool,
+    #[command(flatten)]
+    client: ClientArgs,
+    #[command(flatten)]
+    output: OutputArgs,
+}
+
+pub fn run(args: &Args) -> Result<()> {
+    let client = args.client.public()?;
+    let response = if args.claim {
+        client.post("/api/me/claim", &json!({}))?
+    } else {
+        client.get("/api/me")?
+    };
+    let me: Me = decode(&response)?;
+    let rows = [row![
+        me.person.name,
+        me.person.id,
+        me.kind,
+        me.author,
+        me.key_expires_at
+    ]];
+    let head = ["NAME", "ID", "KIND", "AUTHOR", "KEY EXPIRES"];
+    args.output.show(&response, || {
+        format!("{}This credential {}.\n", table(&head, &rows), personal_memory(&me))
+    })
+}
+
+pub(super) fn personal_memory(me: &Me) -> &'static str {
+    match me.kind.as_str() {
+        _ if me.personal_project.is_some() => "has personal memory, which takes conversations outside repositories",
+        _ if me.person.id.is_empty() => "has no personal memory until the cluster's upgrade is finalized",
+        "unclaimed" => "shares conversations outside repositories; if it is yours alone, run `waggle whoami --claim`",
+        _ => "belongs to a service, and has no personal memory",
+    }
+}

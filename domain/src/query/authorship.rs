@@ -1,0 +1,31 @@
+//! Who wrote the words that a memory has now.
+
+use crate::base::id::Principal;
+use crate::graph::memory::Memory;
+use crate::state::tables::typed::TenantRows;
+
+impl TenantRows<'_> {
+    /// Who last changed the text. `None` while the author's own words stand.
+    pub fn editor_of(&self, memory: &Memory) -> Option<Principal> {
+        if memory.version == 1 {
+            return None;
+        }
+        let versions = self.versions(memory.id, Memory::VERSIONS_KEPT_MAX as usize);
+        let edited = versions
+            .iter()
+            .find(|version| version.label != memory.label || version.content != memory.content);
+        // Enough later changes push an edit out of the history. That does not make the words the author's again.
+        let oldest = versions
+            .last()
+            .filter(|oldest| oldest.version > 1 && memory.text_version > 1);
+        edited.or(oldest).map(|version| version.replaced_by.clone())
+    }
+
+    /// Who wrote an earlier wording of a memory, unless that was the author whom its alias names.
+    pub(crate) fn editor_of_wording(&self, memory: &Memory, text: &str) -> Option<Principal> {
+        let versions = self.versions(memory.id, Memory::VERSIONS_KEPT_MAX as usize);
+        let mut earlier = versions.iter().skip_while(|version| version.content != text);
+        let replaced = earlier.find(|version| version.content != text)?;
+        Some(replaced.replaced_by.clone())
+    }
+}

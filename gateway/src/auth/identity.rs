@@ -1,0 +1,123 @@
+//! The person behind a credential, and the end user for whom they call.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use http::HeaderMap;
+use waggle_config::limits::SCOPE_PART_BYTES_MAX;
+use waggle_domain::base::owner::{PERSONAL, PersonId, is_end_user};
+use waggle_domain::base::scope::name_key;
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::people::PersonKind;
+use waggle_proto::wire::{self, PersonInfo};
+
+use super::Caller;
+use crate::fault::Fault;
+
+/// Confines a request to one end user. Its value is that user's project, percent-encoded.
+const USER_HEADER: &str = "waggle-user";
+const EXPIRY_NOTICE: i64 = 7 * Millis::DAY;
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Identity {
+    pub(crate) owner: Option<Arc<PersonInfo>>,
+    pub(crate) key_expires_at: Option<i64>,
+    /// The project of the end user for whom the call is made.
+    pub(crate) end_user: Option<String>,
+    /// Set by an operation that covers every personal project and returns none of their text.
+    pub(crate) is_privileged: bool,
+}
+
+pub(super) fn end_user(headers: &HeaderMap) -> Result<Option<String>, Fault> {
+    let mut values = headers.get_all(USER_HEADER).iter();
+    let Some(value) = values.next() else {
+        return Ok(None);
+    };
+    let project = percent_encoding::percent_decode(value.as_bytes())
+        .decode_utf8()
+        .unwrap_or_default();
+    if values.next().is_none() && project.len() <= SCOPE_PART_BYTES_MAX && is_end_user(&name_key(&project)) {
+        return Ok(Some(project.into_owned()));
+    }
+    let what = format!("the header Waggle-User must be one PROJECT/users/ID of at most {SCOPE_PART_BYTES_MAX} bytes");
+    Err(Fault::validation("Waggle-User", what))
+}
+
+impl Caller {
+    pub(crate) fn kind(&self) -> Option<PersonKind> {
+        PersonKind::from_number(self.identity.owner.as_ref()?.kind)
+    }
+
+    /// Set if the caller has personal memory.
+    pub(crate) fn person(&self) -> Option<PersonId> {
+        let owner = self
+            .identity
+            .owner
+            .as_ref()
+            .filter(|_| self.kind() == Some(PersonKind::Person));
+        owner?.id.parse().ok()
+    }
+
+    fn authors(&self) -> impl Iterator<Item = &String> {
+        let known = self
+            .identity
+            .owner
+            .iter()
+            .flat_map(|owner| &owner.credentials)
+            .map(|credential| &credential.author);
+        known
+            .filter(|author| **author != self.principal)
+            .chain([&self.principal])
+    }
+
+    pub(crate) fn is_own(&self, author: &str) -> bool {
+        self.authors().any(|own| own == author)
+    }
+
+    pub(crate) fn viewer(&self) -> wire::Viewer {
+        wire::Viewer {
+            person: self.person().map(|id| id.to_string()).unwrap_or_default(),
+            authors: self.authors().cloned().collect(),
+            end_user: self.identity.end_user.as_deref().map(name_key).unwrap_or_default(),
+            is_privileged: self.identity.is_privileged || self.kind() == Some(PersonKind::Restore),
+        }
+    }
+
+    /// Replaces the alias of the personal project, and gives an end user's call that user's project.
+    pub(crate) fn resolve_project(&self, project: &mut String) -> Result<(), Fault> {
+        let refused = |what: &str| Fault::new("authorization_failed", what).with_field("project");
+        match (&self.identity.end_user, name_key(project)) {
+            (Some(user), key) if key.is_empty() => project.clone_from(user),
+            (Some(user), key) if key != name_key(user) => {
+                return Err(refused("the project is not the one that Waggle-User names"));
+            }
+            (None, key) if key == PERSONAL => {
+                let why = "this credential has no personal memory; `waggle whoami` says why";
+                *project = self.person().ok_or_else(|| refused(why))?.project();
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// A call that names an end user's project is a call for that user.
+    pub(crate) fn in_project(&self, project: &str) -> Cow<'_, Self> {
+        let mut caller = Cow::Borrowed(self);
+        if self.identity.end_user.is_none() && is_end_user(&name_key(project)) {
+            caller.to_mut().identity.end_user = Some(project.to_owned());
+        }
+        caller
+    }
+
+    /// An end user is not told: they can do nothing about it.
+    pub(crate) fn expiry_warning(&self, now: Millis) -> Option<String> {
+        let end = self
+            .identity
+            .key_expires_at
+            .filter(|end| end - now.0 < EXPIRY_NOTICE && self.identity.end_user.is_none())?;
+        Some(format!(
+            "key_expiring: this key expires at {}; ask an administrator to rotate it",
+            Millis(end)
+        ))
+    }
+}

@@ -1,0 +1,100 @@
+//! People in responses, and whose words a text is.
+
+use waggle_domain::base::kind::Confidence;
+use waggle_domain::graph::memory::PASTED;
+use waggle_domain::state::curation::TAG;
+use waggle_proto::wire;
+
+use super::output;
+use crate::auth::Caller;
+use crate::people::Owners;
+
+output! {
+    #[derive(serde::Deserialize)]
+    pub struct PersonName {
+        id: String,
+        name: String,
+    }
+
+    /// Absent for what the reader typed.
+    pub(crate) struct Wording {
+        /// Who wrote the present words.
+        written_by?: String,
+        /// `assistant`, `curated` or `pasted`.
+        written_as?: &'static str,
+    }
+}
+
+impl PersonName {
+    /// `None` before format 4.
+    pub(crate) fn of(owner: &wire::PersonInfo) -> Option<Self> {
+        (!owner.id.is_empty()).then(|| Self {
+            id: owner.id.clone(),
+            name: owner.name.clone(),
+        })
+    }
+}
+
+impl Wording {
+    /// `written_by` is still an author. `ops::attribution` replaces it.
+    pub(crate) fn of_memory(memory: &wire::Memory) -> Self {
+        if !memory.editor.is_empty() {
+            return Self {
+                written_by: memory.editor.clone(),
+                written_as: "",
+            };
+        }
+        let has = |tag: &str| memory.tags.iter().any(|own| own == tag);
+        // A pin makes a memory explicit, but does not make its words anybody's typing.
+        let was_stored = memory.confidence == u32::from(Confidence::Explicit.number()) && memory.version == 1;
+        let written_as = match () {
+            () if was_stored => "",
+            () if has(TAG) => TAG,
+            () if has(PASTED) => "pasted",
+            () if has("speaker:assistant") && !has("speaker:user") => "assistant",
+            () => "",
+        };
+        Self {
+            written_by: memory.author.clone(),
+            written_as,
+        }
+    }
+
+    pub(crate) fn of_turn(turn: &wire::TurnHit) -> Self {
+        Self {
+            written_by: turn.author.clone(),
+            written_as: if turn.pasted { "pasted" } else { "" },
+        }
+    }
+}
+
+/// The authors of one response, as its reader knows them.
+pub(crate) struct Names<'a> {
+    reader: &'a Caller,
+    owners: Owners,
+}
+
+impl<'a> Names<'a> {
+    pub(crate) const fn new(reader: &'a Caller, owners: Owners) -> Self {
+        Self { reader, owners }
+    }
+
+    pub(crate) fn person(&self, author: &str) -> Option<PersonName> {
+        let identity = &self.reader.identity;
+        let own = identity.owner.as_ref().filter(|_| self.reader.is_own(author));
+        PersonName::of(
+            own.or_else(|| self.owners.get(author))
+                .filter(|_| identity.end_user.is_none())?,
+        )
+    }
+
+    /// `None` for the reader under any of their credentials. The keys of an application all speak for its end user.
+    pub(crate) fn other(&self, author: &str) -> Option<String> {
+        let (identity, owner) = (&self.reader.identity, self.owners.get(author));
+        let is_same_person = owner
+            .zip(identity.owner.as_ref())
+            .is_some_and(|(a, b)| a.id == b.id && !a.id.is_empty());
+        let is_reader = is_same_person || self.reader.is_own(author) || identity.end_user.is_some();
+        (!is_reader && !author.is_empty()).then(|| owner.map_or(author, |owner| &owner.name).to_owned())
+    }
+}

@@ -1,0 +1,136 @@
+//! Names the people behind the authors of a response, and marks recalled text as records.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Map, Value, json};
+
+use super::prelude::*;
+use crate::response::Answer;
+
+/// The tools whose results an agent takes as context.
+const CONTEXT_TOOLS: [&str; 8] = [
+    "get_node_history",
+    "get_related",
+    "graph_diff",
+    "list_conflicts",
+    "memory_replay",
+    "prime_context",
+    "query_graph",
+    "timeline",
+];
+
+impl Context<'_> {
+    pub(super) async fn names<'n>(&self, authors: impl IntoIterator<Item = &'n String>) -> Names<'_> {
+        let is_other = |author: &&String| !author.is_empty() && !self.caller.is_own(author);
+        let others: BTreeSet<String> = authors.into_iter().filter(is_other).cloned().collect();
+        // An end user learns no employee's name.
+        let others = if self.caller.identity.end_user.is_none() {
+            others
+        } else {
+            BTreeSet::new()
+        };
+        Names::new(
+            self.caller,
+            self.app.auth.people.names(&self.caller.tenant, others).await,
+        )
+    }
+
+    /// The names for the lines of these hits.
+    pub(super) async fn names_of(
+        &self,
+        nodes: &[wire::NodeHit],
+        turns: &[&[wire::TurnHit]],
+        weak: &[wire::WeakHit],
+    ) -> Names<'_> {
+        let mut authors = Vec::new();
+        for memory in nodes
+            .iter()
+            .chain(weak.iter().flat_map(|hit| &hit.node))
+            .flat_map(|hit| &hit.memory)
+        {
+            authors.extend([&memory.author, &memory.editor, &memory.speaker]);
+        }
+        for turn in turns
+            .iter()
+            .copied()
+            .flatten()
+            .chain(weak.iter().flat_map(|hit| &hit.turn))
+        {
+            authors.push(&turn.author);
+        }
+        self.names(authors).await
+    }
+}
+
+/// Adds `person` beside every `author`, and turns the author in `written_by` into a name, or drops it if it is the reader.
+pub(super) async fn add(cx: &Context<'_>, answer: &mut Answer) {
+    if cx.entry.is_admin() {
+        return;
+    }
+    answer.is_context = CONTEXT_TOOLS.contains(&cx.entry.name);
+    let mut authors = BTreeSet::new();
+    each_object(answer, &mut |object| {
+        authors.extend(
+            ["author", "written_by"]
+                .iter()
+                .filter_map(|field| Some(object.get(*field)?.as_str()?.to_owned())),
+        );
+    });
+    if authors.is_empty() {
+        return;
+    }
+    let names = cx.names(&authors).await;
+    // Evidence, aliases and links repeat their authors so often that names there would crowd out the text.
+    let is_named = |object: &Map<String, Value>| {
+        ["node_type", "transcript_id", "turns", "section"]
+            .iter()
+            .any(|field| object.contains_key(*field))
+    };
+    each_object(answer, &mut |object| {
+        let is_local = !object.contains_key("origin_site");
+        if let Some(writer) = object.get("written_by").and_then(Value::as_str) {
+            match names.other(writer).filter(|_| is_local) {
+                Some(name) => object.insert("written_by".to_owned(), name.into()),
+                None => object.shift_remove("written_by"),
+            };
+        }
+        let author = object
+            .get("author")
+            .and_then(Value::as_str)
+            .filter(|_| is_local && is_named(object));
+        if let Some(person) = author.and_then(|author| names.person(author)) {
+            object.insert("person".to_owned(), json!(person));
+        }
+    });
+}
+
+type Visitor<'a> = &'a mut (dyn FnMut(&mut Map<String, Value>) + Send);
+
+fn each_object(answer: &mut Answer, visit: Visitor<'_>) {
+    in_object(&mut answer.head, visit);
+    for item in &mut answer.items {
+        in_value(&mut item.value, visit);
+        item.also.iter_mut().for_each(|(_, value)| in_value(value, visit));
+    }
+    answer
+        .attached
+        .iter_mut()
+        .for_each(|attached| in_value(&mut attached.value, visit));
+}
+
+/// Metadata is the user's own JSON.
+fn in_object(object: &mut Map<String, Value>, visit: Visitor<'_>) {
+    visit(object);
+    object
+        .iter_mut()
+        .filter(|(name, _)| *name != "metadata")
+        .for_each(|(_, value)| in_value(value, visit));
+}
+
+fn in_value(value: &mut Value, visit: Visitor<'_>) {
+    match value {
+        Value::Object(object) => in_object(object, visit),
+        Value::Array(items) => items.iter_mut().for_each(|item| in_value(item, visit)),
+        _ => {}
+    }
+}

@@ -1,0 +1,71 @@
+//! Who the caller is.
+
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::Principal;
+use waggle_domain::cluster::people::{PeopleChange, PersonKind};
+
+use super::prelude::*;
+use crate::auth::Caller;
+
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct GetMe {}
+
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct ClaimKey {}
+
+output! {
+    pub(super) struct Me {
+        author: String,
+        scopes: Vec<&'static str>,
+        person?: Option<PersonName>,
+        /// `person`, `service` or `unclaimed`.
+        kind?: &'static str,
+        /// Absent without personal memory.
+        personal_project?: Option<String>,
+        key_expires_at?: Option<String>,
+        warnings?: Vec<String>,
+    }
+}
+
+fn describe(cx: &Context<'_>, caller: &Caller) -> Reply<Me> {
+    Reply::from(Me {
+        author: caller.principal.clone(),
+        scopes: caller.scopes.words(),
+        person: caller.identity.owner.as_deref().and_then(PersonName::of),
+        kind: caller.kind().map_or("", PersonKind::word),
+        personal_project: caller.person().map(|id| id.project()),
+        key_expires_at: caller.identity.key_expires_at.map(time),
+        warnings: caller.expiry_warning(cx.now).into_iter().collect(),
+    })
+}
+
+impl Operation for GetMe {
+    type Output = Me;
+    const TITLE: &str = "Who am I";
+    const DESCRIPTION: &str = "The person or service that this credential belongs to.";
+    const EFFECT: Effect = Effect::Read;
+
+    async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
+        Ok(describe(cx, cx.caller))
+    }
+}
+
+impl Operation for ClaimKey {
+    type Output = Me;
+    const TITLE: &str = "Claim a key";
+    const DESCRIPTION: &str = "Confirm that nobody else uses this key, which gives it personal memory.";
+    const EFFECT: Effect = Effect::IdempotentWrite;
+
+    async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
+        let mut caller = cx.caller.clone();
+        if caller.person().is_none() {
+            cx.require_format(FormatVersion::FOURTH).await?;
+            let claim = PeopleChange::Claim(Principal(cx.principal()));
+            let mut request = crate::people::change(caller.tenant.clone(), &caller.principal, claim);
+            request.authors.push(cx.principal());
+            caller.identity.owner = cx.send_meta(request).await?.owners.into_values().next().map(Into::into);
+            cx.app.auth.forget(&caller.key_id);
+        }
+        Ok(describe(cx, &caller))
+    }
+}

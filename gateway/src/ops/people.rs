@@ -1,0 +1,332 @@
+//! Lists, adds, changes and removes people. Studio uses these on the public listener, and the CLI on the admin one.
+
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::{Principal, TenantId};
+use waggle_domain::base::owner::PersonId;
+use waggle_domain::cluster::people::{self as stored, PeopleChange, PersonEdit, PersonKind};
+
+use super::prelude::*;
+
+type Groups = List<Text<64>, 32>;
+type Authors = List<Text<256>, 64>;
+
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct ListPeople {
+    /// The `next` of the previous page
+    after: Option<String>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct ListNames {
+    /// The `next` of the previous page
+    after: Option<String>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct AddPerson {
+    name: Text<NAME_BYTES_MAX>,
+    /// Labels, which grant nothing
+    groups: Option<Groups>,
+    /// A program or a team, which has no personal memory
+    service: bool,
+    /// Their keys and sign-ins, as key:ID or user:SUBJECT
+    authors: Option<Authors>,
+    /// Their ID in the tenant that this one was restored from. Default: a new one
+    id: Option<String>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct UpdatePerson {
+    id: String,
+    name: Option<Text<NAME_BYTES_MAX>>,
+    /// Replaces the groups
+    groups: Option<Groups>,
+    /// Further keys and sign-ins, as key:ID or user:SUBJECT
+    authors: Option<Authors>,
+    /// Ends a removal. Revoked keys stay revoked
+    readmit: bool,
+}
+
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct RemovePerson {
+    id: String,
+}
+
+output! {
+    #[derive(Deserialize)]
+    pub struct Person {
+        id: String,
+        name: String,
+        /// `person`, `service` or `unclaimed`.
+        kind: String,
+        groups: Vec<String>,
+        /// In a list, at most 64.
+        credentials: Vec<PersonCredential>,
+        created_at: String,
+        /// Exact to an hour.
+        last_used_at?: Option<String>,
+        removed_at?: Option<String>,
+    }
+
+    #[derive(Deserialize)]
+    pub struct PersonCredential {
+        author: String,
+        last_used_at?: Option<String>,
+    }
+
+    #[derive(Deserialize)]
+    pub struct PeoplePage {
+        people: Vec<Person>,
+        truncated: bool,
+        next?: Option<String>,
+    }
+
+    pub(super) struct NamesPage {
+        people: Vec<PersonName>,
+        next?: Option<String>,
+    }
+}
+
+impl From<wire::PersonInfo> for Person {
+    fn from(person: wire::PersonInfo) -> Self {
+        let credential = |one: wire::person_info::Credential| PersonCredential {
+            author: one.author,
+            last_used_at: one.last_used_at.map(time),
+        };
+        Self {
+            id: person.id,
+            name: person.name,
+            kind: PersonKind::from_number(person.kind)
+                .map_or("", PersonKind::word)
+                .to_owned(),
+            groups: person.groups,
+            last_used_at: person
+                .credentials
+                .iter()
+                .filter_map(|one| one.last_used_at)
+                .max()
+                .map(time),
+            credentials: person.credentials.into_iter().map(credential).collect(),
+            created_at: time(person.created_at),
+            removed_at: person.removed_at.map(time),
+        }
+    }
+}
+
+async fn tenant(cx: &Context<'_>) -> Result<TenantId, Fault> {
+    cx.require_format(FormatVersion::FOURTH).await?;
+    if cx.entry.is_admin() {
+        super::admin::erase::target(cx, "").await
+    } else {
+        Ok(cx.caller.tenant.clone())
+    }
+}
+
+fn person_id(text: &str) -> Result<PersonId, Fault> {
+    text.parse().map_err(|why: String| Fault::new("not_found", why))
+}
+
+fn the_person(reply: wire::PeopleReply) -> Result<wire::PersonInfo, Fault> {
+    reply
+        .people
+        .into_iter()
+        .next()
+        .ok_or_else(|| Fault::new("not_found", "there is no such person; see `waggle person list`"))
+}
+
+/// Every author that a person has written as. It is empty only without a person, so that it can serve as a filter.
+pub(super) async fn authors_of(
+    cx: &Context<'_>,
+    tenant: &TenantId,
+    person: Option<String>,
+) -> Result<Vec<String>, Fault> {
+    let Some(id) = person.filter(|id| !id.is_empty()) else {
+        return Ok(Vec::new());
+    };
+    let request = wire::PeopleRequest {
+        tenant: tenant.to_string(),
+        id: id.clone(),
+        ..Default::default()
+    };
+    let credentials = the_person(cx.send_meta(request).await?)?.credentials;
+    Ok(if credentials.is_empty() {
+        vec![id]
+    } else {
+        credentials.into_iter().map(|one| one.author).collect()
+    })
+}
+
+async fn page(cx: &Context<'_>, after: Option<String>) -> Result<PeoplePage, Fault> {
+    let (tenant, after) = (tenant(cx).await?.to_string(), Some(after.unwrap_or_default()));
+    let page = cx
+        .send_meta(wire::PeopleRequest {
+            tenant,
+            after,
+            ..Default::default()
+        })
+        .await?;
+    let next = page
+        .people
+        .last()
+        .filter(|_| page.truncated)
+        .map(|last| last.id.clone());
+    let people = page
+        .people
+        .into_iter()
+        .filter(|person| person.kind != PersonKind::Restore as u32);
+    Ok(PeoplePage {
+        people: people.map(Into::into).collect(),
+        truncated: page.truncated,
+        next,
+    })
+}
+
+async fn apply(cx: &Context<'_>, id: &PersonId, change: PeopleChange) -> Outcome<AddPerson> {
+    let tenant = tenant(cx).await?;
+    let request = crate::people::change(tenant.clone(), &cx.caller.principal, change);
+    let person = the_person(
+        cx.send_meta(wire::PeopleRequest {
+            id: id.to_string(),
+            ..request
+        })
+        .await?,
+    )?;
+    for credential in &person.credentials {
+        cx.app.auth.people.forget(&tenant, &credential.author);
+        credential
+            .author
+            .strip_prefix("key:")
+            .inspect(|key| cx.app.auth.forget(key));
+    }
+    cx.app
+        .audit
+        .touch(&tenant, waggle_domain::governance::audit::Chain::Control);
+    Ok(Person::from(person).into())
+}
+
+fn printable(field: &str, text: &str) -> Result<String, Fault> {
+    if text.trim().is_empty() || text.contains(char::is_control) {
+        return Err(Fault::validation(
+            field,
+            format!("field '{field}' must not be blank or have control characters"),
+        ));
+    }
+    Ok(text.trim().to_owned())
+}
+
+fn groups(given: Groups) -> Result<Vec<String>, Fault> {
+    let mut groups = given
+        .0
+        .iter()
+        .map(|group| printable("groups", &group.0))
+        .collect::<Result<Vec<_>, _>>()?;
+    groups.sort();
+    groups.dedup();
+    Ok(groups)
+}
+
+fn authors(given: Option<Authors>) -> Result<Vec<Principal>, Fault> {
+    given
+        .iter()
+        .flat_map(|list| &list.0)
+        .map(|author| printable("authors", &author.0).map(Principal))
+        .collect()
+}
+
+impl Operation for ListPeople {
+    type Output = PeoplePage;
+    const TITLE: &str = "List people";
+    const DESCRIPTION: &str = "The people and services of a tenant, with their credentials and last use.";
+    const EFFECT: Effect = Effect::Read;
+
+    async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
+        page(cx, self.after).await.map(Into::into)
+    }
+}
+
+impl Operation for ListNames {
+    type Output = NamesPage;
+    const TITLE: &str = "List names";
+    const DESCRIPTION: &str = "The IDs and names of a tenant's people and services, for the filter `person`.";
+    const EFFECT: Effect = Effect::Read;
+
+    async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
+        let PeoplePage { people, next, .. } = page(cx, self.after).await?;
+        let people = people
+            .into_iter()
+            .map(|Person { id, name, .. }| PersonName { id, name })
+            .collect();
+        Ok(NamesPage { people, next }.into())
+    }
+}
+
+impl Operation for AddPerson {
+    type Output = Person;
+    const TITLE: &str = "Add a person";
+    const DESCRIPTION: &str = "Add a person or a service. It creates no key.";
+    const EFFECT: Effect = Effect::Write;
+
+    async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
+        // A retry with the same idempotency key finds the same person.
+        let of_request = || {
+            Ok(PersonId::derived(&format!(
+                "request:{} {} {}",
+                cx.caller.principal, cx.call.request_id, cx.call.fingerprint
+            )))
+        };
+        let person = stored::Person {
+            id: self.id.as_deref().map_or_else(of_request, person_id)?,
+            name: printable("name", &self.name.0)?,
+            kind: if self.service {
+                PersonKind::Service
+            } else {
+                PersonKind::Person
+            },
+            groups: self.groups.map(groups).transpose()?.unwrap_or_default(),
+            created_at: cx.now,
+            removed_at: None,
+        };
+        apply(
+            cx,
+            &person.id.clone(),
+            PeopleChange::Add(person, authors(self.authors)?),
+        )
+        .await
+    }
+}
+
+impl Operation for UpdatePerson {
+    type Output = Person;
+    const TITLE: &str = "Change a person";
+    const DESCRIPTION: &str = "Rename or regroup a person, give them further credentials, or end their removal.";
+    const EFFECT: Effect = Effect::IdempotentWrite;
+
+    async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
+        let id = person_id(&self.id)?;
+        let edit = PersonEdit {
+            name: self.name.map(|name| printable("name", &name.0)).transpose()?,
+            groups: self.groups.map(groups).transpose()?,
+            authors: authors(self.authors)?,
+            readmit: self.readmit,
+        };
+        apply(cx, &id, PeopleChange::Edit(id.clone(), edit)).await
+    }
+}
+
+impl Operation for RemovePerson {
+    type Output = Person;
+    const TITLE: &str = "Remove a person";
+    const DESCRIPTION: &str = "Revoke a person's keys and refuse their sign-ins. What they wrote stays.";
+    const EFFECT: Effect = Effect::Destructive;
+
+    async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
+        if cx.caller.identity.owner.as_ref().is_some_and(|own| own.id == self.id) {
+            return Err(Fault::validation(
+                "id",
+                "you cannot remove yourself; ask another administrator",
+            ));
+        }
+        let id = person_id(&self.id)?;
+        apply(cx, &id, PeopleChange::Remove(id.clone())).await
+    }
+}

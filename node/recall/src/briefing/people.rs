@@ -1,0 +1,82 @@
+//! What a briefing owes to people: the reader's own preferences, and a fair share for every author.
+
+use std::collections::BTreeMap;
+
+use waggle_domain::base::id::Item;
+use waggle_domain::base::kind::Confidence;
+use waggle_domain::base::owner::is_end_user;
+use waggle_domain::graph::memory::{Memory, State};
+use waggle_domain::state::curation::{DEMOTED, is_curated};
+use waggle_language::dialogue::is_personal_preference;
+
+use super::relevance::{evidence_of, is_stated};
+use crate::pipeline::{Request, Source};
+
+/// The reader's newest preferences that are read, and those of them that are shown.
+const READ_MAX: usize = 100;
+const SHOWN_MAX: usize = 8;
+
+/// The reader's preferences from outside the project, personal ones first. They stay stored where they were said, so permissions,
+/// deletion and erasure need no copy to follow.
+pub(super) fn own_preferences(source: Source<'_>, request: &Request) -> Vec<Memory> {
+    let Some((reader, person)) = request
+        .reader
+        .as_ref()
+        .and_then(|reader| Some((reader, reader.person.as_ref()?)))
+    else {
+        return Vec::new();
+    };
+    let (rows, personal, here) = (source.rows, person.project(), request.scope.project_key());
+    let follows = |memory: &Memory| {
+        let project = memory.scope.project_key();
+        let is_elsewhere = project != here && !project.is_empty() && !here.is_empty() && !is_end_user(&project);
+        let is_said_by_reader = || {
+            let evidence = evidence_of(rows, memory);
+            evidence
+                .iter()
+                .any(|one| reader.authors.contains(&one.author) && is_personal_preference(&one.text))
+        };
+        is_elsewhere
+            && memory.state_at(request.now) == State::Current
+            && !super::has(memory, DEMOTED)
+            && match () {
+                () if memory.confidence == Confidence::Explicit => project == personal,
+                () if is_curated(memory) => is_said_by_reader(),
+                () => is_personal_preference(&memory.content) && is_stated(source, memory),
+            }
+            && rows
+                .editor_of(memory)
+                .is_none_or(|editor| reader.authors.contains(&editor))
+    };
+    let items = source.index.read().preferences_of(&reader.authors, &personal);
+    let memories = items.into_iter().take(READ_MAX).filter_map(|item| match item {
+        Item::Memory(id) => rows.memory(id),
+        Item::Turn(_) => None,
+    });
+    memories.filter(follows).take(SHOWN_MAX).collect()
+}
+
+/// Reorders a list so that no author has more than `share` further items before every other author has had as many.
+pub(super) fn take_turns<T, A: Ord>(items: &mut Vec<T>, share: usize, author: impl Fn(&T) -> A) {
+    let mut counts: BTreeMap<A, usize> = BTreeMap::new();
+    let with_round = |item: T| {
+        let count = counts.entry(author(&item)).or_default();
+        *count += 1;
+        ((*count - 1) / share, item)
+    };
+    let mut rounds: Vec<(usize, T)> = items.drain(..).map(with_round).collect();
+    rounds.sort_by_key(|(round, _)| *round);
+    items.extend(rounds.into_iter().map(|(_, item)| item));
+}
+
+/// At most `limit` of the items in their order, with the first ones of each author.
+pub(super) fn fair_part(source: Source<'_>, items: Vec<Item>, limit: usize) -> Vec<Item> {
+    if items.len() <= limit {
+        return items;
+    }
+    let (index, mut numbered): (_, Vec<(usize, Item)>) = (source.index.read(), items.into_iter().enumerate().collect());
+    take_turns(&mut numbered, 1, |(_, item)| index.author_of(*item));
+    numbered.truncate(limit);
+    numbered.sort_unstable();
+    numbered.into_iter().map(|(_, item)| item).collect()
+}

@@ -1,0 +1,120 @@
+//! Decides which conversations and deletions wait for approval, and which writes never do. Only the leader knows who is
+//! the same person, so the command carries the decision.
+
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::{MemoryId, TurnId};
+use waggle_domain::base::owner::person_of;
+use waggle_domain::base::scope::{name_key, namespace_of};
+use waggle_domain::base::time::Millis;
+use waggle_domain::governance::approval::{Review, SECTION, Status};
+use waggle_domain::graph::transcript::storage::TurnChange;
+use waggle_domain::state::clear::ClearTarget;
+use waggle_domain::state::command::Command;
+use waggle_domain::state::handoff::StoreMessages;
+use waggle_domain::state::outcome::Rejection;
+use waggle_domain::state::tables::typed::TenantRows;
+
+use super::approvals::holds;
+use crate::call::Call;
+use crate::error::CallError;
+
+pub(crate) async fn decide(call: &Call, command: Command) -> Result<Command, CallError> {
+    let is_concerned = match command {
+        Command::ImportRecords(_) => call.viewer.is_privileged,
+        Command::StoreMessages(_) | Command::RememberMessages(_) => true,
+        Command::DeleteMemory { .. } | Command::UndoCuration(_) | Command::ChangeTurns(_) => !call.viewer.is_privileged,
+        _ => false,
+    };
+    if !is_concerned || !has_approvals(call).await? {
+        return Ok(command);
+    }
+    call.linearize().await?;
+    let caller = call.clone();
+    call.unfiltered()
+        .read(move |engine, rows| {
+            let is_foreign = |id: &MemoryId| is_foreign_memory(&caller, rows, *id);
+            let review = match &command {
+                Command::ImportRecords(_) | Command::RememberMessages(_) => Review::Waived,
+                Command::StoreMessages(store) => match waiting(&caller, rows, store, engine.now(rows)) {
+                    Some(id) => return Err(Rejection::PendingApproval { id }.into()),
+                    None => Review::Required,
+                },
+                Command::DeleteMemory { id, .. } if is_foreign(id) => Review::Required,
+                Command::UndoCuration(undo) if undo.memories.iter().any(is_foreign) => Review::Required,
+                Command::ChangeTurns(turns) => match &turns.change {
+                    TurnChange::Delete(ids) if ids.iter().any(|id| is_foreign_turn(&caller, rows, *id)) => {
+                        Review::Required
+                    }
+                    _ => return Ok(command),
+                },
+                _ => return Ok(command),
+            };
+            Ok(Command::Reviewed(review, Box::new(command)))
+        })
+        .await
+}
+
+async fn has_approvals(call: &Call) -> Result<bool, CallError> {
+    Ok(call.engine.placement.load().may_use(FormatVersion::FOURTH)
+        && call
+            .unfiltered()
+            .read_few(|_, rows| Ok(rows.policies().has_section(SECTION)))
+            .await?)
+}
+
+fn is_foreign_memory(call: &Call, rows: TenantRows<'_>, id: MemoryId) -> bool {
+    rows.resolved(id).is_some_and(|memory| {
+        !call.is_own(&memory.author) || rows.editor_of(&memory).is_some_and(|editor| !call.is_own(&editor))
+    })
+}
+
+fn is_foreign_turn(call: &Call, rows: TenantRows<'_>, id: TurnId) -> bool {
+    rows.turn_row(id).is_some_and(|turn| !call.is_own(&turn.author))
+}
+
+/// The approval under which these messages wait already. Hooks send them again and again, which must cost no write.
+fn waiting(call: &Call, rows: TenantRows<'_>, store: &StoreMessages, now: Millis) -> Option<u64> {
+    let approvals = rows.approvals();
+    let is_pending = |id: u64| {
+        approvals
+            .find(id)
+            .is_some_and(|approval| approval.status_at(now) == Status::Pending)
+    };
+    let mut held = rows.held_conversations(&call.principal, &store.scope).into_iter();
+    held.find(|(id, held)| is_pending(*id) && held.includes(store))
+        .map(|(id, _)| id)
+}
+
+/// A clear takes several commands, so it cannot wait. It is refused if it would delete what needs an approval.
+pub(crate) async fn check_clear(call: &Call, target: ClearTarget) -> Result<(), CallError> {
+    if call.viewer.is_privileged || !has_approvals(call).await? {
+        return Ok(());
+    }
+    call.linearize().await?;
+    let caller = call.clone();
+    call.read(move |_, rows| {
+        let (project, session) = match &target {
+            ClearTarget::All => (None, None),
+            ClearTarget::Project(project) => (Some(project), None),
+            ClearTarget::Session { project, session } => (project.as_ref(), Some(session)),
+        };
+        let (policies, is_chosen) = (rows.policies(), |id: &String| session.is_none_or(|session| session == id));
+        let mut keys = project.map_or_else(|| rows.project_keys("", usize::MAX), |name| vec![name_key(name)]);
+        keys.retain(|key| person_of(key).is_none() && holds(&policies, &namespace_of(key)));
+        keys.retain(|key| session.is_none_or(|session| rows.session(key, session).is_some()));
+        let has_foreign = |key: &String| {
+            let sessions = rows.sessions(Some(key), usize::MAX).into_iter().map(|session| session.session_id).filter(is_chosen);
+            let mut turns = sessions.flat_map(|session| rows.turns_of_session(key, &session, usize::MAX));
+            let mut memories = rows.memories_of_project(key, None, usize::MAX).into_iter().filter_map(|(_, id)| rows.memory(id));
+            turns.any(|(_, id)| is_foreign_turn(&caller, rows, id))
+                || memories.any(|memory| is_chosen(&memory.scope.session_id) && is_foreign_memory(&caller, rows, memory.id))
+        };
+        if keys.iter().any(has_foreign) {
+            let why = "this would delete another author's work where that needs an approval; delete the items one by one, or \
+                       ask an administrator";
+            return Err(CallError::rejected("authorization_failed", why));
+        }
+        Ok(())
+    })
+    .await
+}

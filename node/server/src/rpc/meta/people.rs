@@ -1,0 +1,130 @@
+//! Changes and reads the people of a tenant.
+
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::Principal;
+use waggle_domain::cluster::meta::{ApiKey, ShardId};
+use waggle_domain::cluster::people::{ChangePeople, KeyOwner, PeopleChange, Person, PersonKind};
+use waggle_domain::query::people::People;
+use waggle_domain::state::command::Command;
+use waggle_domain::state::tables::ReadTables;
+use waggle_proto::log::decode_people;
+use waggle_proto::wire::{self, KeyInfo, PeopleReply, PeopleRequest, PersonInfo, person_info};
+
+use super::{MetaCalls, tenant_of};
+use crate::engine::Engine;
+use crate::error::CallError;
+
+const PEOPLE_PER_PAGE: usize = 1_000;
+/// Credentials that travel with a person who was not asked for by ID.
+const CREDENTIALS_MAX: usize = 64;
+
+pub(super) async fn handle(calls: &MetaCalls, request: PeopleRequest) -> Result<PeopleReply, CallError> {
+    let (engine, tenant) = (&calls.engine, tenant_of(&request.tenant)?);
+    if !request.change.is_empty() {
+        let change = decode_people(&request.change)
+            .ok()
+            .filter(|change| change.tenant == tenant);
+        let change = change.ok_or_else(|| CallError::invalid("change", "is malformed"))?;
+        calls
+            .propose(request.principal.clone(), Command::ChangePeople(Box::new(change)))
+            .await?;
+    } else if request.authors.is_empty() || engine.shard(ShardId::META)?.status().is_led {
+        // Without a leader nobody can be removed, so a replica may say who is who.
+        calls.linearize().await?;
+        let format = engine.placement.load().format;
+        engine
+            .activate(ShardId::META, format, engine.options.call_time_max)
+            .await?;
+    }
+    calls
+        .read(move |tables| read(People::new(tables, &tenant), request))
+        .await
+}
+
+fn read(people: People<'_>, request: PeopleRequest) -> PeopleReply {
+    let page = request
+        .after
+        .map(|after| people.after(&after, PEOPLE_PER_PAGE + 1))
+        .unwrap_or_default();
+    let named = request.id.parse().ok().and_then(|id| people.person(&id));
+    let owner = |author: String| Some((author.clone(), owner(people, &Principal(author), CREDENTIALS_MAX)?));
+    PeopleReply {
+        truncated: page.len() > PEOPLE_PER_PAGE,
+        people: (page
+            .into_iter()
+            .take(PEOPLE_PER_PAGE)
+            .map(|person| info(people, person, CREDENTIALS_MAX)))
+        .chain(named.map(|person| info(people, person, usize::MAX)))
+        .collect(),
+        owners: request.authors.into_iter().filter_map(owner).collect(),
+    }
+}
+
+fn owner(people: People<'_>, author: &Principal, credentials_max: usize) -> Option<PersonInfo> {
+    match people.owner(author) {
+        Some(person) => Some(info(people, person, credentials_max)),
+        None => people.key(author).map(|key| PersonInfo {
+            name: key.name,
+            kind: PersonKind::Unclaimed as u32,
+            ..PersonInfo::default()
+        }),
+    }
+}
+
+fn last_use(people: People<'_>, author: &Principal) -> Option<i64> {
+    Some(people.credential(author)?.last_used_at?.0)
+}
+
+fn info(people: People<'_>, person: Person, credentials_max: usize) -> PersonInfo {
+    let credential = |author: Principal| person_info::Credential {
+        last_used_at: last_use(people, &author),
+        author: author.0,
+    };
+    PersonInfo {
+        credentials: people
+            .authors(&person.id, credentials_max)
+            .into_iter()
+            .map(credential)
+            .collect(),
+        id: person.id.to_string(),
+        name: person.name,
+        kind: person.kind as u32,
+        groups: person.groups,
+        created_at: person.created_at.0,
+        removed_at: person.removed_at.map(|at| at.0),
+    }
+}
+
+pub(super) fn key_info(tables: &dyn ReadTables, key: &ApiKey) -> KeyInfo {
+    with_owner(tables, key, CREDENTIALS_MAX)
+}
+
+pub(super) fn listed_key(tables: &dyn ReadTables, key: &ApiKey) -> KeyInfo {
+    with_owner(tables, key, 0)
+}
+
+fn with_owner(tables: &dyn ReadTables, key: &ApiKey, credentials_max: usize) -> KeyInfo {
+    let (people, author) = (People::new(tables, &key.tenant), Principal(format!("key:{}", key.id)));
+    KeyInfo {
+        owner: owner(people, &author, credentials_max),
+        last_used_at: last_use(people, &author),
+        ..wire::key_info(key)
+    }
+}
+
+/// Before format 4 a new key has no owner, and becomes an unclaimed one with the upgrade.
+pub(super) fn create_key(engine: &Engine, key: ApiKey, person: &str, new_kind: u32) -> Result<Command, CallError> {
+    let owner = match PersonKind::from_number(new_kind) {
+        _ if !person.is_empty() => KeyOwner::Existing(
+            person
+                .parse()
+                .map_err(|why: String| CallError::invalid("person", why))?,
+        ),
+        Some(kind) if engine.placement.load().may_use(FormatVersion::FOURTH) => KeyOwner::New(kind),
+        _ => return Ok(Command::CreateKey(key)),
+    };
+    Ok(Command::ChangePeople(Box::new(ChangePeople {
+        tenant: key.tenant.clone(),
+        change: PeopleChange::CreateKey(key, owner),
+    })))
+}
