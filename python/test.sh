@@ -1,7 +1,24 @@
 #!/usr/bin/env bash
 # usage: python/test.sh BINARY
-# Runs the tests of the Python package against a server of their own.
+# Builds and installs the package, and runs its tests against a server of their own. The frameworks are installed once.
 set -euo pipefail
-here=$(dirname "$0")
-PYTHONPATH=$here exec "$here/../scripts/with-dev.sh" "${1:?usage: test.sh BINARY}" -- \
-    python3 -m unittest discover -s "$here/tests"
+binary=$(realpath "${1:?usage: test.sh BINARY}")
+cd "$(dirname "$0")/.."
+source scripts/env.sh
+tools=$WAGGLE_CACHE/python-frameworks requirements=python/tests/frameworks/requirements.txt
+pip() { "$tools/bin/python" -m pip --quiet --disable-pip-version-check "$@"; }
+if ! cmp -s "$requirements" "$tools/installed.txt"; then
+    python3 -m venv "$tools"
+    pip install --no-compile -r "$requirements"
+    cp "$requirements" "$tools/installed.txt"
+fi
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+cp -R python "$work/source"
+pip wheel --no-index --no-build-isolation --wheel-dir "$work" "$work/source"
+pip install --no-index --target "$work/site" "$work"/*.whl
+for suite in tests tests/frameworks; do
+    # The empty environment keeps tracing off, and keys of model providers out.
+    env -i PATH="$tools/bin:$PATH" HOME="$work" PYTHONPATH="$work/site" PYTHONPYCACHEPREFIX="$tools/bytecode" \
+        scripts/with-dev.sh "$binary" -- python -m unittest discover -s "python/$suite"
+done

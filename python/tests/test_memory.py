@@ -43,7 +43,9 @@ class MemoryTest(unittest.IsolatedAsyncioTestCase):
     async def test_context_fits_its_budget(self):
         async with self.memory() as memory:
             for name in ["ferry", "barge", "tram", "sled", "crane", "winch", "kiln", "forge", "loom", "wharf"]:
-                await memory.on_assistant_turn(DECISION.replace("ferry", name), "Understood.")
+                await memory.on_assistant_turn(
+                    DECISION.replace("ferry", f"{name} booking and scheduling"), "Understood."
+                )
             await memory.flush()
             small, large = [await memory.build_context(token_budget=budget) for budget in (200, 4000)]
             self.assertIn("SQLite", small)

@@ -1,25 +1,47 @@
 """Clients for one project, or one end user of it."""
 
-import asyncio
+import builtins
+import collections
 import copy
 import os
-import time
+import re
 import uuid
-from collections.abc import Callable, Coroutine, Sequence
+from collections.abc import Callable, Coroutine, Iterable, Mapping
 from typing import Any, Concatenate, ParamSpec, Self, TypeVar
 
+from . import fallback, turns
+from .api import PAGE_MAX, Api, with_query
 from .arguments import (
     Default,
+    Id,
+    Json,
+    Names,
+    Time,
     check_budget,
+    id_of,
     label_of,
     messages_of,
+    metadata_of,
+    names_of,
     project_of,
     query_of,
+    time_of,
 )
-from .errors import NotFoundError, WaggleError
-from .gateway import RETRY_SECONDS_MAX, RETRY_SECONDS_MIN, Gateway
+from .content import text_of
+from .conversation import handoff_of, read_messages
+from .errors import (
+    ConflictError,
+    InvalidRequestError,
+    NotFoundError,
+    PermissionDeniedError,
+)
+from .gateway import HANDOFF, Gateway
+from .results import described, matches
+from .workers import Workers
 
-Json = dict[str, Any]
+DELETED_TURNS_MAX = 1000
+ERASED_COUNTS = ("memories", "evidence", "turns", "links", "sessions")
+
 P = ParamSpec("P")
 T = TypeVar("T")
 
@@ -33,101 +55,286 @@ class Client:
         key: str | None = None,
         *,
         project: str = "",
-        user_id: str | Default = Default.NO_USER,
-        agent_id: str = "",
+        user_id: Id | Default = Default.NO_USER,
+        agent_id: Id = "",
         timeout: float = 10.0,
         retries: int = 3,
     ) -> None:
         url, key = url or os.environ.get("WAGGLE_URL", ""), key or os.environ.get("WAGGLE_KEY", "")
-        self._gateway = Gateway(url, key, timeout)
-        self._base, self._user_id, self._agent_id, self._retries = project, user_id, agent_id, retries
         self.project = project_of(project, user_id)
+        self._base, self._agent_id = project, id_of(agent_id, "agent_id")
+        gateway = Gateway(url, key, timeout)
+        self._api = Api(gateway if user_id is Default.NO_USER else gateway.for_user(self.project), retries)
+        self._workers = Workers()
+        # Deleting one search result can delete a later one. A loop over the results must not fail for that.
+        self._deleted_turns = collections.deque[tuple[str, str]](maxlen=DELETED_TURNS_MAX)
 
-    def for_user(self, user_id: str) -> Self:
+    def for_user(self, user_id: Id) -> Self:
         """A client that stores and finds only this user's memories, and those without a project."""
         other = copy.copy(self)
-        other._user_id, other.project = user_id, project_of(self._base, user_id)
+        other.project = project_of(self._base, user_id)
+        other._api = Api(self._api.gateway.for_user(other.project), self._api.retries)
         return other
 
-    def add(self, content: str, *, kind: str = "fact", tags: Sequence[str] = ()) -> Json:
+    def add(
+        self,
+        content: object,
+        *,
+        kind: str = "fact",
+        tags: Names | None = (),
+        metadata: Mapping[str, Any] | None = None,
+        said_at: Time | None = None,
+        expires_at: Time | None = None,
+    ) -> Json:
         """Stores a memory and returns it. A duplicate is merged into the existing one."""
-        memory = {"label": label_of(content), "content": content, "node_type": kind, "tags": list(tags)}
-        return self._tool("store_node", {**memory, "project": self.project, "agent_id": self._agent_id})
+        if content is None:
+            raise TypeError("content must be text, not None")
+        return self._store(self.project, kind, _fields(content, tags, metadata, said_at, expires_at))
 
-    def search(self, query: str, *, limit: int = 10) -> list[Json]:
-        """The best memories first. `context` also searches conversations."""
-        arguments = {"query": query_of(query), "max_nodes": limit, "retrieval_mode": "graph", "project": self.project}
-        return list(self._call("/api/graph/query", arguments)["nodes"])
+    def search(
+        self,
+        query: object,
+        *,
+        limit: int = 10,
+        tags: Names | None = None,
+        metadata: Mapping[str, Any] | None = None,
+        kinds: Names | None = None,
+    ) -> builtins.list[Json]:
+        """The best results first. Without a filter, they include what only a turn of a conversation says."""
+        request = {
+            "project": self.project,
+            "query": query_of(query),
+            "limit": limit,
+            "tags": names_of(tags, "tags") or None,
+            "metadata": metadata_of(metadata) or None,
+            "node_types": names_of(kinds, "kinds") or None,
+        }
+        found = self._api.call_if_served("/api/search", request)
+        return [described(hit) for hit in (fallback.search(self._api, request) if found is None else found["results"])]
 
-    def get(self, memory_id: str) -> Json:
+    def list(
+        self,
+        *,
+        tags: Names | None = None,
+        metadata: Mapping[str, Any] | None = None,
+        kinds: Names | None = None,
+        include_expired: bool = False,
+    ) -> builtins.list[Json]:
+        """All memories, newest first."""
+        tags, kinds = names_of(tags, "tags"), names_of(kinds, "kinds")
+        memories, cursor = [], None
+        while True:
+            page = self.list_page(
+                limit=PAGE_MAX,
+                cursor=cursor,
+                tags=tags,
+                metadata=metadata,
+                kinds=kinds,
+                include_expired=include_expired,
+            )
+            memories += page["memories"]
+            if not (cursor := page["next_cursor"]):
+                return memories
+
+    def list_page(
+        self,
+        *,
+        limit: int = 100,
+        cursor: str | None = None,
+        tags: Names | None = None,
+        metadata: Mapping[str, Any] | None = None,
+        kinds: Names | None = None,
+        include_expired: bool = False,
+    ) -> Json:
+        """`memories`, and a `next_cursor` that is None on the last page. An earlier page can be short or empty."""
+        wanted = names_of(tags, "tags"), metadata_of(metadata) or {}
+        path = with_query(
+            "/api/graph/nodes",
+            project=self.project,
+            order="newest",
+            limit=limit,
+            cursor=cursor,
+            node_type=",".join(names_of(kinds, "kinds")),
+            include_invalidated="true" if include_expired else None,
+        )
+        page = self._api.call(path)
+        memories = [described(memory) for memory in page["nodes"] if matches(memory, *wanted)]
+        return {"memories": memories, "next_cursor": page.get("next_cursor")}
+
+    def get(self, memory_id: Id) -> Json:
+        """A memory, or a turn that `search` returned."""
+        given, user = id_of(memory_id, "memory_id"), self._api.gateway.user
+        if not (identity := _uuid_of(given)):
+            raise NotFoundError(f"memory_id {memory_id!r} is not the ID of a memory", "not_found")
         try:
-            path = f"/api/graph/nodes/{uuid.UUID(memory_id)}"
-        except ValueError:
-            raise NotFoundError(f"{memory_id!r} is not the ID of a memory", "not_found") from None
-        memory = self._call(path, None)
-        if self._user_id is not Default.NO_USER and memory.get("project", "").casefold() != self.project.casefold():
+            memory = self._api.call(f"/api/graph/nodes/{identity}")
+        except NotFoundError:
+            if turn := turns.get(self._api, identity, user):
+                return turn
+            raise
+        if user and memory.get("project", "").casefold() != user.casefold():
             raise NotFoundError(f"no memory {memory_id!r}", "not_found")
+        return described(memory)
+
+    def update(
+        self,
+        memory_id: Id,
+        content: object = None,
+        *,
+        expected_version: int | None = None,
+        tags: Names | None = None,
+        metadata: Mapping[str, Any] | None = None,
+        said_at: Time | None = None,
+        expires_at: Time | None = None,
+    ) -> Json:
+        """Replaces what is given. A turn cannot change, so a memory with a new ID takes its place."""
+        change = _fields(content, tags, metadata, said_at, expires_at)
+        target = self._target(memory_id)
+        if target.get("source") != "turn":
+            change |= {"node_id": target["id"], "expected_version": expected_version}
+            return described(self._api.tool("update_node", change))
+        if expected_version not in (None, 1):
+            raise ConflictError(f"expected_version is {expected_version}, but a turn has version 1", "version_conflict")
+        if content is None:
+            raise ValueError("content is needed to replace a turn by a memory")
+        memory = self._store(target["project"], "fact", change)
+        turns.delete(self._api, target["id"])
         return memory
 
-    def update(self, memory_id: str, content: str, *, expected_version: int | None = None) -> Json:
-        change: Json = {"node_id": self._own(memory_id), "label": label_of(content), "content": content}
-        if expected_version is not None:
-            change["expected_version"] = expected_version
-        return self._tool("update_node", change)
-
-    def delete(self, memory_id: str) -> None:
-        self._tool("delete_node", {"node_id": self._own(memory_id)})
-
-    def history(self, memory_id: str) -> list[Json]:
-        """The versions of a memory, newest first."""
-        arguments = {"node_id": self._own(memory_id)}
-        page = self._tool("get_node_history", arguments)
-        versions = list(page.get("versions", []))
-        while cursor := page.get("next_cursor"):
-            page = self._tool("get_node_history", {**arguments, "cursor": cursor})
-            versions += page.get("versions", [])
-        return versions
-
-    def context(self, query: str = "", *, token_budget: int = 1000) -> str:
-        """Text for a prompt: what relates to `query`, or a briefing without one; "" if there is nothing."""
-        check_budget(token_budget)
-        arguments = {"project": self.project, "token_budget": token_budget, "format": "text"}
-        if query := query_of(query):
-            found = self._tool("query_graph", {**arguments, "query": query})
+    def delete(self, memory_id: Id, *, keep_turns: bool = False) -> None:
+        """Deletes a memory or a turn. Unless `keep_turns` is set, its source turns and their replies go too."""
+        if (self.project, str(memory_id)) in self._deleted_turns:
+            return
+        target = self._target(memory_id)
+        related = [] if keep_turns or "source" not in target else turns.behind(self._api, target)
+        # The target goes first: if a policy refuses that, the conversation stays whole.
+        if target.get("source") == "turn":
+            turns.delete(self._api, target["id"])
         else:
-            found = self._tool("prime_context", arguments)
-        # The hint of an empty result may name other users' projects.
-        return "" if "empty_reason" in found else str(found.get("text", ""))
+            self._api.tool("delete_node", {"node_id": target["id"]})
+        for turn_id in related:
+            if turn_id != target["id"]:
+                turns.delete(self._api, turn_id)
+                self._deleted_turns.append((self.project, turn_id))
 
-    def record(self, user_message: str, assistant_response: str, *, session_id: str, turn_id: str | None = None) -> None:
-        """Stores a turn of a conversation and extracts its memories. A text is stored once per `turn_id`."""
-        if messages := messages_of(user_message, assistant_response, turn_id):
-            scope = {"project": self.project, "agent_id": self._agent_id, "session_id": session_id}
-            self._call("/api/transcripts/handoff", {**scope, "messages": messages})
+    def history(self, memory_id: Id) -> builtins.list[Json]:
+        """The versions of a memory, newest first. A turn has one."""
+        target = self._target(memory_id)
+        return [target] if target.get("source") == "turn" else list(self._api.history(target["id"], "versions"))
 
-    def _own(self, memory_id: str) -> str:
-        return memory_id if self._user_id is Default.NO_USER else str(self.get(memory_id)["id"])
+    def context(self, query: object = "", *, token_budget: int = 1000) -> str:
+        """Text for a prompt: the standing profile, then what relates to `query`; "" if nothing is known."""
+        check_budget(token_budget)
+        request = {"project": self.project, "query": query_of(query) or None, "token_budget": token_budget}
+        found = self._api.call_if_served("/api/context", request)
+        return fallback.context(self._api, request) if found is None else str(found.get("text", ""))
 
-    def _tool(self, name: str, arguments: Json) -> Json:
-        return self._call(f"/api/tools/{name}", arguments)
+    def record(
+        self,
+        user_message: object,
+        assistant_response: object = None,
+        *,
+        session_id: Id,
+        turn_id: Id | None = None,
+        said_at: Time | None = None,
+    ) -> None:
+        """Stores an exchange and extracts its memories. A text is stored once per `turn_id`."""
+        self._hand_off(messages_of(user_message, assistant_response, turn_id, said_at), session_id)
 
-    def _call(self, path: str, body: Json | None) -> Json:
-        request_id, attempt = str(uuid.uuid4()), 0
+    def record_messages(self, messages: Iterable[object], *, session_id: Id, said_at: Time | None = None) -> None:
+        """Stores those messages of a conversation that are not stored yet, and extracts their memories."""
+        self._hand_off(handoff_of(read_messages(messages), said_at), session_id)
+
+    def users(self) -> builtins.list[Json]:
+        """The project's end users who have memories or turns."""
+        if self._api.gateway.user or not self.project:
+            raise ValueError("users needs a client with a project and without a user_id")
+        users, after = [], None
         while True:
-            try:
-                return self._gateway.request(path, body, request_id)
-            except WaggleError as error:
-                if not error.retryable or attempt >= self._retries or error.retry_after > RETRY_SECONDS_MAX:
-                    raise
-                time.sleep(min(max(RETRY_SECONDS_MIN * 2**attempt, error.retry_after), RETRY_SECONDS_MAX))
-                attempt += 1
+            page = self._api.call_if_served(with_query("/api/users", project=self.project, limit=PAGE_MAX, after=after))
+            if page is None:
+                raise fallback.unsupported("listing users")
+            users += page["users"]
+            if not (after := page.get("next")):
+                return users
+
+    def export(self) -> Json:
+        """All memories and conversations, in the format that `waggle import` reads."""
+        return self._api.call(with_query("/api/graph/export", project=self.project))
+
+    def delete_user(self) -> Json:
+        """Deletes this user's memories and conversations, and returns the counts."""
+        return self._remove_user("delete")
+
+    def erase_user(self) -> Json:
+        """Like `delete_user`, but the servers also remove the data from their files. Needs `admin:write`."""
+        pages = [self._remove_user("erase")]
+        while after := pages[-1].get("next"):
+            pages.append(self._remove_user("erase", after))
+        residue = collections.Counter[str]()
+        for page in pages:
+            residue.update(page.get("residue") or {})
+        return {**{name: sum(page[name] for page in pages) for name in ERASED_COUNTS}, "residue": dict(residue)}
+
+    def _remove_user(self, action: str, after: str | None = None) -> Json:
+        if not re.search(r"./users/[^/]+$", self.project):
+            raise ValueError(f"{action}_user needs a client with a user_id; call for_user first")
+        result = self._api.call_if_served(f"/api/users/{action}", {"project": self.project, "after": after})
+        if result is None:
+            raise fallback.unsupported(f"{action}_user")
+        return result
+
+    def _store(self, project: str, kind: str, fields: Json) -> Json:
+        memory = {**fields, "node_type": kind, "project": project, "agent_id": self._agent_id}
+        return described(self._api.tool("store_node", memory))
+
+    def _hand_off(self, messages: builtins.list[dict[str, str]], session_id: Id) -> None:
+        scope = {"project": self.project, "agent_id": self._agent_id, "session_id": id_of(session_id, "session_id")}
+        if messages:
+            self._api.call(HANDOFF, {**scope, "messages": messages})
+
+    def _target(self, memory_id: Id) -> Json:
+        """Without a user, the server decides on what cannot be read: a handle, a deleted memory, a write-only key."""
+        try:
+            return self.get(memory_id)
+        except (NotFoundError, PermissionDeniedError):
+            if self._api.gateway.user:
+                raise
+            return {"id": id_of(memory_id, "memory_id")}
+
+
+def _uuid_of(text: str) -> str | None:
+    try:
+        return str(uuid.UUID(text))
+    except ValueError:
+        return None
+
+
+def _fields(
+    content: object,
+    tags: Names | None,
+    metadata: Mapping[str, Any] | None,
+    said_at: Time | None,
+    expires_at: Time | None,
+) -> Json:
+    text = None if content is None else text_of(content, "content")
+    if text is not None and not text.strip():
+        raise InvalidRequestError("content has no text", "validation_failed")
+    return {
+        "label": text and label_of(text),
+        "content": text,
+        "tags": None if tags is None else names_of(tags, "tags"),
+        "metadata": metadata_of(metadata),
+        "valid_from": time_of(said_at, "said_at"),
+        "valid_to": time_of(expires_at, "expires_at"),
+    }
 
 
 def _in_thread(
     method: Callable[Concatenate[Client, P], T],
 ) -> Callable[Concatenate["AsyncClient", P], Coroutine[Any, Any, T]]:
     async def call(self: "AsyncClient", /, *args: P.args, **kwargs: P.kwargs) -> T:
-        return await asyncio.to_thread(method, self.blocking, *args, **kwargs)
+        return await self.blocking._workers.arun(lambda: method(self.blocking, *args, **kwargs))
 
     call.__doc__ = method.__doc__
     return call
@@ -139,7 +346,11 @@ class AsyncClient:
     def __init__(self, url: str | None = None, key: str | None = None, **options: Any) -> None:
         self.blocking = Client(url, key, **options)
 
-    def for_user(self, user_id: str) -> Self:
+    @property
+    def project(self) -> str:
+        return self.blocking.project
+
+    def for_user(self, user_id: Id) -> Self:
         other = copy.copy(self)
         other.blocking = self.blocking.for_user(user_id)
         return other
@@ -152,3 +363,10 @@ class AsyncClient:
     history = _in_thread(Client.history)
     context = _in_thread(Client.context)
     record = _in_thread(Client.record)
+    record_messages = _in_thread(Client.record_messages)
+    list = _in_thread(Client.list)
+    list_page = _in_thread(Client.list_page)
+    users = _in_thread(Client.users)
+    export = _in_thread(Client.export)
+    delete_user = _in_thread(Client.delete_user)
+    erase_user = _in_thread(Client.erase_user)

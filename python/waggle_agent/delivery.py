@@ -7,7 +7,7 @@ import threading
 from typing import Any
 
 from .errors import WaggleError
-from .gateway import RETRY_SECONDS_MAX, RETRY_SECONDS_MIN, Gateway
+from .gateway import HANDOFF, RETRY_SECONDS_MAX, RETRY_SECONDS_MIN, Gateway
 
 log = logging.getLogger("waggle_agent")
 
@@ -72,7 +72,7 @@ class Delivery:
         delay = RETRY_SECONDS_MIN
         while not self._closed:
             try:
-                self._gateway.post("/api/transcripts/handoff", turn)
+                self._gateway.post(HANDOFF, turn)
             except WaggleError as error:
                 if not error.retryable:
                     return str(error)

@@ -2,7 +2,10 @@
 
 
 class WaggleError(Exception):
-    """A failed request. `code` is the gateway's error code, or `unreachable`."""
+    """A failed request. `code` is the gateway's error code, `unreachable`, `deadline_exceeded` or `unsupported`."""
+
+    # The HTTP status, if there was a response.
+    status: int | None = None
 
     def __init__(self, message: str, code: str, *, retryable: bool = False, retry_after: float = 0) -> None:
         super().__init__(message)

@@ -1,20 +1,25 @@
 """Blocking requests to a gateway."""
 
+import copy
 import http.client
 import json
 import re
 import urllib.error
 import urllib.parse
 import urllib.request
-from typing import Any
+from typing import Any, Self
 
-from .errors import BY_STATUS, UnavailableError, WaggleError
+from .errors import BY_STATUS, InvalidRequestError, UnavailableError, WaggleError
 
-__all__ = ["RETRY_SECONDS_MAX", "RETRY_SECONDS_MIN", "Gateway", "WaggleError"]
+__all__ = ["HANDOFF", "RETRY_SECONDS_MAX", "RETRY_SECONDS_MIN", "Gateway", "WaggleError"]
 
 RETRY_SECONDS_MIN = 0.25
 RETRY_SECONDS_MAX = 30.0
-RESPONSE_BYTES_MAX = 4 * 1024 * 1024
+MIB = 1024 * 1024
+RESPONSE_BYTES_MAX = 256 * MIB
+REQUEST_BYTES_MAX = 4 * MIB
+HANDOFF_BYTES_MAX = 16 * MIB
+HANDOFF = "/api/transcripts/handoff"
 RETRYABLE_STATUSES = frozenset({408, 429, 502, 503, 504})
 LOOPBACK_HOSTS = frozenset({"localhost", "127.0.0.1", "::1"})
 
@@ -31,19 +36,34 @@ class Gateway:
         self._base = f"{parts.scheme}://{parts.netloc}{path}"
         self._key = key
         self._timeout = timeout
+        self.user = ""
         proxies: dict[str, str] | None = {} if parts.hostname in LOOPBACK_HOSTS else None
         self._opener = urllib.request.build_opener(urllib.request.ProxyHandler(proxies))
+
+    @property
+    def account(self) -> tuple[str, str]:
+        return self._base, self._key
+
+    def for_user(self, project: str) -> Self:
+        """The server confines every request of the result to the end user with this project."""
+        other = copy.copy(self)
+        other.user = project
+        return other
 
     def post(self, path: str, body: dict[str, Any]) -> dict[str, Any]:
         return self.request(path, body)
 
-    def request(self, path: str, body: dict[str, Any] | None, request_id: str = "") -> dict[str, Any]:
+    def request(
+        self, path: str, body: dict[str, Any] | None, request_id: str = "", method: str | None = None
+    ) -> dict[str, Any]:
         """A GET without a body. A write with the `request_id` of an earlier one has no further effect."""
-        data = None if body is None else json.dumps(body, ensure_ascii=False).encode(errors="replace")
+        data = None if body is None else _encode(body, HANDOFF_BYTES_MAX if path == HANDOFF else REQUEST_BYTES_MAX)
         headers = {"Content-Type": "application/json", "Accept": "application/json"}
         if request_id:
             headers["Idempotency-Key"] = request_id
-        request = urllib.request.Request(self._base + path, data, headers)
+        if self.user:
+            headers["Waggle-User"] = urllib.parse.quote(self.user)
+        request = urllib.request.Request(self._base + path, data, headers, method=method)
         request.add_unredirected_header("Authorization", f"Bearer {self._key}")
         try:
             try:
@@ -51,7 +71,7 @@ class Gateway:
             except urllib.error.HTTPError as refusal:
                 response = refusal
             with response:
-                status, content = response.status, response.read(RESPONSE_BYTES_MAX)
+                status, content = response.status, _read(response)
         except (OSError, http.client.HTTPException) as error:
             raise UnavailableError(f"cannot reach {self._base}: {error}", "unreachable", retryable=True) from error
         try:
@@ -75,13 +95,35 @@ class Gateway:
         return found, "".join(block.get("text", "") for block in result.get("content", []))
 
 
+def _encode(body: dict[str, Any], limit: int) -> bytes:
+    data = json.dumps(body, ensure_ascii=False).encode(errors="replace")
+    if len(data) > limit:  # The gateway would close the connection, which looks like an outage.
+        name = max(body, key=lambda name: len(str(body[name])))
+        message = f"{name} is too large: the request has {len(data)} bytes, and the limit is {limit}"
+        raise InvalidRequestError(message, "payload_too_large")
+    return data
+
+
+def _read(response: http.client.HTTPResponse) -> bytearray:
+    content = bytearray()
+    while part := response.read(MIB):
+        content += part
+        if len(content) > RESPONSE_BYTES_MAX:
+            raise WaggleError(f"the response exceeds {RESPONSE_BYTES_MAX} bytes", "unexpected_response")
+    if response.length:
+        raise http.client.IncompleteRead(bytes(content), response.length)
+    return content
+
+
 def _error(status: int, body: dict[str, Any]) -> WaggleError:
     # On /mcp, the fields are inside a JSON-RPC error.
     if isinstance(error := body.get("error"), dict):
         body = {"error": error.get("message"), **(error.get("data") or {})}
-    return BY_STATUS.get(status, WaggleError)(
+    failure = BY_STATUS.get(status, WaggleError)(
         str(body.get("error") or f"unexpected response with status {status}"),
         str(body.get("error_code") or "unexpected_response"),
         retryable=status in RETRYABLE_STATUSES,
         retry_after=float(body.get("retry_after_s") or 0),
     )
+    failure.status = status
+    return failure

@@ -2,18 +2,29 @@
 
 import asyncio
 import logging
-import os
 import uuid
-from collections.abc import Awaitable, Callable
-from typing import Any, Self
+from collections.abc import Awaitable, Callable, Coroutine
+from typing import Any, Self, TypeVar
 
-from .arguments import Default, check_budget, messages_of, project_of, query_of
+from .arguments import (
+    Default,
+    Id,
+    Time,
+    check_budget,
+    check_timeout,
+    id_of,
+    messages_of,
+)
+from .client import Client
 from .delivery import Delivery
 from .errors import WaggleError
-from .gateway import Gateway
+from .workers import DEADLINE_SECONDS, Workers
 
 # A cancelled `flush` keeps a thread for this long.
 WAIT_SECONDS = 0.5
+
+Asked = TypeVar("Asked")
+Reply = TypeVar("Reply")
 
 log = logging.getLogger("waggle_agent")
 
@@ -27,19 +38,22 @@ class Memory:
         key: str | None = None,
         *,
         project: str = "",
-        user_id: str | Default = Default.NO_USER,
-        agent_id: str = "",
-        session_id: str | None = None,
+        user_id: Id | Default = Default.NO_USER,
+        agent_id: Id = "",
+        session_id: Id | None = None,
         queue_size: int = 256,
         timeout: float = 10.0,
     ) -> None:
         if queue_size < 1:
             raise ValueError("queue_size must be at least 1")
-        url, key = url or os.environ.get("WAGGLE_URL", ""), key or os.environ.get("WAGGLE_KEY", "")
-        self._gateway = Gateway(url, key, timeout)
-        project = project_of(project, user_id)
-        self._scope = {"project": project, "agent_id": agent_id, "session_id": session_id or str(uuid.uuid4())}
-        self._delivery = Delivery(self._gateway, queue_size, timeout)
+        self._client = Client(url, key, project=project, user_id=user_id, timeout=timeout, retries=0)
+        self._scope = {
+            "project": self._client.project,
+            "agent_id": id_of(agent_id, "agent_id"),
+            "session_id": id_of(session_id, "session_id") or str(uuid.uuid4()),
+        }
+        self._delivery = Delivery(self._client._api.gateway, queue_size, timeout)
+        self._workers = Workers()
 
     @property
     def dropped(self) -> int:
@@ -56,32 +70,39 @@ class Memory:
     async def __aexit__(self, *_: object) -> None:
         await self.aclose()
 
-    async def build_context(self, query: str = "", *, token_budget: int = 1000) -> str:
-        """Returns memories related to `query`, or a briefing without one; "" if there are none. Raises WaggleError."""
-        check_budget(token_budget)
-        arguments: dict[str, Any] = {"project": self._scope["project"], "token_budget": token_budget}
-        tool = "prime_context"
-        if query := query_of(query):
-            tool, arguments["query"] = "query_graph", query
-        found, text = await asyncio.to_thread(self._gateway.tool, tool, arguments)
-        return text if any(found.get(name) for name in ("sections", "nodes", "replay_hits")) else ""
+    async def build_context(self, query: object = "", *, token_budget: int = 1000) -> str:
+        """Returns the standing profile and what relates to `query`; "" if nothing is known. Raises WaggleError."""
+        return await self._workers.arun(lambda: self._client.context(query, token_budget=token_budget))
 
-    async def on_assistant_turn(self, user_message: str, assistant_response: str) -> bool:
+    async def on_assistant_turn(
+        self,
+        user_message: object,
+        assistant_response: object,
+        *,
+        turn_id: Id | None = None,
+        said_at: Time | None = None,
+    ) -> bool:
         """Queues a turn without waiting for the gateway. Returns False if the queue is full and the turn is dropped."""
-        messages = messages_of(user_message, assistant_response)
+        messages = messages_of(user_message, assistant_response, turn_id, said_at)
         return not messages or self._delivery.put({**self._scope, "messages": messages})
 
     def wrap(
-        self, model: Callable[[str, str], Awaitable[str]], *, token_budget: int = 1000
-    ) -> Callable[[str], Awaitable[str]]:
+        self,
+        model: Callable[[Asked, str], Awaitable[Reply]],
+        *,
+        token_budget: int = 1000,
+        deadline: float = DEADLINE_SECONDS,
+    ) -> Callable[[Asked], Coroutine[Any, Any, Reply]]:
         """Turns `model(user_message, context)` into `chat(user_message)`, which works even if the gateway does not."""
         check_budget(token_budget)
+        check_timeout(deadline, "deadline")
 
-        async def chat(user_message: str) -> str:
+        async def chat(user_message: Asked) -> Reply:
             try:
-                context = await self.build_context(user_message, token_budget=token_budget)
-            except WaggleError as error:
-                log.warning("continuing without memory: %s", error)
+                async with asyncio.timeout(deadline):
+                    context = await self.build_context(user_message, token_budget=token_budget)
+            except (WaggleError, TimeoutError) as error:
+                log.warning("continuing without memory: %s", str(error) or f"no answer within {deadline} s")
                 context = ""
             response = await model(user_message, context)
             await self.on_assistant_turn(user_message, response)
@@ -91,9 +112,9 @@ class Memory:
 
     async def flush(self) -> None:
         """Waits until every queued turn is stored or rejected."""
-        while not await asyncio.to_thread(self._delivery.wait, WAIT_SECONDS):
+        while not await self._workers.arun(lambda: self._delivery.wait(WAIT_SECONDS)):
             pass
 
     async def aclose(self) -> None:
         """Waits up to `timeout` for queued turns, and drops the rest. So does the end of the program."""
-        await asyncio.to_thread(self._delivery.close)
+        await self._workers.arun(self._delivery.close)

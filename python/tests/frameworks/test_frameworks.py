@@ -1,9 +1,11 @@
-"""The installed package inside real frameworks, with a scripted model on loopback. scripts/test-sdks.sh runs this."""
+"""The installed package inside real frameworks, with a scripted model on loopback."""
 
 import asyncio
 import json
 import os
 import re
+import subprocess
+import sys
 import threading
 import unittest
 import uuid
@@ -15,6 +17,7 @@ import openai
 from langchain_openai import ChatOpenAI
 from langgraph.graph import START, MessagesState, StateGraph
 from langgraph.prebuilt import ToolNode
+from pydantic import BaseModel
 from waggle_agent import Client
 from waggle_agent.langgraph import memory_tools, recall_node, record_node
 
@@ -32,6 +35,8 @@ class Model(BaseHTTPRequestHandler):
         request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         Model.seen = json.dumps(request["messages"])
         message = {"role": "assistant", "content": "Understood."}
+        if "response_format" in request:
+            message["content"] = '{"total": 3}'
         if request.get("tools") and request["messages"][-1]["role"] == "user":
             function = {"name": "search_memory", "arguments": json.dumps({"query": QUESTION})}
             message["tool_calls"] = [{"id": "1", "type": "function", "function": function}]
@@ -43,6 +48,10 @@ class Model(BaseHTTPRequestHandler):
 
     def log_message(self, *_):
         pass
+
+
+class Answer(BaseModel):
+    total: int
 
 
 class State(MessagesState):
@@ -81,16 +90,37 @@ class Frameworks(unittest.TestCase):
         def answer(state):
             return {"messages": [model.invoke([("system", state["memory"]), *state["messages"]])]}
 
-        self.check_graph(recall_node(self.client), answer, record_node(self.client))
+        self.check_graph(recall_node(self.client, deadline=60), answer, record_node(self.client, deadline=60))
 
     def test_langgraph_tools(self):
-        tools = memory_tools(self.client)
+        tools = memory_tools(self.client, deadline=60)
         model = ChatOpenAI(model="scripted", **self.endpoint).bind_tools(tools)
 
         def answer(state):
             return {"messages": [model.invoke(state["messages"])]}
 
-        self.check_graph(answer, ToolNode(tools, handle_tool_errors=False), answer, record_node(self.client))
+        self.check_graph(
+            answer, ToolNode(tools, handle_tool_errors=False), answer, record_node(self.client, deadline=60)
+        )
+
+    def test_objects_of_the_openai_package(self):
+        with openai.OpenAI(**self.endpoint) as model:
+            response = model.chat.completions.create(model="scripted", messages=[])
+        for reply in (response, response.choices[0].message, Answer(total=3)):
+            self.client.record(FACT, reply, session_id=1, turn_id=1)
+        texts = [turn["text"] for turn in self.client.export()["transcripts"]]
+        self.assertCountEqual(texts, [FACT, "Understood.", '{"total":3}'])
+
+    def test_the_example(self):
+        env = os.environ | {"MODEL_URL": self.endpoint["base_url"], "MODEL": "scripted", "MODEL_KEY": "dummy"}
+
+        def chat(user, text):
+            command = [sys.executable, GUIDE.parents[2] / "examples/chat.py", user]
+            self.assertEqual(
+                subprocess.check_output(command, input=f"Hello\n{text}\n", env=env, text=True), "Understood.\n" * 2
+            )
+
+        self.check(chat)
 
     def test_the_guides_recipe_for_openai_agents(self):
         agents.set_tracing_disabled(True)
@@ -99,6 +129,10 @@ class Frameworks(unittest.TestCase):
 
         def chat(user, text):
             model = agents.OpenAIChatCompletionsModel("scripted", openai.AsyncOpenAI(**self.endpoint))
-            asyncio.run(recipe["chat"](agents.Agent(name="shop", model=model), user, str(uuid.uuid4()), text))
+            asyncio.run(
+                recipe["chat"](
+                    agents.Agent(name="shop", model=model, output_type=Answer), user, str(uuid.uuid4()), text
+                )
+            )
 
         self.check(chat)
