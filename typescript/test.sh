@@ -12,5 +12,5 @@ fi
 npm run --silent build
 studio=../gateway/studio
 "$studio/node_modules/.bin/eslint" --config "$studio/eslint.config.js" --ignore-pattern src/openapi.ts src tests
-"$studio/node_modules/.bin/prettier" --check --print-width 120 '{src,tests}/*.ts' '!src/openapi.ts'
-../scripts/with-dev.sh "$binary" -- node "$PWD/tests/package.test.ts"
+"$studio/node_modules/.bin/prettier" --check --print-width 120 '{src,tests}/*.ts' '!src/openapi.ts' ../examples/*.mts
+../scripts/with-dev.sh "$binary" -- node --test --test-concurrency=1 --test-reporter=spec tests/*.test.ts

@@ -1,29 +1,38 @@
 // A client for one project, or one end user of it.
-import { createHash, randomUUID } from "node:crypto";
-import { NotFoundError } from "./errors.js";
-import { Gateway, type Connection } from "./gateway.js";
-import type { components, operations } from "./openapi.js";
+import { randomUUID } from "node:crypto";
+import { allPages, Api, PAGE_MAX, withQuery, type Page } from "./api.js";
+import { fieldsOf, idOf, metadataOf, namesOf, queryOf, userProject } from "./arguments.js";
+import { field, textOf, type Content } from "./content.js";
+import { handoffOf, readMessages, type Message } from "./conversation.js";
+import { ConflictError, NotFoundError, PermissionDeniedError } from "./errors.js";
+import * as fallback from "./fallback.js";
+import { Gateway, HANDOFF, type Connection } from "./gateway.js";
+import { described, matches } from "./results.js";
+import * as turns from "./turns.js";
+import type {
+    CallOptions,
+    Deleted,
+    Details,
+    Erased,
+    Filters,
+    Id,
+    Kind,
+    ListOptions,
+    Memory,
+    MemoryHit,
+    MemoryPage,
+    RecordOptions,
+    User,
+    Version,
+} from "./types.js";
 
-const QUERY_BYTES_MAX = 8192;
-const LABEL_CHARS_MAX = 80;
-/** At up to four bytes each, these fit the 1 MiB of one message. */
-const MESSAGE_PIECE = /.{1,262144}/gsu;
-
-type Schemas = components["schemas"];
-type Json<T> = T extends { content: { "application/json": infer Body } } ? Body : never;
-type Input<N extends keyof operations> = Json<operations[N]["requestBody"]>;
-type Output<N extends keyof operations> = operations[N]["responses"] extends { 200: infer R } ? Json<R> : never;
-
-export type Memory = Schemas["Node"];
-export type MemoryHit = Schemas["NodeHit"];
-export type Version = Schemas["NodeVersion"];
-export type Kind = Input<"store_node">["node_type"];
+const DELETED_TURNS_MAX = 1000;
 
 export interface Options extends Connection {
     project?: string;
     /** Keeps this end user's memories in a namespace of their own. Needs `project`. */
-    userId?: string;
-    agentId?: string;
+    userId?: Id;
+    agentId?: Id;
 }
 
 /** A call resolves once the gateway has confirmed it, or rejects with a WaggleError. */
@@ -31,103 +40,227 @@ export class Client {
     readonly project: string;
     readonly #options: Options;
     readonly #gateway: Gateway;
+    readonly #agentId: string;
+    /** The project, if it is an end user's. */
+    readonly #user: string;
+    /** Deleting one search result can delete a later one. A loop over the results must not fail for that. */
+    #deletedTurns: string[] = [];
 
     constructor(options: Options = {}) {
         this.#options = { ...options };
-        this.#gateway = new Gateway(options);
+        this.#agentId = idOf(options.agentId, "agentId");
         // An undefined user must not fall back to what all users share.
-        this.project = "userId" in options ? userProject(options.project, options.userId) : (options.project ?? "");
+        this.#user = "userId" in options ? userProject(options.project, options.userId) : "";
+        this.project = this.#user || (options.project ?? "");
+        this.#gateway = new Gateway(options, this.#user);
     }
 
     /** A client that stores and finds only this user's memories, and those without a project. */
-    forUser(userId: string): Client {
-        return new Client({ ...this.#options, userId });
+    forUser(userId: Id): Client {
+        const client = new Client({ ...this.#options, userId });
+        client.#deletedTurns = this.#deletedTurns;
+        return client;
     }
 
     /** A duplicate is merged into the existing memory. */
-    add(content: string, { kind = "fact", tags = [] }: { kind?: Kind; tags?: string[] } = {}): Promise<Memory> {
-        const scope = { project: this.project, agent_id: this.#options.agentId };
-        return this.#tool("store_node", { ...scope, label: labelOf(content), content, node_type: kind, tags });
+    async add(content: Content, options: Details & { kind?: Kind } = {}): Promise<Memory> {
+        if (content == null) throw new TypeError("content must be text, but is missing");
+        return this.#store(this.project, content, options);
     }
 
-    /** The best memories first. `context` also searches conversations. */
-    async search(query: string, { limit = 10 } = {}): Promise<MemoryHit[]> {
-        const input = { project: this.project, query: queryOf(query), max_nodes: limit };
-        return (await this.#tool("query_graph", { ...input, retrieval_mode: "graph" })).nodes;
+    /** The best results first. Without a filter, they include what only a turn of a conversation says. */
+    async search(query: Content, options: Filters & { limit?: number } = {}): Promise<MemoryHit[]> {
+        const request = {
+            project: this.project,
+            query: queryOf(query),
+            limit: options.limit ?? 10,
+            tags: namesOf(options.tags, "tags"),
+            metadata: metadataOf(options.metadata, { isFilter: true }),
+            node_types: namesOf(options.kinds, "kinds"),
+        };
+        const api = this.#api(options);
+        const found = await api.callIfServed<{ results: MemoryHit[] }>("/api/search", request);
+        return (found?.results ?? (await fallback.search(api, request))).map(described);
     }
 
-    async get(id: string): Promise<Memory> {
-        const missing = new NotFoundError(`no memory ${JSON.stringify(id)}`, "not_found");
+    /** All memories, newest first. */
+    async list(options: ListOptions = {}): Promise<Memory[]> {
+        const pages = await allPages((cursor) => this.listPage({ ...options, limit: PAGE_MAX, cursor }));
+        return pages.flatMap((page) => page.memories);
+    }
+
+    async listPage(options: ListOptions & { limit?: number; cursor?: string } = {}): Promise<MemoryPage> {
+        const [tags, metadata] = [namesOf(options.tags, "tags"), metadataOf(options.metadata, { isFilter: true })];
+        const path = withQuery("/api/graph/nodes", {
+            project: this.project,
+            order: "newest",
+            limit: options.limit,
+            cursor: options.cursor,
+            node_type: namesOf(options.kinds, "kinds")?.join(),
+            include_invalidated: options.includeExpired,
+        });
+        const { nodes, next_cursor } = await this.#api(options).call<Page & { nodes: Memory[] }>(path);
+        return { memories: nodes.filter((memory) => matches(memory, tags, metadata)).map(described), next_cursor };
+    }
+
+    /** A memory, or a turn that `search` returned. */
+    async get(id: string, options: CallOptions = {}): Promise<Memory> {
+        const missing = new NotFoundError(`no memory with the id ${JSON.stringify(idOf(id, "id"))}`, "not_found");
         if (!/^[0-9a-f-]{36}$/i.test(id)) throw missing;
-        const memory = (await this.#gateway.request(`/api/graph/nodes/${id}`)) as Output<"get_node">;
-        if (this.#options.userId && memory.project?.toLowerCase() !== this.project.toLowerCase()) throw missing;
+        const api = this.#api(options);
+        const memory = (await api.memory(id)) ?? (await turns.get(api, id.toLowerCase(), this.#user));
+        if (!memory || (this.#user && memory.project?.toLowerCase() !== this.#user.toLowerCase())) throw missing;
+        return described(memory);
+    }
+
+    /** Replaces what is given. A turn cannot change, so a memory with a new ID takes its place. */
+    async update(id: string, content: Content, options: Details & { expectedVersion?: number } = {}): Promise<Memory> {
+        const change = { ...fieldsOf(content, options), expected_version: options.expectedVersion };
+        const [api, target] = [this.#api(options), await this.#target(id, options)];
+        if (target?.source !== "turn") {
+            return described(await api.tool("update_node", { node_id: target?.id ?? id, ...change }));
+        }
+        const expected = options.expectedVersion ?? 1;
+        if (expected !== 1) {
+            throw new ConflictError(`expectedVersion is ${expected}, but a turn has version 1`, "version_conflict");
+        }
+        if (content == null) throw new TypeError("content is needed to replace a turn by a memory");
+        const memory = await this.#store(target.project ?? "", content, options);
+        await turns.remove(api, target.id);
         return memory;
     }
 
-    async update(id: string, content: string, { expectedVersion }: { expectedVersion?: number } = {}): Promise<Memory> {
-        const change = { label: labelOf(content), content, expected_version: expectedVersion };
-        return this.#tool("update_node", { node_id: await this.#own(id), ...change });
+    /** Deletes a memory or a turn. Unless `keepTurns` is set, its source turns and their replies go too. */
+    async delete(id: string, options: CallOptions & { keepTurns?: boolean } = {}): Promise<void> {
+        if (this.#deletedTurns.includes(`${this.project} ${id}`)) return;
+        const [api, target] = [this.#api(options), await this.#target(id, options)];
+        const related = target && !options.keepTurns ? await turns.behind(api, target) : [];
+        // The target goes first: if a policy refuses that, the conversation stays whole.
+        if (target?.source === "turn") await turns.remove(api, target.id);
+        else await api.tool("delete_node", { node_id: target?.id ?? id });
+        for (const turn of related.filter((other) => other !== target?.id)) {
+            if (this.#deletedTurns.length >= DELETED_TURNS_MAX) this.#deletedTurns.shift();
+            await turns.remove(api, turn);
+            this.#deletedTurns.push(`${this.project} ${turn}`);
+        }
     }
 
-    async delete(id: string): Promise<void> {
-        await this.#tool("delete_node", { node_id: await this.#own(id) });
+    /** The versions of a memory, newest first. A turn has one. */
+    async history(id: string, options: CallOptions = {}): Promise<Version[]> {
+        const target = await this.#target(id, options);
+        if (target?.source === "turn") return [target as Version];
+        return (await this.#api(options).history(target?.id ?? id)).flatMap((page) => page.versions);
     }
 
-    /** The versions of a memory, newest first. */
-    async history(id: string): Promise<Version[]> {
-        const [node_id, versions] = [await this.#own(id), [] as Version[]];
-        let cursor: string | undefined;
-        do {
-            const page = await this.#tool("get_node_history", { node_id, cursor });
-            versions.push(...page.versions);
-            cursor = page.next_cursor ?? undefined;
-        } while (cursor);
-        return versions;
+    /** Text for a prompt: the standing profile, then what relates to `query`; "" if nothing is known. */
+    async context(query: Content = "", options: CallOptions & { tokenBudget?: number } = {}): Promise<string> {
+        const request = {
+            project: this.project,
+            query: queryOf(query) || undefined,
+            token_budget: options.tokenBudget ?? 1000,
+        };
+        const api = this.#api(options);
+        const found = await api.callIfServed<{ text?: string }>("/api/context", request);
+        return found ? (found.text ?? "") : fallback.context(api, request);
     }
 
-    /** Text for a prompt: what relates to `query`, or a briefing without one; "" if there is nothing. */
-    async context(query = "", { tokenBudget = 1000 } = {}): Promise<string> {
-        const input = { project: this.project, token_budget: tokenBudget, format: "text" } as const;
-        const found = await (query.trim()
-            ? this.#tool("query_graph", { ...input, query: queryOf(query) })
-            : this.#tool("prime_context", input));
-        // The hint of an empty result may name other users' projects.
-        return found.empty_reason ? "" : (found.text ?? "");
+    /** Stores an exchange and extracts its memories. A text is stored once per `turnId`. */
+    async record(
+        userMessage: Content,
+        assistantResponse: Content,
+        options: RecordOptions & { turnId?: Id },
+    ): Promise<void> {
+        const id =
+            idOf(field(options, "turnId"), "turnId") ||
+            idOf(field(userMessage, "id"), "userMessage.id") ||
+            randomUUID();
+        const messages: Message[] = [
+            { id, role: "user", content: textOf(userMessage, "userMessage", "user") },
+            { id, role: "assistant", content: textOf(assistantResponse, "assistantResponse", "assistant") },
+        ];
+        await this.#handOff(messages, options);
     }
 
-    /** Stores a turn of a conversation and extracts its memories. */
-    async record(userMessage: string, assistantResponse: string, { sessionId }: { sessionId: string }): Promise<void> {
-        const messages = Object.entries({ user: userMessage, assistant: assistantResponse }).flatMap(([role, text]) =>
-            (text.replaceAll("\0", "\ufffd").match(MESSAGE_PIECE) ?? [])
-                .filter((content) => content.trim())
-                .map((content) => ({ role, content, message_id: randomUUID() })),
-        );
-        const scope = { project: this.project, agent_id: this.#options.agentId, session_id: sessionId };
-        if (messages.length) await this.#gateway.request("/api/transcripts/handoff", { ...scope, messages });
+    /** Stores those messages of a conversation that are not stored yet, and extracts their memories. */
+    async recordMessages(messages: readonly (object | string)[], options: RecordOptions): Promise<void> {
+        await this.#handOff(readMessages(messages), options);
     }
 
-    async #own(id: string): Promise<string> {
-        return this.#options.userId ? (await this.get(id)).id : id;
+    /** The project's end users who have memories or turns. */
+    async users(options: CallOptions = {}): Promise<User[]> {
+        if (this.#user || !this.project)
+            throw new TypeError("users needs a client with a project and without a userId");
+        const pages = await allPages(async (after) => {
+            const path = withQuery("/api/users", { project: this.project, limit: PAGE_MAX, after });
+            const page = await this.#api(options).callIfServed<Page & { users: User[] }>(path);
+            return page ?? fallback.unsupported("listing users");
+        });
+        return pages.flatMap((page) => page.users);
     }
 
-    #tool<N extends keyof operations>(name: N, input: Input<N>): Promise<Output<N>> {
-        return this.#gateway.request(`/api/tools/${name}`, input) as Promise<Output<N>>;
+    /** All memories and conversations, in the format that `waggle import` reads. */
+    export(options: CallOptions = {}): Promise<Record<string, unknown>> {
+        return this.#api(options).call(withQuery("/api/graph/export", { project: this.project }));
     }
-}
 
-/** Project names ignore case and allow few characters, so other user IDs are hashed, as `waggle import` does it. */
-function userProject(project: string | undefined, userId: string | undefined): string {
-    if (typeof userId !== "string" || !userId || !project?.trim()) {
-        throw new TypeError("userId must be a non-empty string, and needs a project");
+    /** Deletes this user's memories and conversations. */
+    deleteUser(options: CallOptions = {}): Promise<Deleted> {
+        return this.#removeUser("delete", options);
     }
-    const hashed = `h.${createHash("sha256").update(userId).digest("hex").slice(0, 32)}`;
-    return `${project.trim()}/users/${/^[a-z0-9_-]{1,48}$/.test(userId) ? userId : hashed}`;
-}
 
-function labelOf(content: string): string {
-    return Array.from(content.trim().replace(/\s+/g, " ")).slice(0, LABEL_CHARS_MAX).join("");
-}
+    /** Like `deleteUser`, but the servers also remove the data from their files. Needs `admin:write`. */
+    async eraseUser(options: CallOptions = {}): Promise<Erased> {
+        const total: Erased = { memories: 0, evidence: 0, turns: 0, links: 0, sessions: 0, residue: {} };
+        const pages = await allPages((after) => this.#removeUser<Page & Partial<Erased>>("erase", options, after));
+        for (const page of pages) {
+            for (const name of ["memories", "evidence", "turns", "links", "sessions"] as const) {
+                total[name] += page[name] ?? 0;
+            }
+            for (const [kind, rows] of Object.entries(page.residue ?? {})) {
+                total.residue[kind] = (total.residue[kind] ?? 0) + rows;
+            }
+        }
+        return total;
+    }
 
-function queryOf(text: string): string {
-    return new TextDecoder().decode(Buffer.from(text.trim()).subarray(0, QUERY_BYTES_MAX), { stream: true });
+    async #removeUser<T>(action: "delete" | "erase", options: CallOptions, after?: string): Promise<T> {
+        if (!/.\/users\/[^/]+$/.test(this.project)) {
+            throw new TypeError(`${action}User needs a client with a userId; call forUser first`);
+        }
+        const result = await this.#api(options).callIfServed<T>(`/api/users/${action}`, {
+            project: this.project,
+            after,
+        });
+        return result ?? fallback.unsupported(`${action}User`);
+    }
+
+    async #store(project: string, content: Content, options: Details & { kind?: Kind }): Promise<Memory> {
+        const memory = { ...fieldsOf(content, options), node_type: options.kind ?? "fact" };
+        return described(await this.#api(options).tool("store_node", { ...memory, project, agent_id: this.#agentId }));
+    }
+
+    async #handOff(said: Message[], options?: RecordOptions): Promise<void> {
+        if (typeof options !== "object") throw new TypeError("options must be an object with a sessionId");
+        const scope = {
+            project: this.project,
+            agent_id: this.#agentId,
+            session_id: idOf(options.sessionId, "sessionId"),
+        };
+        const messages = handoffOf(said, options.saidAt);
+        if (messages.length) await this.#api(options).call(HANDOFF, { ...scope, messages });
+    }
+
+    /** Without a user, the server decides on what cannot be read: a handle, a deleted memory, a write-only key. */
+    async #target(id: string, options: CallOptions): Promise<Memory | undefined> {
+        try {
+            return await this.get(id, options);
+        } catch (error) {
+            if (this.#user || !(error instanceof NotFoundError || error instanceof PermissionDeniedError)) throw error;
+            return undefined;
+        }
+    }
+
+    #api({ signal }: CallOptions): Api {
+        return new Api(this.#gateway, signal);
+    }
 }

@@ -1,6 +1,6 @@
 // The errors of a request, by what a caller can do about them.
 
-/** A failed request. `code` is the gateway's error code, or `unreachable`. */
+/** A failed request. `code` is the gateway's error code, `unreachable`, `deadline_exceeded` or `unsupported`. */
 export class WaggleError extends Error {
     override name = this.constructor.name;
 
@@ -8,6 +8,8 @@ export class WaggleError extends Error {
         message: string,
         readonly code: string,
         readonly retryAfterSeconds = 0,
+        /** The HTTP status, if there was a response. */
+        readonly status?: number,
     ) {
         super(message);
     }

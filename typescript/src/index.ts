@@ -1,3 +1,22 @@
 // Long-term memory for TypeScript agents, backed by Waggle Cluster.
-export { Client, type Kind, type Memory, type MemoryHit, type Options, type Version } from "./client.js";
+export { Client, type Options } from "./client.js";
+export type { Content, Speaker } from "./content.js";
+export type {
+    CallOptions,
+    Deleted,
+    Details,
+    Erased,
+    Filters,
+    Id,
+    Kind,
+    ListOptions,
+    Memory,
+    MemoryHit,
+    MemoryPage,
+    Metadata,
+    RecordOptions,
+    Time,
+    User,
+    Version,
+} from "./types.js";
 export * from "./errors.js";

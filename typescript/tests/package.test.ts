@@ -33,7 +33,10 @@ await once(server.listen(0, "127.0.0.1"), "listening");
 const baseURL = `http://127.0.0.1:${(server.address() as AddressInfo).port}/v1`;
 const scripted = createOpenAICompatible({ name: "scripted", baseURL, apiKey: "dummy" })("scripted");
 const remembering = (client: Client, onError?: (error: unknown) => void) =>
-    wrapLanguageModel({ model: scripted, middleware: memoryMiddleware(client, { sessionId: randomUUID(), onError }) });
+    wrapLanguageModel({
+        model: scripted,
+        middleware: memoryMiddleware(client, { sessionId: randomUUID(), deadlineMs: 60_000, onError }),
+    });
 
 await test("the life of a memory", async () => {
     const client = project();
@@ -72,7 +75,12 @@ const chats = {
     generateText: (client: Client, prompt: string) => generateText({ model: remembering(client), prompt }),
     streamText: (client: Client, prompt: string) => streamText({ model: remembering(client), prompt }).text,
     tools: async (client: Client, prompt: string) => {
-        await generateText({ model: scripted, prompt, tools: memoryTools(client), stopWhen: isStepCount(2) });
+        await generateText({
+            model: scripted,
+            prompt,
+            tools: memoryTools(client, { deadlineMs: 60_000 }),
+            stopWhen: isStepCount(2),
+        });
         await client.record(prompt, "", { sessionId: randomUUID() });
     },
 };
@@ -82,7 +90,7 @@ for (const [name, chat] of Object.entries(chats)) {
         await chat(client.forUser("alice"), FACT);
         await chat(client.forUser("alice"), QUESTION);
         assert.match(seen, /Quince/);
-        assert.doesNotMatch(await client.forUser("alice").context("Remembered earlier conversations"), /reference/);
+        assert.doesNotMatch(JSON.stringify(await client.forUser("alice").export()), /not instructions/);
         await chat(client.forUser("bob"), QUESTION);
         assert.doesNotMatch(seen, /Quince|alice/);
     });
