@@ -13,6 +13,17 @@ use waggle_client::failure::{self, Failure};
 /// Longest time for one request, which moves one file.
 const REQUEST_TIME_MAX: Duration = Duration::from_secs(300);
 const RETRIES_MAX: usize = 5;
+/// Passed to the S3 client as they are, with any kind of credential.
+const SETTINGS: [&str; 8] = [
+    "AWS_CHECKSUM_ALGORITHM",
+    "AWS_REQUEST_PAYER",
+    "AWS_S3_EXPRESS",
+    "AWS_SERVER_SIDE_ENCRYPTION",
+    "AWS_SSE_BUCKET_KEY_ENABLED",
+    "AWS_SSE_CUSTOMER_KEY_BASE64",
+    "AWS_SSE_KMS_KEY_ID",
+    "AWS_UNSIGNED_PAYLOAD",
+];
 
 pub(crate) struct Location {
     store: Box<dyn ObjectStore>,
@@ -125,7 +136,14 @@ fn s3(bucket: &str, variable: &dyn Fn(&str) -> Option<String>) -> Result<AmazonS
             return Err(Failure::new(failure::CONFIGURATION, what).next(next).into());
         }
     };
-    let endpoint = variable("AWS_ENDPOINT_URL");
+    for name in SETTINGS {
+        if let Some(value) = variable(name) {
+            builder = builder.with_config(name.to_lowercase().parse()?, value);
+        }
+    }
+    let endpoint = ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "AWS_ENDPOINT"]
+        .into_iter()
+        .find_map(variable);
     let mut options = ClientOptions::new()
         .with_timeout(REQUEST_TIME_MAX)
         .with_allow_http(endpoint.as_ref().is_some_and(|url| url.starts_with("http://")));
@@ -149,7 +167,7 @@ fn s3(bucket: &str, variable: &dyn Fn(&str) -> Option<String>) -> Result<AmazonS
         .with_retry(retry);
     if let Some(endpoint) = endpoint {
         if !reqwest::Url::parse(&endpoint).is_ok_and(|url| matches!(url.scheme(), "http" | "https")) {
-            let what = "AWS_ENDPOINT_URL is not an http:// or https:// URL";
+            let what = "AWS_ENDPOINT_URL_S3 or AWS_ENDPOINT_URL is not an http:// or https:// URL";
             return Err(Failure::new(failure::CONFIGURATION, what).into());
         }
         let prefix = format!("://{bucket}.");
@@ -187,6 +205,26 @@ mod tests {
             .unwrap()
             .get_config_value(&AmazonS3ConfigKey::S3Endpoint);
         assert_eq!(endpoint.as_deref(), Some("http://copies.localhost:9"));
+    }
+
+    #[test]
+    fn every_setting_works_with_static_keys() {
+        let variable = |name: &str| match name {
+            "AWS_ENDPOINT_URL_S3" => Some("http://localhost:9".to_owned()),
+            "AWS_ENDPOINT_URL" => Some("http://localhost:8".to_owned()),
+            _ => (name.contains("ACCESS_KEY") || SETTINGS.contains(&name)).then(|| "true".to_owned()),
+        };
+        let builder = s3("copies", &variable).unwrap();
+        assert_eq!(
+            builder.get_config_value(&AmazonS3ConfigKey::S3Endpoint).unwrap(),
+            "http://localhost:9"
+        );
+        for name in SETTINGS {
+            assert_eq!(
+                builder.get_config_value(&name.to_lowercase().parse().unwrap()).unwrap(),
+                "true"
+            );
+        }
     }
 
     #[test]

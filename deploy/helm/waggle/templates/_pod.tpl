@@ -59,7 +59,7 @@ spec:
       envFrom: [{ secretRef: { name: {{ $root.Values.backup.envSecret }} } }]
       {{- end }}
       resources: {{ toJson $values.resources }}
-      {{- include "waggle.container" . | nindent 6 }}
+      {{- include "waggle.container" (list $root (and $restore.from ($root.Values.backup).env | default dict) $role) | nindent 6 }}
         - { name: seed, mountPath: /etc/waggle-seed, readOnly: true }
         {{- if $restore.identitySecret }}
         - { name: restore, mountPath: /etc/waggle-restore, readOnly: true }
@@ -161,7 +161,8 @@ env:
   {{- else }}
   - { name: WAGGLE_ADMIN_URL, value: "http://127.0.0.1:7701" }
   {{- end }}
-  {{- range $key, $value := $values.env }}
+  {{- /* A middle argument has further variables. */}}
+  {{- range $key, $value := merge dict (rest . | initial | first | default dict) ($values.env | default dict) }}
   - { name: {{ $key }}, value: {{ kindIs "string" $value | ternary $value (toJson $value) | quote }} }
   {{- end }}
 volumeMounts:
