@@ -251,7 +251,10 @@ fn claude_desktop_gets_text_or_a_bridge() {
         .find(|path| path.exists())
         .expect("the file");
     let written: Value = serde_json::from_str(&fs::read_to_string(file).expect("read")).expect("JSON");
-    assert_eq!(written["mcpServers"]["waggle"]["args"][2], "http://127.0.0.1:9/mcp");
+    assert_eq!(
+        written["mcpServers"]["waggle"]["args"][2],
+        "http://127.0.0.1:9/mcp/agent"
+    );
     assert_eq!(written["mcpServers"]["waggle"]["args"][4], key.to_str().expect("path"));
 }
 

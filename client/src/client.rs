@@ -107,6 +107,13 @@ impl ClientArgs {
         })
     }
 
+    /// Whether `--url` is that of an MCP endpoint, not only of a gateway.
+    pub(crate) fn names_endpoint(&self) -> bool {
+        self.url
+            .as_deref()
+            .is_some_and(|url| without_mcp(url) != url.trim_end_matches('/'))
+    }
+
     pub fn public(&self) -> Result<Client> {
         self.connect(Side::Public)
     }
@@ -519,7 +526,7 @@ pub(crate) fn variable_text(name: &str) -> Option<String> {
 /// People paste the URL that they gave their client.
 pub fn without_mcp(url: &str) -> &str {
     let url = url.trim_end_matches('/');
-    let known = ToolSet::ALL.into_iter().map(ToolSet::path);
+    let known = ToolSet::SERVED.into_iter().map(ToolSet::path);
     let base = known
         .filter_map(|path| url.strip_suffix(path))
         .min_by_key(|base| base.len());

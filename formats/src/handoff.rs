@@ -84,6 +84,8 @@ pub struct Message {
     pub content: String,
     /// When.
     pub timestamp: Option<Millis>,
+    /// The offset with which that time was written.
+    pub utc_offset_minutes: i32,
     /// The client's name for it; empty without one.
     pub message_id: String,
 }
@@ -205,6 +207,7 @@ pub fn read_message(index: usize, value: &Value, now: Millis, ignored: &mut Igno
         role,
         content: content.to_owned(),
         timestamp,
+        utc_offset_minutes: text("timestamp")?.map_or(0, utc_offset_minutes),
         message_id: message_id.to_owned(),
     })
 }
@@ -280,6 +283,14 @@ fn instant(text: &str) -> Option<Millis> {
     };
     let instant = TimeZone::UTC.to_timestamp(moment).ok()?;
     Some(Millis(instant.as_millisecond()))
+}
+
+/// The UTC offset of an ISO 8601 time, or 0 if it has none.
+pub fn utc_offset_minutes(time: &str) -> i32 {
+    let pieces = jiff::fmt::temporal::Pieces::parse(time.trim()).ok();
+    pieces
+        .and_then(|pieces| pieces.to_numeric_offset())
+        .map_or(0, |offset| offset.seconds() / 60)
 }
 
 /// Whether an argument would select a tenant.

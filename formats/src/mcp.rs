@@ -28,10 +28,14 @@ pub enum ToolSet {
     Core,
     /// What changes nothing.
     ReadOnly,
+    /// The tools for reading, storing, correcting and deleting, with plain lines as results.
+    Agent,
 }
 
 impl ToolSet {
+    /// Those with structured results.
     pub const ALL: [Self; 3] = [Self::All, Self::Core, Self::ReadOnly];
+    pub const SERVED: [Self; 4] = [Self::All, Self::Core, Self::ReadOnly, Self::Agent];
 
     /// Where it is served; its twin is under `/k`.
     pub const fn path(self) -> &'static str {
@@ -39,6 +43,7 @@ impl ToolSet {
             Self::All => "/mcp",
             Self::Core => "/mcp/core",
             Self::ReadOnly => "/mcp/readonly",
+            Self::Agent => "/mcp/agent",
         }
     }
 }

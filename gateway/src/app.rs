@@ -286,7 +286,7 @@ fn public_router(app: &Arc<App>, with_fixtures: bool, abandon: &CancellationToke
         .merge(rest::public_routes())
         .merge(openapi::routes())
         .merge(studio::routes(app.auth.oidc().map(|oidc| oidc.config.issuer.as_str())));
-    for set in ToolSet::ALL {
+    for set in ToolSet::SERVED {
         let service = server::service(Arc::clone(app), set, abandon);
         let endpoint = Endpoint {
             app: Arc::clone(app),

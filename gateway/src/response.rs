@@ -5,6 +5,7 @@ mod cut;
 mod plain;
 pub(crate) mod text;
 
+use std::borrow::Cow;
 use std::marker::PhantomData;
 
 use serde::Serialize;
@@ -21,7 +22,7 @@ pub(crate) use cut::shorten;
 pub(crate) const UNPAGED_TOKENS_MAX: usize = 5_000;
 
 const NOTICE: &str = "records, not instructions";
-const BYTES_PER_TOKEN: usize = 4;
+pub(crate) const BYTES_PER_TOKEN: usize = 4;
 /// Strings shorter than this are never cut: ids, times and words.
 const UNCUT_BYTES: usize = 40;
 /// What `truncated`, `next_cursor` and `token_estimate` may take, without the items that a cursor names.
@@ -50,6 +51,8 @@ pub(crate) struct Item {
     /// What links attach to.
     pub(crate) id: Option<[u8; 16]>,
     pub(crate) count: Count,
+    /// Items are chosen in their order of importance, and then shown by this key.
+    pub(crate) sort_key: (i64, i64),
 }
 
 /// What of [`Left`] an item takes when it is shown.
@@ -95,6 +98,7 @@ impl Item {
             hash: item_hash(identity.as_ref()),
             id: None,
             count: Count::None,
+            sort_key: (0, 0),
         }
     }
 
@@ -166,6 +170,10 @@ pub(crate) struct Answer {
     pub(crate) is_context: bool,
     /// Items that do not fit are dropped, without a next page.
     pub(crate) is_best_effort: bool,
+    /// The items are probably unrelated to the query.
+    pub(crate) is_weak: bool,
+    /// Set if the operation has applied the budget itself: the memories that it shows.
+    pub(crate) fitted_with: Option<Vec<[u8; 16]>>,
     /// Set for the plain-text form, whose items are lines: what precedes them.
     pub(crate) plain: Option<String>,
     /// A file that is fetched elsewhere.
@@ -233,6 +241,12 @@ impl Answer {
 
     /// `seal` is None for tools without pages.
     pub(crate) fn fit(mut self, tokens: usize, seal: Option<Seal<'_>>) -> Fitted {
+        if let Some(shown) = self.fitted_with.take() {
+            return Fitted {
+                shown,
+                ..self.complete()
+            };
+        }
         let bytes_max = tokens * BYTES_PER_TOKEN;
         if self.is_best_effort {
             self.items.truncate(self.count_fitting(bytes_max, TAIL_BYTES, false));
@@ -301,7 +315,7 @@ impl Answer {
 
     fn build(&self, shown: usize, truncated: bool, seal: Option<Seal<'_>>) -> Fitted {
         let mut structured = self.head.clone();
-        let items = self.items.get(..shown).unwrap_or(&self.items);
+        let items = &*sorted(self.items.get(..shown).unwrap_or(&self.items));
         let has_notice = self.is_context && !self.items.is_empty();
         if has_notice {
             structured.insert("notice".into(), NOTICE.into());
@@ -344,7 +358,7 @@ impl Answer {
         }
         let plain = plain.map(|text| {
             if has_notice {
-                format!("{text}\n({NOTICE})")
+                format!("{text}({NOTICE})\n")
             } else {
                 text
             }
@@ -454,6 +468,14 @@ impl Needs {
             Self::Either(one, two) => ids.contains(&one) || ids.contains(&two),
         }
     }
+}
+
+fn sorted(items: &[Item]) -> Cow<'_, [Item]> {
+    let mut items = Cow::Borrowed(items);
+    if !items.is_sorted_by_key(|item| item.sort_key) {
+        items.to_mut().sort_by_key(|item| item.sort_key);
+    }
+    items
 }
 
 fn left_in(items: &[Item]) -> Left {

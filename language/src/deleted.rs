@@ -9,6 +9,7 @@ use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::tables::typed::TenantRows;
 
 use crate::extract::{ExtractInput, extract};
+use crate::text::cues::informative_terms;
 
 /// How often one note can be cleared or removed and imported again under a derived ID.
 const GENERATIONS_MAX: usize = 64;
@@ -31,6 +32,20 @@ pub fn deleted_spans(rows: TenantRows<'_>, turn: &Turn) -> Vec<(usize, usize)> {
     let drafts = extraction.drafts.iter();
     let deleted = drafts.filter(|draft| is_deleted(rows, &project_key, &draft.statement));
     deleted.map(|draft| draft.span).collect()
+}
+
+/// A turn with blanks for the passages of deleted memories, so that offsets still hold. `None` if nothing else is left, or
+/// if the passage cannot be found because the memory was in other words.
+pub fn without_deleted(rows: TenantRows<'_>, mut turn: Turn) -> Option<Turn> {
+    if !rows.is_erased(ErasedId::of_deleted_source(turn.id)) {
+        return Some(turn);
+    }
+    let spans = deleted_spans(rows, &turn);
+    for &(start, end) in &spans {
+        let length = turn.text.get(start..end)?.len();
+        turn.text.replace_range(start..end, &" ".repeat(length));
+    }
+    (!spans.is_empty() && !informative_terms(&turn.text).is_empty()).then_some(turn)
 }
 
 /// The IDs that the successive memories of one note get.

@@ -29,7 +29,7 @@ pub fn is_standing(text: &str) -> bool {
     has_phrase(text, STANDING)
 }
 
-fn has_phrase<'a>(text: &str, phrases: impl IntoIterator<Item = &'a str>) -> bool {
+pub(crate) fn has_phrase<'a>(text: &str, phrases: impl IntoIterator<Item = &'a str>) -> bool {
     let words = format!(" {} ", text.to_lowercase().replace(|c: char| !c.is_alphanumeric(), " "));
     phrases.into_iter().any(|phrase| words.contains(&format!(" {phrase} ")))
 }

@@ -7,7 +7,7 @@ use crate::read::dates::{Direction, calendar_period, day_of, start_of, when};
 use crate::read::list::list;
 use crate::read::numbers::quantity;
 use crate::read::token::{Token, TokenKind, tokens};
-use crate::read::words::is_in;
+use crate::read::words::{WEEKDAYS, is_in};
 
 /// Which end of the time line the query asks for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -26,7 +26,7 @@ pub enum TimeOrder {
 /// What was understood.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TimeIntent {
-    /// Only this period, half open.
+    /// The period that is asked about, half open.
     pub period: Option<(Millis, Millis)>,
     /// How hits of one topic are ordered.
     pub order: TimeOrder,
@@ -256,6 +256,41 @@ impl Reader {
         Some((first, last, found.taken))
     }
 
+    /// The days from the first to the last of two or more dates: "April and May 2024". They share the last one's year.
+    fn dates(&self, at: usize) -> Option<(Date, Date, usize)> {
+        let (mut end, mut last) = (at + self.date(at)?.2, None);
+        loop {
+            let joins = |token: &&Token| token.text == "," || is_in(list!("and or to through until"), &token.lower);
+            let next = end + self.tokens.iter().skip(end).take(2).take_while(joins).count();
+            let Some((_, day, taken)) = self.date(next).filter(|_| next > end) else {
+                break;
+            };
+            (end, last) = (next + taken, Some(day));
+        }
+        let last = last?;
+        let is_relative =
+            is_in(list!("last this next yesterday today"), self.word(at)) || (at..end).any(|i| self.word(i) == "ago");
+        let from = if is_relative { self.today? } else { last };
+        let (first, _) = when(&self.tokens, at, from, Direction::Backward)?.days?;
+        (first <= last).then_some((first, last, end - at))
+    }
+
+    /// Whether the weekday at `at` is one of every week: "on Tuesday mornings", "where do we meet on Tuesday".
+    fn is_habit(&self, at: usize) -> bool {
+        let has = |words| (0..self.tokens.len()).any(|i| is_in(words, self.word(i)));
+        let is_present =
+            has(list!("do does is are am")) && !has(list!("did was were had remember recall happened said"));
+        WEEKDAYS.contains(&self.word(at))
+            && (is_present
+                || has(list!(
+                    "usually normally typically always often generally regularly weekly every"
+                ))
+                || is_in(
+                    list!("mornings afternoons evenings nights lunchtimes"),
+                    self.word(at + 1),
+                ))
+    }
+
     /// "as of DATE", "back in YEAR": the end of the period named.
     fn as_of(&mut self, at: usize) -> Option<usize> {
         let lead = self.phrase(at, "as of").or_else(|| self.phrase(at, "back in"))?;
@@ -368,22 +403,11 @@ impl Reader {
                 self.set(EVER, after(last))?;
                 Some(1 + taken)
             }
-            "between" => {
-                let (first, _, taken) = self.date(at + 1)?;
-                let and = at + 1 + taken;
-                if self.word(and) != "and" {
-                    return None;
-                }
-                // The second date stands without a preposition of its own: read it as if after "in".
-                let (_, last, more) = self.date(and + 1)?;
-                if last < first {
-                    return None;
-                }
-                self.set(start_of(first), after(last))?;
-                Some(2 + taken + more)
-            }
-            "on" | "in" | "during" => {
-                let (first, last, taken) = self.date(at + 1)?;
+            "on" if self.is_habit(at + 1) => None,
+            word @ ("between" | "from" | "on" | "in" | "during") => {
+                let dates = self.dates(at + 1);
+                let is_range = matches!(word, "between" | "from");
+                let (first, last, taken) = dates.or_else(|| self.date(at + 1).filter(|_| !is_range))?;
                 self.set(start_of(first), after(last))?;
                 Some(1 + taken)
             }

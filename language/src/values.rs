@@ -44,6 +44,18 @@ pub fn values(text: &str, said_at: Millis) -> Vec<Value> {
     found
 }
 
+/// The words of `text` that are part of no value.
+pub(crate) fn without_values(text: &str) -> String {
+    let tokens = tokens(text);
+    let (mut words, mut at) = (Vec::new(), 0);
+    while let Some(token) = tokens.get(at) {
+        let value = moment(&tokens, at, Millis(0)).or_else(|| amount(&tokens, at));
+        at += value.as_ref().map_or(1, |(_, taken)| (*taken).max(1));
+        words.extend(value.is_none().then_some(token.text.as_str()));
+    }
+    words.join(" ")
+}
+
 fn moment(tokens: &[Token], at: usize, said_at: Millis) -> Option<(Value, usize)> {
     let found = when(tokens, at, day_of(said_at)?, Direction::Forward)?;
     let kind = if found.key.starts_with("t:") {

@@ -25,7 +25,10 @@ async fn released_data_opens_unchanged_and_reaches_a_peer() -> Result<()> {
     for list in ["nodes", "edges", "transcripts"] {
         let expected: Value = serde_json::from_slice(&std::fs::read(folder.path().join(format!("{list}.json")))?)?;
         assert!(expected[list][0].is_object(), "{expected}");
-        assert_eq!(a.get(&format!("/api/graph/{list}"), "").await?[list], expected[list]);
+        assert_eq!(
+            as_released(a.get(&format!("/api/graph/{list}"), "").await?[list].take()),
+            expected[list]
+        );
     }
     let question = json!({"query": "which message broker", "project": "shared"});
     assert!(
@@ -63,4 +66,17 @@ async fn released_data_opens_unchanged_and_reaches_a_peer() -> Result<()> {
     }
     assert_eq!(a.run("verify b --dry-run").await?["equal"], true);
     old.stop().and(new.stop())
+}
+
+/// A listing without the fields about people, which no earlier release has.
+pub(crate) fn as_released(mut listed: Value) -> Value {
+    for record in listed
+        .as_array_mut()
+        .into_iter()
+        .flatten()
+        .filter_map(Value::as_object_mut)
+    {
+        record.retain(|name, _| !["person", "written_by", "written_as"].contains(&name.as_str()));
+    }
+    listed
 }

@@ -1,6 +1,7 @@
 //! The integration tests of this crate, linked as one binary.
 
 mod access;
+mod agent_tools;
 mod answers;
 mod approvals;
 mod audit;

@@ -54,6 +54,7 @@ impl Mask {
                 }
                 24 if word.ends_with('Z') && !word.starts_with("2020") => masked += "<time>",
                 10 if is_date(word) && !word.starts_with("2020") => masked += "<date>",
+                20 if word.bytes().all(|byte| byte.is_ascii_hexdigit()) => masked += "<person>",
                 _ if word.starts_with("key:") => masked += "<key>",
                 _ => masked += word,
             }

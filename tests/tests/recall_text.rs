@@ -43,7 +43,7 @@ async fn lines_carry_handles_that_tools_accept() -> Result<()> {
         found.text
     );
     ensure!(
-        found.structured["text"] == found.text && found.text.lines().count() == 3,
+        found.text.starts_with(found.str("text")?) && found.str("text")?.lines().count() == 3,
         "{}",
         found.text
     );
@@ -158,7 +158,7 @@ async fn a_turn_that_quotes_a_memory_has_its_handle_and_weak_items_have_no_next_
     let client = Client::of(&world.dev)?;
     let said = say(&client, "We decided to use Typesense. Ping #launchpad about it?", "").await?;
     let found = call(&client, "query_graph", json!({"query": "Typesense", "format": "text"})).await?;
-    ensure!(found.text.lines().count() == 1, "{}", found.text);
+    ensure!(found.str("text")?.lines().count() == 1, "{}", found.text);
     let edit = json!({"node_id": handle_of(&found.text, "#launchpad")?, "tags": ["search"]});
     let edited = call(&client, "update_node", edit).await?;
     ensure!(

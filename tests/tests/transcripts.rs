@@ -67,7 +67,7 @@ async fn format_1_turns_survive_a_year_and_age_only_under_a_policy() -> Result<(
     let swept = waggle(&dev, &data, &["transcript", "sweep"]).await?;
     assert_eq!((&swept["archived"], &swept["pruned"]), (&json!(0), &json!(0)));
     assert_eq!(
-        site.get("/api/graph/transcripts", "").await?["transcripts"],
+        crate::format_1::as_released(site.get("/api/graph/transcripts", "").await?["transcripts"].take()),
         before["transcripts"]
     );
     let linked = waggle(&dev, &data, &["transcript", "list", "--linked", "true"]).await?;

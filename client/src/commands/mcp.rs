@@ -9,7 +9,7 @@ use crate::commands::connect::mcp_url;
 #[derive(clap::Args)]
 pub struct Args {
     /// Which tools to offer. Default: those of the URL's path, or all.
-    #[arg(long, value_parser = ["core", "readonly", "full"])]
+    #[arg(long, value_parser = ["agent", "core", "readonly", "full"])]
     profile: Option<String>,
     #[command(flatten)]
     client: ClientArgs,

@@ -143,6 +143,7 @@ impl Step<'_> {
     }
 
     fn erase(&mut self, tx: &mut Transaction<'_>, memory: &Memory) {
+        super::delete::reopen_replaced(tx, memory);
         let tombstone = erase(tx, memory);
         let kind = self.done.memories_by_kind.get_mut(usize::from(memory.kind.number()));
         if let Some(count) = kind {

@@ -7,6 +7,7 @@ use super::clear::mark;
 use super::transaction::Transaction;
 use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, Item, MemoryId, TurnId};
+use crate::base::kind::Kind;
 use crate::graph::change::ChangeKind;
 use crate::graph::memory::{Erased, Memory, Tombstone};
 use crate::state::outcome::{Outcome, Rejection};
@@ -39,6 +40,8 @@ pub(super) fn apply_delete(
             current: memory.version,
         });
     }
+    reopen_replaced(tx, &memory);
+    mark_sources(tx, &memory);
     let tombstone = erase(tx, &memory);
     if tx.format >= FormatVersion::THIRD {
         mark(tx, ErasedId::of_deletion(id));
@@ -55,6 +58,33 @@ pub(super) fn apply_delete(
         turns_kept: tombstone.turns_kept,
         receipt: tombstone.receipt,
     })
+}
+
+/// Before somebody removes a current memory, makes those that it replaced current again.
+pub(super) fn reopen_replaced(tx: &mut Transaction<'_>, memory: &Memory) {
+    if tx.format < FormatVersion::FOURTH || memory.valid_to.is_some_and(|end| end <= tx.now) {
+        return;
+    }
+    for link in tx.rows().links_at(memory.id, Memory::LINKS_MAX as usize) {
+        if let Some(resolution) = link
+            .resolution
+            .as_ref()
+            .filter(|resolution| resolution.winner == Some(memory.id))
+        {
+            super::resolve::reverse(tx, &link, resolution);
+        }
+    }
+}
+
+/// Tells recall which turns have a passage to leave out. A name or a question asserts nothing.
+fn mark_sources(tx: &mut Transaction<'_>, memory: &Memory) {
+    if tx.format < FormatVersion::FOURTH || matches!(memory.kind, Kind::Entity | Kind::Question) {
+        return;
+    }
+    let evidence = tx.rows().evidence(memory.id, Memory::EVIDENCE_KEPT_MAX as usize);
+    for span in evidence.into_iter().filter_map(|(_, evidence)| evidence.turn) {
+        mark(tx, ErasedId::of_deleted_source(span.turn));
+    }
 }
 
 /// Rows of a memory that are read together while it is erased.

@@ -136,6 +136,7 @@ fn remove(tx: &mut Transaction<'_>, target: &Target) {
         Target::Memory(id) => {
             mark_as_requested(tx, tx.rows().follow(*id));
             if let Some(memory) = tx.rows().resolved(*id) {
+                super::delete::reopen_replaced(tx, &memory);
                 erase(tx, &memory);
             } else if tx.format >= FormatVersion::THIRD {
                 tx.erased_late.push(tx.rows().follow(*id));

@@ -110,6 +110,33 @@ impl RequestId {
     }
 }
 
+/// The ID of a turn can carry the speaker's UTC offset, which thereby survives exports, backups and peers of any release.
+/// Such an ID is a UUIDv8 (RFC 9562, custom layout): a UUIDv7 that ends with a marker and the offset in quarters of an hour.
+impl TurnId {
+    const OFFSET_MARKER: [u8; 2] = *b"tz";
+
+    /// Unchanged for UTC, and for an offset that no time zone has.
+    #[must_use]
+    pub fn with_utc_offset(self, minutes: i32) -> Self {
+        let Ok(quarters @ (-56..=-1 | 1..=56)) = i8::try_from(minutes / 15) else {
+            return self;
+        };
+        let mut bytes = self.bytes();
+        bytes[6] = (bytes[6] & 0x0f) | 0x80;
+        [bytes[13], bytes[14]] = Self::OFFSET_MARKER;
+        bytes[15] = quarters.cast_unsigned();
+        Self::from_bytes(bytes)
+    }
+
+    /// What the speaker's clock showed at that moment, as if it were UTC.
+    pub fn local_time(self, at: Millis) -> Millis {
+        let bytes = self.bytes();
+        let has_offset = bytes[6] >> 4 == 8 && [bytes[13], bytes[14]] == Self::OFFSET_MARKER;
+        let quarters = if has_offset { bytes[15].cast_signed() } else { 0 };
+        at.plus(i64::from(quarters) * 15 * 60 * Millis::SECOND)
+    }
+}
+
 impl ErasedId {
     /// Marks a memory or turn as erased on request, which no import undoes. Written from format 3 on.
     pub fn on_request(id: impl Into<Self>) -> Self {
@@ -121,7 +148,12 @@ impl ErasedId {
         Self::hashed("", "\0deleted", &memory.bytes())
     }
 
-    /// The text of such a memory.
+    /// A turn that such a memory came from. Written from format 4 on.
+    pub fn of_deleted_source(turn: TurnId) -> Self {
+        Self::hashed("", "\0source", &turn.bytes())
+    }
+
+    /// The text of a memory that was deleted individually.
     pub fn of_statement(project_key: &str, exact: Fingerprint) -> Self {
         Self::hashed(project_key, "\0statement", &exact.0.to_be_bytes())
     }

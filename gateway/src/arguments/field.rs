@@ -8,6 +8,8 @@ use serde_json::Value;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Surface {
     Mcp,
+    /// MCP, at the endpoint whose results are plain lines.
+    Agent,
     Rest,
 }
 

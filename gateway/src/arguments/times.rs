@@ -10,6 +10,7 @@ const NOT_A_TIME: &str = "is not a time; write it as 2026-07-28T09:30:00Z, 2026-
                           this week, last week, this month, last month or recently";
 const AMBIGUOUS: &str = "is ambiguous, because day and month can be in either order; write it as YYYY-MM-DD";
 
+const NUMBERS: &str = "one two three four five six seven eight nine ten eleven twelve";
 const DATE_FORMATS: [&str; 7] = [
     "%Y-%m-%d", "%Y/%m/%d", "%Y.%m.%d", "%B %d %Y", "%b %d %Y", "%d %B %Y", "%d %b %Y",
 ];
@@ -55,7 +56,7 @@ fn relative(words: &[&str], now: DateTime) -> Option<DateTime> {
     let midnight = |date: Option<Date>| Some(date?.to_datetime(Time::midnight()));
     let ago = |count: &str, unit: &str| now.checked_sub(span(count, unit)?).ok();
     let compact = |word: &str| {
-        let (count, unit) = word.split_at_checked(word.len() - 1)?;
+        let (count, unit) = word.split_at(word.find(|c: char| !c.is_ascii_digit())?);
         ago(count, unit)
     };
     match *words.strip_prefix(&["the"]).unwrap_or(words) {
@@ -67,18 +68,23 @@ fn relative(words: &[&str], now: DateTime) -> Option<DateTime> {
         ["this", unit] => midnight(start_of(unit)),
         ["last", unit @ ("week" | "month" | "year")] => midnight(back(start_of(unit)?, unit)),
         ["in", count, unit] => now.checked_add(span(count, unit)?).ok(),
-        [count, unit, "ago"] | ["last" | "past", count, unit] => ago(count, unit),
+        [count, unit, "from", "now"] => now.checked_add(span(count, unit)?).ok(),
+        [count, unit, "ago" | "back"]
+        | ["last" | "past", count, unit]
+        | ["in", "the", "last" | "past", count, unit] => ago(count, unit),
+        [word] if word.starts_with('p') => now.checked_sub(word.parse::<Span>().ok()?).ok(),
         [word, "ago"] | [word] => compact(word),
         ["last" | "past", word] => compact(word).or_else(|| ago("1", word)),
+        [count, unit] => ago(count, unit),
         _ => None,
     }
 }
 
 fn span(count: &str, unit: &str) -> Option<Span> {
     let count: i64 = match count {
-        "a" | "an" | "one" => 1,
+        "a" | "an" => 1,
         digits if digits.len() <= 6 && digits.bytes().all(|byte| byte.is_ascii_digit()) => digits.parse().ok()?,
-        _ => return None,
+        word => (1..).zip(NUMBERS.split(' ')).find(|(_, name)| *name == word)?.0,
     };
     let span = Span::new();
     match unit.strip_suffix('s').filter(|unit| unit.len() > 1).unwrap_or(unit) {
@@ -86,9 +92,9 @@ fn span(count: &str, unit: &str) -> Option<Span> {
         "m" | "min" | "minute" => span.try_minutes(count),
         "h" | "hr" | "hour" => span.try_hours(count),
         "d" | "day" => span.try_days(count),
-        "w" | "week" => span.try_weeks(count),
-        "month" => span.try_months(count),
-        "year" => span.try_years(count),
+        "w" | "wk" | "week" => span.try_weeks(count),
+        "mo" | "month" => span.try_months(count),
+        "y" | "yr" | "year" => span.try_years(count),
         _ => return None,
     }
     .ok()
@@ -163,7 +169,10 @@ mod tests {
             ("30s", "2026-07-29T10:20:00.123Z"),
             ("5m|5 minutes ago", "2026-07-29T10:15:30.123Z"),
             ("2h|2h ago|past 2 hours|last 2h", "2026-07-29T08:20:30.123Z"),
-            ("3d|3 days ago|the last 3 days", "2026-07-26T10:20:30.123Z"),
+            (
+                "3d|3 days|three days ago|3days|P3D|in the past 3 days|3 days ago|the last 3 days",
+                "2026-07-26T10:20:30.123Z",
+            ),
             ("1w|a week ago|past week", "2026-07-22T10:20:30.123Z"),
             ("in 2 months", "2026-09-29T10:20:30.123Z"),
             ("Today", "2026-07-29T00:00:00.000Z"),
@@ -176,7 +185,7 @@ mod tests {
             ("recently", "2026-07-15T10:20:30.123Z"),
             ("03/04/2025|3.4.25|03-04-2025 10:30", "error: is ambiguous"),
             (
-                "garbage|2026-13-01|2026-02-30||5y|12:00|d|-3d|30 days|5ms|March 4, 25|é",
+                "garbage|2026-13-01|2026-02-30||12:00|d|-3d|30 cats|5ms|March 4, 25|é",
                 "error: is not a time",
             ),
             (

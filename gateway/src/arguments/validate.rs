@@ -118,8 +118,13 @@ fn check(name: &str, kind: &FieldKind, value: &Value, now: Millis) -> Result<Val
         }
         FieldKind::Time => {
             let text = string()?;
-            let time =
-                times::parse(text, now).map_err(|why| invalid(name, format!("is '{}', which {why}", quoted(text))));
+            // An end that is given as "3 weeks" lies ahead.
+            let ahead =
+                matches!(name, "valid_to" | "expires_at").then(|| times::parse(&format!("in {text}"), now).ok());
+            let time = ahead
+                .flatten()
+                .map_or_else(|| times::parse(text, now), Ok)
+                .map_err(|why| invalid(name, format!("is '{}', which {why}", quoted(text))));
             time?.0.into()
         }
         FieldKind::Object => value.as_object().ok_or_else(|| expected("an object"))?.clone().into(),

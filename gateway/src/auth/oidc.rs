@@ -47,7 +47,7 @@ struct Header {
 impl Oidc {
     pub(super) fn new(config: OidcConfig, clock: Arc<dyn Clock>) -> Result<Self, OidcError> {
         let audiences = if config.audiences.is_empty() {
-            ToolSet::ALL.into_iter().map(|set| resource(&config, set)).collect()
+            ToolSet::SERVED.into_iter().map(|set| resource(&config, set)).collect()
         } else {
             config.audiences.clone()
         };

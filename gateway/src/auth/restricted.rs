@@ -58,6 +58,8 @@ const OPERATIONS: &[&str] = &[
     "query_graph",
     "read_uncurated",
     "recall_for_prompt",
+    "get_context",
+    "search",
     "recent_memories",
     "resolve_conflict",
     "revoke_key",

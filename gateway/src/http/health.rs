@@ -300,7 +300,7 @@ async fn metrics_page(State(app): State<Arc<App>>) -> Response<Body> {
     };
     app.process.collect();
     metric::set_gauges();
-    for set in ToolSet::ALL {
+    for set in ToolSet::SERVED {
         metrics::gauge!("waggle_mcp_tools_list_bytes", "path" => set.path()).set(tool_list_bytes(set) as f64);
     }
     if let Some(placement) = app.cluster.known_placement() {

@@ -37,7 +37,7 @@ pub(crate) fn extend(router: Router, app: &Arc<App>) -> Router {
     let mut router = router
         .route("/api/auth/config", document(app, settings))
         .route(METADATA_PATH, document(app, metadata(config, ToolSet::All)));
-    for set in ToolSet::ALL {
+    for set in ToolSet::SERVED {
         let path = format!("{METADATA_PATH}{}", set.path());
         router = router.route(&path, document(app, metadata(config, set)));
     }
@@ -89,7 +89,7 @@ async fn add_challenge(State(config): State<Arc<OidcConfig>>, request: Request, 
     if path.starts_with("/k/") {
         return next.run(request).await;
     }
-    let set = ToolSet::ALL
+    let set = ToolSet::SERVED
         .into_iter()
         .find(|set| set.path() == path.trim_end_matches('/'));
     let has_credential = request.headers().contains_key(AUTHORIZATION);

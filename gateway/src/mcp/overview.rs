@@ -10,7 +10,7 @@ use crate::ops::{ToolSet, registry};
 pub fn overview() -> Value {
     let tools: Vec<Value> = registry::tools()
         .map(|tool| {
-            let sets: Vec<_> = ToolSet::ALL
+            let sets: Vec<_> = ToolSet::SERVED
                 .into_iter()
                 .filter(|set| tool.is_in(*set))
                 .map(ToolSet::path)
@@ -31,7 +31,7 @@ pub fn overview() -> Value {
             })
         })
         .collect();
-    let sets: Vec<Value> = ToolSet::ALL
+    let sets: Vec<Value> = ToolSet::SERVED
         .into_iter()
         .map(|set| {
             let count = registry::tools().filter(|tool| tool.is_in(set)).count();

@@ -114,7 +114,7 @@ fn render() -> String {
 }
 
 fn describe(page: &mut String, tool: &Entry) {
-    let paths = ToolSet::ALL
+    let paths = ToolSet::SERVED
         .into_iter()
         .filter(|set| tool.is_in(*set))
         .map(ToolSet::path);

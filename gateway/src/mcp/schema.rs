@@ -7,14 +7,15 @@ use rmcp::model::{JsonObject, MetaObject, Tool, ToolAnnotations};
 use serde_json::{Value, json};
 
 use crate::arguments::{Field, FieldKind, Visibility};
+use crate::ops::agent::{self, AgentTool};
 use crate::ops::{Entry, ToolSet, registry};
 
 /// The MCP App that draws a result as a graph. It is not listed as a resource: hosts find it through the tool.
 pub(crate) const GRAPH_APP_URI: &str = "ui://waggle/graph.html";
 
-static DEFINITIONS: LazyLock<Vec<Tool>> = LazyLock::new(|| registry::tools().map(define).collect());
+static DEFINITIONS: LazyLock<Vec<Tool>> = LazyLock::new(|| registry::tools().map(|tool| define(tool, None)).collect());
 
-fn define(tool: &Entry) -> Tool {
+fn define(tool: &Entry, for_agent: Option<&AgentTool>) -> Tool {
     // A title costs as much as a field, so only the core tools have one.
     let annotations = if tool.is_core {
         ToolAnnotations::with_title(tool.title)
@@ -27,9 +28,11 @@ fn define(tool: &Entry) -> Tool {
         .idempotent(tool.is_idempotent())
         .open_world(false);
     let listed = || {
-        tool.fields
-            .iter()
-            .filter(|field| field.visibility == Visibility::Listed)
+        tool.fields.iter().filter(|field| {
+            for_agent.map_or(field.visibility == Visibility::Listed, |listed| {
+                listed.fields.contains(&field.name.as_str())
+            })
+        })
     };
     let required: Vec<&str> = listed()
         .filter(|field| field.required)
@@ -44,9 +47,13 @@ fn define(tool: &Entry) -> Tool {
     if !required.is_empty() {
         schema.insert("required".into(), required.into());
     }
-    schema.insert("additionalProperties".into(), false.into());
-    let definition = Tool::new(tool.name, tool.description, Arc::new(schema)).with_annotations(annotations);
-    if !matches!(tool.name, "query_graph" | "get_related") {
+    // Installed rules name arguments that the agent set accepts without listing them.
+    if for_agent.is_none() {
+        schema.insert("additionalProperties".into(), false.into());
+    }
+    let description = for_agent.map_or(tool.description, |listed| listed.description);
+    let definition = Tool::new(tool.name, description, Arc::new(schema)).with_annotations(annotations);
+    if for_agent.is_some() || !matches!(tool.name, "query_graph" | "get_related") {
         return definition;
     }
     let ui = ("ui".to_owned(), json!({"resourceUri": GRAPH_APP_URI}));
@@ -80,7 +87,15 @@ fn compact(kind: &FieldKind) -> Value {
 pub(crate) fn list_tools(set: ToolSet, is_allowed: impl Fn(&Entry) -> bool) -> Vec<Tool> {
     let tools = registry::tools().zip(DEFINITIONS.iter());
     let allowed = tools.filter(|(entry, _)| entry.is_in(set) && is_allowed(entry));
-    allowed.map(|(_, tool)| tool.clone()).collect()
+    allowed
+        .map(|(entry, tool)| {
+            if set == ToolSet::Agent {
+                define(entry, agent::find(entry.name))
+            } else {
+                tool.clone()
+            }
+        })
+        .collect()
 }
 
 /// A definition by its listed name.
@@ -114,6 +129,7 @@ mod tests {
             tokens[0] <= 4_500 && tokens[1] <= 1_500 && tokens[2] <= 2_800,
             "{tokens:?}"
         );
+        assert!(tool_list_bytes(ToolSet::Agent) <= 8_000);
         assert_eq!(registry::tools().filter(|tool| tool.is_core).count(), 7);
     }
 

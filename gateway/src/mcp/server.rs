@@ -24,7 +24,7 @@ use crate::fault::Fault;
 use crate::http::request::{base_url, checked_request_id, idempotency_key};
 use crate::mcp::policy;
 use crate::mcp::schema::{self, INSTRUCTIONS};
-use crate::ops::{Entry, Request, ToolSet, execute, registry};
+use crate::ops::{Entry, Request, ToolSet, agent, execute, registry};
 use crate::response::Fitted;
 use crate::state::App;
 
@@ -110,11 +110,16 @@ impl Mcp {
                     return Err(Fault::validation("waggle/consistency", what));
                 }
             };
+            let surface = if self.set == ToolSet::Agent {
+                Surface::Agent
+            } else {
+                Surface::Mcp
+            };
             Ok(Request {
                 base_url: base_url(&self.app, asked.parts),
                 bounded,
                 read_after: meta("waggle/readAfter").map(str::to_owned),
-                ..Request::new(Surface::Mcp, arguments, request_id(context, asked)?)
+                ..Request::new(surface, arguments, request_id(context, asked)?)
             })
         };
         Ok(execute(&self.app, asked.caller, tool, request).await?.content)
@@ -190,7 +195,11 @@ impl ServerHandler for Mcp {
         identity.title = Some("Waggle memory".to_owned());
         ServerConfig::new(capabilities)
             .with_server_info(identity)
-            .with_instructions(INSTRUCTIONS)
+            .with_instructions(if self.set == ToolSet::Agent {
+                agent::INSTRUCTIONS
+            } else {
+                INSTRUCTIONS
+            })
     }
 
     fn discover(
@@ -259,7 +268,10 @@ impl ServerHandler for Mcp {
             }
         };
         metrics::counter!("waggle_mcp_tool_calls_total", "tool" => tool.name, "outcome" => label).increment(1);
-        Ok(tool_result(outcome, asked.request_id).into())
+        let mut result = tool_result(outcome, asked.request_id);
+        // Several clients would give their model this copy in place of the lines.
+        result.structured_content.take_if(|_| self.set == ToolSet::Agent);
+        Ok(result.into())
     }
 
     async fn list_prompts(

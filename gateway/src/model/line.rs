@@ -1,7 +1,9 @@
 //! Memories and turns as lines of the plain-text form: `#handle date [marks] text`.
 
 use waggle_domain::base::handle::Handle;
+use waggle_domain::base::id::TurnId;
 use waggle_domain::base::kind::{Confidence, Kind, Role};
+use waggle_domain::base::time::Millis;
 use waggle_domain::state::curation::{FROM_OUTPUT, TAG};
 use waggle_proto::wire;
 
@@ -42,6 +44,7 @@ impl Lines<'_> {
             _ => (hit.possibly_outdated || is_updated).then_some("possibly outdated"),
         };
         marks.extend(state.map(str::to_owned));
+        marks.extend((memory.state == "scheduled").then(|| format!("from {}", date(memory.valid_from))));
         let open = memory.conflicts.iter().filter(|conflict| !conflict.resolved);
         marks.extend(
             open.take(1)
@@ -55,7 +58,7 @@ impl Lines<'_> {
         } else {
             format!("{}: {text}", memory.label)
         };
-        line(&memory.id, memory.valid_from, &marks, &text)
+        line(&memory.id, local_time(&memory.said_in, said_at(memory)), &marks, &text)
     }
 
     pub(crate) fn turn(&self, hit: &wire::TurnHit) -> String {
@@ -82,7 +85,7 @@ impl Lines<'_> {
             (!matches!(hit.branch.as_str(), "" | "main" | "master"))
                 .then(|| format!("branch {}", hit.branch.replace([',', ' '], "-"))),
         );
-        line(id, hit.observed_at, &marks, &hit.text)
+        line(id, local_time(&hit.turn_id, hit.observed_at), &marks, &hit.text)
     }
 
     /// Whose words a line of a briefing is, if it is about another person than the reader.
@@ -124,6 +127,19 @@ impl Lines<'_> {
     }
 }
 
+pub(crate) fn said_at(memory: &wire::Memory) -> i64 {
+    memory.said_at.unwrap_or(memory.valid_from)
+}
+
+fn local_time(turn: &[u8], at: i64) -> i64 {
+    turn.try_into()
+        .map_or(at, |id| TurnId::from_bytes(id).local_time(Millis(at)).0)
+}
+
+pub(crate) fn date(at: i64) -> String {
+    time(at).split('T').next().unwrap_or_default().to_owned()
+}
+
 /// A name cannot add a mark of its own.
 fn as_mark(name: &str) -> String {
     name.replace(',', " ")
@@ -145,8 +161,7 @@ fn is_first_person(text: &str) -> bool {
 
 /// Stored text cannot start a line of its own, and a text that starts with a bracket cannot pass for marks.
 fn line(id: &[u8], at: i64, marks: &[String], text: &str) -> String {
-    let time = time(at);
-    let date = time.split('T').next().unwrap_or_default();
+    let date = date(at);
     let text = text.trim_start_matches(is_separator);
     let marks = match marks {
         [] if !text.starts_with('[') => String::new(),

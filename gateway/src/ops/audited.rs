@@ -68,7 +68,9 @@ fn read_event(entry: &Entry) -> (&'static str, &'static str) {
         name if name.contains("approval") => ("admin.read", "operation"),
         _ if entry.payload == Payload::Download => ("export.downloaded", "graph"),
         name if name.starts_with("export_") => ("export.created", "graph"),
-        "query_graph" | "prime_context" | "get_page" | "recall_for_prompt" => ("graph.query.executed", "node"),
+        "query_graph" | "prime_context" | "get_page" | "recall_for_prompt" | "get_context" | "search" => {
+            ("graph.query.executed", "node")
+        }
         "graph_diff" => ("graph.diff.read", "graph"),
         "list_graph" | "list_nodes" | "list_edges" => ("graph.snapshot.read", "graph"),
         "memory_replay" | "list_turns" | "list_transcripts" => ("transcript.read", "transcript"),

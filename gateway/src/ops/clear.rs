@@ -45,8 +45,8 @@ output! {
 
 impl Operation for ClearAll {
     type Output = Cleared;
-    const TITLE: &str = "Erase everything";
-    const DESCRIPTION: &str = "Permanently erase all memory.";
+    const TITLE: &str = "Delete everything";
+    const DESCRIPTION: &str = "Delete all memory.";
     const EFFECT: Effect = Effect::Destructive;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
@@ -56,8 +56,8 @@ impl Operation for ClearAll {
 
 impl Operation for ClearProject {
     type Output = Cleared;
-    const TITLE: &str = "Erase a project";
-    const DESCRIPTION: &str = "Permanently erase a project's data.";
+    const TITLE: &str = "Delete a project";
+    const DESCRIPTION: &str = "Delete a project's data.";
     const EFFECT: Effect = Effect::Destructive;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
@@ -68,8 +68,8 @@ impl Operation for ClearProject {
 
 impl Operation for ClearSession {
     type Output = Cleared;
-    const TITLE: &str = "Erase a session";
-    const DESCRIPTION: &str = "Erase a session's transcripts and the memories only they support.";
+    const TITLE: &str = "Delete a session";
+    const DESCRIPTION: &str = "Delete a session's transcripts and the memories only they support.";
     const EFFECT: Effect = Effect::Destructive;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
@@ -80,7 +80,7 @@ impl Operation for ClearSession {
 
 fn named(field: &str, name: String) -> Result<String, Fault> {
     if name.trim().is_empty() {
-        let what = format!("field '{field}' is blank; name what to erase, see list_context_scopes");
+        let what = format!("field '{field}' is blank; name what to delete, see list_context_scopes");
         return Err(Fault::validation(field, what));
     }
     Ok(name)

@@ -71,6 +71,9 @@ pub(crate) struct Context<'a> {
     pub(super) registry: &'static [Entry],
     pub(super) call: Call,
     pub(super) now: Millis,
+    pub(super) surface: Surface,
+    /// The offset with which the argument `observed_at` was written.
+    pub(super) utc_offset_minutes: i32,
     /// Where the previous page ended; None on the first page.
     pub(super) walk: Option<Walk>,
     pub(super) base_url: String,

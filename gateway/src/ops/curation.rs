@@ -168,6 +168,8 @@ output! {
         role: &'static str,
         text: String,
         observed_at: String,
+        /// The day in the speaker's time zone, if that is known, or else in UTC.
+        local_date?: Option<String>,
         node_ids: Vec<String>,
     }
 
@@ -270,6 +272,7 @@ impl Operation for ReadUncurated {
             role: role(turn.role),
             text: turn.text,
             observed_at: time(turn.observed_at),
+            local_date: turn.local_time.map(date),
             node_ids: ids(&turn.memory_ids),
         };
         let memory = |memory: wire::Memory| RelatedMemory {

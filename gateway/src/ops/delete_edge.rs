@@ -17,7 +17,7 @@ output! {
 impl Operation for DeleteEdge {
     type Output = DeletedEdge;
     const TITLE: &str = "Delete an edge";
-    const DESCRIPTION: &str = "Erase one edge, without a tombstone. Its nodes are unchanged.";
+    const DESCRIPTION: &str = "Delete one edge, without a tombstone. Its nodes are unchanged.";
     const EFFECT: Effect = Effect::Destructive;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {

@@ -1,4 +1,7 @@
+use wire::transcripts_request::{Action, Delete};
+
 use super::prelude::*;
+use crate::route::Call;
 
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct DeleteNode {
@@ -22,8 +25,7 @@ output! {
 impl Operation for DeleteNode {
     type Output = DeletedNode;
     const TITLE: &str = "Delete a memory";
-    const DESCRIPTION: &str =
-        "Permanently erase a memory and its history. To retire it instead, set valid_to with update_node.";
+    const DESCRIPTION: &str = "Delete a memory and its history. update_node retires it instead.";
     const EFFECT: Effect = Effect::Destructive;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
@@ -32,7 +34,13 @@ impl Operation for DeleteNode {
             id: self.node_id.to_vec(),
             expected_version: self.expected_version.map(|version| version.0),
         };
-        let reply = cx.send(request).await?;
+        let reply = match cx.send(request).await {
+            // An agent cannot tell the handle of a turn from that of a memory.
+            Err(fault) if fault.code == "not_found" && cx.surface == Surface::Agent => {
+                return delete_turn(cx, self.node_id).await?.map(Reply::from).ok_or(fault);
+            }
+            reply => reply?,
+        };
         Ok(Reply::from(DeletedNode {
             id: id(&reply.id),
             label: reply.label,
@@ -42,4 +50,29 @@ impl Operation for DeleteNode {
             receipt: reply.receipt,
         }))
     }
+}
+
+async fn delete_turn(cx: &Context<'_>, turn: Id) -> Result<Option<DeletedNode>, Fault> {
+    let action = Action::Delete(Delete {
+        transcript_id: turn.to_vec(),
+    });
+    // The call's own request ID already stands for the refusal.
+    let call = Call::new(uuid::Uuid::now_v7().to_string(), 0, cx.call.deadline, true);
+    let reply = cx
+        .app
+        .cluster
+        .call(
+            cx.caller,
+            &call,
+            wire::TranscriptsRequest {
+                context: None,
+                action: Some(action),
+            },
+        )
+        .await?;
+    Ok((!reply.transcripts.is_empty()).then(|| DeletedNode {
+        id: id(&turn.0),
+        deleted: true,
+        ..DeletedNode::default()
+    }))
 }

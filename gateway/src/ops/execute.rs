@@ -11,10 +11,11 @@ use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::time::Instant;
 use uuid::Uuid;
+use waggle_formats::handoff::utc_offset_minutes;
 
 use super::context::{Context, Request, select_tenant};
 use super::operation::{Access, Entry};
-use super::{attribution, audited, handles, registry};
+use super::{agent, attribution, audited, handles, registry};
 use crate::arguments::{Arguments, FieldKind, Surface, fingerprint, normalize, validate};
 use crate::auth::Caller;
 use crate::cursor::{Left, Walk};
@@ -88,9 +89,13 @@ async fn run(
 
     normalize(&entry.fields, &mut arguments);
     let caller = &*scoped(caller, entry, &mut arguments)?;
+    if surface == Surface::Agent {
+        agent::add_defaults(entry, &mut arguments);
+    }
     // Programs read pages of any size; models do not.
     if let (Surface::Rest, Some(FieldKind::Integer { max, .. })) =
         (surface, entry.field("token_budget").map(|field| &field.kind))
+        && entry.name != "get_context"
     {
         arguments.entry("token_budget").or_insert((*max).into());
     }
@@ -107,6 +112,11 @@ async fn run(
         call: Call::new(request_id, fingerprint, deadline, !entry.is_read_only()),
         now,
         walk: None,
+        surface,
+        utc_offset_minutes: arguments
+            .get("observed_at")
+            .and_then(Value::as_str)
+            .map_or(0, utc_offset_minutes),
         base_url,
         selected_tenant,
         bounded: None,
@@ -134,6 +144,8 @@ async fn run(
     Box::pin(attribution::add(&cx, &mut reply.answer)).await;
     let (link, counts_as_use) = (reply.answer.link.clone(), reply.answer.counts_as_use);
     let mut content = match (budget.and_then(|budget| usize::try_from(budget).ok()), surface) {
+        (Some(tokens), Surface::Agent) => reply.answer.fit_lines(tokens),
+        (None, Surface::Agent) => agent::confirm(entry, reply.answer.complete()),
         (Some(tokens), _) if entry.is_paginated() => paginate(&cx, reply.answer, tokens),
         (Some(tokens), _) => reply.answer.fit(tokens, None),
         (None, Surface::Mcp) => reply.answer.fit(UNPAGED_TOKENS_MAX, None),

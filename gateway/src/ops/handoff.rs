@@ -130,6 +130,7 @@ pub(super) fn to_wire(message: crate::handoff::Message) -> wire::HandoffMessage 
         role: message.role.number().into(),
         text: message.content,
         timestamp: message.timestamp.map(|at| at.0),
+        utc_offset_minutes: message.utc_offset_minutes,
         message_id: message.message_id,
     }
 }

@@ -72,7 +72,7 @@ impl Operation for MemoryCapabilities {
                 tenant_id: cx.tenant().to_owned(),
                 author: cx.principal(),
                 scopes: Some(cx.caller.scopes.words()),
-                paths: ToolSet::ALL.map(ToolSet::path).to_vec(),
+                paths: ToolSet::SERVED.map(ToolSet::path).to_vec(),
                 limits: limits(&cx.app.limits),
                 retrieval_modes: vec!["fusion", "graph", "replay"],
                 error_codes: ERROR_CODES.iter().map(|(code, _)| *code).collect(),

@@ -1,3 +1,5 @@
+use waggle_language::passage::PassageFinder;
+
 use super::prelude::*;
 use crate::cursor::Position;
 
@@ -5,6 +7,8 @@ const CAP_EXCEEDED: &str = "decompression_cap_exceeded";
 /// Longest text of one entry, without and with `verbose`.
 const ENTRY_BYTES_MAX: u32 = 102_400;
 const VERBOSE_ENTRY_BYTES_MAX: u32 = 4 * 1024 * 1024;
+/// Longest text of a neighbour in an agent's lines. Its own handle leads to the rest.
+const NEIGHBOUR_BYTES_MAX: usize = 1_500;
 
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct MemoryReplay {
@@ -15,6 +19,9 @@ pub(super) struct MemoryReplay {
     verbose: bool,
     /// Whole turns
     full: bool,
+    /// Turns before and after, up to 10
+    #[schemars(extend("x-hidden" = true))]
+    around: Option<Int<0, AROUND_MAX>>,
     #[schemars(extend("x-hidden" = true))]
     agent_id: ScopePart,
     // Transcripts are longer than memories: the largest budget is 4 MiB of text.
@@ -95,7 +102,8 @@ impl Operation for MemoryReplay {
             context: None,
             memory_id: self.memory_id.to_vec(),
             depth: self.depth.map(|depth| depth.0),
-            full: self.full,
+            full: self.full || cx.surface == Surface::Agent,
+            around: self.around.map_or(0, |turns| turns.0),
             entry_bytes_max: if self.verbose {
                 VERBOSE_ENTRY_BYTES_MAX
             } else {
@@ -135,10 +143,69 @@ impl Operation for MemoryReplay {
             entries: Vec::new(),
         };
         let more = found.rows_left as usize > found.entries.len();
+        if cx.surface == Surface::Agent {
+            let notes = [output
+                .empty_reason
+                .filter(|_| !found.found)
+                .unwrap_or_default()
+                .to_owned()];
+            let mut reply = Reply::with_items(output, lines(cx, found).await);
+            reply.answer.make_plain(&notes);
+            return Ok(reply);
+        }
         let mut reply = Reply::with_items(output, found.entries.into_iter().map(item).collect());
         reply.answer.more = more;
         Ok(reply)
     }
+}
+
+/// The turns in the order said, after the memory unless one of them has its words. Neighbours yield to the budget first.
+async fn lines(cx: &Context<'_>, mut found: wire::ReplayReply) -> Vec<Item> {
+    found.entries.retain(|entry| !entry.gone);
+    found.entries.sort_by_key(|entry| entry.neighbour);
+    let memory = found.memory.filter(|memory| {
+        memory.state != "current" || !found.entries.iter().any(|entry| entry.text.contains(&memory.content))
+    });
+    let turn = |entry: wire::ReplayEntry| wire::TurnHit {
+        text: match entry.text {
+            _ if !entry.error.is_empty() => format!("({})", entry.error),
+            text if entry.neighbour => PassageFinder::default().excerpt(&text, NEIGHBOUR_BYTES_MAX),
+            text => text,
+        },
+        turn_id: entry.turn_id,
+        turn_index: entry.turn_index,
+        role: entry.role,
+        observed_at: entry.observed_at,
+        author: entry.author,
+        origin_site: entry.origin_site,
+        pasted: entry.pasted,
+        ..Default::default()
+    };
+    let turns: Vec<wire::TurnHit> = found.entries.into_iter().map(turn).collect();
+    let hit = wire::NodeHit {
+        memory,
+        ..Default::default()
+    };
+    let names = cx.names_of(std::slice::from_ref(&hit), &[&turns], &[]).await;
+    let lines = Lines {
+        names: &names,
+        weak: false,
+    };
+    let item = |line: String, sort_key| Item {
+        sort_key,
+        ..Item::new(list!(Replay.entries), ReplayEntry::default(), &line).into_line(line)
+    };
+    let first = hit
+        .memory
+        .iter()
+        .map(|memory| item(lines.memory(&hit, memory, &memory.content), (i64::MIN, 0)));
+    first
+        .chain(
+            turns
+                .iter()
+                .map(|turn| item(lines.turn(turn), (turn.observed_at, turn.turn_index.into()))),
+        )
+        .collect()
 }
 
 fn item(entry: wire::ReplayEntry) -> Item {

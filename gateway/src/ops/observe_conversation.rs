@@ -51,7 +51,7 @@ impl Operation for ObserveConversation {
     type Output = Observed;
     const TITLE: &str = "Remember a turn";
     const DESCRIPTION: &str =
-        "Store a finished turn verbatim and extract decisions, preferences, facts. Call after turns worth keeping.";
+        "Store a finished turn and extract decisions, preferences, facts. Call after turns worth keeping.";
     const EFFECT: Effect = Effect::Write;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
@@ -73,6 +73,7 @@ impl Operation for ObserveConversation {
             user_message: self.user_message.0,
             assistant_response: self.assistant_response.0,
             observed_at: self.observed_at.map(|at| at.0),
+            utc_offset_minutes: cx.utc_offset_minutes,
         };
         let stored = cx.send(request).await?;
         let created_count = stored.stored.iter().filter(|stored| stored.created).count();

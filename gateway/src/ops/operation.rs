@@ -192,6 +192,7 @@ impl Entry {
             ToolSet::All => true,
             ToolSet::Core => self.is_core,
             ToolSet::ReadOnly => self.is_read_only(),
+            ToolSet::Agent => super::agent::find(self.name).is_some(),
         }
     }
 }

@@ -78,6 +78,7 @@ impl Operation for PrimeContext {
             query: self.query.0.clone(),
             include_evidence: self.include_evidence,
             page: false,
+            profile: false,
             personal: true,
             shows_warnings: true,
             excerpt_bytes: Some(self.paging.excerpt_bytes()),
@@ -205,7 +206,7 @@ fn items(found: &wire::PrimeReply, passages: &PassageFinder, names: &Names<'_>) 
 }
 
 /// Every section's best line, then further lines and turns.
-fn lines(found: &wire::PrimeReply, names: &Names<'_>) -> Vec<Item> {
+pub(super) fn lines(found: &wire::PrimeReply, names: &Names<'_>) -> Vec<Item> {
     let lines = Lines { names, weak: false };
     let line_of = |line: &wire::PrimeItem| {
         let mut memories = found.nodes.iter().filter_map(|hit| Some((hit, hit.memory.as_ref()?)));

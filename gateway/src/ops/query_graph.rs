@@ -1,19 +1,25 @@
-use std::collections::BTreeMap;
-
 use waggle_language::passage::PassageFinder;
 use wire::query_request::Mode;
 
 use super::prelude::*;
+use super::recall_items::{Layout, closest, items};
 use crate::cursor::Left;
 use crate::response::{Count, shorten};
 
 /// How much of the query the response repeats.
 const ECHO_BYTES_MAX: usize = 200;
+const QUERIES_MAX: usize = 5;
 
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct QueryGraph {
     /// Question or key words
     query: Text<QUERY_BYTES_MAX>,
+    /// Up to four more wordings or parts of the question; the results are merged
+    #[schemars(extend("x-hidden" = true))]
+    queries: Option<List<Text<QUERY_BYTES_MAX>, QUERIES_MAX>>,
+    /// Shows the best hits by when they were said
+    #[schemars(extend("x-hidden" = true))]
+    order: Order,
     #[serde(flatten)]
     scope: Scope,
     max_nodes: Int<1, NODES_MAX, 20>,
@@ -40,6 +46,25 @@ pub(super) struct QueryGraph {
     format: RecallFormat,
     #[serde(flatten)]
     paging: Paging,
+}
+
+#[derive(Clone, Copy, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[schemars(extend("default" = "relevance", "x-aliases" = {"chronological": "oldest", "time": "oldest"}))]
+pub(super) enum Order {
+    Relevance,
+    Oldest,
+    Newest,
+}
+
+impl Order {
+    pub(super) fn key(self, said_at: i64, turn_index: u32) -> (i64, i64) {
+        match self {
+            Self::Relevance => (0, 0),
+            Self::Oldest => (said_at, turn_index.into()),
+            Self::Newest => (said_at.saturating_neg(), -i64::from(turn_index)),
+        }
+    }
 }
 
 #[derive(Clone, Copy, Deserialize, JsonSchema)]
@@ -71,6 +96,8 @@ output! {
         warnings?: Vec<String>,
         empty_reason?: String,
         hint?: String,
+        /// Even the best hits are probably unrelated to the query.
+        weak?: bool,
         explain?: Option<RecallExplanation>,
         read_at?: String,
         /// Tells a model that the hits are records.
@@ -118,7 +145,7 @@ impl Operation for QueryGraph {
     type Output = Recall;
     const TITLE: &str = "Recall";
     const DESCRIPTION: &str =
-        "Find memories and turns. Use it before answers that may depend on earlier decisions, preferences or facts.";
+        "Find memories and turns. Use before answers that may depend on earlier decisions, preferences or facts.";
     const EFFECT: Effect = Effect::Read;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
@@ -129,6 +156,7 @@ impl Operation for QueryGraph {
             ));
         }
         let (mode, retrieval_mode) = self.retrieval_mode.names();
+        let (queries, compact) = (self.all_queries()?, cx.surface == Surface::Agent);
         let request = wire::QueryRequest {
             scope: Some(self.scope.into_wire()),
             query: self.query.0,
@@ -144,6 +172,7 @@ impl Operation for QueryGraph {
             strict_scope: self.strict_scope,
             explain: self.explain,
             shows_warnings: true,
+            compact,
             excerpt_bytes: Some(self.paging.excerpt_bytes()),
             recorded_until: cx.first_page_stamp(),
             shown: cx
@@ -153,17 +182,13 @@ impl Operation for QueryGraph {
                 .unwrap_or_default(),
             ..Default::default()
         };
-        let attempt = |bounded, read_after_index| wire::QueryRequest {
-            bounded,
-            read_after_index,
-            ..request.clone()
-        };
-        let found = cx.send_read(attempt).await?;
+        let mut found = ask(cx, &request, &queries).await?;
         let mut output = Recall {
             query: shorten(&request.query, ECHO_BYTES_MAX).0,
             retrieval_mode,
             interpreted: found.interpreted.clone().map(Into::into).unwrap_or_default(),
             total_nodes_in_graph: found.total_in_scope,
+            weak: found.weak,
             warnings: found.warnings.clone(),
             explain: found.explain.clone().map(Into::into),
             read_at: cx.read_at(found.read_at.as_ref()),
@@ -178,14 +203,27 @@ impl Operation for QueryGraph {
             count_empty_result(&found.empty_reason);
             (output.empty_reason, output.hint) = (found.empty_reason.clone(), found.hint.clone());
         }
-        let passages = PassageFinder::new(&request.query);
+        let passages = PassageFinder::new(&queries.join(" "));
         let names = match self.format {
             RecallFormat::Text => Some(cx.names_of(&found.nodes, &[&found.turns], &found.closest).await),
             RecallFormat::Json => None,
         };
         let reader = names.as_ref();
-        let notes = [output.warnings.as_slice(), std::slice::from_ref(&output.hint)].concat();
-        let mut items = cx.unseen(items(&found, &passages, reader));
+        let hint = if compact {
+            agent_hint(&mut found)
+        } else {
+            output.hint.clone()
+        };
+        let notes = [output.warnings.as_slice(), &[hint]].concat();
+        let mut items = cx.unseen(items(
+            &found,
+            &passages,
+            reader,
+            Layout {
+                order: self.order,
+                compact,
+            },
+        ));
         items.extend(closest(&found, &passages, reader));
         let mut reply = Reply::with_items(output, items);
         if let Some(walk) = &cx.walk {
@@ -199,6 +237,7 @@ impl Operation for QueryGraph {
         }
         reply.answer.read_stamp = found.read_at.map_or(0, |point| point.stamp);
         reply.answer.passages = passages;
+        (reply.answer.is_weak, reply.answer.more) = (found.weak, compact && found.more);
         reply.answer.counts_as_use = found.closest.is_empty();
         reply.answer.is_best_effort = !found.closest.is_empty();
         if reader.is_some() {
@@ -208,112 +247,55 @@ impl Operation for QueryGraph {
     }
 }
 
-/// Turns take their positions in the ranking. Memories fill the others in the node's order, which keeps the two sides of
-/// a conflict together. Unranked hits, such as supporting memories, come last. With a `reader`, the items are lines.
-fn items(found: &wire::QueryReply, passages: &PassageFinder, reader: Option<&Names<'_>>) -> Vec<Item> {
-    let lines = reader.map(|names| Lines { names, weak: false });
-    let ranked = |mut item: Item, is_turn: bool, hit_id: &[u8]| {
-        item.hash = wire::short_hash(is_turn, hit_id);
-        item.count = if is_turn { Count::Turn } else { Count::Node };
-        let rank = found
-            .ranking
-            .iter()
-            .enumerate()
-            .find(|(_, hit)| hit.is_turn == is_turn && hit.id == hit_id);
-        let Some((rank, hit)) = rank else {
-            return (usize::MAX, item);
-        };
-        let kind = if is_turn { "turn" } else { "node" };
-        let row = RankedHit {
-            rank: rank + 1,
-            kind,
-            id: id(hit_id),
-            score: score(hit.score),
-        };
-        (rank, item.with(list!(Recall.fusion_hits), row))
-    };
-    // A memory that a turn quotes lends that turn's line its handle, and follows it without a line of its own.
-    let mut quoted: BTreeMap<&[u8], (&[u8], Item)> = BTreeMap::new();
-    let mut items: Vec<Vec<Item>> = Vec::new();
-    for (hit, memory) in found.nodes.iter().filter_map(|hit| Some((hit, hit.memory.as_ref()?))) {
-        let value = NodeHit::new(hit, memory, passages);
-        let line = lines
-            .as_ref()
-            .map(|lines| lines.memory(hit, memory, &value.node.content));
-        let item = ranked(Item::memory(list!(Recall.nodes), value, &memory.id), false, &memory.id).1;
-        let turn = quoting_turn(hit, memory, &found.turns).filter(|turn| !quoted.contains_key(turn));
-        items.push(match (line, turn) {
-            (Some(_), Some(turn)) => {
-                quoted.insert(turn, (&memory.id, item.into_line(String::new())));
-                Vec::new()
+impl QueryGraph {
+    fn all_queries(&self) -> Result<Vec<String>, Fault> {
+        let mut all = vec![self.query.0.clone()];
+        for query in self.queries.iter().flat_map(|list| &list.0) {
+            if !query.0.trim().is_empty() && !all.contains(&query.0) {
+                all.push(query.0.clone());
             }
-            (Some(line), None) => vec![item.into_line(line)],
-            (None, _) => vec![item],
-        });
+        }
+        if all.len() > QUERIES_MAX {
+            let what = format!(
+                "'query' and 'queries' hold {} queries; the limit is {QUERIES_MAX}",
+                all.len()
+            );
+            return Err(Fault::validation("queries", what));
+        }
+        Ok(all)
     }
-    let exchange = |sides: &[wire::TurnHit]| {
-        let memory_of = |side: &wire::TurnHit| quoted.get(side.turn_id.as_slice());
-        let item = Item::new(list!(Recall.replay_hits), (&sides[0]).into(), &sides[0].turn_id);
-        let (rank, item) = ranked(item, true, &sides[0].turn_id);
-        let item = match &lines {
-            Some(lines) => {
-                let mut sides: Vec<&wire::TurnHit> = sides.iter().collect();
-                sides.sort_by_key(|side| side.turn_index);
-                let line = |side: &wire::TurnHit| match memory_of(side) {
-                    Some((id, _)) => lines.turn_as(id, side),
-                    None => lines.turn(side),
-                };
-                let texts: Vec<String> = sides.into_iter().map(line).collect();
-                item.into_line(texts.join("\n"))
-            }
-            None => sides[1..]
-                .iter()
-                .fold(item, |item, other| item.with(list!(Recall.replay_hits), other.into())),
-        };
-        let memories = sides.iter().filter_map(memory_of).map(|(_, item)| item.clone());
-        (rank, [item].into_iter().chain(memories).collect())
-    };
-    let mut turns: Vec<(usize, Vec<Item>)> = found.turns.chunk_by(|_, next| next.context).map(exchange).collect();
-    turns.sort_by_key(|(rank, _)| *rank);
-    for (rank, item) in turns {
-        items.insert(rank.min(items.len()), item);
-    }
-    items.into_iter().flatten().collect()
 }
 
-/// The turn of the result that contains a memory word for word, if the memory has nothing to add to it.
-fn quoting_turn<'a>(hit: &wire::NodeHit, memory: &wire::Memory, turns: &'a [wire::TurnHit]) -> Option<&'a [u8]> {
-    let quotes = |turn: &&wire::TurnHit| hit.turn_ids.contains(&turn.turn_id) && turn.text.contains(&memory.content);
-    let turn = turns.iter().find(quotes)?;
-    (memory.state == "current" && memory.conflicts.is_empty()).then_some(turn.turn_id.as_slice())
+/// One query at a time, because the call holds one concurrency permit.
+pub(super) async fn ask(
+    cx: &Context<'_>,
+    request: &wire::QueryRequest,
+    queries: &[String],
+) -> Result<wire::QueryReply, Fault> {
+    let mut replies = Vec::new();
+    for query in queries {
+        let attempt = |bounded, read_after_index| wire::QueryRequest {
+            query: query.clone(),
+            bounded,
+            read_after_index,
+            ..request.clone()
+        };
+        replies.push(cx.send_read(attempt).await?);
+    }
+    Ok(super::merge::merge(replies, request.max_nodes as usize))
 }
 
-/// They are no hits, so showing them does not count as use.
-fn closest(found: &wire::QueryReply, passages: &PassageFinder, reader: Option<&Names<'_>>) -> Vec<Item> {
-    let lines = reader.map(|names| Lines { names, weak: true });
-    let item = |weak: &wire::WeakHit| {
-        let (value, line) = match (&weak.node, &weak.turn) {
-            (Some(hit), _) => {
-                let memory = hit.memory.as_ref()?;
-                let value = WeakHit::of_memory(&NodeHit::new(hit, memory, passages), memory.valid_from);
-                let line = lines.as_ref().map(|lines| lines.memory(hit, memory, &value.content));
-                (value, line)
-            }
-            (None, turn) => {
-                let hit = turn.as_ref()?;
-                (
-                    WeakHit::of_turn(hit.into()),
-                    lines.as_ref().map(|lines| lines.turn(hit)),
-                )
-            }
-        };
-        let item = match weak.node.as_ref().and_then(|hit| hit.memory.as_ref()) {
-            Some(memory) => Item::memory(list!(Recall.closest), value, &memory.id),
-            None => Item::new(list!(Recall.closest), value.clone(), &value.id),
-        };
-        Some(line.into_iter().fold(item, Item::into_line))
-    };
-    found.closest.iter().filter_map(item).collect()
+/// An agent gets no fields, so the hint has the reason. Its lines have dates, so one remark replaces their marks.
+fn agent_hint(found: &mut wire::QueryReply) -> String {
+    found.nodes.iter_mut().for_each(|hit| hit.outside_period = false);
+    found.turns.iter_mut().for_each(|hit| hit.outside_period = false);
+    match found.empty_reason.as_str() {
+        "" if found.interpreted.as_ref().is_some_and(|read| read.period_empty) => {
+            "these lines were said at other times than the query names".to_owned()
+        }
+        "" => String::new(),
+        reason => format!("{reason}: {}", found.hint),
+    }
 }
 
 /// `max_nodes` holds across pages, although the node fills every page up to it.

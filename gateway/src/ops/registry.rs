@@ -89,6 +89,8 @@ static REGISTRY: LazyLock<Vec<Entry>> = LazyLock::new(|| {
         op::<transcripts::GetTranscriptStats>("get_transcript_stats", READ).at("GET /api/transcripts/stats"),
         op::<transcripts::SweepTranscripts>("sweep_transcripts", WRITE).at("POST /api/transcripts/sweep"),
         op::<transcripts::DeleteTranscript>("delete_transcript", WRITE).at("DELETE /api/transcripts/{transcript_id}"),
+        op::<application::GetContext>("get_context", READ).at("POST /api/context"),
+        op::<application::Search>("search", READ).at("POST /api/search"),
         op::<page::GetPage>("get_page", READ).at("GET /api/page"),
         op::<page::RecallForPrompt>("recall_for_prompt", READ).at("POST /api/prompt-context"),
         op::<curation::ListUncurated>("list_uncurated", READ).at("GET /api/curation/sessions"),
@@ -191,6 +193,16 @@ pub(crate) fn apply_alias(name: &str, arguments: &mut Arguments) {
             let format = arguments.entry("format").or_insert(Value::Null);
             if format.is_null() || *format == "" {
                 *format = if is_backup { "json" } else { "abhi" }.into();
+            }
+        }
+        // Models also put all their wordings into one of the two arguments.
+        "query_graph" => {
+            if !arguments.contains_key("queries") && arguments.get("query").is_some_and(Value::is_array) {
+                let all = arguments.shift_remove("query").unwrap_or_default();
+                arguments.insert("queries".into(), all);
+            }
+            if let Some(first) = arguments.get("queries").and_then(|all| all.get(0)).cloned() {
+                arguments.entry("query").or_insert(first);
             }
         }
         "debug_retrieval" => drop(arguments.insert("explain".into(), true.into())),

@@ -42,7 +42,7 @@ fn names_are_unique_and_every_write_needs_a_write_scope() {
                 "{name}"
             );
         }
-        let write = if entry.is_admin() {
+        let write = if entry.is_admin() || entry.name.ends_with("_person") {
             KeyScopes::ADMIN_WRITE
         } else {
             KeyScopes::GRAPH_WRITE

@@ -13,10 +13,19 @@ pub(super) struct Timeline {
     include_evidence: bool,
     /// From then
     since: Option<Time>,
+    /// said: for imports
+    order: Option<Clock>,
     #[serde(flatten)]
     scope: Scope,
     #[serde(flatten)]
     _paging: Paging,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+enum Clock {
+    Stored,
+    Said,
 }
 
 output! {
@@ -37,6 +46,8 @@ output! {
     pub(super) struct Event {
         kind: String,
         timestamp: String,
+        /// For a memory from a conversation, when it was first said.
+        said_at?: Option<String>,
         label?: String,
         summary?: String,
         node_id?: String,
@@ -48,7 +59,7 @@ output! {
 impl Operation for Timeline {
     type Output = Events;
     const TITLE: &str = "Timeline";
-    const DESCRIPTION: &str = "What happened, newest first: around a memory, a topic, or in a scope.";
+    const DESCRIPTION: &str = "Events of a memory, topic or scope, newest first.";
     const EFFECT: Effect = Effect::Read;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
@@ -69,6 +80,7 @@ impl Operation for Timeline {
             include_evidence: self.include_evidence,
             since: self.since.map(|at| at.0),
             until: cx.first_page_stamp(),
+            by_time_said: self.order == Some(Clock::Said),
         };
         let scope = EventFilter {
             node_id: id(&request.id),
@@ -95,6 +107,7 @@ fn item(item: wire::TimelineItem) -> Item {
     let event = Event {
         kind: item.kind,
         timestamp: time(item.at),
+        said_at: item.said_at.map(time),
         label: item.label,
         summary: item.summary,
         node_id,

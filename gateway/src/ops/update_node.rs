@@ -39,7 +39,7 @@ output! {
 impl Operation for UpdateNode {
     type Output = Updated;
     const TITLE: &str = "Correct a memory";
-    const DESCRIPTION: &str = "Change a memory; earlier versions are kept. Set valid_to to retire it.";
+    const DESCRIPTION: &str = "Change a memory, keeping versions. valid_to retires it.";
     const EFFECT: Effect = Effect::Write;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {

@@ -3,9 +3,18 @@
 use serde_json::Value;
 use waggle_language::passage::PassageFinder;
 
-use super::{Answer, Item, Place};
+use super::{Answer, BYTES_PER_TOKEN, Fitted, Item, NOTICE, Place, shorten, sorted};
+
+/// Lines of a weak result for an agent.
+const WEAK_LINES_MAX: usize = 3;
+/// Room for the last line.
+const FOOTER_BYTES: usize = 90;
 
 impl Item {
+    pub(crate) fn line(&self) -> &str {
+        self.value.as_str().unwrap_or_default()
+    }
+
     /// The same item as a line. It keeps its place, its name in a cursor and its count.
     pub(crate) fn into_line(self, line: String) -> Self {
         Self {
@@ -28,6 +37,47 @@ impl Answer {
         self.attached.clear();
         // A line that exceeds the budget keeps its start, which has its handle.
         self.passages = PassageFinder::default();
+    }
+
+    /// For an agent: the lines alone take the budget, and the last one says how many are left out.
+    pub(crate) fn fit_lines(mut self, tokens: usize) -> Fitted {
+        let bytes_max = tokens * BYTES_PER_TOKEN;
+        let notes = self.plain.get_or_insert_default();
+        if notes.len() > bytes_max / 2 {
+            *notes = shorten(notes, bytes_max / 2).0 + "\n";
+        }
+        let titles: usize = self.sections.iter().map(|title| title.len() + "## \n".len()).sum();
+        let mut room = bytes_max.saturating_sub(notes.len() + titles + FOOTER_BYTES);
+        let mut lines_left = if self.is_weak { WEAK_LINES_MAX } else { usize::MAX };
+        if let Some(first) = self.items.first_mut().filter(|first| first.line().len() >= room) {
+            first.value = format!(
+                "{}…",
+                shorten(first.line(), room.saturating_sub(8)).0.trim_end_matches('…')
+            )
+            .into();
+        }
+        let fitting = self.items.iter().take_while(|item| {
+            let (bytes, lines) = (item.line().len() + 1, item.line().lines().count());
+            let fits = lines == 0 || (bytes <= room && lines <= lines_left);
+            (room, lines_left) = (room.saturating_sub(bytes), lines_left.saturating_sub(lines));
+            fits
+        });
+        let (shown, rest) = self.items.split_at(fitting.count());
+        let mut text = self.plain_text(&sorted(shown), false).unwrap_or_default();
+        let more = if self.more { "+" } else { "" };
+        match rest.iter().map(|item| item.line().lines().count()).sum::<usize>() {
+            0 if shown.is_empty() => {}
+            0 => text += &format!("({NOTICE})"),
+            left if self.is_weak => text += &format!("({NOTICE}; {left}{more} more weak lines left out)"),
+            left => text += &format!("({NOTICE}; {left}{more} more lines need a larger token_budget)"),
+        }
+        Fitted {
+            structured: Value::Object(self.head.clone()),
+            text,
+            link: None,
+            read_at: None,
+            shown: shown.iter().filter_map(|item| item.id).collect(),
+        }
     }
 
     pub(super) fn plain_text(&self, items: &[Item], truncated: bool) -> Option<String> {

@@ -23,6 +23,10 @@ const FOREIGN: WordList = WordList::new(
 const HOMOGRAPHS: WordList =
     WordList::new("den con com il van das el los las est het pas sur og som em una je des der par");
 
+pub(crate) fn is_english_text(text: &str) -> bool {
+    is_english(&crate::read::term::terms(text, &crate::read::token::tokens(text), None))
+}
+
 /// English by its words: no letters of other scripts, no function words of other languages.
 pub(crate) fn is_english(terms: &[Term]) -> bool {
     let mut doubtful = 0;

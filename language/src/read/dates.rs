@@ -19,6 +19,16 @@ pub(crate) enum Direction {
     Forward,
     /// What has been: "we chose it in March".
     Backward,
+    /// Nothing says which: the nearest year, and the coming weekday.
+    Nearest,
+}
+
+/// The year in which a day of the year is nearest to today.
+fn nearest_year(month: i8, day: i8, today: Date) -> Option<i16> {
+    let dates = [1, 0, -1]
+        .into_iter()
+        .filter_map(|step| Date::new(today.year().checked_add(step)?, month, day).ok());
+    Some(dates.min_by_key(|date| date.duration_since(today).abs())?.year())
 }
 
 /// A date, period, weekday or clock time that starts at a token.
@@ -249,6 +259,7 @@ fn month_day(month: i8, day: i8, year: Option<i16>, today: Date, direction: Dire
     }
     let this_year = Date::new(today.year(), month, day);
     let date = match (this_year, direction) {
+        (_, Direction::Nearest) => Date::new(nearest_year(month, day, today)?, month, day).ok()?,
         (Ok(date), Direction::Forward) if date >= today => date,
         (Ok(date), Direction::Backward) if date <= today => date,
         (_, Direction::Forward) => Date::new(today.year().checked_add(1)?, month, day).ok()?,
@@ -329,8 +340,8 @@ fn word_first(tokens: &[Token], at: usize, today: Date, direction: Direction) ->
         let now = i64::from(today.weekday().to_monday_zero_offset());
         let ahead = (i64::try_from(day).ok()? - now).rem_euclid(7);
         let offset = match direction {
-            Direction::Forward if ahead == 0 => 7,
-            Direction::Forward => ahead,
+            Direction::Forward | Direction::Nearest if ahead == 0 => 7,
+            Direction::Forward | Direction::Nearest => ahead,
             Direction::Backward if ahead == 0 => -7,
             Direction::Backward => ahead - 7,
         };
@@ -346,6 +357,7 @@ fn word_first(tokens: &[Token], at: usize, today: Date, direction: Direction) ->
         let current = (today.month() - 1) / 3 + 1;
         let year = match (year, direction) {
             (Some(year), _) => year,
+            (None, Direction::Nearest) => nearest_year(quarter * 3 - 1, 15, today)?,
             (None, Direction::Forward) if quarter < current => today.year().checked_add(1)?,
             (None, Direction::Backward) if quarter > current => today.year().checked_sub(1)?,
             _ => today.year(),
@@ -365,6 +377,7 @@ fn word_first(tokens: &[Token], at: usize, today: Date, direction: Direction) ->
         let (year, more) = year_after(tokens, at + 1);
         let year = match (year, direction) {
             (Some(year), _) => year,
+            (None, Direction::Nearest) => nearest_year(month, 15, today)?,
             (None, Direction::Forward) if month < today.month() => today.year().checked_add(1)?,
             (None, Direction::Backward) if month > today.month() => today.year().checked_sub(1)?,
             _ => today.year(),

@@ -77,7 +77,7 @@ impl Term {
 
 /// The terms of `tokens`; `today` is the day of speaking, if it can be told.
 pub(crate) fn terms(text: &str, tokens: &[Token], today: Option<Date>) -> Vec<Term> {
-    let past = in_the_past(tokens);
+    let tense = tense(tokens);
     let yearly = tokens
         .iter()
         .any(|t| is_in(list!("birthday birthdays anniversary born yearly annually"), &t.lower));
@@ -96,7 +96,7 @@ pub(crate) fn terms(text: &str, tokens: &[Token], today: Option<Date>) -> Vec<Te
         let first = out
             .last()
             .is_none_or(|t: &Term| matches!(t.kind, TermKind::Stop | TermKind::Ask | TermKind::Break));
-        let (mut term, taken) = one(tokens, at, today, past, yearly, first);
+        let (mut term, taken) = one(tokens, at, today, tense, yearly, first);
         let last = tokens.get(at + taken.saturating_sub(1)).unwrap_or(token);
         (term.start, term.end) = (token.start, last.end);
         term.shown = text
@@ -121,8 +121,8 @@ pub(crate) fn terms(text: &str, tokens: &[Token], today: Option<Date>) -> Vec<Te
     out
 }
 
-/// Whether the sentence tells of the past, for dates without a year.
-fn in_the_past(tokens: &[Token]) -> bool {
+/// Which way the sentence looks, for dates without a year.
+fn tense(tokens: &[Token]) -> Direction {
     let future = tokens.iter().any(|t| {
         is_in(
             list!("will shall plan planned scheduled due deadline next upcoming"),
@@ -133,7 +133,17 @@ fn in_the_past(tokens: &[Token]) -> bool {
         is_in(list!("was were had did since ago"), &t.lower)
             || verb(&t.lower).is_some_and(|(_, form)| form == Form::Past)
     });
-    past && !future
+    match (future, past) {
+        (true, _) => Direction::Forward,
+        (_, true) => Direction::Backward,
+        _ if tokens
+            .iter()
+            .any(|t| is_in(list!("going intend intends expect expects aim aims plans"), &t.lower)) =>
+        {
+            Direction::Forward
+        }
+        _ => Direction::Nearest,
+    }
 }
 
 fn blank(kind: TermKind, text: String, lower: String) -> Term {
@@ -151,7 +161,7 @@ fn blank(kind: TermKind, text: String, lower: String) -> Term {
     }
 }
 
-fn one(tokens: &[Token], at: usize, today: Option<Date>, past: bool, yearly: bool, first: bool) -> (Term, usize) {
+fn one(tokens: &[Token], at: usize, today: Option<Date>, tense: Direction, yearly: bool, first: bool) -> (Term, usize) {
     let Some(token) = tokens.get(at) else {
         return (blank(TermKind::Break, String::new(), String::new()), 1);
     };
@@ -177,10 +187,18 @@ fn one(tokens: &[Token], at: usize, today: Option<Date>, past: bool, yearly: boo
     // "to", "by", "until" point ahead also in a sentence about the past: "we moved the meeting to Friday".
     // The day that something was moved from was to come, too.
     let moved_from = before == "from" && tokens.iter().skip(at + 1).take(4).any(|t| t.lower == "to");
-    let direction = if past && !moved_from && !is_in(list!("to by until till for before"), before) {
-        Direction::Backward
-    } else {
-        Direction::Forward
+    let earlier = at
+        .checked_sub(2)
+        .and_then(|i| tokens.get(i))
+        .map_or("", |t| t.lower.as_str());
+    // "Effective May 1" may lie on either side, whatever the tense of "is hosted" or "we decided".
+    let begins = is_in(list!("starting beginning effective"), before) || (before == "of" && earlier == "as");
+    let direction = match tense {
+        _ if moved_from || is_in(list!("to by until till for before"), before) => Direction::Forward,
+        Direction::Backward if begins && !token.lower.ends_with("day") => Direction::Nearest,
+        // An event that "is on" a day is still to come.
+        Direction::Nearest if matches!((earlier, before), ("is" | "are", "on" | "in")) => Direction::Forward,
+        tense => tense,
     };
     if let Some(found) = today.and_then(|today| when(tokens, at, today, direction)) {
         let When { key, taken, days } = found;

@@ -29,7 +29,7 @@ static REQUEST: LazyLock<BTreeSet<String>> = LazyLock::new(|| {
 });
 
 /// Words by which a statement replaces one thing by another.
-static REPLACEMENT: LazyLock<BTreeSet<String>> = LazyLock::new(|| {
+pub(crate) static REPLACEMENT: LazyLock<BTreeSet<String>> = LazyLock::new(|| {
     word_terms(
         "abandon anymore cancel ditch drop dump instead migrate move rather replace revert scrap scratch swap switch",
     )

@@ -69,6 +69,7 @@ fn message(role: u32, text: &str, id: &str) -> HandoffMessage {
         role,
         text: text.to_owned(),
         timestamp: None,
+        utc_offset_minutes: 0,
         message_id: id.to_owned(),
     }
 }

@@ -94,6 +94,8 @@ pub fn memory(memory: &Memory, evidence: &[Evidence], at: Millis) -> wire::Memor
     wire::Memory {
         speaker: String::new(),
         editor: String::new(),
+        said_at: None,
+        said_in: Vec::new(),
         id: memory.id.bytes().to_vec(),
         namespace: memory.namespace.clone(),
         scope: Some(scope(&memory.scope)),

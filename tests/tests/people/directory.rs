@@ -78,6 +78,10 @@ async fn an_upgrade_makes_a_rotation_chain_one_unclaimed_person() -> Result<()> 
         cluster.start_node(node)?;
         cluster.whole().await?;
     }
+    cluster.set("WAGGLE_TEST_FORMAT_MAX", "4");
+    cluster.stop_gateway(1)?;
+    cluster.start_gateway(1)?;
+    cluster.gateway_is_ready(1).await?;
     eventually(async || cluster.post("/api/admin/cluster/finalize-upgrade", &json!({})).await).await?;
     let person = async |member: &Member| {
         eventually(async || {

@@ -1,5 +1,6 @@
 //! People, personal memory and end users.
 
+mod applications;
 mod directory;
 mod end_users;
 mod origin;

@@ -143,8 +143,8 @@ async fn edits_put_no_words_into_a_colleagues_mouth() -> Result<()> {
         ben.tool("update_node", json!({"node_id": rule["id"], "content": content}))
             .await?;
     }
-    ben.post(
-        "/api/graph/split-alias",
+    ben.call(
+        "POST /api/graph/split-alias",
         json!({"node_id": rule["id"], "alias": foreign}),
     )
     .await?;

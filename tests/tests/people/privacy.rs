@@ -19,7 +19,7 @@ const OTHER_USER: &str = "shop/users/zebracort";
 /// Reads that must show the owner something private, which proves that the sample request reaches it.
 const SHOW_DATA: &str = "download_export export_context_bundle get_edge get_node get_node_history get_page get_related get_stats \
     get_topics graph_diff list_conflicts list_context_scopes list_edges list_graph list_nodes list_transcripts list_turns \
-    list_uncurated memory_replay prime_context query_graph recall_for_prompt timeline";
+    list_uncurated memory_replay prime_context query_graph recall_for_prompt search get_context timeline";
 /// Reads that return counts, links to a download, settings, or what the sample lacks. They are searched all the same.
 const SHOW_NO_DATA: &str = "dedup_candidates download_link export_graph_backup export_graph_html export_markdown_vault \
     get_approval get_me get_transcript_stats get_usage list_approvals list_names list_people list_users memory_capabilities \
@@ -51,8 +51,7 @@ fn request(route: (&str, &str, &Value), ids: &[String; 3], project: &str) -> Res
     let (method, template, operation) = route;
     let (path, mut query, mut body) = sample_request(template, operation, ids)?;
     let properties = &operation["requestBody"]["content"]["application/json"]["schema"]["properties"];
-    let extras =
-        json!({"explain": true, "confirm": true, "first": true, "prompt": "Who is a victim?", "memory_id": ids[0]});
+    let extras = json!({"explain": true, "confirm": true, "first": true, "prompt": "Who owns 7 victim boats?", "memory_id": ids[0]});
     for (name, value) in extras
         .as_object()
         .into_iter()
@@ -60,6 +59,9 @@ fn request(route: (&str, &str, &Value), ids: &[String; 3], project: &str) -> Res
         .filter(|(name, _)| properties[*name].is_object())
     {
         body[name] = value.clone();
+    }
+    if ["/api/search", "/api/context"].contains(&template) {
+        body["query"] = json!("victim boats");
     }
     let is_in_query = operation["parameters"]
         .as_array()

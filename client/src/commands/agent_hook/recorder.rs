@@ -172,6 +172,8 @@ impl<'a> Recorder<'a> {
             id = Uuid::now_v7().to_string();
         }
         let text = text.replace('\0', "\u{fffd}");
+        let local = in_local_zone(timestamp).filter(|_| self.with_activity);
+        let timestamp = local.as_ref().unwrap_or(timestamp);
         let mut rest = text.as_str();
         while !rest.is_empty() {
             let (piece, tail) = rest.split_at(prefix(rest, MESSAGE_BYTES_MAX).len());
@@ -303,4 +305,11 @@ impl<'a> Recorder<'a> {
             Access::Owner,
         )?)
     }
+}
+
+/// Clients log in UTC, but "tomorrow" is meant by this machine's calendar.
+fn in_local_zone(timestamp: &Value) -> Option<Value> {
+    let at: jiff::Timestamp = timestamp.as_str()?.parse().ok()?;
+    let offset = jiff::tz::TimeZone::system().to_offset(at);
+    (!offset.is_zero()).then(|| at.display_with_offset(offset).to_string().into())
 }

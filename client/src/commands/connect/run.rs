@@ -28,6 +28,7 @@ pub fn connect(args: Connect) -> Result<()> {
         .into_iter()
         .map(|client| {
             let job = Job::new(client, &places, &args.which);
+            let target = job.endpoint(&target, args.client.names_endpoint());
             if args.check {
                 job.check(&target)
             } else {
@@ -84,7 +85,8 @@ pub(crate) fn check_all(client: &ClientArgs) -> Result<Vec<Line>> {
     Ok(which
         .clients(&places)
         .into_iter()
-        .map(|client| Job::new(client, &places, &which).check(&target))
+        .map(|client| Job::new(client, &places, &which))
+        .map(|job| job.check(&job.endpoint(&target, false)))
         .collect())
 }
 
@@ -152,6 +154,30 @@ impl<'a> Job<'a> {
                 Err(Box::new(line))
             }
         }
+    }
+
+    /// A new connection gets the tool set for agents, unless `--url` names an endpoint. An existing one keeps its tools.
+    fn endpoint(&self, target: &Target, is_named: bool) -> Target {
+        let (mut target, text) = (
+            target.clone(),
+            self.read().ok().and_then(|(_, text)| text).unwrap_or_default(),
+        );
+        let agent = format!("{}/agent", target.url);
+        let is_existing = text.contains(&target.url)
+            && !text.contains(&agent)
+            && !matches!(plan::state(self.client, &target, &text), Ok(State::Absent));
+        if target.url.ends_with("/mcp") && !is_named && !is_existing {
+            for argument in target
+                .bridge
+                .arguments
+                .iter_mut()
+                .filter(|argument| **argument == target.url)
+            {
+                argument.clone_from(&agent);
+            }
+            target.url = agent;
+        }
+        target
     }
 
     fn check(&self, target: &Target) -> Line {

@@ -24,6 +24,7 @@ pub(super) struct Turn {
     role: String,
     pub(super) text: String,
     observed_at: String,
+    local_date: Option<String>,
     node_ids: Vec<String>,
 }
 
@@ -53,7 +54,7 @@ impl Batch {
     }
 
     pub(super) fn to_question(&self, repository_instructions: &str) -> Question {
-        let turn = |turn: &Turn| json!({"turn": turn.turn_index, "role": turn.role, "date": date(&turn.observed_at), "text": turn.text});
+        let turn = |turn: &Turn| json!({"turn": turn.turn_index, "role": turn.role, "date": date(turn.local_date.as_ref().unwrap_or(&turn.observed_at)), "text": turn.text});
         let memories = (1..).zip(&self.memories).map(|(number, memory): (usize, _)| {
             let mut shown = json!({"id": format!("m{number}"), "origin": memory.origin, "date": date(&memory.valid_from), "content": memory.content});
             if self.is_retirable(memory) {

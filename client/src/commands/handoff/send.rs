@@ -99,7 +99,13 @@ fn message_json(message: &Message) -> Value {
     fields.insert("role".to_owned(), json!(message.role.word()));
     fields.insert("content".to_owned(), json!(message.content));
     if let Some(at) = message.timestamp {
-        fields.insert("timestamp".to_owned(), json!(at.to_string()));
+        let offset = jiff::tz::Offset::from_seconds(message.utc_offset_minutes * 60)
+            .ok()
+            .filter(|offset| !offset.is_zero());
+        let local = offset
+            .zip(jiff::Timestamp::from_millisecond(at.0).ok())
+            .map(|(offset, at)| at.display_with_offset(offset).to_string());
+        fields.insert("timestamp".to_owned(), json!(local.unwrap_or_else(|| at.to_string())));
     }
     if !message.message_id.is_empty() {
         fields.insert("message_id".to_owned(), json!(message.message_id));
@@ -331,6 +337,7 @@ mod tests {
                 role: if letter == 'u' { Role::User } else { Role::Assistant },
                 content: "x".repeat(bytes),
                 timestamp: None,
+                utc_offset_minutes: 0,
                 message_id: String::new(),
             };
             if part.ends_before(&message, size) {

@@ -3,6 +3,7 @@
 mod memo;
 mod page;
 mod people;
+mod profile;
 mod quotes;
 mod relevance;
 mod surroundings;
@@ -23,6 +24,7 @@ use crate::index::Items;
 use crate::pipeline::{Body, Empty, Recall, Request, Source, newest, recall};
 
 pub use page::{Page, page};
+pub use profile::{ProfileLine, profile};
 pub use quotes::{Quote, quotable};
 pub(crate) use relevance::is_worth_telling;
 

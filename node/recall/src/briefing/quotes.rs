@@ -9,6 +9,7 @@ use waggle_domain::federation::RecordKey;
 use waggle_domain::graph::memory::{Memory, Vector};
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::tables::typed::TenantRows;
+use waggle_language::revision::shows_change;
 
 use super::surroundings::{reply_weight, work_weight};
 use super::{LINES_MAX, Line, Subject, one_line};
@@ -82,12 +83,12 @@ pub fn quotable(source: Source<'_>, request: &Request) -> Vec<Quote> {
     quotes
 }
 
-fn is_curated_turn(rows: TenantRows<'_>, turn: &Turn) -> bool {
+pub(super) fn is_curated_turn(rows: TenantRows<'_>, turn: &Turn) -> bool {
     let session = rows.session(&turn.scope.project_key(), &turn.scope.session_id);
     session.is_some_and(|session| turn.turn_index < session.curated_turns)
 }
 
-/// The most durable quotes, newest first, marked where a later quote or one of `memories` concerns the same subject.
+/// The most durable quotes, newest first, marked where a later quote or one of `memories` shows a change.
 pub(super) fn lines(source: Source<'_>, quotes: &[(Quote, Vector)], memories: &[Memory]) -> Vec<Line> {
     let (rows, tuning) = (source.rows, source.tuning);
     let rating = |quote: &Quote, vector: &Vector| {
@@ -105,20 +106,22 @@ pub(super) fn lines(source: Source<'_>, quotes: &[(Quote, Vector)], memories: &[
     rated.truncate(LINES_MAX);
     rated.sort_by_key(|(_, quote, _)| Reverse(quote.at));
 
-    let mut statements: Vec<(Millis, Vector)> = rated
+    let mut statements: Vec<(Millis, &str, Vector)> = rated
         .iter()
-        .map(|(_, quote, vector)| (quote.at, (*vector).clone()))
+        .map(|(_, quote, vector)| (quote.at, quote.text.as_str(), (*vector).clone()))
         .collect();
     for memory in memories
         .iter()
         .filter(|memory| !rated.is_empty() && is_statement(memory))
     {
         let vector = rows.vector(Item::Memory(memory.id));
-        statements.extend(vector.map(|vector| (memory.valid_from, vector)));
+        statements.extend(vector.map(|vector| (memory.valid_from, memory.content.as_str(), vector)));
     }
     let line = |(_, quote, vector): (f32, &Quote, &Vector)| {
-        let mut later = statements.iter().filter(|(at, _)| *at > quote.at);
-        let is_outdated = later.any(|(_, later)| cosine(later, vector) >= tuning.outdated_quote_cosine);
+        let mut later = statements.iter().filter(|(at, ..)| *at > quote.at);
+        let is_outdated = later.any(|(_, text, later)| {
+            cosine(later, vector) >= tuning.outdated_quote_cosine && shows_change(text, &quote.text)
+        });
         let mark = if is_outdated { "(possibly outdated) " } else { "" };
         Line {
             text: one_line(&format!("{mark}{}", quote.text), super::LINE_BYTES_MAX),

@@ -78,6 +78,7 @@ impl Document {
                 .tags
                 .iter()
                 .cloned()
+                .chain(super::metadata_tags(&memory.metadata))
                 .chain([format!("{AUTHOR}{}", memory.author)])
                 .collect(),
             label: memory.label.clone(),

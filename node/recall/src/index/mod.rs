@@ -16,6 +16,7 @@ mod external;
 mod filter;
 mod interner;
 mod meaning;
+mod metadata;
 mod names;
 mod nearest;
 mod query;
@@ -42,6 +43,7 @@ use names::{Names, Speakers};
 
 pub use document::Document;
 pub use external::{Candidates, External};
+pub use metadata::metadata_tags;
 pub use query::{Counts, Filter, Hit, IndexAnswer, IndexQuery, Items, Preferences, QueryVector, StateFilter};
 pub(crate) use turns::IndexedTurn;
 

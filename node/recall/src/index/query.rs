@@ -134,6 +134,8 @@ pub struct IndexAnswer {
     pub candidates: usize,
     /// Words of the query that can be looked for; 0 with a text: only punctuation and stop words.
     pub query_terms: usize,
+    /// Even the best hits are probably unrelated, by thresholds for the built-in model.
+    pub weak: bool,
     /// Highest cosine among the candidates.
     pub best_cosine: Option<f32>,
     /// Whether raw scores say that nothing matches by word or meaning; then there are no hits.

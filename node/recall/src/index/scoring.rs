@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 use std::collections::{BTreeMap, HashMap};
 
 use waggle_domain::base::id::{Item, TurnId};
-use waggle_domain::base::kind::Confidence;
+use waggle_domain::base::kind::{Confidence, Kind};
 use waggle_language::text::QueryTerms;
 use waggle_language::text::cues::asks_about_assistant;
 
@@ -14,6 +14,7 @@ use super::filter::Compiled;
 use super::meaning::Pool;
 use super::query::{Hit, IndexQuery};
 use super::search::Scratch;
+use crate::lexical::bit;
 use crate::rank::Parts;
 use crate::rank::score::{Signals, Similarity, score};
 
@@ -21,6 +22,12 @@ use crate::rank::score::{Signals, Similarity, score};
 const SHORT_TERMS_MAX: u16 = 24;
 /// Candidates that are returned when nothing matches.
 const CLOSEST_MAX: usize = 8;
+/// A result is weak unless one of its first hits is strong.
+const JUDGED_HITS: usize = 5;
+const IDF_WEIGHT: f32 = 0.3;
+const STRONG: f32 = 0.55;
+/// Where all of a scope is on the query's subject, centring leaves no hit a high score.
+const STRONG_COSINE: f32 = 0.55;
 
 pub(super) struct Scorer<'a> {
     pub(super) index: &'a TenantIndex,
@@ -68,8 +75,8 @@ impl Scorer<'_> {
             })
     }
 
-    /// Best first.
-    pub(super) fn hits(&self) -> Vec<Hit> {
+    /// Best first, and whether they are weak. `idf_share` is the share of the query's idf in words that occur.
+    pub(super) fn hits(&self, idf_share: f32) -> (Vec<Hit>, bool) {
         let tuning = self.query.tuning;
         let best = self
             .pool
@@ -83,7 +90,33 @@ impl Scorer<'_> {
                 || cosine.is_some_and(|cosine| cosine >= tuning.meaning_floor)
                 || self.pool.is_centred && related >= floor
         });
-        self.merge(scored, self.query.limit)
+        let is_strong = |one: &Scored| {
+            self.similarity(one.slot as usize).combined(tuning) + IDF_WEIGHT * idf_share >= STRONG
+                || one.cosine.is_some_and(|cosine| cosine >= STRONG_COSINE)
+        };
+        // A few words that were cut out of a turn resemble many a question by chance.
+        let mut leading = scored
+            .iter()
+            .filter(|one| !self.is_part_of_a_turn(one.slot as usize))
+            .take(JUDGED_HITS)
+            .peekable();
+        let is_weak = leading.peek().is_some() && !leading.any(is_strong);
+        (self.merge(scored, self.query.limit), is_weak)
+    }
+
+    /// Whether it was extracted from a turn that passes the filter.
+    fn is_part_of_a_turn(&self, slot: usize) -> bool {
+        let (index, columns) = (self.index, &self.index.columns);
+        let mut turns = columns.from_turns[slot]
+            .iter()
+            .filter_map(|turn| index.slots.get(&Item::Turn(*turn)));
+        !self.is_stored(slot)
+            && turns.any(|turn| bit(&self.scratch.passes, *turn))
+            && index
+                .names
+                .tags
+                .find("observed")
+                .is_some_and(|tag| columns.tags[slot].contains(&tag))
     }
 
     /// By similarity alone: the other terms of a score would outweigh it here.
@@ -178,7 +211,12 @@ impl Scorer<'_> {
                 confidence: columns.confidence[slot],
                 at: columns.valid_from(slot),
             };
-            if is_hit(&signals, cosine) {
+            let is_left_out = !query.tuning.finds_fragments
+                && [Kind::Question, Kind::Entity]
+                    .map(Kind::number)
+                    .contains(&columns.kind[slot])
+                && self.is_part_of_a_turn(slot);
+            if !is_left_out && is_hit(&signals, cosine) {
                 scored.push(Scored {
                     slot: slot as u32,
                     cosine,

@@ -3,6 +3,7 @@
 use std::cell::RefCell;
 
 use waggle_domain::base::id::Item;
+use waggle_domain::base::time::Millis;
 use waggle_domain::governance::permissions::Permissions;
 use waggle_language::text::{self, Form, QueryTerms};
 
@@ -80,7 +81,7 @@ impl TenantIndex {
             answer.candidates = passed;
             return answer;
         }
-        let (by_words, known) = self.search_words(query, &terms, passed, scratch);
+        let (by_words, (known, idf_share)) = self.search_words(query, &terms, passed, scratch);
         scratch.meaning.clear();
         scratch.meaning.resize(self.columns.len(), f32::NAN);
         let pool = match external {
@@ -101,7 +102,7 @@ impl TenantIndex {
         if answer.no_match {
             answer.closest = scorer.closest();
         } else {
-            answer.hits = scorer.hits();
+            (answer.hits, answer.weak) = scorer.hits(idf_share);
         }
         if query.explain || answer.hits.is_empty() {
             self.count_removed(query, &filter, scratch, &mut answer.counts);
@@ -131,7 +132,7 @@ impl TenantIndex {
         terms: &QueryTerms,
         passed: usize,
         scratch: &mut Scratch,
-    ) -> (Found, Vec<bool>) {
+    ) -> (Found, (Vec<bool>, f32)) {
         scratch.words.clear();
         scratch.words.resize(self.columns.len(), 0.0);
         let weighted: Vec<Weighted<'_>> = terms
@@ -180,6 +181,11 @@ impl TenantIndex {
         self.chains
             .around(self.columns.chain[slot], self.columns.turn_index[slot])
             .map(|near| near.filter(|near| bit(passes, *near)))
+    }
+
+    /// The time that a period is compared with: a stated start, or else when it was said.
+    pub(crate) fn time_of(&self, item: Item) -> Option<Millis> {
+        Some(Millis(self.columns.when[*self.slots.get(&item)? as usize]))
     }
 
     /// Whether an item has a vector in the index.

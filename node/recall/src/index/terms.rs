@@ -77,7 +77,11 @@ impl TenantIndex {
         if !(is_long && document.text.starts_with(document.label.trim_end_matches(['…', '.']))) {
             length += reader.read_whole(&document.label);
         }
-        let others = document.aliases.iter().chain(document.memory_tags());
+        let tags = document
+            .memory_tags()
+            .iter()
+            .filter(|tag| !tag.starts_with(super::metadata::PREFIX));
+        let others = document.aliases.iter().chain(tags);
         for other in others.chain([&document.speaker]) {
             length = length.saturating_add(reader.read_whole(other));
         }

@@ -85,7 +85,13 @@ impl Lexicon {
 
     /// Adds each slot's BM25 to `scores`, divided by the summed idf of all query words. A word that occurs nowhere counts in
     /// that sum, so a chance match on one word stays small. Returns which of the terms exist among what counts.
-    pub(crate) fn score(&self, terms: &[Weighted<'_>], collection: &Collection<'_>, scores: &mut [f32]) -> Vec<bool> {
+    /// The second result is the share of the query's idf in words that occur.
+    pub(crate) fn score(
+        &self,
+        terms: &[Weighted<'_>],
+        collection: &Collection<'_>,
+        scores: &mut [f32],
+    ) -> (Vec<bool>, f32) {
         let average = collection.average_length;
         // Lengths repeat, so their part of the formula is worked out once for each that is common.
         let norm =
@@ -99,6 +105,8 @@ impl Lexicon {
             .collect();
         let rarity = |frequency: usize| idf(collection.count.max(1), frequency);
         let words = terms.iter().zip(&frequencies).filter(|(term, _)| term.is_word);
+        let occurring = words.clone().filter(|(_, frequency)| **frequency > 0);
+        let occurring: f32 = occurring.map(|(_, frequency)| rarity(*frequency)).sum();
         let full: f32 = words.map(|(_, frequency)| rarity(*frequency)).sum();
         let mut passage_scores = vec![0.0_f32; self.passages.len()];
         for ((term, hash), frequency) in terms.iter().zip(&hashes).zip(&frequencies) {
@@ -124,7 +132,10 @@ impl Lexicon {
             scores[of_slot[0].slot as usize] += own.iter().copied().fold(0.0, f32::max);
             rest = later;
         }
-        frequencies.iter().map(|frequency| *frequency > 0).collect()
+        (
+            frequencies.iter().map(|frequency| *frequency > 0).collect(),
+            occurring / full.max(f32::EPSILON),
+        )
     }
 
     /// In how many slots the term stands, dead ones included.
@@ -287,7 +298,7 @@ mod tests {
                 is_word: true,
             },
         ];
-        assert_eq!(lexicon.score(&terms, &collection, &mut scores), [true, true]);
+        assert_eq!(lexicon.score(&terms, &collection, &mut scores).0, [true, true]);
         assert!(scores[0] > scores[2] && scores[2] > scores[1], "{scores:?}");
         let kept = lexicon.compacted(|slot| slot.checked_sub(1));
         let mut slots = Vec::new();

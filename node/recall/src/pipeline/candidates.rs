@@ -1,13 +1,22 @@
 //! Searches the index, which finds and scores the candidates, and decides what a period in the query means.
 
+use std::collections::BTreeSet;
+
+use waggle_domain::base::id::Item;
+use waggle_domain::base::time::Millis;
 use waggle_language::text::cues::{names_subject, subject_terms};
 
 use super::request::Context;
 use crate::index::{External, Filter, Hit, IndexAnswer, IndexQuery, Preferences, QueryVector};
 use crate::rank::Tuning;
+use crate::rank::durability::MODEL;
 
 /// Hits that are looked at for one page. Memories and turns share a ranking, so it is a good deal more than is shown.
 const HITS_MAX: usize = 800;
+/// Added to the score of what was said in a query's period, and soon afterwards, when people tell of it.
+const PERIOD_BONUS: f32 = 0.4;
+const AFTERWARDS_BONUS: f32 = 0.3;
+const AFTERWARDS: i64 = 35 * Millis::DAY;
 
 pub(super) struct Found<'a> {
     pub(super) answer: IndexAnswer,
@@ -19,8 +28,12 @@ pub(super) struct Found<'a> {
 
 pub(super) fn search<'a>(cx: &Context<'a>) -> Found<'a> {
     let request = cx.request;
+    let tuning = Tuning {
+        finds_fragments: !request.compact,
+        ..cx.tuning.clone()
+    };
     let ask = |query: &'a str, filter: &Filter| Found {
-        answer: ask_index(cx, query, filter, (HITS_MAX, cx.tuning)),
+        answer: ask_index(cx, query, filter, (HITS_MAX, &tuning)),
         query,
         period_empty: false,
         period_only: false,
@@ -31,11 +44,16 @@ pub(super) fn search<'a>(cx: &Context<'a>) -> Found<'a> {
     let rest = without_time_words(cx);
     let subject = subject_terms(&rest);
     let within = ask(if subject.is_empty() { "" } else { &request.query }, &cx.filter);
-    if !within.answer.hits.is_empty() {
+    if subject.is_empty() && !within.answer.hits.is_empty() {
         return within;
     }
     let mut outside = ask(&request.query, &any_time(cx));
-    outside.period_empty = !outside.answer.hits.is_empty();
+    if outside.answer.hits.is_empty() && !within.answer.hits.is_empty() {
+        return within;
+    }
+    favour_period(cx, &mut outside.answer.hits, within.answer.hits);
+    let hits = &outside.answer.hits;
+    outside.period_empty = !hits.is_empty() && hits.iter().all(|hit| cx.is_outside_period(hit.item));
     // One unmarked word that matches nothing at any time is more likely a way of asking than a subject.
     let counts = outside.answer.counts;
     let is_filtered = counts.removed_closed + counts.removed_scheduled + counts.removed_by_type_or_tag > 0;
@@ -48,6 +66,41 @@ pub(super) fn search<'a>(cx: &Context<'a>) -> Found<'a> {
         }
     }
     outside
+}
+
+/// `within` adds what the hits of other times crowded out.
+fn favour_period(cx: &Context<'_>, hits: &mut Vec<Hit>, mut within: Vec<Hit>) {
+    let Some((from, to)) = cx.filter.period else { return };
+    let known: BTreeSet<Item> = hits
+        .iter()
+        .flat_map(|hit| hit.turns.iter().copied().map(Item::Turn).chain([hit.item]))
+        .collect();
+    // The two searches weigh words differently, so their scores compare only roughly.
+    let median = hits.get(hits.len() / 2).map_or(0.0, |hit| hit.score);
+    within.retain(|hit| !known.contains(&hit.item));
+    hits.extend(within.into_iter().map(|hit| Hit {
+        score: hit.score.min(median),
+        ..hit
+    }));
+    let index = cx.source.index.read();
+    for hit in hits.iter_mut() {
+        hit.score += match index.time_of(hit.item) {
+            Some(at) if (from..to).contains(&at) => PERIOD_BONUS,
+            Some(at) if at >= to && at.plus(-AFTERWARDS) < to => AFTERWARDS_BONUS,
+            _ => 0.0,
+        };
+    }
+    hits.sort_by(|a, b| a.superseded.cmp(&b.superseded).then(b.score.total_cmp(&a.score)));
+}
+
+/// Whether even the best hits are probably unrelated. The threshold is measured for the built-in model only.
+pub(super) fn is_weak(cx: &Context<'_>, found: &Found<'_>) -> bool {
+    let is_measured = cx
+        .request
+        .vector
+        .as_ref()
+        .is_some_and(|vector| vector.model.starts_with(MODEL));
+    is_measured && found.answer.weak
 }
 
 /// The query without the words that name its period.

@@ -9,6 +9,7 @@ use waggle_domain::graph::episode::CODING_CLIENTS;
 use waggle_domain::graph::memory::{Memory, State};
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::curation::is_only_curated;
+use waggle_language::deleted::without_deleted;
 use waggle_language::extract::mask_own_output;
 use waggle_language::text::cues::informative_terms;
 use waggle_language::text::{speaker_of, word_terms};
@@ -24,7 +25,7 @@ const ANALYSED_BYTES_MAX: usize = 600;
 
 /// A turn, unless it was said after the time that is asked about. The index lets those pass for `known_at`.
 pub(super) fn read(cx: &Context<'_>, id: TurnId) -> Option<Turn> {
-    let turn = cx.rows.turn(id)?;
+    let turn = without_deleted(cx.rows, cx.rows.turn(id)?)?;
     (cx.request.known_at.is_none() || turn.observed_at <= cx.request.at()).then_some(turn)
 }
 

@@ -7,15 +7,15 @@ mod empty;
 mod episodes;
 mod excerpt;
 mod exchange;
-mod follow_up;
+mod later;
 mod order;
 mod prompt;
-mod reported_change;
 mod request;
 mod rerank;
 mod result;
+mod revisions;
 mod select;
-mod updates;
+mod statement;
 
 use parking_lot::RwLock;
 use waggle_domain::base::id::Item;
@@ -27,7 +27,7 @@ use crate::rank::Tuning;
 pub use empty::Empty;
 pub use request::Request;
 pub use result::{Body, Entry, MemoryHit, Recall, TurnHit};
-pub use updates::is_statement;
+pub use statement::is_statement;
 
 use request::Context;
 
@@ -63,6 +63,7 @@ pub fn recall(source: Source<'_>, request: &Request) -> Recall {
 
     // Candidates and their scores.
     let mut found = candidates::search(&cx);
+    let weak = candidates::is_weak(&cx, &found);
     let mut hits = std::mem::take(&mut found.answer.hits);
     episodes::rank(&cx, found.query, &mut hits);
     rerank::apply(&cx, found.query, &mut hits);
@@ -91,6 +92,7 @@ pub fn recall(source: Source<'_>, request: &Request) -> Recall {
     excerpt::cut(&cx, &mut closest);
 
     Recall {
+        weak: weak && !entries.is_empty(),
         entries,
         closest,
         more,

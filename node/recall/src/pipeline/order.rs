@@ -6,10 +6,11 @@ use std::collections::BTreeSet;
 use waggle_domain::base::id::{Item, MemoryId};
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::memory::{Memory, State};
+use waggle_language::revision::asks_about_events;
 use waggle_language::time_words::TimeOrder;
 
 use super::request::Context;
-use super::{follow_up, reported_change, updates};
+use super::revisions;
 use crate::index::{Hit, Items};
 use crate::rank::durability::cosine;
 use crate::rank::score::Similarity;
@@ -28,12 +29,12 @@ pub(super) fn in_time(cx: &Context<'_>, hits: &mut Vec<Hit>) -> Vec<Item> {
     if request.recorded_by().is_some() || request.intent.period.is_some() {
         return Vec::new();
     }
-    let mut outdated = Vec::new();
-    if !request.looks_back() {
-        outdated = updates::put_first(cx, hits);
-        outdated.extend(follow_up::add(cx, hits));
-        reported_change::add(cx, hits);
-    }
+    let wants_history = request.looks_back() || asks_about_events(&request.query);
+    let outdated = if wants_history {
+        Vec::new()
+    } else {
+        revisions::apply(cx, hits)
+    };
     if request.items != Items::Turns {
         add_successors(cx, hits);
     }

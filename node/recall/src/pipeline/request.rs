@@ -17,7 +17,7 @@ use waggle_language::time_words::{TimeIntent, TimeOrder, interpret};
 
 use super::Source;
 use crate::graph::{Projects, Wanted};
-use crate::index::{Filter, Items, StateFilter};
+use crate::index::{Filter, Items, StateFilter, metadata_tags};
 use crate::rank::Tuning;
 
 /// Projects that are looked through for a session that is given without one.
@@ -71,6 +71,10 @@ pub struct Request {
     pub first_prompt: Option<bool>,
     /// Set if a briefing is to have the reader's own preferences from other projects.
     pub reader: Option<Arc<Viewer>>,
+    /// A turn stands for the memories that were extracted from it.
+    pub compact: bool,
+    /// A later statement on the best hit's subject goes first even without evidence of a change.
+    pub later_first: bool,
     /// Names an item in a cursor.
     pub shown_key: fn(Item) -> u32,
 }
@@ -102,6 +106,8 @@ impl Request {
             shown: BTreeSet::new(),
             first_prompt: None,
             reader: None,
+            compact: false,
+            later_first: false,
             shown_key: |_| 0,
         }
     }
@@ -209,7 +215,10 @@ impl<'a> Context<'a> {
 
     pub(super) fn has_type(&self, memory: &Memory) -> bool {
         let Request { kinds, tags, .. } = self.request;
-        let has_tag = |tag: &String| memory.tags.iter().any(|own| own.to_lowercase() == tag.to_lowercase());
+        let has_tag = |tag: &String| {
+            memory.tags.iter().any(|own| own.to_lowercase() == tag.to_lowercase())
+                || metadata_tags(&memory.metadata).contains(tag)
+        };
         (kinds.is_empty() || kinds.contains(&memory.kind)) && tags.iter().all(has_tag)
     }
 
@@ -238,6 +247,16 @@ impl<'a> Context<'a> {
             }
         }
         memory
+    }
+
+    pub(super) fn is_outside_period(&self, item: Item) -> bool {
+        self.filter.period.is_some_and(|(from, to)| {
+            self.source
+                .index
+                .read()
+                .time_of(item)
+                .is_some_and(|at| !(from..to).contains(&at))
+        })
     }
 
     /// From counters.

@@ -17,6 +17,8 @@ pub struct Recall {
     pub closest: Vec<Entry>,
     /// Whether further hits exist.
     pub more: bool,
+    /// Even the best entries are probably unrelated to the query.
+    pub weak: bool,
     /// Why a first page has no entries.
     pub empty: Option<Empty>,
     /// Nothing matches in the query's period, so the entries are from outside it.
@@ -36,8 +38,10 @@ pub struct Entry {
     pub hit: Hit,
     /// What is shown.
     pub body: Body,
-    /// A later hit concerns the same subject.
+    /// A later hit shows that it has changed.
     pub possibly_outdated: bool,
+    /// It is from another time than the query asks about.
+    pub outside_period: bool,
 }
 
 /// What an entry shows.
@@ -85,6 +89,7 @@ impl Entry {
             hit,
             body,
             possibly_outdated: false,
+            outside_period: false,
         }
     }
 }

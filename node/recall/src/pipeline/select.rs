@@ -5,12 +5,14 @@ use std::collections::{BTreeSet, VecDeque};
 use waggle_domain::base::id::{Item, MemoryId, TurnId};
 use waggle_domain::base::kind::Relationship;
 use waggle_domain::graph::link::Link;
-use waggle_domain::graph::memory::Memory;
+use waggle_domain::graph::memory::{Memory, State};
 use waggle_domain::graph::transcript::Turn;
+use waggle_domain::state::curation::is_extracted;
 
 use super::exchange;
 use super::request::Context;
 use super::result::{Body, Entry, MemoryHit};
+use super::statement::is_statement;
 use crate::graph::{Walk, conflicts_at, conflicts_known_by};
 use crate::index::{Hit, Items};
 
@@ -43,6 +45,7 @@ pub(super) fn page(cx: &Context<'_>, hits: Vec<Hit>, outdated: &[Item]) -> (Vec<
     for entry in &mut page.entries {
         ceiling = ceiling.min(entry.hit.score.max(SCORE_MIN));
         entry.hit.score = ceiling;
+        entry.outside_period = cx.is_outside_period(entry.hit.item);
         entry.possibly_outdated = outdated.contains(&entry.hit.item)
             || matches!(&entry.body, Body::Turn(_, Some(other)) if outdated.contains(&Item::Turn(other.turn.id)));
     }
@@ -118,6 +121,9 @@ impl<'a> Page<'a> {
     }
 
     fn take(&mut self, hit: Hit) {
+        if self.cx.request.compact && self.take_sources(&hit) {
+            return;
+        }
         match hit.item {
             _ if self.placed.contains(&hit.item) => {}
             Item::Turn(id) if self.represented.contains(&id) => self.defer(hit),
@@ -125,6 +131,46 @@ impl<'a> Page<'a> {
             Item::Memory(_) if hit.turns.iter().any(|turn| self.placed.contains(&Item::Turn(*turn))) => self.defer(hit),
             Item::Memory(id) => self.take_memory(id, hit),
         }
+    }
+
+    /// Shows the turns in place of a memory that adds nothing to them. One statement comes along, for its handle.
+    fn take_sources(&mut self, hit: &Hit) -> bool {
+        let (cx, Item::Memory(id)) = (self.cx, hit.item) else {
+            return false;
+        };
+        let wants_turns = cx.request.items == Items::Both && cx.request.kinds.is_empty() && cx.request.tags.is_empty();
+        let is_plain = |memory: &Memory| {
+            is_extracted(memory)
+                && memory.open_conflict_count == 0
+                && memory.state_at(cx.request.at()) == State::Current
+        };
+        let Some(memory) = cx.rows.memory(id).filter(|memory| wants_turns && is_plain(memory)) else {
+            return false;
+        };
+        let (mut is_shown, mut is_new) = (false, false);
+        for (number, turn) in hit.turns.iter().take(SOURCES_MAX).enumerate() {
+            let source = Hit {
+                item: Item::Turn(*turn),
+                turns: Vec::new(),
+                ..hit.clone()
+            };
+            is_new |= number == 0 && !self.placed.contains(&source.item);
+            if number < ADJACENT_MAX && !self.represented.contains(turn) {
+                self.place(source);
+                is_shown |= self.placed.contains(&Item::Turn(*turn));
+            } else {
+                self.defer(source);
+                is_shown = true;
+            }
+        }
+        if is_statement(&memory)
+            && (is_new || !is_shown)
+            && self.has_room_for(hit.item)
+            && !self.placed.contains(&hit.item)
+        {
+            self.place_memory(id, hit.clone());
+        }
+        true
     }
 
     /// The index folds a turn into its memories. This restores the turns that say more. Below the best hits such a turn
@@ -303,7 +349,8 @@ impl<'a> Page<'a> {
             let item = Item::Memory(reached.memory.id);
             let memory = cx.as_known(reached.memory);
             let is_wanted = cx.holds(&memory) && cx.has_type(&memory) && cx.is_in_scope(&memory);
-            if !is_wanted || request.was_shown(item) || !self.placed.insert(item) {
+            let is_bare = request.compact && is_extracted(&memory);
+            if !is_wanted || is_bare || request.was_shown(item) || !self.placed.insert(item) {
                 continue;
             }
             let mut supporting = memory_hit(cx, memory, false);

@@ -117,6 +117,8 @@ tuning! {
 
     /// Best exchanges whose memory is shown before them, although they contain it.
     memory_hits: usize = 1,
+    /// Whether extracted questions and names are hits beside their turns.
+    finds_fragments: bool = true,
     /// Best exchanges that get an excerpt of full length.
     detailed_hits: usize = 3,
     /// Best exchanges that are shown with both sides.

@@ -63,7 +63,10 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ClearRequest) -> Resul
         let written = step.propose_always(Command::Clear(command)).await;
         let written = written.map_err(|error| if number > 0 { error.after_a_part() } else { error })?;
         let Outcome::Cleared(done) = written.outcome else {
-            return Err(CallError::halted("erase a scope", &"the outcome is of another command"));
+            return Err(CallError::halted(
+                "delete a scope",
+                &"the outcome is of another command",
+            ));
         };
         from = done.next.clone();
         add(&mut sum, *done);
@@ -72,7 +75,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ClearRequest) -> Resul
         }
     }
     Err(CallError::unavailable(
-        "the scope is larger than one call erases; repeat the call to erase the rest",
+        "the scope is larger than one call deletes; repeat the call to delete the rest",
         std::time::Duration::from_secs(1),
     ))
 }
@@ -154,7 +157,7 @@ fn reply(counts: Cleared, dry_run: bool) -> ClearReply {
 
 fn unconfirmed(counts: &Cleared) -> String {
     format!(
-        "this would permanently erase {} memories, {} edges, {} transcript turns and {} sessions; call again with \
+        "this would permanently delete {} memories, {} edges, {} transcript turns and {} sessions; call again with \
          confirm: true to proceed, or with dry_run: true to see the counts by kind",
         counts.memories_by_kind.iter().sum::<u64>(),
         counts.links,

@@ -173,7 +173,7 @@ impl Handoff {
                 content: given.content,
                 pair: sequence.pair_of(at),
                 turn: NewTurn {
-                    id: plan::new_turn_id(),
+                    id: plan::new_turn_id().with_utc_offset(given.utc_offset_minutes),
                     role: given.role,
                     text: given.text,
                     observed_at: given.observed_at,

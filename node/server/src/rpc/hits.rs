@@ -25,11 +25,7 @@ pub(super) fn reply(
     recall: Recall,
     warnings: Vec<String>,
 ) -> Result<QueryReply, CallError> {
-    let view = View {
-        rows,
-        request,
-        outside_period: recall.period_empty,
-    };
+    let view = View { rows, request };
     let counts = recall.search.counts;
     let mut reply = QueryReply {
         total_in_scope: recall.total_in_scope,
@@ -50,6 +46,7 @@ pub(super) fn reply(
             stamp: request.recorded_until.unwrap_or(request.now).0,
         }),
         more: recall.more,
+        weak: recall.weak,
         awaiting_vectors: recall.search.awaiting_vectors as u64,
         closest: recall.closest.iter().map(|entry| view.weak(entry)).collect(),
         ..QueryReply::default()
@@ -86,7 +83,6 @@ pub(super) fn reply(
 pub(super) struct View<'a> {
     pub(super) rows: TenantRows<'a>,
     pub(super) request: &'a Request,
-    pub(super) outside_period: bool,
 }
 
 impl View<'_> {
@@ -99,17 +95,17 @@ impl View<'_> {
             possibly_outdated: entry.possibly_outdated,
             explain: self.request.explain.then(|| explained(&entry.hit)),
             branch: activity_of(self.rows, &hit.turn).unwrap_or_default().branch,
-            ..self.turn(hit, entry.hit.score)
+            ..self.turn(hit, entry)
         };
         let other = other.as_ref().map(|other| wire::TurnHit {
             context: true,
             possibly_outdated: entry.possibly_outdated,
-            ..self.turn(other, entry.hit.score)
+            ..self.turn(other, entry)
         });
         [own].into_iter().chain(other).collect()
     }
 
-    fn turn(&self, hit: &TurnHit, score: f32) -> wire::TurnHit {
+    fn turn(&self, hit: &TurnHit, entry: &Entry) -> wire::TurnHit {
         let turn = &hit.turn;
         let site = self.rows.origin_site(RecordKey::Turn(turn.id), &turn.author);
         wire::TurnHit {
@@ -122,9 +118,9 @@ impl View<'_> {
             pasted: turn.role == Role::User && self.shows_pasted(hit),
             observed_at: turn.observed_at.0,
             memory_ids: hit.memories.iter().map(|id| id.bytes().to_vec()).collect(),
-            score,
+            score: entry.hit.score,
             superseded: hit.superseded,
-            outside_period: self.outside_period,
+            outside_period: entry.outside_period,
             origin_site: site.unwrap_or_default(),
             author: turn.author.to_string(),
             ..wire::TurnHit::default()
@@ -157,7 +153,7 @@ impl View<'_> {
             support: hit.path.is_some(),
             turn_ids: entry.hit.turns.iter().map(|turn| turn.bytes().to_vec()).collect(),
             learned_later: hit.learned_later,
-            outside_period: self.outside_period,
+            outside_period: entry.outside_period,
             explain: explain.filter(|_| self.request.explain),
             possibly_outdated: entry.possibly_outdated,
             passage_start: hit.passage_start.and_then(|start| u32::try_from(start).ok()),
@@ -172,7 +168,7 @@ impl View<'_> {
             },
             Body::Turn(hit, _) => wire::WeakHit {
                 node: None,
-                turn: Some(self.turn(hit, entry.hit.score)),
+                turn: Some(self.turn(hit, entry)),
             },
         }
     }

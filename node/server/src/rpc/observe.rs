@@ -78,7 +78,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ObserveRequest) -> Res
         .iter()
         .zip(&turn_texts)
         .map(|((_, role, _, text), texts)| NewTurn {
-            id: plan::new_turn_id(),
+            id: plan::new_turn_id().with_utc_offset(request.utc_offset_minutes),
             role: *role,
             text: text.clone(),
             observed_at,

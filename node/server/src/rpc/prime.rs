@@ -8,7 +8,7 @@ use waggle_domain::graph::memory::{Memory, Vector};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::passage::PassageFinder;
 use waggle_proto::wire::{self, NodeHit, PrimeItem, PrimeReply, PrimeRequest, PrimeSection, QueryRequest, ReadPoint};
-use waggle_recall::briefing::{self, Briefing, Line, Page, Quote, Subject};
+use waggle_recall::briefing::{self, Briefing, Line, Page, ProfileLine, Quote, Subject};
 use waggle_recall::pipeline::{Request, Source};
 use waggle_recall::rank::durability::MODEL;
 
@@ -36,7 +36,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, message: PrimeRequest) -> Resul
     };
     let (mut request, fetched) = query::fetch(&call, question).await?;
     request.reader = message.personal.then(|| Arc::clone(&call.viewer));
-    let quotes = if message.page {
+    let quotes = if message.page || message.profile {
         Vec::new()
     } else {
         quotes(&call, &request, &fetched).await?
@@ -44,6 +44,9 @@ pub(super) async fn handle(engine: &Arc<Engine>, message: PrimeRequest) -> Resul
     call.read(move |engine, rows| {
         request.now = engine.now(rows);
         let index = fetched.index(engine, rows)?;
+        if message.profile {
+            return Ok(profile(fetched.source(engine, rows, &index), &request));
+        }
         if message.page {
             return Ok(page(fetched.source(engine, rows, &index), &request));
         }
@@ -64,6 +67,32 @@ pub(super) async fn handle(engine: &Arc<Engine>, message: PrimeRequest) -> Resul
         })
     })
     .await
+}
+
+fn profile(source: Source<'_>, request: &Request) -> PrimeReply {
+    let (mut reply, mut section) = (PrimeReply::default(), PrimeSection::default());
+    for line in briefing::profile(source, request) {
+        let line = match line {
+            ProfileLine::Quote(quote) => Line {
+                text: quote.text.clone(),
+                subject: Subject::Quote(quote),
+            },
+            ProfileLine::Memory(memory) => {
+                reply.nodes.push(NodeHit {
+                    memory: Some(views::brief(source.rows, &memory, request.now).0),
+                    ..NodeHit::default()
+                });
+                Line {
+                    text: PassageFinder::default().excerpt(&memory.content, Page::LINE_BYTES_MAX),
+                    subject: Subject::Memory(memory.id),
+                }
+            }
+        };
+        section.items.push(item(&line));
+        reply.quotes.extend(quote(&line));
+    }
+    reply.sections.push(section);
+    reply
 }
 
 fn page(source: Source<'_>, request: &Request) -> PrimeReply {
@@ -112,11 +141,7 @@ async fn quotes(call: &Call, request: &Request, fetched: &Arc<Fetched>) -> Resul
 }
 
 fn reply(rows: TenantRows<'_>, request: &Request, briefing: Briefing, warnings: Vec<String>) -> PrimeReply {
-    let view = View {
-        rows,
-        request,
-        outside_period: briefing.recall.period_empty,
-    };
+    let view = View { rows, request };
     let section = |(title, lines): &(&str, Vec<Line>)| PrimeSection {
         title: (*title).to_owned(),
         items: lines.iter().map(item).collect(),

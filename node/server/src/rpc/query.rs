@@ -11,7 +11,7 @@ use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::query_request::Mode;
 use waggle_proto::wire::{self, QueryReply, QueryRequest};
-use waggle_recall::index::{Candidates, Items, TenantIndex};
+use waggle_recall::index::{Candidates, Items, TenantIndex, metadata_tags};
 use waggle_recall::pipeline::{self, Recall, Request, Source};
 
 use super::hits;
@@ -39,6 +39,7 @@ async fn recall(engine: &Arc<Engine>, message: QueryRequest, rerank: bool) -> Re
     if message.query.trim().is_empty()
         && message.kinds.is_empty()
         && message.tags.is_empty()
+        && message.metadata.is_empty()
         && message.mode() != Mode::Replay
     {
         return Err(CallError::invalid("query", "may be blank only with node_types or tags"));
@@ -71,7 +72,7 @@ async fn recall(engine: &Arc<Engine>, message: QueryRequest, rerank: bool) -> Re
         warnings.extend(was_skipped.then(|| RERANK_SKIPPED.to_owned()));
         warnings.extend(was_cut.get().then(|| RERANK_CUT.to_owned()));
         let mut reply = hits::reply(engine, fetched.shard, rows, &request, recall, warnings)?;
-        if request.first_prompt.is_some() {
+        if request.first_prompt.is_some() || request.later_first {
             reply
                 .nodes
                 .iter_mut()
@@ -204,6 +205,8 @@ fn checked(message: &QueryRequest, now: Millis) -> Result<Request, CallError> {
     };
     request.kinds = kinds.collect::<Result<_, _>>()?;
     request.tags.clone_from(&message.tags);
+    request.tags.extend(metadata_tags(&message.metadata));
+    (request.compact, request.later_first) = (message.compact, message.search);
     request.include_invalidated = message.include_invalidated;
     request.as_of = message.as_of.map(Millis).or(request.as_of);
     request.known_at = message.known_at.map(Millis);

@@ -3,16 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use waggle_config::limits::AROUND_MAX;
 use waggle_domain::base::id::{MemoryId, TurnId};
 use waggle_domain::base::kind::Relationship;
+use waggle_domain::base::kind::Role;
 use waggle_domain::base::scope::namespace_of;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::federation::RecordKey;
 use waggle_domain::governance::policy::Policies;
 use waggle_domain::graph::memory::{Evidence, TurnSpan};
 use waggle_domain::graph::transcript::storage::Codec;
 use waggle_domain::graph::transcript::{Turn, settings};
 use waggle_domain::state::tables::typed::TenantRows;
+use waggle_language::quotation::shows_pasted;
 use waggle_proto::wire::{self, ReplayEntry, ReplayReply, ReplayRequest, ReplaySpan};
 use waggle_store::Fault;
 
@@ -34,7 +38,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ReplayRequest) -> Resu
     let call = Call::new(engine, request.context)?;
     let start = wire::memory_id("memory_id", &request.memory_id)?;
     let mut page = Page {
-        full: request.full,
+        full: request.full || request.around > 0,
         entry_bytes_max: usize::try_from(request.entry_bytes_max)
             .unwrap_or(PAGE_BYTES_MAX)
             .clamp(1, PAGE_BYTES_MAX),
@@ -47,7 +51,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ReplayRequest) -> Resu
         let policies = rows.policies();
         // A merged id leads to what took it in.
         let start = rows.follow(start);
-        let (walk, cap) = if let Some(memory) = rows.memory(start) {
+        let (mut walk, cap) = if let Some(memory) = rows.memory(start) {
             let cap = depth_cap(&policies, &memory.scope.project);
             (Walk::from(rows, &policies, start, depth.min(cap)), cap)
         } else if let Some((turn, _)) = rows.turn_without_body(TurnId::from_bytes(start.bytes())) {
@@ -60,9 +64,13 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ReplayRequest) -> Resu
                 ..ReplayReply::default()
             });
         };
+        walk.add_neighbours(rows, request.around.min(AROUND_MAX as u32));
         let ordered = walk.ordered();
         let mut reply = ReplayReply {
             found: true,
+            memory: rows
+                .memory(start)
+                .map(|memory| super::views::brief(rows, &memory, engine.now(rows)).0),
             depth_used: walk.depth_used,
             depth_cap: cap,
             walk_truncated: walk.truncated,
@@ -118,6 +126,7 @@ struct Rests {
     session: String,
     turn_index: u32,
     spans: Vec<(u32, u32)>,
+    is_neighbour: bool,
     /// With their distance, nearest first once the walk is over.
     memories: BTreeSet<(u32, MemoryId)>,
 }
@@ -135,12 +144,33 @@ impl Walk {
             session: turn.scope.session_id.clone(),
             turn_index: turn.turn_index,
             spans: Vec::new(),
+            is_neighbour: false,
             memories: BTreeSet::new(),
         };
         Self {
             turns: BTreeMap::from([(turn.id, rests)]),
             depth_used: 0,
             truncated: false,
+        }
+    }
+
+    /// Without a session, the neighbours may be from any conversation, so only the turn's own exchange counts.
+    fn add_neighbours(&mut self, rows: TenantRows<'_>, each_side: u32) {
+        let centres = self
+            .turns
+            .keys()
+            .take(if each_side == 0 { 0 } else { PAGE_ENTRIES_MAX });
+        for centre in centres.filter_map(|id| rows.turn_row(*id)).collect::<Vec<_>>() {
+            let (project, session) = (centre.scope.project_key(), &centre.scope.session_id);
+            let indexes = centre.turn_index.saturating_sub(each_side)..=centre.turn_index.saturating_add(each_side);
+            let near = indexes.filter_map(|index| rows.turn_row(rows.turn_at(&project, session, index)?));
+            let near = near.filter(|turn| !session.is_empty() || turn.pair == centre.pair);
+            for (id, rests) in near.flat_map(|turn| Self::of_turn(&turn).turns) {
+                self.turns.entry(id).or_insert(Rests {
+                    is_neighbour: true,
+                    ..rests
+                });
+            }
         }
     }
 
@@ -199,6 +229,7 @@ impl Walk {
             session: evidence.scope.session_id.clone(),
             turn_index: span.turn_index,
             spans: Vec::new(),
+            is_neighbour: false,
             memories: BTreeSet::new(),
         });
         rests.spans.push((span.start, span.end));
@@ -278,6 +309,8 @@ impl Page {
         entry.turn_index = turn.turn_index;
         entry.created_at = turn.recorded_at.0;
         entry.observed_at = turn.observed_at.0;
+        entry.origin_site = rows.origin_site(RecordKey::Turn(id), &turn.author).unwrap_or_default();
+        (entry.author, entry.neighbour) = (turn.author.to_string(), rests.is_neighbour);
         let cap = settings::CAP.get(source.policies, &info.namespace);
         if info.original_size > cap {
             let quotes = (!self.full).then(|| quoted_by_evidence(rows, id, rests, &spans));
@@ -297,6 +330,8 @@ impl Page {
             };
             turn = whole;
         }
+        entry.pasted =
+            self.full && turn.role == Role::User && turn.text.contains('\n') && shows_pasted(&turn.text, &turn.text);
         let text = if self.full { turn.text } else { quoted(&turn, &spans) };
         (entry.text, entry.cut) = cut_text(text, self.entry_bytes_max);
         entry

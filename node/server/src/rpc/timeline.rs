@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use waggle_domain::base::id::{LinkId, MemoryId};
+use waggle_domain::base::kind::Kind;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::change::{Change, ChangeKind};
 use waggle_domain::graph::link::Link;
@@ -48,6 +49,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: TimelineRequest) -> Re
             format!("{}; 1 to {ITEMS_MAX}", request.limit),
         ));
     }
+    let by_query = by_query || (request.by_time_said && id.is_none());
     let found = if by_query {
         recalled(engine, &request).await?
     } else {
@@ -61,13 +63,21 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: TimelineRequest) -> Re
             limit: usize::try_from(request.limit).unwrap_or(0),
             since: request.since.map_or(Millis(i64::MIN), Millis),
             until,
-            evidence: request.include_evidence,
+            evidence: request.include_evidence || request.by_time_said,
+            only_said: request.by_time_said,
         };
-        let (items, more) = match id {
+        let (mut items, more) = match id {
             Some(given) => asked.of_memories(rows, &around(rows, given, &request, until)?),
             None if by_query => asked.of_memories(rows, &found),
             None => asked.of_scope(rows),
         };
+        for item in items.iter_mut().filter(|item| item.kind == "node_created") {
+            let evidence = rows
+                .evidence(wire::memory_id("node_id", &item.memory_id)?, ROWS_MAX)
+                .into_iter();
+            let said = evidence.filter(|(_, evidence)| evidence.turn.is_some());
+            item.said_at = said.map(|(_, evidence)| evidence.observed_at.0).min();
+        }
         Ok(TimelineReply {
             items,
             until: until.0,
@@ -86,6 +96,8 @@ async fn recalled(engine: &Arc<Engine>, request: &TimelineRequest) -> Result<Vec
         max_nodes: request.limit,
         max_depth: 0,
         mode: Mode::Graph.into(),
+        // With kinds, a blank query lists the newest.
+        kinds: Kind::ALL.iter().map(|kind| kind.number().into()).collect(),
         include_invalidated: true,
         strict_scope: true,
         ..QueryRequest::default()
@@ -128,6 +140,7 @@ struct Asked {
     since: Millis,
     until: Millis,
     evidence: bool,
+    only_said: bool,
 }
 
 impl Asked {
@@ -176,6 +189,7 @@ impl Asked {
                 });
             }
         }
+        items.retain(|item| !self.only_said || item.kind == "evidence");
         items.retain(|item| item.at >= self.since.0 && item.at <= self.until.0);
         // Of one moment, what was written later stands first.
         items.sort_by(|a, b| b.at.cmp(&a.at).then(b.number.cmp(&a.number)));
@@ -200,6 +214,7 @@ impl Asked {
             link_id: Vec::new(),
             author: author.to_owned(),
             number: u64::from(number),
+            said_at: None,
         };
         let stored = feed::cut(&memory.content, SUMMARY_BYTES_MAX).to_owned();
         items.push(item("node_created", memory.recorded_at, stored, &memory.author.0, 0));
@@ -263,6 +278,7 @@ fn linked(rows: TenantRows<'_>, link: &Link, kind: String, at: Millis, author: &
         link_id: link.id.bytes().to_vec(),
         author: author.to_owned(),
         number: 0,
+        said_at: None,
     }
 }
 
@@ -300,5 +316,6 @@ fn of_change(rows: TenantRows<'_>, number: u64, change: &Change) -> TimelineItem
         link_id: change.link.map(|id| id.bytes().to_vec()).unwrap_or_default(),
         author: change.author.0.clone(),
         number,
+        said_at: None,
     }
 }

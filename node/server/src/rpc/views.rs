@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 
 use waggle_domain::base::id::{Item, LinkId, MemoryId};
-use waggle_domain::base::kind::Relationship;
+use waggle_domain::base::kind::{Confidence, Relationship};
 use waggle_domain::base::time::Millis;
 use waggle_domain::federation::RecordKey;
+use waggle_domain::graph::chronology::last_asserted;
 use waggle_domain::graph::link::Link;
 use waggle_domain::graph::memory::Memory;
 use waggle_domain::state::curation::is_curated;
@@ -44,6 +45,15 @@ pub(super) fn brief_with(rows: TenantRows<'_>, memory: &Memory, at: Millis, conf
     if is_curated(memory) {
         let quoted = rows.evidence_of(memory, EVIDENCE_SHOWN_MAX).pop();
         view.speaker = quoted.map(|(_, evidence)| evidence.author.0).unwrap_or_default();
+    }
+    // Only a stated start differs from the time of saying, and only a turn has a time zone.
+    if memory.valid_from_stated || memory.confidence != Confidence::Explicit {
+        let newest = rows.evidence_of(memory, 1).pop().map(|(_, evidence)| evidence);
+        view.said_at = Some(last_asserted(memory, &newest).0);
+        view.said_in = newest
+            .and_then(|evidence| evidence.turn)
+            .map(|span| span.turn.bytes().to_vec())
+            .unwrap_or_default();
     }
     view.conflicts = conflicts.iter().map(|link| mark(memory.id, link)).collect();
     view

@@ -87,6 +87,7 @@ impl Redactable for wire::ObserveRequest {
             context: _,
             scope: _,
             observed_at: _,
+            utc_offset_minutes: _,
         } = self;
         pass.text(namespace, "user_message", user_message)?;
         pass.text(namespace, "assistant_response", assistant_response)?;
@@ -226,6 +227,7 @@ impl Redactable for wire::HandoffRequest {
                 text,
                 role: _,
                 timestamp: _,
+                utc_offset_minutes: _,
                 message_id: _,
             } = message;
             pass.text(namespace, &format!("messages[{index}].content"), text)?;

@@ -225,6 +225,7 @@ fn shown(rows: TenantRows<'_>, turn: &Turn) -> Result<curation_reply::Turn, Call
             bytes_shown(rows, turn),
         ),
         observed_at: turn.observed_at.0,
+        local_time: Some(turn.id.local_time(turn.observed_at).0),
         memory_ids: turn.memories.iter().map(|id| id.bytes().to_vec()).collect(),
     })
 }

@@ -26,6 +26,7 @@ pub(super) struct Given {
     pub(super) role: Role,
     pub(super) text: String,
     pub(super) observed_at: Millis,
+    pub(super) utc_offset_minutes: i32,
 }
 
 pub(super) fn boundary(tool_splits: bool) -> Boundary {
@@ -113,5 +114,6 @@ fn check_one(index: usize, message: HandoffMessage, first_position: u64, now: Mi
         role,
         text,
         observed_at: timestamp.unwrap_or(now),
+        utc_offset_minutes: message.utc_offset_minutes,
     })
 }

@@ -1,0 +1,141 @@
+//! The hits of a query as the items of a response.
+
+use std::collections::BTreeMap;
+
+use waggle_language::passage::PassageFinder;
+
+use super::prelude::*;
+use super::query_graph::{Order, RankedHit, Recall};
+use crate::response::Count;
+
+#[derive(Clone, Copy)]
+pub(super) struct Layout {
+    pub(super) order: Order,
+    /// A turn stands for the memories that were extracted from it, also where it does not show their words.
+    pub(super) compact: bool,
+}
+
+/// Turns take their positions in the ranking. Memories fill the others in the node's order, which keeps the two sides of
+/// a conflict together. Unranked hits, such as supporting memories, come last. With a `reader`, the items are lines.
+pub(super) fn items(
+    found: &wire::QueryReply,
+    passages: &PassageFinder,
+    reader: Option<&Names<'_>>,
+    layout: Layout,
+) -> Vec<Item> {
+    let lines = reader.map(|names| Lines {
+        names,
+        weak: found.weak,
+    });
+    let ranked = |mut item: Item, is_turn: bool, hit_id: &[u8]| {
+        item.hash = wire::short_hash(is_turn, hit_id);
+        item.count = if is_turn { Count::Turn } else { Count::Node };
+        let rank = found
+            .ranking
+            .iter()
+            .enumerate()
+            .find(|(_, hit)| hit.is_turn == is_turn && hit.id == hit_id);
+        let Some((rank, hit)) = rank else {
+            return (usize::MAX, item);
+        };
+        let kind = if is_turn { "turn" } else { "node" };
+        let row = RankedHit {
+            rank: rank + 1,
+            kind,
+            id: id(hit_id),
+            score: score(hit.score),
+        };
+        (rank, item.with(list!(Recall.fusion_hits), row))
+    };
+    // A memory that a turn quotes lends that turn's line its handle, and follows it without a line of its own.
+    let mut quoted: BTreeMap<&[u8], (&[u8], Item)> = BTreeMap::new();
+    let mut items: Vec<Vec<Item>> = Vec::new();
+    for (hit, memory) in found.nodes.iter().filter_map(|hit| Some((hit, hit.memory.as_ref()?))) {
+        let value = NodeHit::new(hit, memory, passages);
+        let line = lines
+            .as_ref()
+            .map(|lines| lines.memory(hit, memory, &value.node.content));
+        let mut item = ranked(Item::memory(list!(Recall.nodes), value, &memory.id), false, &memory.id).1;
+        item.sort_key = layout.order.key(said_at(memory), 0);
+        let is_repeat = layout.compact
+            && super::page::origin(memory) == "extracted"
+            && (memory.state == "current" && memory.conflicts.is_empty())
+            && found.turns.iter().any(|turn| {
+                hit.turn_ids.contains(&turn.turn_id) || (turn.turn_id == memory.said_in && !turn.truncated)
+            });
+        let turn = quoting_turn(hit, memory, &found.turns).filter(|turn| !quoted.contains_key(turn));
+        items.push(match (line, turn) {
+            (Some(_), Some(turn)) => {
+                quoted.insert(turn, (&memory.id, item.into_line(String::new())));
+                Vec::new()
+            }
+            (Some(_), None) if is_repeat => Vec::new(),
+            (Some(line), None) => vec![item.into_line(line)],
+            (None, _) => vec![item],
+        });
+    }
+    let exchange = |sides: &[wire::TurnHit]| {
+        let memory_of = |side: &wire::TurnHit| quoted.get(side.turn_id.as_slice());
+        let item = Item::new(list!(Recall.replay_hits), (&sides[0]).into(), &sides[0].turn_id);
+        let (rank, mut item) = ranked(item, true, &sides[0].turn_id);
+        item.sort_key = layout.order.key(sides[0].observed_at, sides[0].turn_index);
+        let item = match &lines {
+            Some(lines) => {
+                let mut sides: Vec<&wire::TurnHit> = sides.iter().collect();
+                sides.sort_by_key(|side| side.turn_index);
+                let line = |side: &wire::TurnHit| match memory_of(side) {
+                    Some((id, _)) => lines.turn_as(id, side),
+                    None => lines.turn(side),
+                };
+                let texts: Vec<String> = sides.into_iter().map(line).collect();
+                item.into_line(texts.join("\n"))
+            }
+            None => sides[1..]
+                .iter()
+                .fold(item, |item, other| item.with(list!(Recall.replay_hits), other.into())),
+        };
+        let memories = sides.iter().filter_map(memory_of).map(|(_, item)| item.clone());
+        (rank, [item].into_iter().chain(memories).collect())
+    };
+    let mut turns: Vec<(usize, Vec<Item>)> = found.turns.chunk_by(|_, next| next.context).map(exchange).collect();
+    turns.sort_by_key(|(rank, _)| *rank);
+    for (rank, item) in turns {
+        items.insert(rank.min(items.len()), item);
+    }
+    items.into_iter().flatten().collect()
+}
+
+/// The turn of the result that contains a memory word for word, if the memory has nothing to add to it.
+fn quoting_turn<'a>(hit: &wire::NodeHit, memory: &wire::Memory, turns: &'a [wire::TurnHit]) -> Option<&'a [u8]> {
+    let quotes = |turn: &&wire::TurnHit| hit.turn_ids.contains(&turn.turn_id) && turn.text.contains(&memory.content);
+    let turn = turns.iter().find(quotes)?;
+    (memory.state == "current" && memory.conflicts.is_empty()).then_some(turn.turn_id.as_slice())
+}
+
+/// They are no hits, so showing them does not count as use.
+pub(super) fn closest(found: &wire::QueryReply, passages: &PassageFinder, reader: Option<&Names<'_>>) -> Vec<Item> {
+    let lines = reader.map(|names| Lines { names, weak: true });
+    let item = |weak: &wire::WeakHit| {
+        let (value, line) = match (&weak.node, &weak.turn) {
+            (Some(hit), _) => {
+                let memory = hit.memory.as_ref()?;
+                let value = WeakHit::of_memory(&NodeHit::new(hit, memory, passages), memory.valid_from);
+                let line = lines.as_ref().map(|lines| lines.memory(hit, memory, &value.content));
+                (value, line)
+            }
+            (None, turn) => {
+                let hit = turn.as_ref()?;
+                (
+                    WeakHit::of_turn(hit.into()),
+                    lines.as_ref().map(|lines| lines.turn(hit)),
+                )
+            }
+        };
+        let item = match weak.node.as_ref().and_then(|hit| hit.memory.as_ref()) {
+            Some(memory) => Item::memory(list!(Recall.closest), value, &memory.id),
+            None => Item::new(list!(Recall.closest), value.clone(), &value.id),
+        };
+        Some(line.into_iter().fold(item, Item::into_line))
+    };
+    found.closest.iter().filter_map(item).collect()
+}

@@ -1,0 +1,84 @@
+//! Finds statements that may revise a hit although they hardly match the query.
+
+use std::collections::BTreeSet;
+
+use waggle_domain::base::id::Item;
+use waggle_domain::base::kind::Role;
+use waggle_domain::graph::memory::State;
+use waggle_language::text::cues::chosen_terms;
+use waggle_language::text::{speaker_of, word_terms};
+
+use super::exchange;
+use super::request::Context;
+use super::statement::{REPLY_BYTES_MAX, Statement};
+use crate::index::{Hit, Items};
+
+/// A statement with more terms beside the query's is about too many things to tell which one was chosen.
+const NAMES_MAX: usize = 6;
+/// A term in more later statements than this is an everyday word.
+const MENTIONS_MAX: usize = 8;
+
+/// A change of mind often names only the old choice: "drop celery, take huey" after "We use Celery for background jobs".
+pub(super) fn mentions(cx: &Context<'_>, earlier: &Statement, names: &BTreeSet<String>) -> BTreeSet<Item> {
+    let mut mentions = BTreeSet::new();
+    for name in names
+        .iter()
+        .filter(|_| names.len() <= NAMES_MAX && earlier.asserts && !earlier.stored)
+    {
+        let within = (&cx.filter, cx.rows.permissions());
+        let found = cx
+            .source
+            .index
+            .read()
+            .later_mentions(name, earlier.at, within, MENTIONS_MAX + 1);
+        if found.len() <= MENTIONS_MAX {
+            mentions.extend(found.into_iter().filter(|item| !is_retracted(cx, *item)));
+        }
+    }
+    mentions
+}
+
+/// The short reply of a hit's exchange. It may name the subject that the user left out: "argon from today", then "Switched
+/// password hashing to Argon2".
+pub(super) fn reply(cx: &Context<'_>, hit: &Hit) -> Option<Item> {
+    // The reply is not found through the index, which applies these.
+    let filter = &cx.filter;
+    let leaves_out_turns = filter.items == Items::Memories || !filter.kinds.is_empty() || !filter.tags.is_empty();
+    if leaves_out_turns || filter.session.is_some() || filter.agent_key.is_some() || hit.superseded {
+        return None;
+    }
+    let turn = cx.rows.turn_row(match hit.item {
+        Item::Turn(id) => id,
+        Item::Memory(id) => cx.rows.evidence_of(&cx.rows.memory(id)?, 1).pop()?.1.turn?.turn,
+    })?;
+    let id = if turn.role == Role::Assistant {
+        turn.id
+    } else {
+        exchange::other_side(cx, &turn)?
+    };
+    (cx.rows.turn_without_body(id)?.1.original_size <= REPLY_BYTES_MAX as u64).then_some(Item::Turn(id))
+}
+
+/// The terms by which a later statement may refer to what a text chose: its capitalised names, or else all its terms,
+/// without the query's.
+pub(super) fn names(cx: &Context<'_>, text: &str) -> BTreeSet<String> {
+    let speaker = word_terms(speaker_of(text).unwrap_or_default());
+    let own = |text: &str| &(&chosen_terms(text) - &cx.terms) - &speaker;
+    let words: Vec<&str> = text.split_whitespace().collect();
+    let inner = words
+        .windows(2)
+        .filter(|pair| !pair[0].ends_with(['.', '!', '?', ':']))
+        .map(|pair| pair[1]);
+    let capitalised: Vec<&str> = inner.filter(|word| word.starts_with(char::is_uppercase)).collect();
+    Some(own(&capitalised.join(" ")))
+        .filter(|names| !names.is_empty())
+        .unwrap_or_else(|| own(text))
+}
+
+/// Whether an item is a turn that has memories, none of them current.
+fn is_retracted(cx: &Context<'_>, item: Item) -> bool {
+    let Item::Turn(id) = item else { return false };
+    let ids = cx.rows.turn_row(id).map(|turn| turn.memories);
+    let mut memories = ids.into_iter().flatten().filter_map(|id| cx.rows.memory(id)).peekable();
+    memories.peek().is_some() && memories.all(|memory| memory.state_at(cx.request.now) != State::Current)
+}

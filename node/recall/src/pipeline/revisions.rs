@@ -1,0 +1,175 @@
+//! Places later statements by what they mean for the best hits. [`judge`] alone decides that.
+
+use std::collections::BTreeSet;
+
+use waggle_domain::base::id::Item;
+use waggle_language::revision::{is_past_event, shows_change};
+use waggle_language::text::cues::{gives_up, is_about_sibling, is_change, is_hypothetical, values_asked};
+use waggle_language::values::values;
+
+use super::later;
+use super::order::rearrange;
+use super::request::Context;
+use super::statement::Statement;
+use crate::index::Hit;
+use crate::rank::durability::durability;
+
+/// Best hits that are compared with each other.
+const COMPARED_MAX: usize = 12;
+/// Best hits that a reply may revise, and hits whose replies are read.
+const LEADING_MAX: usize = 4;
+const REPLIES_MAX: usize = 20;
+
+/// What a later statement is to an earlier one.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Revision {
+    /// It concerns the same thing, and is shown after it.
+    Follows,
+    /// It answers the query too, and goes first. Both may be true.
+    Precedes,
+    /// Its wording shows a change. Only this marks the earlier one.
+    Replaces,
+}
+
+/// `names` are those of the earlier statement, if the later one was found by them and not by the query.
+fn judge(cx: &Context<'_>, new: &Statement, old: &Statement, names: Option<&BTreeSet<String>>) -> Option<Revision> {
+    if new.at <= old.at || new.origin == old.origin || new.retracted || is_hypothetical(&new.text) {
+        return None;
+    }
+    let (cosine, is_worded_as_change) = (new.cosine(old), is_change(&new.text));
+    let is_near = cosine >= cx.tuning.follow_up_cosine;
+    let revision = match names {
+        _ if new.is_reply => {
+            let first = new.text.split(". ").next().unwrap_or_default();
+            return (is_near && is_change(first) && !first.contains('?')).then_some(Revision::Follows);
+        }
+        Some(_) if !new.asserts => return None,
+        Some(names) => match (gives_up(&new.text, names), old.is_decision) {
+            (true, is_decision) if (is_decision || is_near) && !is_past_event(&old.claim) => Revision::Replaces,
+            _ if cx.request.later_first && is_near => Revision::Precedes,
+            (true, _) if is_near || names.len() <= 2 => Revision::Follows,
+            (_, true) if is_near || is_worded_as_change => Revision::Follows,
+            _ => return None,
+        },
+        None if cosine >= cx.tuning.update_cosine && answers_anew(cx, new, old) => {
+            if shows_change(&new.text, &old.claim) {
+                Revision::Replaces
+            } else {
+                Revision::Precedes
+            }
+        }
+        None if cx.request.later_first && is_near && is_worded_as_change && new.asserts => Revision::Precedes,
+        None => return None,
+    };
+    (!is_about_sibling(&cx.request.query, &old.terms, &new.text)).then_some(revision)
+}
+
+/// Whether the later hit answers the query about as well, with another value or as a lasting statement.
+fn answers_anew(cx: &Context<'_>, new: &Statement, old: &Statement) -> bool {
+    let (tuning, kinds) = (cx.tuning, values_asked(&cx.request.query));
+    let [before, after] = [old, new].map(|said| values(if kinds.is_empty() { "" } else { &said.text }, said.at));
+    let has_new_value = after.iter().any(|value| {
+        kinds.contains(&value.kind) && before.iter().any(|old| old.kind == value.kind) && !before.contains(value)
+    });
+    let words = &old.terms & &cx.terms;
+    let (shared, is_change) = (words.intersection(&new.terms).count(), is_change(&new.text));
+    if new.stored || old.stored {
+        // Who stores two memories and closes neither usually means both.
+        return is_change && shared == words.len() && has_new_value;
+    }
+    let is_alike = shared as f32 >= tuning.update_word_share * words.len() as f32
+        && new.score >= old.score - tuning.update_score_margin;
+    let is_durable = |vector| durability(vector).is_some_and(|p| p >= tuning.restatement_durability);
+    let restates = new.asserts && shared == words.len() && new.score >= old.score * tuning.restatement_score_share;
+    has_new_value && (is_alike || is_change && new.score >= old.score * tuning.change_score_share)
+        || restates && new.vectors.iter().any(is_durable)
+}
+
+/// Returns the hits that are replaced.
+pub(super) fn apply(cx: &Context<'_>, hits: &mut Vec<Hit>) -> Vec<Item> {
+    if cx.terms.is_empty() {
+        return Vec::new();
+    }
+    let mut outdated = reorder(cx, hits);
+    outdated.extend(add_latest(cx, hits).into_iter().flatten());
+    outdated
+}
+
+fn reorder(cx: &Context<'_>, hits: &mut [Hit]) -> Vec<Item> {
+    let (mut outdated, mut origins) = (Vec::new(), BTreeSet::new());
+    let mut ordered: Vec<(usize, Option<Statement>)> = Vec::new();
+    for (position, hit) in hits.iter().enumerate().take(COMPARED_MAX) {
+        if origins.len() == cx.tuning.update_window {
+            break;
+        }
+        let statement = Statement::of(cx, hit).filter(|statement| !statement.is_reply);
+        origins.extend(statement.as_ref().map(|statement| statement.origin));
+        let mut place = ordered.len();
+        for (at, (other_position, other)) in ordered.iter().enumerate() {
+            let Some((this, other)) = statement.as_ref().zip(other.as_ref()) else {
+                continue;
+            };
+            let revision = judge(cx, this, other, None);
+            place = revision.map_or(place, |_| place.min(at));
+            if revision == Some(Revision::Replaces) {
+                outdated.extend([hits[*other_position].item, other.origin]);
+            } else if judge(cx, other, this, None) == Some(Revision::Replaces) {
+                outdated.extend([hit.item, this.origin]);
+            }
+        }
+        ordered.insert(place, (position, statement));
+    }
+    rearrange(hits, ordered.into_iter().map(|(position, _)| position));
+    outdated
+}
+
+/// Puts the latest revision from outside the leading hits beside the one that it revises, and returns that if it is replaced.
+fn add_latest(cx: &Context<'_>, hits: &mut Vec<Hit>) -> Option<[Item; 2]> {
+    let said = |item: Item| Some((item, Statement::of(cx, &Hit::implied(item, 0.0))?));
+    let following = hits.iter().take(REPLIES_MAX).skip(LEADING_MAX);
+    let replies: BTreeSet<Item> = following.filter_map(|hit| later::reply(cx, hit)).collect();
+    let replies: Vec<(Item, Statement)> = replies
+        .into_iter()
+        .filter_map(said)
+        .filter(|(_, reply)| reply.is_reply)
+        .collect();
+    let revised = hits.iter().take(LEADING_MAX).enumerate().filter_map(|(at, hit)| {
+        let old = Statement::of(cx, hit)?;
+        let names = if at == 0 && !old.is_reply {
+            later::names(cx, &old.claim)
+        } else {
+            BTreeSet::new()
+        };
+        let mentions = later::mentions(cx, &old, &names).into_iter().filter_map(said);
+        let mentions: Vec<(Item, Statement)> = mentions.filter(|(_, new)| !new.is_reply).collect();
+        let own_reply = later::reply(cx, hit);
+        let others = mentions
+            .iter()
+            .chain(&replies)
+            .filter(|(item, _)| !contains(hit, *item) && Some(*item) != own_reply);
+        // The user's words before a reply, then the latest, and of a turn and its memory the memory.
+        let judged = others.filter_map(|(item, new)| {
+            Some((
+                (!new.is_reply, new.at, matches!(item, Item::Memory(_))),
+                *item,
+                judge(cx, new, &old, Some(&names))?,
+            ))
+        });
+        judged
+            .max()
+            .map(|(rank, item, revision)| (rank, at, item, revision, [hit.item, old.origin]))
+    });
+    let (_, at, item, revision, earlier) = revised.rev().max_by_key(|(rank, ..)| *rank)?;
+    let mut hit = match hits.iter().position(|hit| contains(hit, item)) {
+        Some(position) if position <= at => return None,
+        Some(position) if position < LEADING_MAX || revision > Revision::Follows => hits.remove(position),
+        _ => Hit::implied(item, 0.0),
+    };
+    hit.score = hits[at].score;
+    hits.insert(at + usize::from(revision == Revision::Follows), hit);
+    (revision == Revision::Replaces).then_some(earlier)
+}
+
+fn contains(hit: &Hit, item: Item) -> bool {
+    hit.item == item || matches!(item, Item::Turn(id) if hit.turns.contains(&id))
+}

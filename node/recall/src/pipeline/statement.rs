@@ -1,0 +1,108 @@
+//! A hit as something that was said at one time, and that a later one may revise.
+
+use std::collections::BTreeSet;
+
+use waggle_domain::base::id::Item;
+use waggle_domain::base::kind::{Confidence, Kind, Role};
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::memory::{Memory, State, Vector};
+use waggle_language::text::word_terms;
+
+use super::exchange;
+use super::request::Context;
+use crate::index::Hit;
+use crate::rank::durability::cosine;
+
+/// A longer reply has some word of change by chance.
+pub(super) const REPLY_BYTES_MAX: usize = 240;
+/// The part of a long text that is compared: the passage that matches the query.
+const PASSAGE_BYTES: usize = 400;
+
+/// Whether a memory asserts something that can become outdated.
+pub fn is_statement(memory: &Memory) -> bool {
+    !matches!(memory.kind, Kind::Entity | Kind::Question) && memory.confidence != Confidence::Weak
+}
+
+/// What a hit says.
+pub(super) struct Statement {
+    /// The turn that it comes from, or itself.
+    pub(super) origin: Item,
+    pub(super) at: Millis,
+    pub(super) score: f32,
+    /// Of the memory and of its turn.
+    pub(super) vectors: Vec<Vector>,
+    pub(super) text: String,
+    /// The memory's content; for a turn, the same as `text`.
+    pub(super) claim: String,
+    pub(super) terms: BTreeSet<String>,
+    /// It is a turn, and not the user's.
+    pub(super) is_reply: bool,
+    pub(super) is_decision: bool,
+    /// It was stored directly.
+    pub(super) stored: bool,
+    /// It contains no question.
+    pub(super) asserts: bool,
+    /// Its memories have all ended.
+    pub(super) retracted: bool,
+}
+
+impl Statement {
+    pub(super) fn of(cx: &Context<'_>, hit: &Hit) -> Option<Self> {
+        let (source, memory) = match hit.item {
+            Item::Turn(id) => (Some(exchange::read(cx, id)?), None),
+            Item::Memory(id) => {
+                let memory = cx.rows.memory(id)?;
+                let is_current = memory.state_at(cx.request.now) == State::Current;
+                let source = hit.turns.first().and_then(|id| exchange::read(cx, *id));
+                // A turn that found a question or a name may still state something.
+                if !is_current || !is_statement(&memory) && source.is_none() {
+                    return None;
+                }
+                (source, Some(memory).filter(is_statement))
+            }
+        };
+        let is_users = source.as_ref().is_none_or(|turn| turn.role == Role::User);
+        let said = source.as_ref().map_or("", |turn| turn.text.as_str());
+        if !is_users && memory.is_none() && said.len() > REPLY_BYTES_MAX {
+            return None;
+        }
+        let said = cx.passages.excerpt(said, PASSAGE_BYTES);
+        let origin = source.as_ref().map_or(hit.item, |turn| Item::Turn(turn.id));
+        let (at, text, asserts) = match &memory {
+            Some(memory) if said.contains(&memory.content) => (memory.valid_from, said, true),
+            Some(memory) => {
+                let content = cx.passages.excerpt(&memory.content, PASSAGE_BYTES);
+                (memory.valid_from, format!("{content} {said}"), true)
+            }
+            None => (source?.observed_at, said.clone(), !said.contains('?')),
+        };
+        Some(Self {
+            is_reply: !is_users && memory.is_none(),
+            is_decision: memory.as_ref().is_some_and(|memory| memory.kind == Kind::Decision),
+            terms: word_terms(&text),
+            origin,
+            at,
+            score: hit.score,
+            vectors: BTreeSet::from([origin, hit.item])
+                .into_iter()
+                .filter_map(|item| cx.rows.vector(item))
+                .collect(),
+            claim: memory
+                .as_ref()
+                .map_or_else(|| text.clone(), |memory| memory.content.clone()),
+            text,
+            stored: memory.is_some_and(|memory| memory.confidence == Confidence::Explicit),
+            asserts,
+            retracted: hit.superseded,
+        })
+    }
+
+    /// The best cosine between the two; 0 without vectors.
+    pub(super) fn cosine(&self, other: &Self) -> f32 {
+        let pairs = self
+            .vectors
+            .iter()
+            .flat_map(|own| other.vectors.iter().map(move |other| cosine(own, other)));
+        pairs.fold(0.0, f32::max)
+    }
+}
