@@ -97,15 +97,15 @@ class Applications(unittest.TestCase):
         self.assertEqual(ids(self.client.users()), ["0"])
         self.assertRaisesRegex(ValueError, "for_user", self.client.delete_user)
 
-    def test_a_deleted_memory_takes_its_turns_along(self):
+    def test_a_deleted_memory_leaves_the_context(self):
         self.ana.record(ADDRESS, "Quince Lane, got it.", session_id=1)
         self.ana.record("I'm allergic to peanuts.", "Noted.", session_id=1)
         (allergy, address), echo = ids(self.ana.list()), self.turns("transcript_id")[1]
-        self.ana.delete(address)
+        self.ana.delete(address, with_turns=True)
         self.ana.delete(echo)
-        self.ana.delete(allergy, keep_turns=True)
+        self.ana.delete(allergy)
         self.assertEqual(self.turns(), ["I'm allergic to peanuts.", "Noted."])
-        self.assertNotIn("Quince", self.ana.context(WHERE))
+        self.assertNotRegex(self.ana.context(WHERE) + self.ana.context("allergic"), "Quince|peanuts")
 
     def test_a_turn_works_like_a_memory(self):
         self.ana.record_messages(["Ich wohne in Köln.", "Mein Hund heißt Keks."], session_id=1)

@@ -201,12 +201,12 @@ class Client:
         turns.delete(self._api, target["id"])
         return memory
 
-    def delete(self, memory_id: Id, *, keep_turns: bool = False) -> None:
-        """Deletes a memory or a turn. Unless `keep_turns` is set, its source turns and their replies go too."""
+    def delete(self, memory_id: Id, *, with_turns: bool = False) -> None:
+        """Deletes a memory or a turn. If `with_turns` is set, its source turns and their replies go too."""
         if (self.project, str(memory_id)) in self._deleted_turns:
             return
         target = self._target(memory_id)
-        related = [] if keep_turns or "source" not in target else turns.behind(self._api, target)
+        related = turns.behind(self._api, target) if with_turns and "source" in target else []
         # The target goes first: if a policy refuses that, the conversation stays whole.
         if target.get("source") == "turn":
             turns.delete(self._api, target["id"])

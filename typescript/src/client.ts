@@ -130,11 +130,11 @@ export class Client {
         return memory;
     }
 
-    /** Deletes a memory or a turn. Unless `keepTurns` is set, its source turns and their replies go too. */
-    async delete(id: string, options: CallOptions & { keepTurns?: boolean } = {}): Promise<void> {
+    /** Deletes a memory or a turn. If `withTurns` is set, its source turns and their replies go too. */
+    async delete(id: string, options: CallOptions & { withTurns?: boolean } = {}): Promise<void> {
         if (this.#deletedTurns.includes(`${this.project} ${id}`)) return;
         const [api, target] = [this.#api(options), await this.#target(id, options)];
-        const related = target && !options.keepTurns ? await turns.behind(api, target) : [];
+        const related = target && options.withTurns ? await turns.behind(api, target) : [];
         // The target goes first: if a policy refuses that, the conversation stays whole.
         if (target?.source === "turn") await turns.remove(api, target.id);
         else await api.tool("delete_node", { node_id: target?.id ?? id });

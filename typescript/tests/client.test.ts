@@ -46,13 +46,13 @@ await test("users are listed, deleted and erased", async () => {
     await assert.rejects(client.deleteUser(), /forUser/);
 });
 
-await test("a deleted memory takes its turns along", async () => {
+await test("a deleted memory takes its turns along on request", async () => {
     const ana = project().forUser("ana");
     await ana.record(ADDRESS, "Quince Lane, got it.", session);
     await ana.record("I'm allergic to peanuts.", "Noted.", session);
     const [[allergy = "", address = ""], [, echo = ""]] = [ids(await ana.list()), await turns(ana, "transcript_id")];
-    for (const id of [address, echo]) await ana.delete(id);
-    await ana.delete(allergy, { keepTurns: true });
+    for (const id of [address, echo]) await ana.delete(id, { withTurns: true });
+    await ana.delete(allergy);
     assert.deepEqual(await turns(ana), ["I'm allergic to peanuts.", "Noted."]);
 });
 
