@@ -155,3 +155,64 @@ fn records_of_other_products_are_updated_and_kept_apart() {
         assert_eq!(contents(home, project), ["Queue", "Queue is durable"]);
     }
 }
+
+#[test]
+fn a_file_goes_to_its_owner_unless_it_was_imported_before() {
+    let home = tempfile::tempdir().expect("a folder");
+    let (home, _server) = (home.path(), Dev::start(home.path()));
+    let import = |path: &str| succeed(home, &["import", path, "--json"]);
+    let chat = |id: &str| {
+        json!([{"uuid": id, "chat_messages": [{"uuid": "m", "sender": "human", "text": "My rent is due."}]}])
+            .to_string()
+    };
+    write(home, "new.json", chat("a"));
+    assert_eq!(import("new.json")["readable_by"], "only you");
+    assert_eq!(import("new.json")["transcript_records_written"], 0);
+    write(home, "old.json", chat("b"));
+    succeed(home, &["import", "old.json", "--project", "", "--json"]);
+    assert_eq!(import("old.json")["transcript_records_written"], 0);
+
+    write(
+        home,
+        "memories.json",
+        json!([{"conversations_memory": "**Home**\n\nLives on a barge."}]).to_string(),
+    );
+    import("memories.json");
+    assert!(contents(home, ".personal").contains(&"Lives on a barge.".to_owned()));
+    let users = json!([{"id": "1", "memory": "Rows", "user_id": "u1"}, {"id": "2", "memory": "Sails", "user_id": "u2", "expiration_date": "2090-01-01"}]);
+    write(home, "mem0.json", users.to_string());
+    assert_eq!([1, 2].map(|_| import("mem0.json")["nodes_created"].take()), [2, 0]);
+    assert_eq!(contents(home, "mem0/users/u1"), ["Rows"]);
+    assert_eq!(nodes(home, "mem0/users/u2")[0]["valid_to"], "2090-01-01T00:00:00.000Z");
+
+    write(home, "port/.waggle.toml", "project = 'port'");
+    write(
+        home,
+        "port/docs/locks.md",
+        "# Locks\n\n**Date:** 2019-04-02\n\nOne lock suffices.",
+    );
+    import("port/docs");
+    assert_eq!(nodes(home, "port")[0]["valid_from"], "2019-04-02T00:00:00.000Z");
+    write(
+        home,
+        "port/.cursor/rules/sql.mdc",
+        "---\nglobs: *.sql\n---\n- Name columns.\n-\u{a0}Avoid joins.\n",
+    );
+    write(home, "port/.cursor/rules/empty.md", "");
+    import("port/.cursor/rules");
+    assert_eq!(
+        contents(home, "port")[1..],
+        ["In *.sql: Avoid joins.", "In *.sql: Name columns."]
+    );
+
+    write(home, "port/AGENTS.md", "- Moor first.\n- Tie up twice.");
+    import("port/AGENTS.md");
+    write(home, "port/AGENTS.md", "- Moor first.");
+    let outdated = fs::File::options()
+        .write(true)
+        .open(home.join("port/AGENTS.md"))
+        .expect("open");
+    outdated.set_modified(std::time::UNIX_EPOCH).expect("set the time");
+    assert_eq!(import("port/AGENTS.md")["conflicts"][0]["current"], "Tie up twice.");
+    assert!(contents(home, "port").contains(&"Tie up twice.".to_owned()));
+}

@@ -137,6 +137,11 @@ impl Raw {
         }
     }
 
+    /// What could not be read.
+    pub fn problems(&self) -> &[Problem] {
+        &self.problems
+    }
+
     /// The role that the file is for, by its sections; None if it could be both or neither.
     pub fn role(&self) -> Option<Role> {
         let has = |role: Role| self.sections.iter().any(|section| section == role.word());

@@ -22,7 +22,7 @@ mod sessions;
 mod shell;
 mod skipped;
 
-pub use chatgpt::unpack_chatgpt;
+pub use chatgpt::{is_unknown_archive, unpack_chatgpt, unpack_memories};
 pub use detect::{Detected, Format, detect};
 pub use letta::unquoted;
 pub use logs::INTERJECTION_SUFFIX;

@@ -122,6 +122,10 @@ fn show(args: &Show) -> Result<()> {
         Some(role) => vec![role],
         None => vec![Role::Node, Role::Gateway],
     };
+    // A value that cannot be read is shown as its default.
+    for problem in raw.problems() {
+        eprintln!("warning: {problem}");
+    }
     let mut rows: Vec<explain::Row> = Vec::new();
     for row in roles.into_iter().flat_map(|role| explain::rows(&raw, role)) {
         let said = row.origin != "default" && row.value.is_some();

@@ -7,6 +7,8 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result};
 use waggle_config::limits::UPLOAD_BYTES_MAX;
 
+mod cursor_rules;
+mod destination;
 mod import;
 mod logs;
 pub mod progress;

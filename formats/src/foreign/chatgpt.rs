@@ -9,19 +9,50 @@ use waggle_domain::base::kind::Role;
 use zip::ZipArchive;
 
 use super::messages::{Writer, bounded_id, role_of};
-use super::string;
+use super::{Skipped, string};
 use crate::error::ReadError;
 use crate::limits::{FILE_BYTES_MAX, RATIO_MAX};
 use crate::waggle::fields::derived;
 
 /// Copies `conversations.json`, or its numbered parts, out of an export ZIP. Returns whether there was any.
-pub fn unpack_chatgpt<R: Read + Seek>(input: R, mut out: impl Write) -> Result<bool, ReadError> {
+pub fn unpack_chatgpt<R: Read + Seek>(input: R, out: impl Write) -> Result<bool, ReadError> {
+    unpack(input, out, is_conversations_file)
+}
+
+/// Copies `memories.json` out of an export ZIP, and names the files that are neither that nor conversations.
+pub fn unpack_memories<R: Read + Seek>(input: R, out: impl Write) -> Result<Skipped, ReadError> {
+    let mut skipped = Skipped::default();
+    unpack(input, out, |path| {
+        let is_wanted = path.rsplit('/').next() == Some("memories.json");
+        if !is_wanted && !is_conversations_file(path) && !path.ends_with('/') {
+            skipped.mention(path, "is neither conversations nor memories");
+        }
+        is_wanted
+    })?;
+    Ok(skipped)
+}
+
+/// Whether a ZIP is readable, and has nothing of a backup or of notes.
+pub fn is_unknown_archive<R: Read + Seek>(input: R) -> bool {
+    let is_known = |name: &str| {
+        ["manifest.json", ".jsonl", ".md", "vault.json"]
+            .iter()
+            .any(|end| name.to_lowercase().ends_with(end))
+    };
+    ZipArchive::new(input).is_ok_and(|zip| !zip.file_names().flatten().any(|name| is_known(&name)))
+}
+
+fn unpack<R: Read + Seek>(
+    input: R,
+    mut out: impl Write,
+    mut is_wanted: impl FnMut(&str) -> bool,
+) -> Result<bool, ReadError> {
     let Ok(mut zip) = ZipArchive::new(input) else {
         return Ok(false);
     };
     let mut parts: Vec<(String, usize)> = (0..zip.len())
         .filter_map(|index| Some((zip.name_for_index(index)?.ok()?.into_owned(), index)))
-        .filter(|(path, _)| is_conversations_file(path))
+        .filter(|(path, _)| is_wanted(path))
         .collect();
     parts.sort();
     let mut left = FILE_BYTES_MAX;

@@ -55,6 +55,8 @@ pub enum Format {
     Qwen,
     /// A chat of GitHub Copilot in VS Code.
     Copilot,
+    /// The `memories.json` of a Claude.ai export.
+    ClaudeMemories,
 }
 
 impl Format {
@@ -81,6 +83,7 @@ impl Format {
             Self::OpenCode => "opencode",
             Self::Qwen => "qwen",
             Self::Copilot => "copilot",
+            Self::ClaudeMemories => "claude_memories",
         }
     }
 
@@ -214,6 +217,7 @@ fn of_record(value: &Value) -> Option<Format> {
         "" if is_codex_header(value) || value["record_type"] == "state" => Some(Format::Codex),
         _ if has("projectHash") && has("sessionId") => Some(Format::Gemini),
         _ if value["chat_messages"].is_array() => Some(Format::ClaudeAi),
+        _ if has("conversations_memory") || has("project_memories") => Some(Format::ClaudeMemories),
         "session" if has("cwd") && has("id") => Some(Format::Pi),
         _ if is_mapping(&value["mapping"]) => Some(Format::ChatGpt),
         "session_meta" | "turn_context" | "event_msg" | "response_item" if has("payload") => Some(Format::Codex),

@@ -106,6 +106,7 @@ impl Writer<'_> {
     fn record(&mut self, member: &str, value: &Value) -> io::Result<()> {
         match (member, string(value, "type")) {
             _ if self.format == Format::Letta => return self.letta(member, value),
+            _ if self.format == Format::ClaudeMemories => return self.claude(value),
             ("entities", _) | ("", "entity") => return self.entity(value),
             ("relations", _) | ("", "relation") => self.relation(value),
             ("links", _) => {
@@ -148,6 +149,46 @@ impl Writer<'_> {
         self.node(id, node)
     }
 
+    /// Each paragraph of Claude.ai's summaries becomes a memory. A paragraph in bold or italics is the heading of the next ones.
+    fn claude(&mut self, value: &Value) -> io::Result<()> {
+        let projects = value["project_memories"].as_object().into_iter().flat_map(Map::values);
+        for summary in [&value["conversations_memory"]]
+            .into_iter()
+            .chain(projects)
+            .filter(|summary| !summary.is_null())
+        {
+            let Some(summary) = summary.as_str() else {
+                self.skip("a summary is not text");
+                continue;
+            };
+            let mut heading = "";
+            for text in summary
+                .split("\n\n")
+                .map(str::trim)
+                .filter(|text| text.contains(char::is_alphanumeric))
+            {
+                let bare = text.trim_matches(['*', '#', ' ']);
+                if text.starts_with(['*', '#']) && !text.starts_with("* ") && !bare.contains(['*', '\n', '.']) {
+                    heading = bare;
+                    continue;
+                }
+                let id = self.id(&format!("{}/{text}", string(value, "account_uuid")));
+                let label = label_of(if heading.is_empty() { text } else { heading });
+                self.node(id, json!({"label": label, "content": text, "node_type": "note"}))?;
+            }
+        }
+        let others = value.as_object().into_iter().flat_map(Map::keys);
+        for name in others.filter(|name| {
+            !matches!(
+                name.as_str(),
+                "conversations_memory" | "project_memories" | "account_uuid"
+            )
+        }) {
+            self.skipped.leave_out(name);
+        }
+        Ok(())
+    }
+
     /// A record of mem0 or ai-memory.
     fn memory(&mut self, value: &Value) -> io::Result<()> {
         let content = value["memory"].as_str().unwrap_or(string(value, "content"));
@@ -187,6 +228,9 @@ impl Writer<'_> {
         } else {
             content.to_owned()
         };
+        let expiry = ["expiration_date", "expires_at"]
+            .iter()
+            .find_map(|name| time_of(&value[name]));
         let title = string(value, "title").trim();
         let label = if title.is_empty() {
             label_of(content)
@@ -200,6 +244,7 @@ impl Writer<'_> {
             "project": project,
             "tags": tags,
             "metadata": metadata,
+            "valid_to": expiry.filter(|end| Some(*end) > time_of(&value["created_at"])).map(|end| end.to_string()),
             "created_at": time(&value["created_at"]),
             "updated_at": time(&value["updated_at"]),
         });

@@ -10,13 +10,15 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::graph::memory::{Memory, State};
 use waggle_language::deleted::generations;
 
-use super::note::Note;
+use super::note::{Note, parse_time};
 use super::parts::{by_size, is_rule_file, rules};
 use super::plan::{Conflict, ConflictReason, StoreMemory, UpdateMemory};
 use crate::graph::Graph;
 use crate::waggle::fields::derived;
 
 const LABEL_CHARS_MAX: usize = 80;
+/// A note's first lines, in which it may state its date.
+const DATED_LINES: usize = 12;
 
 /// What an import knows about its notes.
 #[derive(Clone, Debug, Default)]
@@ -27,6 +29,8 @@ pub struct NoteOptions {
     pub folder: String,
     /// When a rule or part ends that its note no longer has.
     pub now: Millis,
+    /// When the notes were last changed. An outdated copy ends nothing that was imported since.
+    pub modified_at: Option<Millis>,
 }
 
 /// The metadata, in canonical order.
@@ -100,7 +104,15 @@ impl<'a> Imported<'a> {
             earlier.insert(origin.part.clone(), (origin, memory));
         }
         let mut changes = Changes::default();
-        for (position, (part, mut store)) in divide(note, whole).into_iter().enumerate() {
+        // Such a note has only the name of its file. An emptied file of rules ends them.
+        let is_empty =
+            whole.content == note.file_name() && note.body.content.as_deref().is_none_or(|text| text.trim().is_empty());
+        if is_empty && !is_rule_file(note.file_name()) && !earlier.is_empty() {
+            changes.known = earlier.values().next().map(|(_, memory)| memory.id);
+            return changes;
+        }
+        let parts = if is_empty { Vec::new() } else { divide(note, whole) };
+        for (position, (part, mut store)) in parts.into_iter().enumerate() {
             let said = (
                 &store.label,
                 &store.content,
@@ -138,24 +150,22 @@ impl<'a> Imported<'a> {
                     continue;
                 }
                 Some((before, memory)) if is_edited(&before, memory) => {
-                    changes.conflicts.push(Conflict {
-                        node_id: Some(memory.id),
-                        path: note.path.clone(),
-                        field: "content".to_owned(),
-                        base: None,
-                        vault: Some(store.content),
-                        current: Some(memory.content.clone()),
-                        reason: ConflictReason::BothChanged,
-                    });
+                    changes.conflicts.push(conflict(memory, note, Some(store.content)));
                     continue;
                 }
                 Some((before, memory)) => changes.updates.push(update_of(memory, note, before.removed())),
                 None => {}
             }
+            // Not part of the revision, so that a note that an earlier release imported stays unchanged.
+            add_own_dates(note, &mut store, options.now);
             (store.stable_id, store.metadata) = (Some(origin.first_id(&key.0)), origin.to_metadata());
             changes.stores.push(store);
         }
         for (origin, memory) in earlier.into_values() {
+            if options.modified_at.is_some_and(|at| at < memory.recorded_at) {
+                changes.conflicts.push(conflict(memory, note, None));
+                continue;
+            }
             let ends = origin.owns(memory) && memory.state_at(options.now) != State::Closed;
             changes.updates.push(UpdateMemory {
                 valid_to: ends.then(|| options.now.max(memory.valid_from.plus(1))),
@@ -166,11 +176,48 @@ impl<'a> Imported<'a> {
     }
 }
 
+/// Takes the start from the front matter or from a decision record's `Date:` line, and the end from `expires`.
+fn add_own_dates(note: &Note, store: &mut StoreMemory, now: Millis) {
+    let in_front = |keys: &[&'static str]| keys.iter().find_map(|key| parse_time(note.text(key)?));
+    let mut lines = note
+        .body
+        .content
+        .as_deref()
+        .unwrap_or_default()
+        .lines()
+        .take(DATED_LINES);
+    let in_text = lines.find_map(|line| {
+        let (name, date) = line.split_once(':')?;
+        parse_time(date.trim_matches(['*', '_', ' ']))
+            .filter(|_| name.trim_matches(['*', '_', '-', ' ']).eq_ignore_ascii_case("date"))
+    });
+    let start = in_front(&["date", "created", "created_at"]).or(in_text);
+    store.valid_from = store
+        .valid_from
+        .or(start.filter(|start| *start < store.valid_to.unwrap_or(now).min(now)));
+    if let Some(end) = in_front(&["expires", "expires_at"]).filter(|_| store.valid_to.is_none()) {
+        store.valid_from = store.valid_from.or((end <= now).then(|| end.plus(-1)));
+        store.valid_to = Some(end).filter(|end| Some(*end) > store.valid_from);
+    }
+}
+
 /// Whether the memory says neither what was imported, nor the same in other words.
 fn is_edited(origin: &Origin, memory: &Memory) -> bool {
     let is_merged = generations(origin.first_id(&memory.scope.project_key())).all(|id| id != memory.id);
     digest(&memory.content) != origin.text
         && !(is_merged && memory.aliases.iter().any(|alias| digest(&alias.text) == origin.text))
+}
+
+fn conflict(memory: &Memory, note: &Note, vault: Option<String>) -> Conflict {
+    Conflict {
+        node_id: Some(memory.id),
+        path: note.path.clone(),
+        field: "content".to_owned(),
+        base: None,
+        vault,
+        current: Some(memory.content.clone()),
+        reason: ConflictReason::BothChanged,
+    }
 }
 
 fn update_of(memory: &Memory, note: &Note, metadata: String) -> UpdateMemory {

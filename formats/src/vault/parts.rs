@@ -119,7 +119,7 @@ impl Rules {
 }
 
 fn list_item(line: &str) -> Option<&str> {
-    let (marker, text) = line.split_once([' ', '\t'])?;
+    let (marker, text) = line.split_once(char::is_whitespace)?;
     let number = marker
         .strip_suffix(['.', ')'])
         .filter(|digits| digits.parse::<u16>().is_ok());

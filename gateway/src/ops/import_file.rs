@@ -16,6 +16,8 @@ pub(super) struct ImportFile {
     format: FileKind,
     /// Any stable name for a vault's folder. With it, an edited note replaces its earlier text
     folder: OptionalText<SCOPE_PART_BYTES_MAX>,
+    /// When the notes were last changed. Rules that were imported since then are not ended
+    modified_at: Option<Time>,
     #[serde(flatten)]
     options: ImportOptions,
 }
@@ -78,6 +80,7 @@ impl Operation for ImportFile {
         let notes = NoteOptions {
             project: options.project.map(|project| project.0),
             folder: self.folder.0,
+            modified_at: self.modified_at.map(|at| waggle_domain::base::time::Millis(at.0)),
             now: cx.now,
         };
         let done = Box::pin(vault_import::run(

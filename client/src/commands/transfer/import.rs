@@ -8,10 +8,10 @@ use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use waggle_config::limits::UPLOAD_BYTES_MAX;
-use waggle_formats::foreign::Format;
-use waggle_formats::vault::is_rule_file;
+use waggle_formats::foreign::{Format, Skipped};
 
 use super::How;
+use super::destination::Destination;
 use super::logs::{self, Folder};
 use super::progress::Progress;
 use super::report::{check_complete, lines};
@@ -24,7 +24,9 @@ use crate::project::Project;
 use crate::responses::{ImportConflicts, ImportReport};
 
 const ROUTE: &str = "/api/graph/import";
-const UNKNOWN_FORMAT: &str = "the format was not recognised; `waggle import` reads its own and the original Waggle's exports, \
+/// The size of an empty list with some white space.
+const EMPTY_BYTES_MAX: u64 = 16;
+pub(super) const UNKNOWN_FORMAT: &str = "the format was not recognised; `waggle import` reads its own and the original Waggle's exports, \
     Markdown notes, exports of mem0, ai-memory, Letta, ChatGPT, Claude.ai and the MCP memory server, messages of chat APIs, \
     and logs of Claude Code, Codex, Gemini CLI, Cursor, Pi, Cline, OpenCode, Qwen Code, Copilot Chat, aider and SpecStory";
 const NO_CONVERSATION: &str = "--session-id is for conversations, and this file contains memories";
@@ -86,16 +88,6 @@ impl Import {
         }
         folder.import(client, self.how.project.as_deref(), dry_run, &Progress::start())
     }
-
-    fn import_conversations(&self, path: &Path, text: File, client: &Client, progress: &Progress) -> Result<Value> {
-        let overrides = handoff::Overrides {
-            project: self.how.project.clone(),
-            agent_id: None,
-            session_id: self.session_id.clone(),
-            directory: logs::directory_of(path, &text)?,
-        };
-        handoff::import(client, text, &overrides, self.how.dry_run, progress)
-    }
 }
 
 /// Nothing leaves this machine before the user has agreed.
@@ -137,38 +129,108 @@ fn import_path(path: &Path, args: Import, client: &Client) -> Result<Value> {
         return args.import_folder(&folder, client, args.how.dry_run);
     }
     let (progress, per_user) = (Progress::start(), args.how.project.as_deref().filter(|_| args.per_user));
-    match source::open(path, per_user, &progress).with_context(|| format!("read {}", path.display()))? {
-        Source::Conversations(_) if args.has_options_for_memories() => {
+    let source = source::open(path, per_user, &progress).with_context(|| format!("read {}", path.display()))?;
+    check_options(&source, &args)?;
+    let run = |to: &Destination, dry_run: bool| {
+        let how = How {
+            project: to.project.clone().filter(|_| !to.per_user),
+            dry_run,
+            strategy: args.how.strategy.clone(),
+            ..args.how
+        };
+        let conversations = |mut text: &File| {
+            let overrides = handoff::Overrides {
+                project: how.project.clone(),
+                agent_id: None,
+                session_id: args.session_id.clone(),
+                directory: logs::directory_of(path, text)?,
+            };
+            text.rewind()?;
+            handoff::import(client, text.try_clone()?, &overrides, dry_run, &progress)
+        };
+        let (mut report, others) = match &source {
+            Source::Upload(upload) => return send(path, (upload, to.per_user), how, client, &progress),
+            Source::Conversations(text, _, others) => (conversations(text)?, others),
+            Source::Both(text, upload, others) => {
+                let said = conversations(text)?;
+                (
+                    joined(send(path, (upload, false), how, client, &progress)?, &said),
+                    others,
+                )
+            }
+        };
+        others.report(&mut report);
+        Ok(report)
+    };
+    let to = match args.how.project.clone() {
+        None => Destination::choose(path, &source, client, |to| run(to, true))?,
+        project => Destination {
+            project,
+            per_user: args.per_user,
+        },
+    };
+    let mut report = run(&to, args.how.dry_run)?;
+    if let Source::Conversations(text, format, _) = &source
+        && report["input_message_count"] == 0
+        && *format != Format::Transcript
+        && text.metadata()?.len() > EMPTY_BYTES_MAX
+    {
+        let mut unread = Skipped::default();
+        unread.add("the file", "it has no message that could be read");
+        unread.report(&mut report);
+    }
+    report["readable_by"] = json!(to.readers(&report));
+    Ok(report)
+}
+
+fn check_options(source: &Source, args: &Import) -> Result<()> {
+    match source {
+        Source::Conversations(..) if args.has_options_for_memories() => {
             usage("--strategy and --allow-dangling are for memories, and this file contains conversations")
         }
-        Source::Conversations(text) => args.import_conversations(path, text, client, &progress),
-        Source::Upload(upload) | Source::Both(_, upload) if args.per_user && upload.original != Some(Format::Mem0) => {
+        Source::Upload(upload) | Source::Both(_, upload, _)
+            if args.per_user && upload.original != Some(Format::Mem0) =>
+        {
             usage("--per-user is for an export of mem0")
-        }
-        Source::Both(text, upload) => {
-            let conversations = args.import_conversations(path, text, client, &progress)?;
-            let mut report = send(path, upload, args, client, &progress)?;
-            for name in [
-                "transcript_records_written",
-                "transcript_records_skipped",
-                "unstored_count",
-            ] {
-                let count = |report: &Value| report[name].as_u64().unwrap_or(0);
-                report[name] = json!(count(&report) + count(&conversations));
-            }
-            Ok(report)
         }
         Source::Upload(upload) if args.session_id.is_some() => usage(if upload.is_unknown {
             UNKNOWN_FORMAT
         } else {
             NO_CONVERSATION
         }),
-        Source::Upload(upload) => send(path, upload, args, client, &progress),
+        Source::Upload(upload) if upload.per_user.is_some() && args.how.project.is_some() => {
+            print_error("warning: the users of this file will share one project; --per-user keeps them apart");
+            Ok(())
+        }
+        _ => Ok(()),
     }
 }
 
-fn send(path: &Path, upload: Upload, args: Import, client: &Client, progress: &Progress) -> Result<Value> {
-    let bytes = upload.file.metadata()?.len();
+/// One report for the memories and the conversations of a file.
+fn joined(mut report: Value, conversations: &Value) -> Value {
+    for (name, value) in conversations.as_object().into_iter().flatten() {
+        let is_summed =
+            name.starts_with("transcript_records_") || ["unstored_count", "skipped_count"].contains(&name.as_str());
+        match (&mut report[name], value) {
+            (own, _) if own.is_null() || name == "format" => *own = value.clone(),
+            (own, _) if is_summed => *own = json!(own.as_u64().unwrap_or(0) + value.as_u64().unwrap_or(0)),
+            (Value::Array(own), Value::Array(more)) => own.extend(more.iter().cloned()),
+            (Value::Object(own), Value::Object(more)) => own.extend(more.clone()),
+            _ => {}
+        }
+    }
+    report
+}
+
+fn send(
+    path: &Path,
+    (upload, per_user): (&Upload, bool),
+    mut how: How,
+    client: &Client,
+    progress: &Progress,
+) -> Result<Value> {
+    let file = upload.per_user.as_ref().filter(|_| per_user).unwrap_or(&upload.file);
+    let bytes = file.metadata()?.len();
     if bytes > UPLOAD_BYTES_MAX as u64 {
         let what = format!(
             "the import has {bytes} bytes, and the limit is {} MiB",
@@ -180,17 +242,11 @@ fn send(path: &Path, upload: Upload, args: Import, client: &Client, progress: &P
             .into());
     }
     let post = |query: &[(&str, String)]| {
-        let mut file = upload.file.try_clone()?;
+        let mut file = file.try_clone()?;
         file.rewind().context("read the file to upload")?;
         progress.step("importing", Some(&file));
         client.upload(ROUTE, &[query, &[("format", upload.format.to_owned())]].concat(), file)
     };
-    let mut how = args.how;
-    if args.per_user {
-        how.project = None;
-    } else if how.project.is_none() && upload.format == "vault" {
-        how.project = project_of_rules(path)?;
-    }
     // These IDs are made from names, which the files of other projects share.
     let has_project = how.project.as_ref().is_some_and(|project| !project.trim().is_empty());
     let has_shared_ids = matches!(upload.original, Some(Format::McpMemory | Format::Letta));
@@ -204,13 +260,22 @@ fn send(path: &Path, upload: Upload, args: Import, client: &Client, progress: &P
     if is_branch {
         "branch".clone_into(&mut how.strategy);
     }
-    let query = how.query();
-    let folder = folder_name(path).filter(|_| upload.format == "vault");
-    let uploaded = match folder.map(|folder| post(&[query.clone(), vec![("folder", folder)]].concat())) {
-        // A gateway of format 2 does not know the parameter.
-        Some(Err(error)) if format!("{error:#}").contains("'folder'") => post(&query),
-        other => other.unwrap_or_else(|| post(&query)),
-    };
+    let mut query = how.query();
+    if upload.format == "vault" {
+        query.extend(folder_name(path).map(|folder| ("folder", folder)));
+        query.extend(modified_at(path).map(|at| ("modified_at", at.to_string())));
+    }
+    let mut uploaded = post(&query);
+    // Gateways of earlier releases do not know these.
+    for name in ["folder", "modified_at"] {
+        if uploaded
+            .as_ref()
+            .is_err_and(|error| format!("{error:#}").contains(&format!("'{name}'")))
+        {
+            query.retain(|(given, _)| *given != name);
+            uploaded = post(&query);
+        }
+    }
     let mut report = uploaded.map_err(|error| match Failure::from_error(&error) {
         refused if upload.is_unknown && refused.exit == failure::GENERAL => refused.next(UNKNOWN_FORMAT).into(),
         _ => error,
@@ -228,6 +293,20 @@ fn is_imported_here(report: &Value) -> bool {
     let ImportConflicts { conflicts } = decode(report).unwrap_or_default();
     let is_elsewhere = conflicts.iter().any(|conflict| conflict.fields.contains("project"));
     !is_elsewhere && decode(report).is_ok_and(|report: ImportReport| report.nodes_unchanged > report.conflict_count)
+}
+
+/// Of a single file, with five minutes added because clocks differ.
+fn modified_at(path: &Path) -> Option<jiff::Timestamp> {
+    let modified = path
+        .metadata()
+        .ok()
+        .filter(std::fs::Metadata::is_file)?
+        .modified()
+        .ok()?;
+    modified
+        .checked_add(std::time::Duration::from_secs(300))?
+        .try_into()
+        .ok()
 }
 
 /// A digest of where a vault or a note's folder is. Within a repository, it is the same for every clone.
@@ -253,19 +332,4 @@ fn folder_name(path: &Path) -> Option<String> {
             .as_encoded_bytes(),
     );
     Some(digest.iter().take(16).map(|byte| format!("{byte:02x}")).collect())
-}
-
-/// AGENTS.md and CLAUDE.md belong to their repository.
-fn project_of_rules(path: &Path) -> Result<Option<String>> {
-    if !path.is_file() || !is_rule_file(&path.file_stem().unwrap_or_default().to_string_lossy()) {
-        return Ok(None);
-    }
-    let Some(folder) = logs::repository_of(path) else {
-        print_error("warning: this file is in no repository, so its rules apply to every project; --project names one");
-        return Ok(None);
-    };
-    match Project::of(&folder)? {
-        Some(project) => Ok(Some(project.name)),
-        None => usage("this repository has opted out in .waggle.toml; pass --project to import the file anyway"),
-    }
 }

@@ -215,7 +215,7 @@ fn import_one(client: &Client, log: &Path, project: Option<&str>, dry_run: bool)
 }
 
 fn open(log: &Path, project: Option<&str>) -> Result<(File, Overrides)> {
-    let Source::Conversations(text) = source::open(log, None, &Progress::default()).context("read it")? else {
+    let Source::Conversations(text, ..) = source::open(log, None, &Progress::default()).context("read it")? else {
         bail!("it holds no conversation");
     };
     // Cursor names a conversation only by its file.

@@ -1,14 +1,15 @@
 //! Finds out what `waggle import` was given and converts it to something that the gateway accepts.
 
 use std::fs::File;
-use std::io::{self, BufWriter, Read as _, Seek as _, Write as _};
+use std::io::{self, BufRead as _, BufReader, BufWriter, Read as _, Seek as _, Write as _};
 use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
 use waggle_config::runtime::clock::{Clock as _, System};
 use waggle_domain::base::id::Principal;
+use waggle_domain::base::owner::end_user_prefix;
 use waggle_formats::abhi::{self, Importer};
-use waggle_formats::foreign::{self, Format, Skipped};
+use waggle_formats::foreign::{self, Detected, Format, Skipped};
 use waggle_formats::limits::FILE_BYTES_MAX;
 use waggle_formats::text;
 
@@ -16,15 +17,16 @@ use super::progress::Progress;
 use super::vault;
 use crate::failure::{self, Failure};
 
+pub(super) const MEM0_PROJECT: &str = "mem0";
 const PASSPHRASE: &str = "WAGGLE_ABHI_PASSPHRASE";
 const ZIP_MAGIC: &[u8] = b"PK\x03\x04";
 const NOTE_EXTENSIONS: [&str; 2] = ["md", "markdown"];
 
 pub(super) enum Source {
-    /// UTF-8 text for the hand-off.
-    Conversations(File),
-    /// A Letta file: its messages, and its memory blocks.
-    Both(File, Upload),
+    /// UTF-8 text for the hand-off, and the other files of its archive.
+    Conversations(File, Format, Skipped),
+    /// A Letta file or an export of Claude.ai: its messages, and its memories.
+    Both(File, Upload, Skipped),
     /// A file for the import route.
     Upload(Upload),
 }
@@ -38,6 +40,8 @@ pub(super) struct Upload {
     pub(super) skipped: Skipped,
     /// It is text of no format that was detected here. The gateway may still read it.
     pub(super) is_unknown: bool,
+    /// An export of mem0 that has users, converted so that each gets a project below [`MEM0_PROJECT`].
+    pub(super) per_user: Option<File>,
 }
 
 impl Upload {
@@ -48,6 +52,7 @@ impl Upload {
             original: None,
             skipped: Skipped::default(),
             is_unknown: false,
+            per_user: None,
         }
     }
 }
@@ -57,7 +62,8 @@ pub(super) fn open(path: &Path, per_user: Option<&str>, progress: &Progress) -> 
     let extension = path.extension().unwrap_or_default();
     let is_note = NOTE_EXTENSIONS
         .iter()
-        .any(|known| extension.eq_ignore_ascii_case(known));
+        .any(|known| extension.eq_ignore_ascii_case(known))
+        || super::cursor_rules::path_of(&path.to_string_lossy()).is_some();
     if path.is_dir() {
         let (file, skipped) = vault::pack(path, progress)?;
         return Ok(Source::Upload(Upload {
@@ -86,23 +92,22 @@ pub(super) fn open(path: &Path, per_user: Option<&str>, progress: &Progress) -> 
     progress.step("converting", Some(&decoded));
     Ok(match foreign::detect(&mut decoded)? {
         Some(detected) if detected.format.is_conversation() && detected.format != Format::Letta => {
-            Source::Conversations(decoded)
+            Source::Conversations(decoded, detected.format, Skipped::default())
         }
         Some(detected) if detected.format != Format::Backup => {
-            let importer = Importer {
-                author: Principal("file".to_owned()),
-                at: System::new().wall(),
-            };
-            let backup = temporary()?;
-            let out = &mut BufWriter::new(backup.try_clone()?);
-            let skipped = foreign::convert_memories_per_user(&mut decoded, detected, &importer, per_user, out)?;
-            let upload = Upload {
-                original: Some(detected.format),
-                skipped,
-                ..Upload::of(backup, "backup")
-            };
+            let mut upload = convert(&mut decoded, detected, per_user)?;
+            if detected.format == Format::Mem0 && per_user.is_none() {
+                let mut apart = convert(&mut decoded, detected, Some(MEM0_PROJECT))?.file;
+                apart.rewind()?;
+                let of_user = format!(r#""project":"{}"#, end_user_prefix(MEM0_PROJECT));
+                let has_users = BufReader::new(&apart)
+                    .lines()
+                    .map_while(Result::ok)
+                    .any(|line| line.contains(&of_user));
+                upload.per_user = has_users.then_some(apart);
+            }
             match detected.format {
-                Format::Letta => Source::Both(decoded, upload),
+                Format::Letta => Source::Both(decoded, upload, Skipped::default()),
                 _ => Source::Upload(upload),
             }
         }
@@ -110,6 +115,20 @@ pub(super) fn open(path: &Path, per_user: Option<&str>, progress: &Progress) -> 
             is_unknown: detected.is_none(),
             ..Upload::of(decoded, "auto")
         }),
+    })
+}
+
+fn convert(text: &mut File, detected: Detected, per_user: Option<&str>) -> Result<Upload> {
+    let importer = Importer {
+        author: Principal("file".to_owned()),
+        at: System::new().wall(),
+    };
+    let backup = temporary()?;
+    let out = &mut BufWriter::new(backup.try_clone()?);
+    Ok(Upload {
+        original: Some(detected.format),
+        skipped: foreign::convert_memories_per_user(text, detected, &importer, per_user, out)?,
+        ..Upload::of(backup, "backup")
     })
 }
 
@@ -124,11 +143,22 @@ fn archive(mut file: File) -> Result<Source> {
     }
     let mut unpacked = temporary()?;
     if foreign::unpack_chatgpt(&mut file, &unpacked)?
-        && foreign::detect(&mut unpacked)?
-            .is_some_and(|detected| matches!(detected.format, Format::ChatGpt | Format::ClaudeAi))
+        && let Some(format @ (Format::ChatGpt | Format::ClaudeAi)) =
+            foreign::detect(&mut unpacked)?.map(|detected| detected.format)
     {
-        return Ok(Source::Conversations(unpacked));
+        let mut memories = temporary()?;
+        let mut others = foreign::unpack_memories(&mut file, &memories)?;
+        if let Some(detected) =
+            foreign::detect(&mut memories)?.filter(|detected| detected.format == Format::ClaudeMemories)
+        {
+            return Ok(Source::Both(unpacked, convert(&mut memories, detected, None)?, others));
+        }
+        if memories.metadata()?.len() > 0 {
+            others.mention("memories.json", "has no memories in a known format");
+        }
+        return Ok(Source::Conversations(unpacked, format, others));
     }
+    ensure!(!foreign::is_unknown_archive(&mut file), super::import::UNKNOWN_FORMAT);
     Ok(Source::Upload(Upload::of(file, "auto")))
 }
 

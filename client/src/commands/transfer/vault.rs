@@ -10,6 +10,7 @@ use waggle_domain::base::encoding::{LineEndings, decode};
 use waggle_formats::foreign::Skipped;
 use waggle_formats::vault::{ArchiveError, ArchiveLimits, BASE_PATH, FILE_BYTES_MAX, Packer, belongs, is_note};
 
+use super::cursor_rules;
 use super::progress::Progress;
 
 /// Deepest folder below the vault.
@@ -31,7 +32,7 @@ pub(super) fn pack(folder: &Path, progress: &Progress) -> Result<(File, Skipped)
             packer.put(path, &read(place, BASE_BYTES_MAX).context(BASE_PATH)?)?;
             continue;
         }
-        match read(place, FILE_BYTES_MAX) {
+        match read_note(place) {
             Ok(text) => packer.put(path, &text)?,
             Err(error) => skipped.add(path, &error.to_string()),
         }
@@ -43,8 +44,35 @@ pub(super) fn pack(folder: &Path, progress: &Progress) -> Result<(File, Skipped)
 pub(super) fn pack_note(note: &Path) -> Result<File> {
     let name = note.file_stem().unwrap_or_default().to_string_lossy();
     let mut packer = packer()?;
-    packer.put(&format!("{name}.md"), &read(note, FILE_BYTES_MAX)?)?;
+    let path = cursor_rules::path_of(&note.file_name().unwrap_or_default().to_string_lossy());
+    packer.put(&path.unwrap_or_else(|| format!("{name}.md")), &read_note(note)?)?;
     finish(packer)
+}
+
+/// Whether the notes are an export, or say themselves which project they belong to.
+pub(super) fn names_projects(path: &Path) -> bool {
+    let mut found = Found::default();
+    if found.collect(path, "", 0).is_err() {
+        found.files.push((String::new(), path.to_owned()));
+    }
+    let names_one = |text: String| {
+        let mut front = text.lines().skip(1).take_while(|line| line.trim_end() != "---");
+        text.starts_with("---") && front.any(|line| line.starts_with("project:") || line.starts_with("node_id:"))
+    };
+    found
+        .files
+        .iter()
+        .any(|(path, place)| path == BASE_PATH || read_note(place).is_ok_and(names_one))
+}
+
+fn read_note(place: &Path) -> Result<String> {
+    let text = read(place, FILE_BYTES_MAX)?;
+    let is_cursors = cursor_rules::path_of(&place.to_string_lossy()).is_some();
+    Ok(if is_cursors {
+        cursor_rules::to_markdown(&text)
+    } else {
+        text
+    })
 }
 
 fn packer() -> Result<Packer<BufWriter<File>>> {
@@ -100,7 +128,7 @@ impl Found {
         let file = if kind.is_dir() {
             format!("{path}/note.md")
         } else {
-            path.to_owned()
+            cursor_rules::path_of(path).unwrap_or_else(|| path.to_owned())
         };
         match belongs(&file) {
             Ok(false) => {}

@@ -1,0 +1,113 @@
+//! Where an import goes without `--project`, and who can read it there.
+
+use std::path::Path;
+
+use anyhow::Result;
+use serde_json::Value;
+use waggle_domain::base::owner::{PERSONAL, is_end_user, person_of};
+use waggle_formats::foreign::Format;
+use waggle_formats::vault::is_rule_file;
+
+use super::source::{MEM0_PROJECT, Source};
+use super::{logs, vault};
+use crate::client::Client;
+use crate::failure::{self, Failure};
+use crate::output::print_error;
+use crate::project::Project;
+
+const PERSONAL_FORMATS: [Format; 4] = [
+    Format::ChatGpt,
+    Format::ClaudeAi,
+    Format::ClaudeMemories,
+    Format::McpMemory,
+];
+
+#[derive(Clone, Default, PartialEq)]
+pub(super) struct Destination {
+    /// `None` leaves each record where its file says, which is mostly in no project.
+    pub(super) project: Option<String>,
+    pub(super) per_user: bool,
+}
+
+impl Destination {
+    /// `dry_run` reports what an import to a destination would do. Earlier releases gave these files no project, and what
+    /// they imported must not be imported a second time.
+    pub(super) fn choose(
+        path: &Path,
+        source: &Source,
+        client: &Client,
+        dry_run: impl Fn(&Self) -> Result<Value>,
+    ) -> Result<Self> {
+        let (format, upload) = match source {
+            Source::Conversations(_, format, _) => (Some(*format), None),
+            Source::Both(_, upload, _) | Source::Upload(upload) => (upload.original, Some(upload)),
+        };
+        let per_user = upload.is_some_and(|upload| upload.per_user.is_some());
+        let is_rules = path.is_file() && is_rule_file(&path.file_stem().unwrap_or_default().to_string_lossy());
+        let project = match format {
+            _ if per_user => Some(MEM0_PROJECT.to_owned()),
+            Some(format) if PERSONAL_FORMATS.contains(&format) => client.me()?.personal_project,
+            _ if upload.is_some_and(|upload| upload.format == "vault")
+                && (is_rules || !vault::names_projects(path)) =>
+            {
+                repository(path)?
+            }
+            _ => return Ok(Self::default()),
+        };
+        let (own, shared) = (Self { project, per_user }, Self::default());
+        let known = |destination: &Self| dry_run(destination).map_or(0, |report| known(&report));
+        if own == shared {
+            print_error(
+                "warning: this import has no project, so it applies to every project and end user; --project names one",
+            );
+        } else if !is_rules && Some(known(&shared)).is_some_and(|before| before > 0 && before > known(&own)) {
+            print_error(
+                "warning: an earlier import gave this no project, so it stays readable in every project; --project names one",
+            );
+            return Ok(shared);
+        }
+        Ok(own)
+    }
+
+    pub(super) fn readers(&self, report: &Value) -> String {
+        match self.project.as_deref().or(report["scope"]["project"].as_str()) {
+            Some(project) if self.per_user => format!("each user their own, and the keys that read {project}/users"),
+            Some(project) if project == PERSONAL || person_of(project).is_some() => "only you".to_owned(),
+            Some(project) if is_end_user(project) => format!("that end user, and the keys that read {project}"),
+            None | Some("") => {
+                "everybody in the tenant and their end users, unless a record names its project".to_owned()
+            }
+            Some(project) => format!("everybody who reads the project {project}"),
+        }
+    }
+}
+
+/// The records that a dry run met where it would put them.
+fn known(report: &Value) -> u64 {
+    let count = |name: &str| report[name].as_u64().unwrap_or(0);
+    let met = [
+        "transcript_records_skipped",
+        "nodes_unchanged",
+        "nodes_updated",
+        "unchanged",
+    ]
+    .map(count);
+    met.iter().sum::<u64>().saturating_sub(count("conflict_count"))
+}
+
+fn repository(path: &Path) -> Result<Option<String>> {
+    let inside = if path.is_dir() {
+        path.join("note.md")
+    } else {
+        path.to_owned()
+    };
+    let Some(folder) = logs::repository_of(&inside) else {
+        return Ok(None);
+    };
+    let what = "this repository has opted out in .waggle.toml; pass --project to import the file anyway";
+    Ok(Some(
+        Project::of(&folder)?
+            .ok_or_else(|| Failure::new(failure::USAGE, what))?
+            .name,
+    ))
+}
