@@ -38,7 +38,7 @@ pub fn deleted_spans(rows: TenantRows<'_>, turn: &Turn) -> Vec<(usize, usize)> {
 /// if the passage cannot be found because the memory was in other words.
 pub fn without_deleted(rows: TenantRows<'_>, mut turn: Turn) -> Option<Turn> {
     if !rows.is_erased(ErasedId::of_deleted_source(turn.id)) {
-        return Some(turn);
+        return (!repeats_deleted(rows, &turn)).then_some(turn);
     }
     let spans = deleted_spans(rows, &turn);
     for &(start, end) in &spans {
@@ -46,6 +46,28 @@ pub fn without_deleted(rows: TenantRows<'_>, mut turn: Turn) -> Option<Turn> {
         turn.text.replace_range(start..end, &" ".repeat(length));
     }
     (!spans.is_empty() && !informative_terms(&turn.text).is_empty()).then_some(turn)
+}
+
+/// Whether a reply has a third of the words of a deleted passage of the message before it, as a confirmation does.
+fn repeats_deleted(rows: TenantRows<'_>, reply: &Turn) -> bool {
+    let before = reply
+        .turn_index
+        .checked_sub(1)
+        .filter(|_| reply.role == Role::Assistant);
+    let id = before.and_then(|index| rows.turn_at(&reply.scope.project_key(), &reply.scope.session_id, index));
+    let Some(message) = id
+        .filter(|id| rows.is_erased(ErasedId::of_deleted_source(*id)))
+        .and_then(|id| rows.turn(id))
+    else {
+        return false;
+    };
+    let said = informative_terms(&reply.text);
+    let passages = deleted_spans(rows, &message)
+        .into_iter()
+        .filter_map(|(start, end)| message.text.get(start..end));
+    passages
+        .map(informative_terms)
+        .any(|terms| 3 * terms.intersection(&said).count() >= terms.len())
 }
 
 /// The IDs that the successive memories of one note get.

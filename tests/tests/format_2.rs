@@ -29,15 +29,7 @@ pub(crate) async fn open_unchanged(name: &str) -> Result<(tempfile::TempDir, Dev
         } else {
             "include_invalidated=true"
         };
-        let mut listed = site.get(&format!("/api/graph/{list}"), query).await?[list].take();
-        for item in listed
-            .as_array_mut()
-            .into_iter()
-            .flatten()
-            .filter_map(Value::as_object_mut)
-        {
-            item.retain(|field, _| !["person", "written_by", "written_as"].contains(&field.as_str()));
-        }
+        let listed = crate::format_1::as_released(site.get(&format!("/api/graph/{list}"), query).await?[list].take());
         assert_eq!(listed, expected[list]);
     }
     Ok((folder, dev, site))

@@ -9,7 +9,7 @@ use super::{GRAPH, Member, text};
 const USER: &str = "shop/users/7";
 
 async fn say(member: &Member, project: &str, message: &str) -> Result<()> {
-    let turn = json!({"project": project, "user_message": message, "assistant_response": "I love sailing."});
+    let turn = json!({"project": project, "user_message": message, "assistant_response": if message.contains("kiwi") { "No kiwi then!" } else { "I love sailing." }});
     member.tool("observe_conversation", turn).await.map(drop)
 }
 
