@@ -78,7 +78,7 @@ fn finds(home: &Path, query: &str, content: &str, warning: &str) {
 fn stored_text_follows_the_model_to_an_endpoint_and_back() {
     const LANTERN: &str = "The lantern hangs by the door";
     const INVOICES: &str = "Invoices need two signatures";
-    let dimensions = Arc::new(AtomicUsize::new(8));
+    let dimensions = Arc::new(AtomicUsize::new(0));
     let returned = Arc::clone(&dimensions);
     let embed = move |Json(request): Json<Value>| {
         let mut data = Vec::new();
@@ -86,7 +86,11 @@ fn stored_text_follows_the_model_to_an_endpoint_and_back() {
             let text = text.as_str().unwrap_or_default();
             let is_lantern = text.contains("lantern") || text.contains("zork");
             let mut embedding = vec![0.0_f32; returned.load(Ordering::Relaxed)];
-            embedding[usize::from(is_lantern)] = 1.0;
+            embedding
+                .iter_mut()
+                .skip(700 + usize::from(is_lantern))
+                .take(1)
+                .for_each(|value| *value = 1.0);
             data.push(json!({"index": index, "embedding": embedding}));
         }
         std::future::ready(Json(json!({"data": data})))
@@ -107,8 +111,8 @@ fn stored_text_follows_the_model_to_an_endpoint_and_back() {
         &[("WAGGLE__EMBEDDING__URL", url.as_str())],
     );
     add(home, INVOICES);
-    finds(home, "signatures", INVOICES, "8 dimensions instead of 384");
-    dimensions.store(384, Ordering::Relaxed);
+    finds(home, "signatures", INVOICES, "zero or not finite");
+    dimensions.store(768, Ordering::Relaxed);
     finds(home, "zork", LANTERN, "");
     finds(home, "frobnitz", INVOICES, "");
     drop(server);
@@ -219,4 +223,95 @@ fn a_pulled_model_is_used_and_a_bad_one_is_named() {
     let _server = start(home, &mock, &["--model", "tiny"], &[]);
     add(home, "The ferry leaves at noon");
     finds(home, "ferry", "The ferry leaves at noon", "bytes and should have");
+}
+
+#[test]
+fn a_bad_text_affects_no_other_and_the_floor_follows_the_model() {
+    let embed = async |Json(request): Json<Value>| {
+        let mut data = Vec::new();
+        for text in request["input"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter_map(Value::as_str)
+        {
+            match text {
+                _ if text.len() > 600 => return Err((StatusCode::INTERNAL_SERVER_ERROR, "input is too large")),
+                _ if text.contains("forbidden") => return Err((StatusCode::BAD_REQUEST, "content_filter")),
+                _ => {}
+            }
+            // Unrelated texts have a cosine of 0.8.
+            let mut embedding = vec![0.0_f32; 1024];
+            let is_lantern = text.contains("lantern") || text == "query: zork";
+            let own = if is_lantern {
+                1
+            } else {
+                2 + text.bytes().map(usize::from).sum::<usize>() % 380
+            };
+            (embedding[0], embedding[own]) = (2.0, 1.0);
+            data.push(json!({"index": data.len(), "embedding": embedding}));
+        }
+        Ok(Json(json!({"data": data})))
+    };
+    let (_runtime, mock) = serve(Router::new().route("/embeddings", axum::routing::post(embed)));
+    let directory = tempfile::tempdir().expect("temporary directory");
+    let home = directory.path();
+    let settings = [
+        ("WAGGLE__EMBEDDING__URL", mock.as_str()),
+        ("WAGGLE__EMBEDDING__QUERY_PREFIX", "query:"),
+    ];
+    let _server = start(home, &mock, &["--model", "mock"], &settings);
+    let long = ["A lantern hangs here."; 27].join(" ");
+    add(home, "A forbidden word");
+    add(home, &long);
+    finds(home, "zork", &long, "null");
+    let unrelated = stdout(&run(home, &["memory", "search", "soup", "--json"]));
+    assert!(unrelated.contains("no_match"), "{unrelated}");
+}
+
+#[test]
+fn the_curator_learns_what_a_server_takes() {
+    let chat = async |Json(request): Json<Value>| {
+        let tokens = request["messages"].to_string().len() / 4;
+        let note = json!({"kind": "rule", "content": "Ferry tickets are refundable for nine days.", "turn": 0, "quote": "refundable for nine days"});
+        let (read, text, finish) = match request["model"].as_str().unwrap_or_default() {
+            "unknown" => return Err((StatusCode::NOT_FOUND, "pull it first")),
+            "plain" if request["response_format"].is_object() => {
+                return Err((StatusCode::BAD_REQUEST, "no response_format here"));
+            }
+            "strict" if tokens > 2048 => return Err((StatusCode::BAD_REQUEST, "above the context size")),
+            "silent" if tokens > 2048 => (2048, json!({"add": []}).to_string(), "stop"),
+            "thinker" if request["max_tokens"].as_u64() < Some(9_000) => (tokens, String::new(), "length"),
+            _ => (tokens, json!({"add": [note]}).to_string(), "stop"),
+        };
+        Ok(Json(
+            json!({"choices": [{"message": {"content": text}, "finish_reason": finish}], "usage": {"prompt_tokens": read}}),
+        ))
+    };
+    let (_runtime, mock) = serve(Router::new().route("/v1/chat/completions", axum::routing::post(chat)));
+    let home = tempfile::tempdir().expect("temporary directory");
+    for (model, said) in [
+        ("plain", "works"),
+        ("thinker", "works"),
+        ("strict", "at most"),
+        ("silent", "at most 1536"),
+        ("unknown", "pull it first"),
+    ] {
+        let output = run(
+            home.path(),
+            &[
+                "model",
+                "check",
+                "--endpoint",
+                &format!("{mock}/v1?api-version=1"),
+                "--model",
+                model,
+            ],
+        );
+        assert!(
+            stdout(&output).contains(said) && output.status.success() != (model == "unknown"),
+            "{model}: {}",
+            stdout(&output)
+        );
+    }
 }

@@ -175,8 +175,13 @@ pub const ALL: &[Key] = &[
         "File with the bearer token for embedding.url."),
     key("embedding.timeout", NODE, Kind::Time { min: ms(100), max: ms(300_000) }, Default::Time(ms(30_000)),
         "Timeout of one request to embedding.url. A query waits at most 3s."),
+    key("embedding.query_prefix", NODE, Kind::Text, Default::Nothing,
+        "Put before every query, for a model that expects it, such as query: for e5."),
+    key("embedding.passage_prefix", NODE, Kind::Text, Default::Nothing,
+        "Put before every stored text. A change embeds all texts again."),
     key("embedding.min_similarity_percent", NODE, Kind::Count { min: 0, max: 100 }, Default::Nothing,
-        "Cosine similarity, in percent, from which a text matches a query without a shared word, if it differs from 30."),
+        "Cosine similarity, in percent, from which a text matches a query without a shared word. Default: 30 for the built-in \
+         model, and measured for any other."),
     key("embedding.languages", NODE, Kind::List, Default::Nothing,
         "Languages to stem besides English, such as german. If empty: none with the built-in model, otherwise arabic, \
          greek, russian and tamil."),

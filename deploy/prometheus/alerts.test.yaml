@@ -168,6 +168,18 @@ tests:
               runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglevectorsbehind
   - interval: 1m
     input_series:
+      - { series: 'waggle_embedding_failures_total{job="waggle-node",site="a",instance="n1",reason="endpoint"}', values: 1+0x30 2+9x90 }
+    alert_rule_test:
+      - { alertname: WaggleEmbeddingsFail, eval_time: 30m }
+      - alertname: WaggleEmbeddingsFail
+        eval_time: 110m
+        exp_alerts:
+          - exp_labels: { site: a, instance: n1, job: waggle-node, reason: endpoint, severity: ticket }
+            exp_annotations:
+              summary: "n1 cannot use its embeddings endpoint"
+              runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#waggleembeddingsfail
+  - interval: 1m
+    input_series:
       - { series: 'process_open_fds{job="waggle-node",site="a",instance="n1"}', values: 100+0x30 900+0x90 }
       - { series: 'process_max_fds{job="waggle-node",site="a",instance="n1"}', values: 1024+0x30 1024+0x90 }
     alert_rule_test:

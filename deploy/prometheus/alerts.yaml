@@ -126,6 +126,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has an embedding backlog"
           runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglevectorsbehind
+      - alert: WaggleEmbeddingsFail
+        expr: increase(waggle_embedding_failures_total{reason="endpoint"}[10m]) > 0
+        for: 30m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.instance }} cannot use its embeddings endpoint"
+          runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#waggleembeddingsfail
       - alert: WaggleJobFailing
         expr: waggle_job_consecutive_failures >= 3
         for: 10m

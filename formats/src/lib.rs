@@ -20,6 +20,7 @@ pub mod graphml;
 pub mod handoff;
 pub mod json_text;
 pub mod mcp;
+pub mod model_api;
 pub mod text;
 pub mod waggle_json;
 

@@ -1,5 +1,6 @@
 //! `waggle model`: installs embedding models from a hub or a directory.
 
+mod check;
 mod hub;
 
 use std::io::Write as _;
@@ -16,6 +17,8 @@ use waggle_recall::encoder::{Encoder, KernelChoice};
 
 #[derive(clap::Subcommand)]
 pub(crate) enum Verb {
+    /// Try the configured embedding model, or with --endpoint, --command or --preset, a curator's model.
+    Check(Box<check::Args>),
     /// Install a model from Hugging Face or from a directory, replacing one of the same name.
     Pull {
         /// A Hugging Face name, such as sentence-transformers/paraphrase-multilingual-MiniLM-L12-v2, or a directory.
@@ -30,11 +33,14 @@ pub(crate) enum Verb {
 }
 
 pub(crate) fn run(verb: Verb) -> Result<()> {
-    let Verb::Pull {
-        source,
-        models_dir,
-        output,
-    } = verb;
+    let (source, models_dir, output) = match verb {
+        Verb::Check(args) => return check::run(&args),
+        Verb::Pull {
+            source,
+            models_dir,
+            output,
+        } => (source, models_dir, output),
+    };
     let folder = ModelFolder::locate(models_dir.as_deref())?;
     let name = name_of(&source)?;
     let id = pull(&folder, &source, &name)?;
@@ -94,7 +100,11 @@ fn pack(directory: &Path, name: &str) -> Result<(Vec<u8>, String)> {
         name: name.to_owned(),
         ..PackOptions::default()
     };
-    let packed = pack_directory(directory, &options).with_context(|| format!("convert the model {name}"))?;
+    let packed = pack_directory(directory, &options).map_err(|error| {
+        Failure::from_error(&anyhow::Error::from(error).context(format!("convert the model {name}"))).next(
+            "a model that the built-in encoder cannot run works through an endpoint: serve it, and set embedding.url",
+        )
+    })?;
     for (file, sha256) in &packed.sources {
         print_error(&format!("sha256 {sha256}  {file}"));
     }

@@ -1,5 +1,6 @@
 //! `waggle curate`: a language model turns stored conversations into memories. It is an ordinary client of the API.
 
+mod ask;
 mod batch;
 mod budget;
 mod model;
@@ -22,8 +23,11 @@ use super::transfer::progress::Progress;
 use crate::client::{Client, ClientArgs};
 use crate::failure::Failure;
 use crate::output::{OutputArgs, decode, print_error};
+use ask::Asker;
+pub use ask::check_curator;
 pub(super) use budget::Budget;
-use model::{Model, ModelArgs};
+use model::Model;
+pub use model::ModelArgs;
 pub(super) use preset::Preset;
 pub(super) use program::DISABLING_VARIABLE;
 use run::Rounds;
@@ -37,6 +41,7 @@ pub(super) const DAILY_TOKENS: u64 = 300_000;
 
 #[derive(clap::Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
+#[command(group(clap::ArgGroup::new("way").args(["endpoint", "command", "preset"]).required(true)))]
 pub struct Args {
     #[command(subcommand)]
     verb: Option<Verb>,
@@ -48,6 +53,9 @@ pub struct Args {
     /// A file of the repository's own instructions, such as AGENTS.md, which the page then does not repeat. May be repeated.
     #[arg(long, value_name = "FILE", requires = "project")]
     instructions: Vec<PathBuf>,
+    /// An application's own instructions on what to keep, such as "Only sizes, brands and delivery details".
+    #[arg(long, value_name = "TEXT")]
+    keep: Option<String>,
     /// Keep running, and curate conversations as they end.
     #[arg(long, conflicts_with = "dry_run")]
     watch: bool,
@@ -102,9 +110,12 @@ pub fn run(args: &Args) -> Result<()> {
     let client = args.client.public()?;
     let curator = Curator {
         client: &client,
-        model: Model::new(&args.model)?,
-        budget: Budget::new(args.token_budget),
-        repository_instructions: repository::instructions(&args.instructions)?,
+        asker: Asker {
+            guidance: args.keep.as_deref(),
+            model: Model::new(&args.model)?,
+            budget: Budget::new(args.token_budget),
+            repository_instructions: repository::instructions(&args.instructions)?,
+        },
         dry_run: args.dry_run,
     };
     let mut rounds = Rounds::new(args, curator);
@@ -139,9 +150,12 @@ pub(super) fn one_conversation(client: &Client, conversation: &Conversation, bud
     let files = conversation.directory.as_deref().map(repository::instruction_files);
     let mut curator = Curator {
         client,
-        model: Model::new(&model).map_err(Stop::Failed)?,
-        budget,
-        repository_instructions: repository::instructions(&files.unwrap_or_default()).map_err(Stop::Failed)?,
+        asker: Asker {
+            guidance: None,
+            model: Model::new(&model).map_err(Stop::Failed)?,
+            budget,
+            repository_instructions: repository::instructions(&files.unwrap_or_default()).map_err(Stop::Failed)?,
+        },
         dry_run: false,
     };
     let session = Session {

@@ -31,6 +31,8 @@ pub struct EmbeddingConfig {
     pub url: String,
     pub api_key_file: Option<PathBuf>,
     pub timeout: Duration,
+    pub query_prefix: String,
+    pub passage_prefix: String,
     pub min_similarity_percent: Option<u8>,
     /// Each is one of [`LANGUAGES`].
     pub languages: Vec<String>,
@@ -66,6 +68,8 @@ pub(super) fn read(reader: &mut Reader<'_>) -> EmbeddingConfig {
         url: reader.text("embedding.url"),
         api_key_file: reader.optional_path("embedding.api_key_file"),
         timeout: reader.time("embedding.timeout"),
+        query_prefix: reader.text("embedding.query_prefix"),
+        passage_prefix: reader.text("embedding.passage_prefix"),
         min_similarity_percent: match reader.value("embedding.min_similarity_percent") {
             Some(Value::Number(percent)) => u8::try_from(percent).ok(),
             _ => None,

@@ -29,6 +29,7 @@ mod wiring;
 pub use backup::{Rebuild, RebuildError, Rebuilt, Shape, ShardSalvage, Survivors};
 pub use cluster::{Dial, DialError, JoinError, JoinRequest, NoPeers, join};
 pub use engine::EngineOptions;
+pub use engine::embed::calibration::check_embeddings;
 pub use engine::reranker::{Reranker, RerankerError};
 pub use health::Health;
 pub use jobs::JobStatus;

@@ -5,6 +5,9 @@ use serde_json::json;
 
 use super::model::Question;
 
+/// A memory's ID, date and other fields.
+const MEMORY_OVERHEAD_BYTES: usize = 80;
+
 #[derive(Deserialize)]
 pub(super) struct Batch {
     pub(super) from: u32,
@@ -75,9 +78,49 @@ impl Batch {
                 (json!(self.page_bytes_left), json!(repository_instructions));
         }
         Question {
-            instructions,
+            instructions: instructions.to_owned(),
             input: input.to_string(),
         }
+    }
+
+    /// Drops some context, or leaves the last turn for the next request. Returns whether anything was left to drop.
+    pub(super) fn shrink(&mut self, repository_instructions: &mut &str) -> bool {
+        let bytes = |turns: &[Turn]| turns.iter().map(|turn| turn.text.len()).sum::<usize>();
+        let memories: usize = self
+            .memories
+            .iter()
+            .map(|memory| memory.content.len() + MEMORY_OVERHEAD_BYTES)
+            .sum();
+        // An exchange stays whole as long as there is context to drop.
+        let turns = if self.turns.len() > 2 {
+            bytes(&self.turns) / 2
+        } else {
+            0
+        };
+        match [memories, bytes(&self.earlier), repository_instructions.len()]
+            .into_iter()
+            .max()
+            .filter(|most| *most > turns)
+        {
+            Some(most) if most == memories => drop(self.memories.pop()),
+            Some(most) if most == repository_instructions.len() => {
+                *repository_instructions =
+                    &repository_instructions[..repository_instructions.floor_char_boundary(most / 2)];
+            }
+            Some(_) => drop(self.earlier.remove(0)),
+            None if self.turns.len() < 2 => return false,
+            None => {
+                let last_prompt = self
+                    .turns
+                    .iter()
+                    .rposition(|turn| turn.role == "user")
+                    .filter(|at| *at > 0);
+                let end = last_prompt.unwrap_or(self.turns.len() - 1);
+                self.to = self.turns[end].turn_index;
+                self.turns.truncate(end);
+            }
+        }
+        true
     }
 
     pub(super) fn is_retirable(&self, memory: &Memory) -> bool {

@@ -44,7 +44,7 @@ impl<'a> Rounds<'a> {
     }
 
     pub(super) fn round(&mut self, idle_seconds: u32) -> Result<Report> {
-        self.curator.budget.renew();
+        self.curator.asker.budget.renew();
         self.failed_at.retain(|_, at| at.elapsed() < RETRY_AFTER);
         let (progress, sessions) = (Progress::start(), self.uncurated(idle_seconds)?);
         let (mut report, mut outages) = (Report::new(self.args.dry_run, sessions.len()), 0);

@@ -2,15 +2,13 @@
 
 use std::time::Duration;
 
-use anyhow::{Result, anyhow};
+use anyhow::Result;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use super::ask::Asker;
 use super::batch::Batch;
-use super::budget::Budget;
-use super::model::Model;
 use super::operations::Proposed;
-use super::program::NotSent;
 use super::report::Report;
 use crate::client::Client;
 use crate::failure::{self, Failure};
@@ -78,9 +76,7 @@ struct Skipped {
 
 pub(super) struct Curator<'a> {
     pub(super) client: &'a Client,
-    pub(super) model: Model<'a>,
-    pub(super) budget: Budget,
-    pub(super) repository_instructions: String,
+    pub(super) asker: Asker<'a>,
     pub(super) dry_run: bool,
 }
 
@@ -88,11 +84,11 @@ impl Curator<'_> {
     pub(super) fn curate(&mut self, session: &Session, report: &mut Report) -> Result<(), Stop> {
         let mut from = session.from;
         while from < session.turn_count {
-            let batch = self.read(session, from).map_err(Stop::Failed)?;
+            let mut batch = self.read(session, from).map_err(Stop::Failed)?;
             if batch.from == batch.to {
                 break;
             }
-            let (mut request, mut proposed) = self.ask(&batch, report)?;
+            let (mut request, mut proposed) = self.asker.ask(&mut batch, report)?;
             let place = json!({
                 "project": session.project, "session_id": session.session_id,
                 "from": batch.from, "to": batch.to, "dry_run": self.dry_run,
@@ -127,32 +123,6 @@ impl Curator<'_> {
             Err(error) if error.to_string().contains("'notes'") => read(&place)?,
             turns => turns?,
         })
-    }
-
-    fn ask(&mut self, batch: &Batch, report: &mut Report) -> Result<(Value, Vec<Proposed>), Stop> {
-        if batch.is_empty() {
-            return Ok((json!({}), Vec::new()));
-        }
-        let question = batch.to_question(&self.repository_instructions);
-        let reserved = self.model.cost_max(&question);
-        if !self.budget.covers(reserved) {
-            return Err(Stop::Budget);
-        }
-        self.budget.charge(0, reserved).map_err(Stop::Failed)?;
-        let reply = self.model.ask(&question);
-        let cost = match &reply {
-            Ok(reply) => reply.input_tokens.saturating_add(reply.output_tokens),
-            Err(error) if error.is::<NotSent>() => 0,
-            Err(_) => reserved,
-        };
-        self.budget.charge(reserved, cost).map_err(Stop::Failed)?;
-        let reply = reply.map_err(Stop::Unreachable)?;
-        report.input_tokens = report.input_tokens.saturating_add(reply.input_tokens);
-        report.output_tokens = report.output_tokens.saturating_add(reply.output_tokens);
-        if reply.is_truncated {
-            return Err(Stop::Failed(anyhow!("the reply was cut off; raise --max-reply-tokens")));
-        }
-        batch.read_reply(&reply.text).map_err(Stop::Failed)
     }
 }
 

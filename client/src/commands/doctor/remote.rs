@@ -70,6 +70,7 @@ pub(super) fn checks(client: &ClientArgs, write: bool) -> Vec<Check> {
     }
     checks.extend(key_and_version(&client));
     checks.push(tools(&client));
+    checks.extend(embeddings(&client));
     if write {
         checks.push(match round_trip(&client) {
             Ok(detail) => Check::ok("write", detail),
@@ -194,6 +195,22 @@ fn tools(client: &Client) -> Check {
         Ok(sets) => Check::ok("tools", sets.join("; ")),
         Err(error) => Check::fail("tools", &error, "is it the address of a Waggle gateway?"),
     }
+}
+
+/// Only trouble is reported. A key that may not read has other checks to say so.
+fn embeddings(client: &Client) -> Option<Check> {
+    let found = client
+        .recall(&json!({"query": "doctor check", "project": PROJECT, "strict_scope": true}))
+        .ok()?;
+    let cause = found["warnings"]
+        .as_array()?
+        .iter()
+        .find_map(|warning| warning.as_str()?.strip_prefix("embedding_failed: "))?;
+    Some(Check::warn(
+        "embeddings",
+        format!("recall uses keywords only: {cause}"),
+        "run `waggle model check` on a node",
+    ))
 }
 
 /// Stores a memory, finds it, deletes it, and does not find it any more.

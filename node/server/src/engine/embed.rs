@@ -1,8 +1,10 @@
 //! Embedding on the write path: in time, or later.
 
+pub(crate) mod calibration;
 mod endpoint;
 mod offload;
 pub(crate) mod passages;
+mod projection;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -47,6 +49,10 @@ pub(crate) struct Embedder {
     load_error: Option<String>,
     model: String,
     kernel: String,
+    query_prefix: String,
+    passage_prefix: String,
+    /// The cosine of unrelated texts, for a model whose floor is measured.
+    baseline: Option<Arc<tokio::sync::OnceCell<f32>>>,
     wait_max: Duration,
     /// Stored texts that wait for their vectors, as last counted.
     awaiting: Arc<AtomicU64>,
@@ -74,9 +80,15 @@ impl Embedder {
     fn try_load(options: &EngineOptions) -> Result<Self, String> {
         let config = &options.embedding;
         let mut embedder = Self::empty(options.embed_wait_max);
+        (embedder.query_prefix, embedder.passage_prefix) = (config.query_prefix.clone(), config.passage_prefix.clone());
+        embedder.baseline = (!config.is_builtin() && config.min_similarity_percent.is_none()).then(Arc::default);
+        let variant = match config.passage_prefix.trim_end() {
+            "" => String::new(),
+            prefix => format!("+{}", &blake3::hash(prefix.as_bytes()).to_hex()[..8]),
+        };
         if !config.url.is_empty() {
             embedder.endpoint = Some(Arc::new(Endpoint::new(config)?));
-            embedder.model = format!("endpoint/{}/{DIMENSIONS}", config.model);
+            embedder.model = format!("endpoint/{}/{DIMENSIONS}{variant}", config.model);
             embedder.kernel = "endpoint".to_owned();
             return Ok(embedder);
         }
@@ -90,7 +102,7 @@ impl Embedder {
             Encoder::from_packed(bytes.into(), KernelChoice::Detect)
                 .map_err(|error| format!("the model {name} needs another `waggle model pull`: {error}"))?
         };
-        embedder.model = encoder.model_id().to_owned();
+        embedder.model = format!("{}{variant}", encoder.model_id());
         embedder.kernel = encoder.kernel().to_string();
         embedder.pool = Some(EncoderPool::start(
             Arc::new(encoder),
@@ -115,6 +127,9 @@ impl Embedder {
             load_error: None,
             model: String::new(),
             kernel: String::new(),
+            query_prefix: String::new(),
+            passage_prefix: String::new(),
+            baseline: None,
             wait_max,
             awaiting: Arc::default(),
             without_sentences: Arc::default(),
@@ -182,7 +197,7 @@ impl Embedder {
             .collect();
         let missing = texts.iter().zip(&known).filter(|(_, known)| known.is_none());
         let mut embedded = self
-            .embed_in_time(missing.map(|(text, _)| text.clone()).collect())
+            .embed_in_time(missing.map(|(text, _)| prefixed(&self.passage_prefix, text)).collect())
             .await
             .into_iter();
         let complete = |(text, known): (&String, Option<Vector>)| {
@@ -201,7 +216,7 @@ impl Embedder {
 
     /// An endpoint may embed a query and a document differently, so its vectors are not kept.
     fn remember(&self, key: blake3::Hash, vector: &Vector) {
-        if self.pool.is_some() {
+        if self.pool.is_some() && self.query_prefix.is_empty() && self.passage_prefix.is_empty() {
             self.cache.insert(key, vector.clone());
         }
     }
@@ -278,6 +293,7 @@ impl Embedder {
     /// Vectors for texts that were stored before; waits as long as it takes, and lets everybody else go first.
     pub(crate) async fn late(&self, texts: Vec<String>) -> Option<Vec<Option<Vector>>> {
         let (texts, positions) = distinct(texts);
+        let texts = texts.iter().map(|text| prefixed(&self.passage_prefix, text)).collect();
         let vectors = self.embed_when_idle(texts).await?;
         Some(positions.into_iter().map(|at| vectors[at].clone()).collect())
     }
@@ -297,6 +313,7 @@ impl Embedder {
     /// The vector of a query; None without a model, for a text it has nothing to say about, or when the encoder cannot
     /// take more: words carry the answer then.
     pub(crate) async fn for_query(&self, scope: CacheScope<'_>, text: String) -> Option<Vector> {
+        let text = prefixed(&self.query_prefix, &text);
         if let Some(endpoint) = &self.endpoint {
             return self.vector(Box::pin(endpoint.embed_query(text)).await);
         }
@@ -347,6 +364,13 @@ impl<'a> InFlight<'a> {
 impl Drop for InFlight<'_> {
     fn drop(&mut self) {
         self.0.fetch_sub(self.1, Ordering::Relaxed);
+    }
+}
+
+fn prefixed(prefix: &str, text: &str) -> String {
+    match prefix.trim_end() {
+        prefix if prefix.is_empty() || text.trim().is_empty() => text.to_owned(),
+        prefix => format!("{prefix} {text}"),
     }
 }
 

@@ -13,6 +13,7 @@ use waggle_proto::wire::query_request::Mode;
 use waggle_proto::wire::{self, QueryReply, QueryRequest};
 use waggle_recall::index::{Candidates, Items, TenantIndex, metadata_tags};
 use waggle_recall::pipeline::{self, Recall, Request, Source};
+use waggle_recall::rank::Tuning;
 
 use super::hits;
 use crate::call::Call;
@@ -89,6 +90,8 @@ pub(super) struct Fetched {
     /// Set while the tenant's index loads.
     partial_index: Option<Arc<RwLock<TenantIndex>>>,
     candidates: Option<Candidates>,
+    /// Replaces the node's, for a model with its own floor.
+    tuning: Option<Tuning>,
     warnings: Vec<String>,
 }
 
@@ -132,7 +135,12 @@ pub(super) async fn fetch(call: &Call, message: QueryRequest) -> Result<(Request
                 .await?
         }
     };
+    let tuning = match request.vector {
+        Some(_) => Box::pin(engine.embedder.calibrated(&engine.tuning)).await,
+        None => None,
+    };
     let fetched = Fetched {
+        tuning,
         shard,
         partial_index,
         candidates,
@@ -161,7 +169,7 @@ impl Fetched {
             is_partial: self.partial_index.is_some(),
             candidates: self.candidates.as_ref(),
             reranker: None,
-            tuning: &engine.tuning,
+            tuning: self.tuning.as_ref().unwrap_or(&engine.tuning),
         }
     }
 

@@ -1,27 +1,34 @@
 //! A client for an OpenAI-compatible embeddings API.
 //!
-//! Errors never quote the URL or a response body: callers of any tenant see them, and a body may repeat a key or a text.
+//! Callers of any tenant see its failures, and a response may repeat a text or part of a key. So a failure quotes only the
+//! response to a fixed text, and never one about credentials.
 
 use std::error::Error;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use reqwest::{StatusCode, Url};
+use reqwest::Url;
 use serde::Deserialize;
 use serde_json::json;
 use tokio::sync::Semaphore;
 use waggle_config::checked::embedding::EmbeddingConfig;
 use waggle_config::identity;
+use waggle_config::runtime::clock::{Clock as _, System};
+use waggle_formats::model_api::{ApiError, ErrorKind};
 use waggle_recall::encoder::{DIMENSIONS, Vector};
+
+use super::projection::project;
 
 const TEXTS_PER_REQUEST: usize = 32;
 /// The vector of a longer text stands for its beginning, as with a local model.
 const TEXT_BYTES_MAX: usize = 2_048;
 const RESPONSE_BYTES_MAX: usize = 8 << 20;
 const CONCURRENT_REQUESTS_MAX: usize = 16;
-/// After a failure, calls fail at once for this long.
+/// After a failure, calls fail at once for this long, or as long as `Retry-After` says.
 const BACKOFF: Duration = Duration::from_secs(2);
+/// A shorter text that fails is not split further.
+const SPLIT_BYTES_MIN: usize = 256;
 const QUERY_TIMEOUT: Duration = Duration::from_secs(3);
 /// A text that any working endpoint accepts.
 pub(super) const PROBE: &str = "ok";
@@ -34,15 +41,14 @@ pub(super) struct Endpoint {
     requests: Semaphore,
     /// Cleared once the server has refused the `dimensions` parameter and worked without it.
     send_dimensions: AtomicBool,
-    /// The last failure, until a call succeeds.
+    /// When to try again and the last failure, until a call succeeds.
     failure: Mutex<Option<(Instant, String)>>,
     /// How long the last call took.
     latency: Mutex<Duration>,
 }
 
 enum RequestError {
-    /// The server refused the request itself, perhaps because of one text.
-    Rejected(StatusCode),
+    Api(ApiError),
     Failed(String),
 }
 
@@ -106,7 +112,7 @@ impl Endpoint {
     pub(super) async fn embed_query(&self, text: String) -> Option<Vector> {
         let texts = [text];
         let Ok(vectors) = tokio::time::timeout(QUERY_TIMEOUT, self.embed(&texts)).await else {
-            self.fail(format!("did not respond within {} s", QUERY_TIMEOUT.as_secs()));
+            self.fail(format!("did not respond within {} s", QUERY_TIMEOUT.as_secs()), BACKOFF);
             return None;
         };
         vectors?.pop().flatten()
@@ -114,8 +120,8 @@ impl Endpoint {
 
     /// One entry per text, empty for a text that is blank or refused. None if the endpoint fails.
     pub(super) async fn embed(&self, texts: &[String]) -> Option<Vec<Option<Vector>>> {
-        let failed_at = self.failure.lock().as_ref().map(|(at, _)| *at);
-        if failed_at.is_some_and(|at| at.elapsed() < BACKOFF) {
+        let retry_at = self.failure.lock().as_ref().map(|(at, _)| *at);
+        if retry_at.is_some_and(|at| Instant::now() < at) {
             return None;
         }
         let inputs: Vec<&str> = texts.iter().map(String::as_str).filter_map(input_of).collect();
@@ -125,11 +131,16 @@ impl Endpoint {
             match Box::pin(self.embed_batch(batch)).await {
                 Ok(more) => vectors.extend(more),
                 Err(error) => {
-                    self.fail(error.into_cause());
+                    let (cause, wait) = match error {
+                        RequestError::Api(error) => (format!("returned {}", error.status), error.retry_after),
+                        RequestError::Failed(cause) => (cause, None),
+                    };
+                    self.fail(cause, wait.unwrap_or(BACKOFF));
                     return None;
                 }
             }
-            *self.failure.lock() = None;
+            // A request that was already under way does not end another's wait.
+            self.failure.lock().take_if(|(retry_at, _)| *retry_at <= Instant::now());
             *self.latency.lock() = started.elapsed();
         }
         let mut vectors = vectors.into_iter();
@@ -137,10 +148,10 @@ impl Endpoint {
         Some(texts.iter().map(vector_of).collect())
     }
 
-    fn fail(&self, cause: String) {
+    fn fail(&self, cause: String, wait: Duration) {
         let cause = format!("the embeddings endpoint {cause}");
         metrics::counter!("waggle_embedding_failures_total", "reason" => "endpoint").increment(1);
-        let before = self.failure.lock().replace((Instant::now(), cause.clone()));
+        let before = self.failure.lock().replace((Instant::now() + wait, cause.clone()));
         if before.is_none_or(|(_, earlier)| earlier != cause) {
             tracing::error!(
                 cause,
@@ -149,32 +160,76 @@ impl Endpoint {
         }
     }
 
-    /// One text that the server refuses must not hold up the others for ever.
+    /// For an operator, who may see any message.
+    pub(super) async fn probe(&self) -> Result<(), String> {
+        self.request(&[PROBE]).await.map(drop).map_err(|error| match error {
+            RequestError::Api(error) => error.to_string(),
+            RequestError::Failed(cause) => format!("the endpoint {cause}"),
+        })
+    }
+
+    /// If a fixed text works where the batch did not, one of its texts is the cause, and must not hold up the others.
     async fn embed_batch(&self, texts: &[&str]) -> Result<Vec<Option<Vector>>, RequestError> {
         match self.request(texts).await {
-            Err(RequestError::Rejected(_)) => {}
+            Ok(vectors) if vectors.iter().all(Option::is_none) => {}
+            Err(RequestError::Api(error)) if may_be_the_input(&error) || error.status == 404 => {}
             other => return other,
         }
-        self.request(&[PROBE]).await?;
-        let mut vectors = Vec::with_capacity(texts.len());
-        for text in texts.chunks(1) {
-            match self.request(text).await {
-                Err(RequestError::Rejected(status)) => {
-                    metrics::counter!("waggle_embedding_failures_total", "reason" => "text_refused").increment(1);
-                    tracing::warn!(%status, "the embeddings endpoint refused a text, which is found by keyword only");
-                    vectors.push(None);
-                }
-                other => vectors.extend(other?),
+        let probed = self.request(&[PROBE]).await.map_err(|error| match error {
+            RequestError::Api(error) if error.retry_after.is_none() && !matches!(error.status, 401 | 403) => {
+                RequestError::Failed(format!("returned {}: {}", error.status, error.message))
             }
+            other => other,
+        })?;
+        if probed.iter().all(Option::is_none) {
+            return Err(RequestError::Failed(
+                "returned a vector that is zero or not finite".to_owned(),
+            ));
+        }
+        let mut vectors = Vec::with_capacity(texts.len());
+        for text in texts {
+            vectors.push(Box::pin(self.embed_alone(text)).await?);
         }
         Ok(vectors)
+    }
+
+    /// A text that is too long gets the mean of its parts.
+    async fn embed_alone(&self, text: &str) -> Result<Option<Vector>, RequestError> {
+        let (mut parts, mut sum) = (vec![text], vec![0.0; DIMENSIONS]);
+        while let Some(part) = parts.pop() {
+            match self.request(&[part]).await {
+                Ok(vectors) => {
+                    for vector in vectors.iter().flatten() {
+                        sum.iter_mut()
+                            .zip(&vector.components)
+                            .for_each(|(sum, value)| *sum += f32::from(*value) * vector.scale);
+                    }
+                }
+                Err(RequestError::Api(error)) if may_be_the_input(&error) => {
+                    if error.kind != ErrorKind::Refused && part.len() > SPLIT_BYTES_MIN {
+                        parts.extend(<[&str; 2]>::from(
+                            part.split_at(part.floor_char_boundary(part.len() / 2)),
+                        ));
+                        continue;
+                    }
+                    if error.kind == ErrorKind::Outage {
+                        self.request(&[PROBE]).await?;
+                    }
+                    metrics::counter!("waggle_embedding_failures_total", "reason" => "text_refused").increment(1);
+                    tracing::warn!(status = error.status, kind = ?error.kind, "the embeddings endpoint refused a text, which is found by keyword only");
+                    return Ok(None);
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(Vector::from_floats(&sum))
     }
 
     async fn request(&self, texts: &[&str]) -> Result<Vec<Option<Vector>>, RequestError> {
         let _permit = self.requests.acquire().await;
         if self.send_dimensions.load(Ordering::Relaxed) {
             match Box::pin(self.post(texts, true)).await {
-                Err(RequestError::Rejected(_)) => {}
+                Err(RequestError::Api(error)) if matches!(error.status, 400 | 422) => {}
                 other => return other,
             }
         }
@@ -191,15 +246,12 @@ impl Endpoint {
         let mut request = self.http.post(self.url.clone()).json(&body);
         if let Some(key) = &self.api_key {
             request = request.bearer_auth(key);
+            if self.url.query_pairs().any(|(name, _)| name == "api-version") {
+                request = request.header("api-key", key);
+            }
         }
         let transport = |error: reqwest::Error| RequestError::Failed(format!("failed: {}", root_cause(error)));
         let mut response = request.send().await.map_err(transport)?;
-        let status = response.status();
-        match status.as_u16() {
-            200..=299 => {}
-            400 | 413 | 422 => return Err(RequestError::Rejected(status)),
-            _ => return Err(RequestError::Failed(format!("returned {status}"))),
-        }
         let mut bytes = Vec::new();
         while let Some(chunk) = response.chunk().await.map_err(transport)? {
             bytes.extend_from_slice(&chunk);
@@ -209,17 +261,26 @@ impl Endpoint {
                 )));
             }
         }
+        if !response.status().is_success() {
+            let wait = response
+                .headers()
+                .get("retry-after")
+                .and_then(|value| value.to_str().ok());
+            let error = ApiError::new(
+                response.status().as_u16(),
+                &String::from_utf8_lossy(&bytes),
+                self.api_key.as_deref(),
+            );
+            return Err(RequestError::Api(error.with_retry_after(wait, System::new().wall())));
+        }
         parse(&bytes, texts.len()).map_err(RequestError::Failed)
     }
 }
 
-impl RequestError {
-    fn into_cause(self) -> String {
-        match self {
-            Self::Rejected(status) => format!("returned {status}; check embedding.model"),
-            Self::Failed(cause) => cause,
-        }
-    }
+/// Servers also answer 500 to a text that they cannot take.
+fn may_be_the_input(error: &ApiError) -> bool {
+    matches!(error.kind, ErrorKind::TooLong | ErrorKind::Refused)
+        || (matches!(error.status, 400 | 422 | 500) && error.retry_after.is_none())
 }
 
 /// What is sent for a text; None for a blank one.
@@ -236,18 +297,11 @@ fn parse(body: &[u8], count: usize) -> Result<Vec<Option<Vector>>, String> {
         return Err(format!("returned {} embeddings for {count} texts", data.len()));
     }
     data.sort_by_key(|entry| entry.index);
-    let mut vectors = Vec::with_capacity(count);
-    for entry in data {
-        let found = entry.embedding.len();
-        if found != DIMENSIONS {
-            return Err(format!("returned {found} dimensions instead of {DIMENSIONS}"));
-        }
-        let Some(vector) = Vector::from_floats(&entry.embedding) else {
-            return Err("returned a vector that is zero or not finite".to_owned());
-        };
-        vectors.push(Some(vector));
-    }
-    Ok(vectors)
+    // A vector that is zero or not finite concerns its own text alone.
+    Ok(data
+        .iter()
+        .map(|entry| Vector::from_floats(&project(&entry.embedding)))
+        .collect())
 }
 
 fn root_cause(error: reqwest::Error) -> String {
@@ -284,8 +338,6 @@ mod tests {
         for (response, expected) in [
             (b"<html>".to_vec(), "JSON list"),
             (body(&[]), "0 embeddings for 1 texts"),
-            (body(&[(0, vec![1.0; 768])]), "768 dimensions instead of 384"),
-            (body(&[(0, vec![0.0; DIMENSIONS])]), "zero or not finite"),
         ] {
             let cause = parse(&response, 1).unwrap_err();
             assert!(cause.contains(expected), "{cause}");
