@@ -1,6 +1,7 @@
 """A model that answers a user with one sentence and a curator with one rule, in the streaming form of the API that was called."""
 
 import json
+import re
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from threading import Thread
 from typing import Any
@@ -10,6 +11,8 @@ CORRECTION = "no, depths in fathoms here, not metres"
 RULE = "Give depths in fathoms, not metres."
 NOTES = json.dumps({"add": [{"kind": "rule", "content": RULE, "quote": CORRECTION}]})
 Event = dict[str, Any]
+LOOKUP = "Look it up."
+ARGUMENTS = {"query": "Which database do orders use?"}
 
 
 def is_curation(body: str) -> bool:
@@ -37,6 +40,35 @@ def gemini_events(text: str) -> list[Event]:
     return [{"candidates": [{"finishReason": "STOP", "content": {"role": "model", "parts": [{"text": text}]}}]}]
 
 
+def tool_results(value: Any) -> list[Any]:
+    """The results of tool calls anywhere in a request."""
+    if isinstance(value, dict):
+        is_result = value.get("type") in ("tool_result", "function_call_output") or "functionResponse" in value
+        return [value] if is_result else tool_results(list(value.values()))
+    return [found for item in value for found in tool_results(item)] if isinstance(value, list) else []
+
+
+def query_events(route: str, body: str) -> list[Event]:
+    """A call of query_graph, if the user asks for one and it has not been made."""
+    offered = re.search(r'"name": ?"(\w*query_graph)"', body) or re.search("(mcp__waggle__query_graph)", body)
+    if LOOKUP not in body or not offered or tool_results(json.loads(body)):
+        return []
+    name, arguments = offered[1], json.dumps(ARGUMENTS)
+    if route.endswith("/messages"):
+        events = anthropic_events("")
+        events[1]["content_block"] = {"type": "tool_use", "id": "call_1", "name": name, "input": {}}
+        events[2]["delta"] = {"type": "input_json_delta", "partial_json": arguments}
+        events[4]["delta"] = {"stop_reason": "tool_use"}
+    elif route.endswith("/responses"):
+        events = openai_events("")
+        namespace = next((tool["name"] for tool in json.loads(body)["tools"] if "tools" in tool and "waggle" in tool["name"]), None)
+        events[0]["item"] = {"type": "function_call", "call_id": "call_1", "name": name, "namespace": namespace, "arguments": arguments}
+    else:
+        events = gemini_events("")
+        events[0]["candidates"][0]["content"]["parts"] = [{"functionCall": {"name": name, "args": ARGUMENTS}}]
+    return events
+
+
 STREAMS = {"/messages": anthropic_events, "/responses": openai_events, ":streamGenerateContent": gemini_events}
 
 
@@ -59,7 +91,7 @@ class ScriptedModel:
                 self.send_response(200)
                 self.send_header("Content-Type", "text/event-stream")
                 self.end_headers()
-                for event in events:
+                for event in query_events(route, body) or events:
                     name = f"event: {event['type']}\n" if "type" in event else ""
                     self.wfile.write(f"{name}data: {json.dumps(event)}\n\n".encode())
 

@@ -9,7 +9,7 @@ import time
 import unittest
 from pathlib import Path
 
-from scripted_model import ANSWER, CORRECTION, RULE, ScriptedModel, is_curation
+from scripted_model import ANSWER, CORRECTION, LOOKUP, RULE, ScriptedModel, is_curation, tool_results
 
 WAGGLE = os.environ["WAGGLE_BIN"]
 MODULES = Path(os.environ["CLIENT_MODULES"])
@@ -74,7 +74,17 @@ class Clients(unittest.TestCase):
             self.assertEqual(sorted((turn["role"], turn["text"]) for turn in turns if turn["role"] in ("user", "assistant")), said)
 
         if client in ("claude-code", "codex", "gemini"):
+            self.assert_gets_plain_lines(client, command, main)
             self.assert_learns(client, command, main)
+
+    def assert_gets_plain_lines(self, client, command, repository):
+        allowed = {"claude-code": ["--allowedTools=mcp__waggle"], "gemini": ["--approval-mode=yolo"]}.get(client, [])
+        self.call(*command, LOOKUP, *allowed, cwd=repository)
+        [result] = tool_results(json.loads(self.model.received[-1]))
+        text = json.dumps(result)
+        self.assertRegex(text, rf"#\w{{8}} [\d-]{{10}} (\[[^]]*\] )?{DECISION}")
+        self.assertEqual(text.count("PostgreSQL"), 1, text)
+        self.assertNotRegex(text, "score|node_type|retrieval_mode")
 
     def assert_learns(self, client, command, repository):
         """The client is its own curator, and nobody types a command between the two conversations."""
