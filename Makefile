@@ -1,6 +1,6 @@
 # The few things that people do with this repository. Each is a script in scripts/, which works without make, too.
 
-.PHONY: help run dist install test test-api test-clients test-deploy test-runtimes test-curator test-sdks test-upgrade test-models test-qdrant test-s3 fuzz check bench bench-calls bench-replicas bench-mem0 bench-cluster bench-encoder bench-large bench-tenants bench-idle bench-failover bench-access bench-federation bench-transcripts bench-backup eval kills chaos model-pack
+.PHONY: help run dist install test test-api test-clients test-deploy test-runtimes test-curator test-sdks test-upgrade test-models test-model-servers test-qdrant test-s3 fuzz check bench bench-calls bench-replicas bench-mem0 bench-cluster bench-encoder bench-large bench-tenants bench-idle bench-failover bench-access bench-federation bench-transcripts bench-backup eval kills chaos model-pack
 
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z0-9 -]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -40,6 +40,9 @@ test-upgrade: ## roll a loaded cluster from the last release to this tree
 
 test-models: ## download the multilingual model and check recall with it; CASES names a JSONL file
 	@bash scripts/test-models.sh $(CASES)
+
+test-model-servers: ## the curator and embeddings against llama.cpp and Ollama at their defaults; needs micromamba
+	@bash scripts/test-model-servers.sh
 
 test-qdrant: ## the Qdrant contract tests, against QDRANT_URL or a local stand-in
 	@bash scripts/test-qdrant.sh
