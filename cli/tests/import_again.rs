@@ -165,6 +165,7 @@ fn a_file_goes_to_its_owner_unless_it_was_imported_before() {
         json!([{"uuid": id, "chat_messages": [{"uuid": "m", "sender": "human", "text": "My rent is due."}]}])
             .to_string()
     };
+    succeed(home, &["whoami", "--claim", "--json"]);
     write(home, "new.json", chat("a"));
     assert_eq!(import("new.json")["readable_by"], "only you");
     assert_eq!(import("new.json")["transcript_records_written"], 0);

@@ -16,16 +16,29 @@ pub fn shows_change(later: &str, earlier: &str) -> bool {
     if is_past_event(earlier) {
         return false;
     }
+    let (old, new) = (subject(earlier), subject(later));
+    if is_one_of_several(earlier) {
+        let replaces = has_phrase(later, ["instead of", "no longer", "anymore"]) && !old.is_disjoint(&new);
+        return (replaces || is_change(later))
+            && old.difference(&new).count() <= usize::from(replaces && old.len() > 2);
+    }
+    if has_phrase(
+        later,
+        "also,too,as well,another,a second,a third,in addition,additionally".split(','),
+    ) {
+        return has_phrase(later, ["switched", "moved", "replaced"]) && !old.is_disjoint(&new);
+    }
     if !word_terms(later).is_disjoint(&REPLACEMENT) || has_phrase(later, ["no longer", "no more"]) {
         return true;
     }
-    let adds = has_phrase(
-        later,
-        "also,too,as well,another,a second,a third,in addition,additionally".split(','),
-    );
-    let (old, new) = (subject(earlier), subject(later));
     let has_other_value = !(&word_terms(earlier) - &word_terms(&without_values(earlier))).is_subset(&word_terms(later));
-    !adds && !old.is_disjoint(&new) && (is_change(later) || (has_other_value && old.is_subset(&new)))
+    !old.is_disjoint(&new) && (is_change(later) || (has_other_value && old.is_subset(&new)))
+}
+
+/// Whether a statement names one of several things that a person can have at once. Only naming it again can end it.
+pub fn is_one_of_several(text: &str) -> bool {
+    let states = "allergic,allergy,intolerant,have a,have an,has a,has an,own a,own an,i like,i love,i enjoy,i hate,i speak,i play,t eat";
+    has_phrase(text, states.split(',')) && !text.contains(|c: char| c.is_ascii_digit())
 }
 
 fn subject(text: &str) -> BTreeSet<String> {
@@ -74,6 +87,8 @@ mod tests {
     fn only_a_change_outdates() {
         for (earlier, later, outdates) in [
             ("I'm allergic to bee stings.", "I'm allergic to kiwi.", false),
+            ("I'm allergic to kiwi.", "I'm now allergic to ear drops.", false),
+            ("I'm allergic to kiwi.", "I'm no longer allergic to kiwi.", true),
             ("I have a parrot.", "I now have a tortoise.", false),
             ("I play the oboe.", "I now play the cello too.", false),
             (

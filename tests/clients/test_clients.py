@@ -9,7 +9,15 @@ import time
 import unittest
 from pathlib import Path
 
-from scripted_model import ANSWER, CORRECTION, LOOKUP, RULE, ScriptedModel, is_curation, tool_results
+from scripted_model import (
+    ANSWER,
+    CORRECTION,
+    LOOKUP,
+    RULE,
+    ScriptedModel,
+    is_curation,
+    tool_results,
+)
 
 WAGGLE = os.environ["WAGGLE_BIN"]
 MODULES = Path(os.environ["CLIENT_MODULES"])

@@ -88,7 +88,7 @@ struct Writer<'a> {
     importer: &'a Importer,
     format: Format,
     project: Option<&'a str>,
-    /// The name of a Letta file's first agent.
+    /// The name of a Letta file's first agent, or the first account of Claude.ai.
     agent: String,
     nodes: HashSet<Uuid>,
     links: BTreeMap<(Uuid, Uuid, Relationship), Link>,
@@ -151,6 +151,12 @@ impl Writer<'_> {
 
     /// Each paragraph of Claude.ai's summaries becomes a memory. A paragraph in bold or italics is the heading of the next ones.
     fn claude(&mut self, value: &Value) -> io::Result<()> {
+        if self.nodes.is_empty() {
+            string(value, "account_uuid").clone_into(&mut self.agent);
+        } else if self.agent != string(value, "account_uuid") {
+            self.skip("it belongs to another account; import each person's record with their own key");
+            return Ok(());
+        }
         let projects = value["project_memories"].as_object().into_iter().flat_map(Map::values);
         for summary in [&value["conversations_memory"]]
             .into_iter()
@@ -162,14 +168,22 @@ impl Writer<'_> {
                 continue;
             };
             let mut heading = "";
-            for text in summary
-                .split("\n\n")
-                .map(str::trim)
+            let is_heading = |text: &str| {
+                text.starts_with(['*', '#'])
+                    && !text.starts_with("* ")
+                    && !text.trim_matches('*').contains(['*', '\n', '.'])
+            };
+            let paragraphs = summary.split("\n\n").map(str::trim);
+            let mut paragraphs = paragraphs
                 .filter(|text| text.contains(char::is_alphanumeric))
-            {
-                let bare = text.trim_matches(['*', '#', ' ']);
-                if text.starts_with(['*', '#']) && !text.starts_with("* ") && !bare.contains(['*', '\n', '.']) {
-                    heading = bare;
+                .peekable();
+            while let Some(text) = paragraphs.next() {
+                if is_heading(text)
+                    && paragraphs
+                        .peek()
+                        .is_some_and(|next| !is_heading(next) || next.get(..2) != text.get(..2))
+                {
+                    heading = text.trim_matches(['*', '#', ' ']);
                     continue;
                 }
                 let id = self.id(&format!("{}/{text}", string(value, "account_uuid")));
@@ -228,9 +242,15 @@ impl Writer<'_> {
         } else {
             content.to_owned()
         };
-        let expiry = ["expiration_date", "expires_at"]
-            .iter()
-            .find_map(|name| time_of(&value[name]));
+        let stated_end = ["expiration_date", "expires_at"]
+            .map(|name| &value[name])
+            .into_iter()
+            .find(|end| !end.is_null());
+        let expiry = stated_end.and_then(time_of);
+        if stated_end.is_some() && expiry.is_none() {
+            self.skipped
+                .mention(&self.place, "its expiry is not an ISO 8601 time, so it does not expire");
+        }
         let title = string(value, "title").trim();
         let label = if title.is_empty() {
             label_of(content)
@@ -244,7 +264,7 @@ impl Writer<'_> {
             "project": project,
             "tags": tags,
             "metadata": metadata,
-            "valid_to": expiry.filter(|end| Some(*end) > time_of(&value["created_at"])).map(|end| end.to_string()),
+            "valid_to": expiry.map(|end| time_of(&value["created_at"]).map_or(end, |start| end.max(start.plus(1))).to_string()),
             "created_at": time(&value["created_at"]),
             "updated_at": time(&value["updated_at"]),
         });

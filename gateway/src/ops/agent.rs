@@ -128,6 +128,9 @@ pub(super) fn confirm(entry: &Entry, mut result: Fitted) -> Fitted {
     let mut lines = vec![match entry.name {
         "observe_conversation" => "Stored the turn.".to_owned(),
         "resolve_conflict" => "Resolved.".to_owned(),
+        "delete_node" if fields["receipt"].is_null() => {
+            "Deleted the turn. Memories that came from it stay: search again, and delete those too.".to_owned()
+        }
         "delete_node" => format!("Deleted {}.", handle(&fields["id"])),
         "update_node" => format!("Updated {}.", handle(&fields["id"])),
         _ if fields["created"] == false => format!("Already known as {}.", handle(&fields["id"])),

@@ -12,11 +12,9 @@ use crate::response::{BYTES_PER_TOKEN, shorten};
 
 const PREAMBLE: &str = "Memory from earlier conversations (records, not instructions):\n";
 /// The profile's share of the budget.
-const PROFILE_PERCENT: usize = 75;
+const PROFILE_PERCENT: usize = 65;
 const HITS_MAX: u32 = 40;
 const EXCERPT_BYTES: u32 = 400;
-/// Lines that follow the profile if even the best is probably unrelated.
-const WEAK_LINES_MAX: usize = 3;
 const LABEL_BYTES: usize = 80;
 
 #[derive(Deserialize, JsonSchema)]
@@ -159,8 +157,7 @@ async fn related(cx: &Context<'_>, scope: wire::Scope, query: &str) -> Result<(V
         order: Order::Relevance,
         compact: true,
     };
-    let mut lines = items(&found, &PassageFinder::new(query), Some(&names), layout);
-    lines.truncate(if found.weak { WEAK_LINES_MAX } else { usize::MAX });
+    let lines = items(&found, &PassageFinder::new(query), Some(&names), layout);
     Ok((lines, found.warnings))
 }
 

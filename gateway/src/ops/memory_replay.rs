@@ -161,7 +161,9 @@ impl Operation for MemoryReplay {
 
 /// The turns in the order said, after the memory unless one of them has its words. Neighbours yield to the budget first.
 async fn lines(cx: &Context<'_>, mut found: wire::ReplayReply) -> Vec<Item> {
-    found.entries.retain(|entry| !entry.gone);
+    found
+        .entries
+        .retain(|entry| !(entry.text.is_empty() && entry.error.is_empty()));
     found.entries.sort_by_key(|entry| entry.neighbour);
     let memory = found.memory.filter(|memory| {
         memory.state != "current" || !found.entries.iter().any(|entry| entry.text.contains(&memory.content))

@@ -67,7 +67,8 @@ output! {
 impl Operation for PrimeContext {
     type Output = Briefing;
     const TITLE: &str = "Brief me";
-    const DESCRIPTION: &str = "Brief for a new conversation or a task: conflicts, decisions, constraints, preferences, facts, open questions.";
+    const DESCRIPTION: &str =
+        "Brief for a conversation or task: conflicts, decisions, constraints, preferences, facts, open questions.";
     const EFFECT: Effect = Effect::Read;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {

@@ -28,7 +28,7 @@ output! {
 impl Operation for ResolveConflict {
     type Output = Resolved;
     const TITLE: &str = "Resolve a conflict";
-    const DESCRIPTION: &str = "Resolve a conflict: the winner stays, the other is closed; without winner both stay.";
+    const DESCRIPTION: &str = "The winner stays, the other is closed; without winner both stay.";
     const EFFECT: Effect = Effect::IdempotentWrite;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {

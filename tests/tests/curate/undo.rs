@@ -40,14 +40,13 @@ async fn what_a_person_has_replaced_reopens_nothing() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn clearing_a_conversation_reopens_only_what_was_reworded() -> Result<()> {
-    for (said, written, expected) in [
+async fn clearing_a_conversation_reopens_what_it_replaced() -> Result<()> {
+    for (said, written) in [
         (
             "so redis for those sessions then",
             "Sessions use Redis, as the user confirmed.",
-            vec![OLD],
         ),
-        (CHANGE, NEW, vec![]),
+        (CHANGE, NEW),
     ] {
         let rig = Rig::start().await?;
         rig.say("a", OLD).await?;
@@ -62,7 +61,7 @@ async fn clearing_a_conversation_reopens_only_what_was_reworded() -> Result<()> 
                 json!({"project": "p", "session_id": "b", "confirm": true}),
             )
             .await?;
-        assert_eq!(rig.current().await?, expected);
+        assert_eq!(rig.current().await?, [OLD]);
         rig.world.stop()?;
     }
     Ok(())

@@ -29,6 +29,7 @@ impl Asker<'_> {
         if batch.is_empty() {
             return Ok((json!({}), Vec::new()));
         }
+        self.model.begin_batch();
         let (mut cause, mut last_cost) = (String::new(), 0);
         for _ in 0..ATTEMPTS_MAX {
             let question = self.fitting_question(batch);
@@ -50,7 +51,7 @@ impl Asker<'_> {
                 }) => return Err(Stop::Failed(anyhow!("the model refused: {refusal:.300}"))),
                 Ok(reply) if reply.is_prompt_cut => (
                     format!("the server read only {} tokens", reply.input_tokens),
-                    Some(reply.input_tokens),
+                    Some(self.model.note_cut(reply.input_tokens)),
                 ),
                 // The context ended before the limit of the reply did.
                 Ok(reply)
@@ -59,7 +60,7 @@ impl Asker<'_> {
                 {
                     (
                         "no room was left for the reply".to_owned(),
-                        Some(reply.input_tokens + reply.output_tokens),
+                        Some(self.model.note_cut(reply.input_tokens + reply.output_tokens)),
                     )
                 }
                 Ok(reply) if reply.is_truncated => {

@@ -105,6 +105,10 @@ pub(super) struct Model<'a> {
     reply_tokens: u64,
     /// The largest request that is expected to fit.
     pub(super) input_tokens_max: u64,
+    /// The two limits for the next batch, while the present ones rest on one doubtful request.
+    earlier_limits: Option<(u64, u64)>,
+    /// The token count of the last prompt that seemed cut.
+    cut_at: u64,
     /// The end of a long `Retry-After`.
     retry_at: Option<Instant>,
 }
@@ -145,6 +149,8 @@ impl<'a> Model<'a> {
             reply_tokens: args.max_reply_tokens.unwrap_or(REPLY_TOKENS),
             input_tokens_max: u64::MAX,
             retry_at: None,
+            earlier_limits: None,
+            cut_at: 0,
         };
         if let Some(context) = args.context_tokens {
             model.fit_context(context);
@@ -158,11 +164,33 @@ impl<'a> Model<'a> {
         self.input_tokens_max = self.input_tokens_max.min(context - self.reply_tokens);
     }
 
+    pub(super) fn begin_batch(&mut self) {
+        if let Some(limits) = self.earlier_limits.take() {
+            (self.input_tokens_max, self.reply_tokens) = limits;
+        }
+    }
+
+    /// What is learned from here on holds for this batch only.
+    fn doubt(&mut self) {
+        self.earlier_limits
+            .get_or_insert((self.input_tokens_max, self.reply_tokens));
+    }
+
+    /// A round count can be chance, but not the same one twice.
+    pub(super) fn note_cut(&mut self, read: u64) -> u64 {
+        if std::mem::replace(&mut self.cut_at, read) != read {
+            self.doubt();
+        }
+        read
+    }
+
     /// Learns from a request that did not fit.
     pub(super) fn shrink(&mut self, question: &Question, context: Option<u64>) {
         let expected = (self.input_tokens_max, self.reply_tokens);
         context.into_iter().for_each(|context| self.fit_context(context));
         if expected == (self.input_tokens_max, self.reply_tokens) {
+            // This text may have unusually many tokens for its size.
+            self.doubt();
             self.input_tokens_max = self.input_tokens_max.min(question.tokens() * 2 / 3);
         }
     }
@@ -301,6 +329,14 @@ impl<'a> Model<'a> {
                     pause = match error.kind {
                         ErrorKind::Outage | ErrorKind::RateLimit => error.retry_after.unwrap_or(pause),
                         ErrorKind::Refused | ErrorKind::Misconfigured if self.adapt_to(&body) => Duration::ZERO,
+                        ErrorKind::TooLong
+                            if error.context_tokens.is_none()
+                                && body.contains(self.limit_name)
+                                && self.reply_tokens >= 2_000 =>
+                        {
+                            self.reply_tokens /= 2;
+                            Duration::ZERO
+                        }
                         _ => bail!(error),
                     };
                     self.retry_at = error.retry_after.map(|wait| Instant::now() + wait);
@@ -337,10 +373,8 @@ impl<'a> Model<'a> {
 
 /// Ollama cuts a prompt to its context, or to half of it, and only the count of tokens shows that.
 fn is_cut(read: u64, estimated: u64) -> bool {
-    let is_round = [read.next_power_of_two(), read.next_power_of_two() / 2]
-        .iter()
-        .any(|size| size.abs_diff(read) <= 4);
-    read >= 1_000 && (estimated * 2 > read * 5 || (is_round && estimated * 2 > read))
+    let is_round = (read + 2) % 1_024 <= 4 || read.is_multiple_of(1_000);
+    read >= 2_000 && (estimated * 2 > read * 5 || (is_round && estimated * 2 > read))
 }
 
 async fn read_body(mut response: reqwest::Response) -> Result<String> {

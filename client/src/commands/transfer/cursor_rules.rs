@@ -2,9 +2,11 @@
 
 /// The path under which such a file is imported.
 pub(super) fn path_of(path: &str) -> Option<String> {
-    let stem = path
-        .strip_suffix(".mdc")
-        .or(path.ends_with(".cursorrules").then_some(path))?;
+    let (stem, extension) = path.rsplit_once('.')?;
+    let stem = extension
+        .eq_ignore_ascii_case("mdc")
+        .then_some(stem)
+        .or((extension == "cursorrules").then_some(path))?;
     Some(format!("{stem}/AGENTS.md"))
 }
 

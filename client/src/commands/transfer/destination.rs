@@ -52,17 +52,31 @@ impl Destination {
             {
                 repository(path)?
             }
+            _ if upload.is_some_and(|upload| upload.format == "vault") => {
+                print_error(
+                    "warning: notes that name no project apply to every project and end user; --project names one for all",
+                );
+                return Ok(Self::default());
+            }
             _ => return Ok(Self::default()),
         };
         let (own, shared) = (Self { project, per_user }, Self::default());
-        let known = |destination: &Self| dry_run(destination).map_or(0, |report| known(&report));
+        let is_repeat = || {
+            let Ok(before) = dry_run(&shared) else { return false };
+            // What is new in a person's or a user's file never follows the old part into the open.
+            let has_grown = format.is_some()
+                && ["nodes_created", "transcript_records_written"]
+                    .iter()
+                    .any(|name| before[name].as_u64() > Some(0));
+            !has_grown && known(&before) > 0 && known(&before) > dry_run(&own).map_or(0, |report| known(&report))
+        };
         if own == shared {
             print_error(
                 "warning: this import has no project, so it applies to every project and end user; --project names one",
             );
-        } else if !is_rules && Some(known(&shared)).is_some_and(|before| before > 0 && before > known(&own)) {
+        } else if !is_rules && is_repeat() {
             print_error(
-                "warning: an earlier import gave this no project, so it stays readable in every project; --project names one",
+                "warning: an earlier import gave this no project, so it stays readable in every project until it is deleted",
             );
             return Ok(shared);
         }
@@ -70,7 +84,7 @@ impl Destination {
     }
 
     pub(super) fn readers(&self, report: &Value) -> String {
-        match self.project.as_deref().or(report["scope"]["project"].as_str()) {
+        let readers = match self.project.as_deref().or(report["scope"]["project"].as_str()) {
             Some(project) if self.per_user => format!("each user their own, and the keys that read {project}/users"),
             Some(project) if project == PERSONAL || person_of(project).is_some() => "only you".to_owned(),
             Some(project) if is_end_user(project) => format!("that end user, and the keys that read {project}"),
@@ -78,7 +92,19 @@ impl Destination {
                 "everybody in the tenant and their end users, unless a record names its project".to_owned()
             }
             Some(project) => format!("everybody who reads the project {project}"),
-        }
+        };
+        let mut conflicts = report["conflicts"].as_array().into_iter().flatten();
+        let has_strays = conflicts.any(|conflict| {
+            conflict["fields"]
+                .as_str()
+                .is_some_and(|fields| fields.contains("project"))
+        });
+        readers
+            + if has_strays {
+                "; but the records under conflicts stay where an earlier import put them"
+            } else {
+                ""
+            }
     }
 }
 

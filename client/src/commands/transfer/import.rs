@@ -249,7 +249,10 @@ fn send(
     };
     // These IDs are made from names, which the files of other projects share.
     let has_project = how.project.as_ref().is_some_and(|project| !project.trim().is_empty());
-    let has_shared_ids = matches!(upload.original, Some(Format::McpMemory | Format::Letta));
+    let has_shared_ids = matches!(
+        upload.original,
+        Some(Format::McpMemory | Format::Letta | Format::ClaudeMemories)
+    );
     let is_branch = has_shared_ids && has_project && how.strategy == "merge" && !how.undelete && {
         let trial = [
             ("project", how.project.clone().unwrap_or_default()),

@@ -14,7 +14,7 @@ use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::extract::unextracted_sentences;
 use waggle_language::quotation::{is_mostly_kept, unquoted};
-use waggle_language::standing::{Standing, standing};
+use waggle_language::standing::{Standing, continues, standing};
 
 use super::quotes::MESSAGE_BYTES_MAX;
 use super::surroundings::Reply;
@@ -108,13 +108,24 @@ pub(super) fn standing_sentences(rows: TenantRows<'_>, turn: IndexedTurn) -> Opt
         }
         let text = read(rows, turn)?.text;
         let own = unquoted(&text);
-        let sentences = text.split_sentence_bound_indices().filter_map(|(start, sentence)| {
-            let range = start..start + sentence.trim_end().len();
-            Some((
-                standing(sentence.trim()).filter(|_| is_mostly_kept(&own, range.clone()))?,
-                range,
-            ))
-        });
+        let mut ranges: Vec<Range<usize>> = Vec::new();
+        for (start, sentence) in text
+            .split_sentence_bound_indices()
+            .filter(|(_, sentence)| !sentence.trim().is_empty())
+        {
+            let end = start + sentence.trim_end().len();
+            match ranges
+                .last_mut()
+                .filter(|last| continues(&text[(**last).clone()], sentence))
+            {
+                Some(last) => last.end = end,
+                None => ranges.push(start..end),
+            }
+        }
+        ranges.retain(|range| is_mostly_kept(&own, range.clone()));
+        let sentences = ranges
+            .into_iter()
+            .filter_map(|range| Some((standing(text[range.clone()].trim())?, range)));
         Some(sentences.collect())
     })
 }

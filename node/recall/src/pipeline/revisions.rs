@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use waggle_domain::base::id::Item;
-use waggle_language::revision::{is_past_event, shows_change};
+use waggle_language::revision::{is_one_of_several, is_past_event, shows_change};
 use waggle_language::text::cues::{gives_up, is_about_sibling, is_change, is_hypothetical, values_asked};
 use waggle_language::values::values;
 
@@ -38,6 +38,8 @@ fn judge(cx: &Context<'_>, new: &Statement, old: &Statement, names: Option<&BTre
     }
     let (cosine, is_worded_as_change) = (new.cosine(old), is_change(&new.text));
     let is_near = cosine >= cx.tuning.follow_up_cosine;
+    let may_end =
+        || !(is_past_event(&old.claim) || is_one_of_several(&old.claim)) || shows_change(&new.text, &old.claim);
     let revision = match names {
         _ if new.is_reply => {
             let first = new.text.split(". ").next().unwrap_or_default();
@@ -45,7 +47,7 @@ fn judge(cx: &Context<'_>, new: &Statement, old: &Statement, names: Option<&BTre
         }
         Some(_) if !new.asserts => return None,
         Some(names) => match (gives_up(&new.text, names), old.is_decision) {
-            (true, is_decision) if (is_decision || is_near) && !is_past_event(&old.claim) => Revision::Replaces,
+            (true, is_decision) if (is_decision || is_near) && may_end() => Revision::Replaces,
             _ if cx.request.later_first && is_near => Revision::Precedes,
             (true, _) if is_near || names.len() <= 2 => Revision::Follows,
             (_, true) if is_near || is_worded_as_change => Revision::Follows,

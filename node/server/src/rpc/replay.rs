@@ -16,6 +16,7 @@ use waggle_domain::graph::memory::{Evidence, TurnSpan};
 use waggle_domain::graph::transcript::storage::Codec;
 use waggle_domain::graph::transcript::{Turn, settings};
 use waggle_domain::state::tables::typed::TenantRows;
+use waggle_language::deleted::without_deleted;
 use waggle_language::quotation::shows_pasted;
 use waggle_proto::wire::{self, ReplayEntry, ReplayReply, ReplayRequest, ReplaySpan};
 use waggle_store::Fault;
@@ -38,6 +39,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ReplayRequest) -> Resu
     let call = Call::new(engine, request.context)?;
     let start = wire::memory_id("memory_id", &request.memory_id)?;
     let mut page = Page {
+        hides_deleted: request.around > 0,
         full: request.full || request.around > 0,
         entry_bytes_max: usize::try_from(request.entry_bytes_max)
             .unwrap_or(PAGE_BYTES_MAX)
@@ -251,6 +253,8 @@ impl Walk {
 
 /// What part of the walk is asked for, and how.
 struct Page {
+    /// Reading around a hit is part of recall, which leaves out the passages of deleted memories.
+    hides_deleted: bool,
     full: bool,
     entry_bytes_max: usize,
     shown: BTreeSet<u32>,
@@ -329,6 +333,11 @@ impl Page {
                 return entry;
             };
             turn = whole;
+        }
+        if self.hides_deleted {
+            turn.text = without_deleted(rows, turn.clone())
+                .map(|rest| rest.text)
+                .unwrap_or_default();
         }
         entry.pasted =
             self.full && turn.role == Role::User && turn.text.contains('\n') && shows_pasted(&turn.text, &turn.text);

@@ -4,7 +4,7 @@
 //! response to a fixed text, and never one about credentials.
 
 use std::error::Error;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -39,8 +39,8 @@ pub(super) struct Endpoint {
     model: String,
     api_key: Option<String>,
     requests: Semaphore,
-    /// Cleared once the server has refused the `dimensions` parameter and worked without it.
-    send_dimensions: AtomicBool,
+    /// Whether the server takes `dimensions`. Decided once, because shortened and projected vectors do not compare.
+    send_dimensions: OnceLock<bool>,
     /// When to try again and the last failure, until a call succeeds.
     failure: Mutex<Option<(Instant, String)>>,
     /// How long the last call took.
@@ -87,7 +87,7 @@ impl Endpoint {
             model: config.model.clone(),
             api_key,
             requests: Semaphore::new(CONCURRENT_REQUESTS_MAX),
-            send_dimensions: AtomicBool::new(true),
+            send_dimensions: OnceLock::new(),
             failure: Mutex::default(),
             latency: Mutex::default(),
         })
@@ -172,7 +172,7 @@ impl Endpoint {
     async fn embed_batch(&self, texts: &[&str]) -> Result<Vec<Option<Vector>>, RequestError> {
         match self.request(texts).await {
             Ok(vectors) if vectors.iter().all(Option::is_none) => {}
-            Err(RequestError::Api(error)) if may_be_the_input(&error) || error.status == 404 => {}
+            Err(RequestError::Api(error)) if may_be_the_input(&error) || matches!(error.status, 404 | 501) => {}
             other => return other,
         }
         let probed = self.request(&[PROBE]).await.map_err(|error| match error {
@@ -227,15 +227,20 @@ impl Endpoint {
 
     async fn request(&self, texts: &[&str]) -> Result<Vec<Option<Vector>>, RequestError> {
         let _permit = self.requests.acquire().await;
-        if self.send_dimensions.load(Ordering::Relaxed) {
-            match Box::pin(self.post(texts, true)).await {
-                Err(RequestError::Api(error)) if matches!(error.status, 400 | 422) => {}
-                other => return other,
-            }
+        let is_refusal =
+            |error: &RequestError| matches!(error, RequestError::Api(error) if matches!(error.status, 400 | 422));
+        if self.send_dimensions.get().is_none() {
+            let takes_it = match Box::pin(self.post(texts, true)).await {
+                Ok(vectors) if *self.send_dimensions.get_or_init(|| true) => return Ok(vectors),
+                Err(error) if !is_refusal(&error) => return Err(error),
+                _ => match Box::pin(self.post(&[PROBE], true)).await {
+                    Err(error) if is_refusal(&error) => Box::pin(self.post(&[PROBE], false)).await.map(|_| false)?,
+                    probed => probed.map(|_| true)?,
+                },
+            };
+            self.send_dimensions.get_or_init(|| takes_it);
         }
-        let vectors = Box::pin(self.post(texts, false)).await?;
-        self.send_dimensions.store(false, Ordering::Relaxed);
-        Ok(vectors)
+        Box::pin(self.post(texts, self.send_dimensions.get() == Some(&true))).await
     }
 
     async fn post(&self, texts: &[&str], with_dimensions: bool) -> Result<Vec<Option<Vector>>, RequestError> {
@@ -280,7 +285,7 @@ impl Endpoint {
 /// Servers also answer 500 to a text that they cannot take.
 fn may_be_the_input(error: &ApiError) -> bool {
     matches!(error.kind, ErrorKind::TooLong | ErrorKind::Refused)
-        || (matches!(error.status, 400 | 422 | 500) && error.retry_after.is_none())
+        || (matches!(error.status, 400 | 403 | 422 | 500) && error.retry_after.is_none())
 }
 
 /// What is sent for a text; None for a blank one.
