@@ -1,15 +1,18 @@
 # The few things that people do with this repository. Each is a script in scripts/, which works without make, too.
 
-.PHONY: help run dist install test test-api test-clients test-deploy test-runtimes test-curator test-sdks test-upgrade test-models test-model-servers test-qdrant test-s3 fuzz check bench bench-calls bench-replicas bench-mem0 bench-cluster bench-encoder bench-large bench-tenants bench-idle bench-failover bench-access bench-federation bench-transcripts bench-backup eval kills chaos model-pack
+.PHONY: help run dist dist-client install test test-api test-clients test-client-platforms test-installers test-deploy test-runtimes test-curator test-sdks test-upgrade test-models test-model-servers test-qdrant test-s3 fuzz check bench bench-calls bench-replicas bench-mem0 bench-cluster bench-encoder bench-large bench-tenants bench-idle bench-failover bench-access bench-federation bench-transcripts bench-backup eval kills chaos model-pack
 
 help: ## this list
-	@awk -F ':.*## ' '/^[a-z0-9 -]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z0-9 -]+:.*## / { printf "  make %-21s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 run: ## build and start a server on this machine; ARGS="--listen 127.0.0.1:7700 --data DIR" and the like go to `waggle dev`
 	@bash scripts/run.sh $(ARGS)
 
 dist: ## the binary (LTO, RocksDB linked statically), a tarball and a .deb
 	@dir=$$(bash scripts/dist.sh) && bash scripts/package.sh "$$dir/waggle"
+
+dist-client: ## the client's archives for Windows, macOS and Linux, for `gateway.downloads`; TARGETS, OUT choose
+	@bash scripts/dist-client.sh
 
 install: ## build it and install it with man pages and completions; PREFIX chooses where
 	@dir=$$(bash scripts/dist.sh) && bash scripts/install.sh "$$dir/waggle" "$(PREFIX)"
@@ -22,6 +25,12 @@ test-api: ## send generated requests to every REST operation; API_SEED, API_EXAM
 
 test-clients: ## five real coding clients against a scripted model, in a network namespace
 	@bash scripts/test-clients.sh
+
+test-client-platforms: ## the client's archives: Windows under Wine, ARM Linux under qemu; TARGETS, WAGGLE_BIN choose
+	@bash scripts/test-client-platforms.sh
+
+test-installers: ## the gateway's install.sh and install.ps1; the latter needs pwsh or micromamba
+	@bash scripts/test-installers.sh
 
 test-deploy: ## slow tests of deploy/ and the packages, with Prometheus, Helm and nginx; DEPLOY_STEPS chooses
 	@bash scripts/test-deploy.sh

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# usage: scripts/setup.sh [--tests | --deploy]
+# usage: scripts/setup.sh [--tests | --deploy | --only COMMAND:PACKAGE...]
 # Finds out what a build needs and is missing, and installs it where it may (Debian and Ubuntu, as root or with a sudo
 # that asks no password). Elsewhere it prints what to install and ends with 1. With --tests: what the tests need, too.
+# With --only: those commands instead of what the server's build needs.
 set -euo pipefail
 source "$(dirname "$0")/env.sh"
 source "$(dirname "$0")/steps.sh"
@@ -46,6 +47,10 @@ if [ "${1:-}" = --deploy ]; then
     need nginx nginx-light
     need openssl openssl
     need systemd-analyze systemd
+fi
+if [ "${1:-}" = --only ]; then
+    packages=()
+    for pair in "${@:2}"; do need "${pair%:*}" "${pair#*:}"; done
 fi
 
 may_install() { [ "$(id -u)" = 0 ] || sudo -n true 2> /dev/null; }

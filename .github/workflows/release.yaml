@@ -1,4 +1,5 @@
-# Publishes the tarball, the .deb and the image, for x86-64 and ARM, when a tag such as v1.2.3 is pushed.
+# Publishes the tarball, the .deb and the image, for x86-64 and ARM, and the client's archives,
+# when a tag such as v1.2.3 is pushed.
 name: release
 on:
   push:
@@ -48,8 +49,46 @@ jobs:
           name: ${{ matrix.arch }}
           path: ${{ runner.temp }}/packages/waggle*
 
+  client:
+    needs: test
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { runner: windows-2025, target: x86_64-pc-windows-msvc }
+          - { runner: macos-15, target: aarch64-apple-darwin }
+          - { runner: macos-15-intel, target: x86_64-apple-darwin }
+          - { runner: ubuntu-24.04, target: x86_64-unknown-linux-musl }
+          - { runner: ubuntu-24.04-arm, target: aarch64-unknown-linux-musl }
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 60
+    permissions: { contents: read }
+    defaults:
+      run: { shell: bash }
+    env:
+      TARGETS: ${{ matrix.target }}
+      PYTHON: python
+      PYTHONUTF8: "1"
+    steps:
+      - uses: actions/checkout@v4
+        with: { persist-credentials: false }
+      - uses: actions/setup-python@v5
+        with: { python-version: "3.12" }
+      - name: Install the toolchain that Cargo.toml names
+        run: |
+          rustup default "$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)"
+          rustup target add "$TARGETS"
+      - run: OUT=archives scripts/dist-client.sh
+      - name: Install the client as the root page says, update it while it runs, and run its hooks
+        run: python scripts/client_platforms.py archives "$TARGETS"
+      - uses: actions/upload-artifact@v4
+        with:
+          name: ${{ matrix.target }}
+          path: archives/waggle-client-*
+          if-no-files-found: error
+
   publish:
-    needs: build
+    needs: [build, client]
     runs-on: ubuntu-24.04
     permissions: { contents: write, packages: write }
     env:
