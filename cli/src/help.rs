@@ -13,7 +13,7 @@ const GROUPS: [(&str, &str); 7] = [
     ("Exchange files", "push pull share abhi"),
     (
         "Control access and data",
-        "tenant person key policy quota approval audit redaction hooks retention erase",
+        "tenant person key policy quota approval audit redaction hooks retention trash erase",
     ),
     (
         "Run a cluster",

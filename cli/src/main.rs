@@ -96,6 +96,9 @@ enum Command {
     /// List and decide writes that wait for approval.
     #[command(subcommand)]
     Approval(commands::approval::Verb),
+    /// List, restore and empty what was deleted.
+    #[command(subcommand)]
+    Trash(waggle_client::commands::trash::Verb),
     /// List, verify and export a tenant's audit log.
     #[command(subcommand)]
     Audit(commands::audit::Verb),
@@ -227,6 +230,7 @@ fn main() -> ExitCode {
         Command::Erase(args) => commands::erase::run(&args),
         Command::Retention(verb) => commands::retention::run(&verb),
         Command::Quota(verb) => commands::quota::run(&verb),
+        Command::Trash(verb) => waggle_client::commands::trash::run(&verb),
         Command::Approval(verb) => commands::approval::run(&verb),
         Command::Audit(verb) => commands::audit::run(&verb),
         Command::Replay(args) => commands::replay::run(args),

@@ -140,7 +140,6 @@ fn a_tenant_is_restored_beside_the_present_one_or_in_its_place() {
     };
     fails("", 5, "exists");
     fails(" --replace other", 2, "--replace names");
-    fails(" --into copy", 5, "--erasures-only");
     json(home, "backup create --data data --to b --erasures-only");
     json(home, &format!("{restore} --into copy"));
     let key = json(home, "key create --tenant-id copy --name reader");
@@ -150,7 +149,15 @@ fn a_tenant_is_restored_beside_the_present_one_or_in_its_place() {
         std::os::unix::fs::PermissionsExt::from_mode(0o600),
     )
     .expect("chmod");
-    assert_eq!(texts(" --key-file copy-key"), "Apples ripen late, Dull output");
+    assert_eq!(
+        texts(" --key-file copy-key"),
+        "Apples ripen late, Barges carry gravel, Dull output"
+    );
+    let planned = json(home, &format!("{restore} --replace dev --accept-missing --dry-run"));
+    assert_eq!(
+        ["nodes_created", "nodes_updated", "later_nodes_deleted"].map(|name| &planned[name]),
+        [1, 1, 1]
+    );
     assert_eq!(texts(""), before);
 
     // The erased memory cannot return, so nothing is deleted until that is accepted.
@@ -169,14 +176,10 @@ fn a_tenant_is_restored_beside_the_present_one_or_in_its_place() {
         );
         assert_eq!(texts(""), "Apples ripen late, Barges carry gravel, Dull output");
     }
-    let keys = json(home, "key list");
-    let mut temporary = keys["api_keys"]
-        .as_array()
-        .expect("a list")
-        .iter()
-        .filter(|key| key["name"] == "restore");
-    assert!(
-        temporary.clone().count() == 5 && temporary.all(|key| key["revoked_at"].is_string()),
-        "{keys}"
+    json(home, &format!("memory show {deleted}"));
+    json(home, "backup undo-restore --tenant dev");
+    assert_eq!(
+        texts(""),
+        "Apples ripen late, Barges carry gravel, Dull output, Eels migrate, Fresh output"
     );
 }

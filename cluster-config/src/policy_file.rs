@@ -75,6 +75,10 @@ pub const SECTIONS: &[Section] = &[
         name: "replay",
         keys: &[Key::new("max_reflection_depth", Kind::Count { max: 8 })],
     },
+    Section {
+        name: "trash",
+        keys: &[Key::new("days", Kind::Count { max: 3_650 })],
+    },
     crate::redaction_section::SECTION,
     Section {
         name: "qdrant",
@@ -360,6 +364,7 @@ pub fn explain(policies: &Policies, namespace: &str) -> Vec<Explained> {
             let (value, source) = found.unwrap_or_else(|| {
                 let default = settings::ALL.into_iter().find(|setting| setting.name == name);
                 let value = match key.kind {
+                    _ if section.name == "trash" => "14 # 0 for a tenant from before release 0.2".to_owned(),
                     Kind::Texts(_) => list_text(&[]),
                     kind => number_text(kind, default.map_or(0, |setting| setting.default)),
                 };

@@ -11,6 +11,7 @@ mod conflicts;
 mod curation;
 mod delete;
 mod duplicates;
+mod edits;
 mod erasure;
 mod federation;
 mod format3_words;
@@ -26,9 +27,11 @@ mod policy;
 mod project_name;
 mod quotas;
 mod remember;
+mod removal;
 mod requests;
 mod resolve;
 pub mod restore;
+mod sign_in;
 mod split;
 mod tenant;
 mod transaction;
@@ -67,6 +70,9 @@ pub fn apply(tables: &mut dyn Tables, entry: &Entry) -> Applied {
         Some(Access::ReadOnly | Access::Closed) => return refused(Rejection::ShardMoving),
         Some(Access::Elsewhere(owner)) => return refused(Rejection::WrongShard { owner }),
     };
+    if removal::switch::blocks(&*tables, &entry.command) {
+        return refused(Rejection::ShardMoving);
+    }
     match noted {
         None => apply_open(tables, stamp, entry),
         Some(id) => {
@@ -144,6 +150,7 @@ fn execute(tables: &mut dyn Tables, stamp: Stamp, entry: &Entry, effects: &mut E
     let now = stamp.wall;
     let mut on = |tenant: &TenantId, body: Body<'_>| {
         let mut tx = Transaction::begin(tables, tenant, now, &entry.principal, effects);
+        tx.removing.cause = Some(removal::cause_of(&entry.command));
         let outcome = federation::capturing(&mut tx, stamp, federation::Cause::of(&entry.command), body)?;
         tx.finish();
         Ok(outcome)
@@ -171,7 +178,7 @@ fn execute(tables: &mut dyn Tables, stamp: Stamp, entry: &Entry, effects: &mut E
         Command::ImportRecords(c) => on(&c.tenant, &|tx| import::apply_import(tx, c)),
         Command::Canonicalize(c) => on(&c.tenant, &|tx| canonicalize::apply_canonicalize(tx, c)),
         Command::SplitAlias(c) => on(&c.tenant, &|tx| split::apply_split(tx, c)),
-        Command::Clear(c) => on(&c.tenant, &|tx| Ok(clear::apply_clear(tx, c))),
+        Command::Clear(c) => on(&c.tenant, &|tx| Ok(removal::clearing(tx, c, clear::apply_clear))),
         Command::Erasure(c) => on(&c.tenant, &|tx| erasure::apply_step(tx, &c.step)),
         Command::AttachVectors(c) => on(&c.tenant, &|tx| Ok(vectors::apply_attach(tx, c))),
         Command::RequeueVectors(c) => on(&c.tenant, &|tx| Ok(vectors::apply_requeue(tx, c))),
@@ -195,6 +202,8 @@ fn execute(tables: &mut dyn Tables, stamp: Stamp, entry: &Entry, effects: &mut E
         Command::CreateTenant(tenant) => meta::create_tenant(tables, tenant, now),
         Command::DeleteTenant(id) => tenant::delete(tables, id),
         Command::CreateKey(key) => people::create_key(tables, key, &KeyOwner::New(PersonKind::Unclaimed), now),
+        Command::Recovery(c) => on(&c.tenant, &|tx| removal::apply_step(tx, &c.step)),
+        Command::ChangeSignIn(c) => sign_in::apply(tables, c, now),
         Command::ChangePeople(c) => people::apply(tables, c, now),
         Command::Reviewed(..) => Err(Rejection::Invalid {
             field: "command",

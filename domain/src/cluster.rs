@@ -3,4 +3,5 @@
 pub mod meta;
 pub mod people;
 pub mod placement;
+pub mod sign_in;
 pub mod unit;

@@ -6,4 +6,5 @@ pub mod episode;
 pub mod link;
 pub mod memory;
 pub mod record;
+pub mod removal;
 pub mod transcript;

@@ -9,6 +9,8 @@ pub mod export;
 pub mod federation;
 pub mod invariant;
 pub mod people;
+pub mod tenant_restore;
+pub mod trash;
 pub mod turns;
 pub mod undelete;
 pub mod usage;

@@ -11,5 +11,6 @@ pub mod import;
 pub mod min_format;
 pub mod moving;
 pub mod outcome;
+pub mod recovery;
 pub(crate) mod retries;
 pub mod tables;

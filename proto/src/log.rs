@@ -28,8 +28,10 @@ mod people;
 mod policy;
 mod quota;
 mod record;
+mod recovery;
 mod row;
 mod row_kind;
+mod sign_in;
 mod statement;
 mod transcript;
 mod turn_storage;
@@ -40,20 +42,21 @@ mod generated {
     tonic::include_proto!("waggle.log.v1");
 }
 
+use malformed::bounded_bytes;
+use message::Persisted;
 use prost::Message;
 use waggle_domain::cluster::people::ChangePeople;
+use waggle_domain::cluster::sign_in::ChangeSignIn;
 use waggle_domain::federation::{Revision, Shipped};
 use waggle_domain::governance::audit::Audit;
 use waggle_domain::graph::record::Record;
 use waggle_domain::state::command::Entry;
 use waggle_domain::state::moving::{Chunk, Gate};
+use waggle_domain::state::recovery::RestorePage;
 use waggle_domain::state::tables::Row;
 
 pub use malformed::Malformed;
 pub use row_kind::RowKind;
-
-use malformed::bounded_bytes;
-use message::Persisted;
 
 /// The bytes of an entry. Whoever proposes it first asks [`check_entry`].
 pub fn encode_entry(entry: &Entry) -> Vec<u8> {
@@ -137,6 +140,28 @@ pub fn encode_people(change: &ChangePeople) -> Vec<u8> {
 pub fn decode_people(bytes: &[u8]) -> Result<ChangePeople, Malformed> {
     bounded_bytes(bytes.len(), limits::ENTRY_BYTES_MAX)?;
     ChangePeople::from_message(decode(bytes)?)
+}
+
+/// The bytes of a change to sign-ins, as it travels from a gateway to a node.
+pub fn encode_sign_in(change: &ChangeSignIn) -> Vec<u8> {
+    change.to_message().encode_to_vec()
+}
+
+/// Reads what [`encode_sign_in`] wrote.
+pub fn decode_sign_in(bytes: &[u8]) -> Result<ChangeSignIn, Malformed> {
+    bounded_bytes(bytes.len(), limits::ENTRY_BYTES_MAX)?;
+    ChangeSignIn::from_message(decode(bytes)?)
+}
+
+/// The bytes of a part of a backup, as it travels to a tenant's leader.
+pub fn encode_restore_page(page: &RestorePage) -> Vec<u8> {
+    page.to_message().encode_to_vec()
+}
+
+/// Reads what [`encode_restore_page`] wrote.
+pub fn decode_restore_page(bytes: &[u8]) -> Result<RestorePage, Malformed> {
+    bounded_bytes(bytes.len(), limits::ENTRY_BYTES_MAX)?;
+    RestorePage::from_message(decode(bytes)?)
 }
 
 /// The bytes of a gate, as it travels between nodes.

@@ -37,6 +37,8 @@ pub(crate) enum Verb {
     Restore(restore::Args),
     /// Restore one tenant into a running cluster, beside the present one or in its place. Needs an operator key.
     RestoreTenant(restore_tenant::Args),
+    /// Take back the last `restore-tenant --replace` of a tenant. Needs an operator key.
+    UndoRestore(restore_tenant::UndoArgs),
     /// Create a key pair for encrypted backups, and print its public key.
     Keygen(encryption::Keygen),
 }
@@ -68,6 +70,7 @@ pub(crate) fn run(verb: Verb) -> Result<()> {
         Verb::List(args) => list(&args),
         Verb::Verify(args) => verify(&args),
         Verb::Restore(args) => restore::run(&args),
+        Verb::UndoRestore(args) => restore_tenant::undo(&args),
         Verb::RestoreTenant(args) => restore_tenant::run(&args),
     }
 }

@@ -150,6 +150,14 @@ impl NewCluster {
         Ok(secrets)
     }
 
+    /// A store that is only read, and on which no node ever runs.
+    pub(crate) fn unfinished(&self, shape: Shape) -> Result<Rebuild> {
+        let clock: Arc<dyn Clock> = Arc::new(System::new());
+        dev::keep_files_private();
+        let (_, options) = self.claim(&clock)?;
+        Ok(Rebuild::create(&options, shape, clock.wall())?)
+    }
+
     /// Creates the cluster. `old` describes the source, and `fill` supplies its rows.
     pub(crate) fn build(&self, old: Shape, fill: impl FnOnce(&mut Rebuild) -> Result<()>) -> Result<Built> {
         let clock: Arc<dyn Clock> = Arc::new(System::new());

@@ -12,4 +12,5 @@ pub mod migrate;
 pub mod page;
 pub mod serve;
 pub mod transfer;
+pub mod trash;
 pub mod whoami;

@@ -55,7 +55,7 @@ pub(super) fn execute(
     };
     let guards::Approval::Held(operation) = guard else {
         let why = format!(
-            "'{namespace}' holds writes for approval, and imports, hand-offs and links to turns cannot be held; store the \
+            "'{namespace}' holds writes for approval, and imports, restores, hand-offs and links to turns cannot be held; store the \
              items one by one, or use another project"
         );
         return Err(Rejection::Invalid {

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::delete::{erase, unname};
+use super::removal;
 use super::transaction::Transaction;
 use crate::base::id::{ErasedId, Item, MemoryId, TurnId};
 use crate::base::scope::name_key;
@@ -59,6 +60,7 @@ fn first_point(tx: &Transaction<'_>, target: &ClearTarget) -> Option<ClearPoint>
 
 /// Erases the turn at a position of a session.
 pub(super) fn erase_turn(tx: &mut Transaction<'_>, project: &str, session: &str, index: u32, id: TurnId) {
+    removal::turn(tx, project, id);
     let bytes = tx
         .rows()
         .turn_without_body(id)
@@ -183,6 +185,7 @@ impl Step<'_> {
         let stays_with = evidence.iter().filter(|(_, e)| !of_session(&e.scope)).count();
         let mut turns = BTreeSet::new();
         for (number, lost) in evidence.iter().filter(|(_, e)| of_session(&e.scope)) {
+            removal::evidence(tx, memory.id, *number, lost);
             tx.delete(TenantKey::Evidence(memory.id, *number));
             mark(tx, lost.id);
             turns.extend(lost.turn.as_ref().map(|span| span.turn));
@@ -232,6 +235,7 @@ impl Step<'_> {
                     tx.count(project, |c| c.sessions = c.sessions.saturating_sub(1));
                     self.done.sessions += 1;
                 }
+                removal::session(tx, project, &session.session_id);
                 tx.delete(TenantKey::Session(project.to_owned(), session.session_id.clone()));
                 // Its title is what was said first.
                 mark(tx, ErasedId::of_session(project, &session.session_id));

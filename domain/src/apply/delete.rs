@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::clear::mark;
+use super::removal;
 use super::transaction::Transaction;
 use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, Item, MemoryId, TurnId};
@@ -93,6 +94,7 @@ const ROWS_AT_ONCE: usize = 256;
 /// Erases a memory that is there, and gives the tombstone that it leaves.
 pub(super) fn erase(tx: &mut Transaction<'_>, memory: &Memory) -> Tombstone {
     let id = memory.id;
+    removal::memory(tx, memory);
     let deleted_links = remove_links(tx, id);
     let turns_kept = remove_evidence(tx, id);
     remove_versions(tx, memory);
@@ -140,6 +142,7 @@ fn remove_links(tx: &mut Transaction<'_>, id: MemoryId) -> u32 {
     let most = usize::try_from(Memory::LINKS_MAX).unwrap_or(usize::MAX);
     let links = tx.rows().links_at(id, most);
     for link in &links {
+        removal::link(tx, link, true);
         tx.remove_link(link, id);
         release(tx, link.other_end(id), id);
     }
@@ -167,6 +170,7 @@ fn remove_evidence(tx: &mut Transaction<'_>, id: MemoryId) -> u32 {
             break;
         }
         for (number, evidence) in kept {
+            removal::evidence(tx, id, number, &evidence);
             turns.extend(evidence.turn.map(|span| span.turn));
             tx.delete(TenantKey::Evidence(id, number));
         }

@@ -4,10 +4,12 @@ use std::collections::BTreeSet;
 
 use super::clear::{erase_turn, mark};
 use super::delete::{erase, unname};
+use super::removal;
 use super::transaction::Transaction;
 use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, Item, MemoryId, TurnId};
 use crate::base::time::Millis;
+use crate::federation::RecordKey;
 use crate::governance::erasure::retention::{Retention, Run, RunStatus};
 use crate::governance::erasure::{Step, Target};
 use crate::graph::memory::Evidence;
@@ -22,6 +24,8 @@ pub(super) fn apply_step(tx: &mut Transaction<'_>, step: &Step) -> Result<Outcom
     let mut row = tx.rows().retention();
     match step {
         Step::Remove(targets) => {
+            // They hold text that no search reaches.
+            removal::switch::discard(tx, Millis(i64::MAX));
             for target in targets {
                 remove(tx, target);
             }
@@ -139,13 +143,25 @@ fn remove(tx: &mut Transaction<'_>, target: &Target) {
                 super::delete::reopen_replaced(tx, &memory);
                 erase(tx, &memory);
             } else if tx.format >= FormatVersion::THIRD {
-                tx.erased_late.push(tx.rows().follow(*id));
+                tx.erased_late.push(RecordKey::Memory(tx.rows().follow(*id)));
+                removal::erase(tx, tx.rows().follow(*id));
             }
         }
         Target::ProjectName(name) => super::project_name::erase(tx, name),
         // Noted in the retention row.
         Target::EarlierDeletions => {}
-        Target::Evidence(memory, ids) => remove_evidence(tx, *memory, |evidence| ids.contains(&evidence.id)),
+        Target::Evidence(memory, ids) => {
+            remove_evidence(tx, *memory, |evidence| ids.contains(&evidence.id));
+            ids.iter().for_each(|id| removal::erase(tx, *id));
+        }
+        Target::Edits(edits) => super::edits::erase(tx, edits),
+        Target::Closure(id) => {
+            if let Some(link) = tx.rows().link(*id)
+                && let Some(resolution) = &link.resolution
+            {
+                super::resolve::reverse(tx, &link, resolution);
+            }
+        }
         Target::Merges(memory, versions) => {
             super::duplicates::undo(tx, *memory, versions);
             for version in versions {
@@ -155,18 +171,25 @@ fn remove(tx: &mut Transaction<'_>, target: &Target) {
         Target::Turn(id) => {
             mark_as_requested(tx, *id);
             delete_turn(tx, *id);
+            removal::erase(tx, *id);
         }
         Target::Link(id) => {
+            removal::erase(tx, *id);
             if let Some(link) = tx.rows().link(*id) {
+                removal::link(tx, &link, false);
                 tx.cut_link(&link);
                 // So that the restore of an older backup removes it, too.
                 mark(tx, ErasedId::from_bytes(id.bytes()));
             }
         }
-        Target::Title(project, session) => remove_title(tx, project, session),
+        Target::Title(project, session) => {
+            remove_title(tx, project, session);
+            removal::erase_title(tx, project, session);
+        }
         // Withdrawn together, after the other targets.
         Target::Approval(_) => {}
         Target::Session(project, session) => {
+            removal::purge(tx, ErasedId::of_session(project, session));
             remove_title(tx, project, session);
             let rows = tx.rows();
             if rows.session(project, session).is_some() && rows.turns_of_session(project, session, 1).is_empty() {
@@ -238,6 +261,24 @@ fn remove_title(tx: &mut Transaction<'_>, project: &str, name: &str) {
 }
 
 fn remove_evidence(tx: &mut Transaction<'_>, id: MemoryId, is_selected: impl Fn(&Evidence) -> bool) {
+    // It is a paraphrase of the turn, not a statement of its own.
+    if let Some(memory) = tx
+        .rows()
+        .resolved(id)
+        .filter(|memory| tx.format >= FormatVersion::THIRD && is_only_curated(memory))
+    {
+        let all = tx.rows().evidence(memory.id, usize::MAX);
+        if !all.is_empty() && all.iter().all(|(_, evidence)| is_selected(evidence)) {
+            super::curation::reopen_reworded(tx, &memory);
+            erase(tx, &memory);
+            return;
+        }
+    }
+    take_evidence(tx, id, is_selected);
+}
+
+/// Removes evidence from a memory that stays.
+pub(super) fn take_evidence(tx: &mut Transaction<'_>, id: MemoryId, is_selected: impl Fn(&Evidence) -> bool) {
     let Some(mut memory) = tx.rows().resolved(id) else {
         return;
     };
@@ -246,13 +287,8 @@ fn remove_evidence(tx: &mut Transaction<'_>, id: MemoryId, is_selected: impl Fn(
     if removed.is_empty() {
         return;
     }
-    // It is a paraphrase of the turn, not a statement of its own.
-    if kept.is_empty() && tx.format >= FormatVersion::THIRD && is_only_curated(&memory) {
-        super::curation::reopen_reworded(tx, &memory);
-        erase(tx, &memory);
-        return;
-    }
     for (number, evidence) in &removed {
+        removal::evidence(tx, memory.id, *number, evidence);
         tx.delete(TenantKey::Evidence(memory.id, *number));
         mark(tx, evidence.id);
     }

@@ -6,6 +6,7 @@
 mod capture;
 mod compare;
 mod evidence;
+mod generations;
 mod history;
 mod links;
 mod losers;
@@ -18,6 +19,8 @@ mod turns;
 
 use std::collections::BTreeSet;
 
+use records::Records;
+
 use super::Body;
 use super::policy::check_count;
 use super::transaction::Transaction;
@@ -28,13 +31,13 @@ use crate::federation::{
     Action, BATCH_RECORDS_MAX, Batch, Federate, FederationKey, PeerState, QUARANTINE_MAX, Quarantined, RecordKey,
     Refusal, Sharing, check_site_name,
 };
+use crate::graph::removal::RemovalCause;
 use crate::query::federation::admission::check;
 use crate::state::federation_rows::FederationRow;
 use crate::state::outcome::{Effects, Outcome, Rejection};
 use crate::state::tables::{Key, Row, ShardKey, Tables, TenantKey};
-pub(super) use reach::Cause;
-use records::Records;
 
+pub(super) use reach::Cause;
 /// Runs a local command and records what it changed in tracked namespaces.
 pub(super) fn capturing(
     tx: &mut Transaction<'_>,
@@ -59,10 +62,9 @@ pub(super) fn capturing(
             .for_each(|peer| records.note_skipped(peer)),
         _ => {}
     }
+    records.capture_revivals();
     records.capture(before);
-    for id in std::mem::take(&mut records.tx.erased_late) {
-        records.send_again(RecordKey::Memory(id));
-    }
+    records.send_late_erasures();
     records.finish();
     Ok(outcome)
 }
@@ -77,6 +79,11 @@ pub(super) fn apply(
     check_site_name(site).map_err(|why| Rejection::Invalid { field: "site", why })?;
     let principal = Principal(format!("site:{site}"));
     let mut tx = Transaction::begin(tables, &command.tenant, stamp.wall, &principal, effects);
+    tx.removing.cause = Some(if matches!(command.action, Action::Evict(_)) {
+        RemovalCause::Evicted
+    } else {
+        RemovalCause::Deleted
+    });
     let state = tx.rows().feed_state().unwrap_or_default();
     let mut peer = tx.rows().peer_state(site);
     let mut records = Records::new(&mut tx, state, stamp, Cause::Projection);

@@ -95,6 +95,7 @@ pub(super) fn apply_delete_link(
     let deleted = found.is_some();
     if let Some(link) = found {
         check_version(&link, expected_version)?;
+        super::removal::link(tx, &link, false);
         tx.cut_link(&link);
     }
     Ok(Outcome::LinkDeleted { id, deleted })

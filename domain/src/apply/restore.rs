@@ -8,16 +8,18 @@ use super::clear::erase_turn;
 use super::delete::{erase, unname};
 use super::remember::prefix;
 use super::transaction::Transaction;
-use super::{federation, moving, next_stamp};
+use super::{federation, moving, next_stamp, removal};
 use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, LinkId, MemoryId, Principal, TenantId, TurnId};
 use crate::base::time::{Millis, Stamp};
 use crate::cluster::meta::ApiKey;
 use crate::governance::approval::Status;
 use crate::graph::memory::{Evidence, Memory};
+use crate::graph::removal::{Removal, RemovalCause, RemovalKey};
 use crate::graph::transcript::Session;
 use crate::state::moving::MovedRow;
 use crate::state::outcome::{Effects, Outcome};
+use crate::state::recovery::RemovalRow;
 use crate::state::tables::typed::{self, TenantRows};
 use crate::state::tables::{Key, ReadTables, Row, ShardKey, Tables, TenantKey};
 
@@ -33,11 +35,12 @@ pub fn is_backed_up(key: &Key, row: &Row, only: Option<&TenantId>) -> bool {
         (Key::Shard(ShardKey::LastStamp), _) => return true,
         // A later erasure or rejection of a held write leaves no record that a restore could replay.
         (Key::Tenant(_, TenantKey::Held(_)), _) => return false,
-        // These describe the old nodes and shards.
+        // These describe the old nodes and shards. Sign-ins are left out so that no ended grant returns.
         (
             Key::Shard(
                 ShardKey::Placement
                 | ShardKey::JoinToken(_)
+                | ShardKey::SignIn(_)
                 | ShardKey::Format
                 | ShardKey::RequestAge(..)
                 | ShardKey::Gate(_)
@@ -79,7 +82,9 @@ pub fn erasures<E>(
     visit: &mut dyn FnMut(Key, Row) -> Result<(), E>,
 ) -> Result<(), E> {
     let rows = TenantRows::new(tables, tenant);
-    let kinds: [fn([u8; 16]) -> TenantKey; 3] = [
+    let kinds: [fn([u8; 16]) -> TenantKey; 4] = [
+        // First, because they decide what the others do.
+        |id| TenantKey::Removal(RemovalKey::Record(ErasedId::from_bytes(id))),
         |id| TenantKey::Tombstone(MemoryId::from_bytes(id)),
         |id| TenantKey::Redirect(MemoryId::from_bytes(id)),
         |id| TenantKey::Erased(ErasedId::from_bytes(id)),
@@ -171,14 +176,24 @@ pub fn replay(tables: &mut dyn Tables, now: Stamp, key: Key, row: Row) -> Replay
         return end_key(tables, key, &row);
     };
     let rows = TenantRows::new(&*tables, &tenant);
-    if rows.get(TenantKey::State).is_none() || rows.get(place.clone()).is_some() {
+    if rows.get(TenantKey::State).is_none() {
         return Replayed::Nothing;
     }
+    // An older backup may know a deletion that was undone.
+    let is_undone = |id: ErasedId| {
+        rows.removal(id)
+            .is_some_and(|removal| removal.cause == RemovalCause::Restored)
+    };
     match place {
+        TenantKey::Removal(RemovalKey::Record(id)) => replay_removal(tables, now, tenant, id, row),
+        _ if rows.get(place.clone()).is_some() => Replayed::Nothing,
+        TenantKey::Tombstone(id) if is_undone(id.into()) => Replayed::Nothing,
+        TenantKey::Erased(id) if is_undone(id) => Replayed::Nothing,
         TenantKey::Tombstone(id) if rows.redirect(id).is_none() => {
             let memory = rows.memory(id);
             if let Some(memory) = &memory {
                 change(tables, &tenant, now, &|tx| {
+                    super::delete::reopen_replaced(tx, memory);
                     erase(tx, memory);
                 });
             }
@@ -195,6 +210,65 @@ pub fn replay(tables: &mut dyn Tables, now: Stamp, key: Key, row: Row) -> Replay
         }
         _ => Replayed::Nothing,
     }
+}
+
+/// Keeps the later of two removal records. The item itself goes with its tombstone or mark, which a link does not have.
+fn replay_removal(tables: &mut dyn Tables, now: Stamp, tenant: TenantId, id: ErasedId, row: Row) -> Replayed {
+    let Row::Removal(row) = row else {
+        return Replayed::Nothing;
+    };
+    let RemovalRow::Record(later) = *row else {
+        return Replayed::Nothing;
+    };
+    let rows = TenantRows::new(&*tables, &tenant);
+    let order = |one: &Removal| (one.cause == RemovalCause::Erased, one.at, one.batch, one.gone_at);
+    if rows.format() < FormatVersion::FOURTH || rows.removal(id).is_some_and(|known| order(&known) >= order(&later)) {
+        return Replayed::Nothing;
+    }
+    change(tables, &tenant, now, &|tx| {
+        removal::put(tx, RemovalKey::Record(id), RemovalRow::Record(later.clone()));
+        removal::change_state(tx, |state| state.last_batch = state.last_batch.max(later.batch));
+        match later.cause {
+            RemovalCause::Restored => return,
+            RemovalCause::Erased => removal::erase(tx, id),
+            _ if later.gone_at.is_some() => removal::purge(tx, id),
+            _ => {}
+        }
+        let is_own_removal = !later.is_dependent || later.cause == RemovalCause::Erased;
+        if let Some(link) = tx
+            .rows()
+            .link(LinkId::from_bytes(id.bytes()))
+            .filter(|_| is_own_removal)
+        {
+            removal::link(tx, &link, false);
+            tx.cut_link(&link);
+        }
+    });
+    Replayed::Marked(tenant)
+}
+
+/// Brings back what was in the backup's trash and was restored later.
+fn sweep_trash(tx: &mut Transaction<'_>) {
+    removal::switch::discard(tx, Millis(i64::MAX));
+    for (_, id) in tx.rows().trash_page(0..=u64::MAX, None, false, usize::MAX) {
+        let memory = tx
+            .rows()
+            .in_trash(|trash| trash.memory(MemoryId::from_bytes(id.bytes())));
+        if memory.is_some_and(|memory| has_erased_edit(tx, &memory)) {
+            removal::purge(tx, id);
+        } else if tx
+            .rows()
+            .removal(id)
+            .is_some_and(|removal| removal.cause == RemovalCause::Restored)
+        {
+            removal::untrash::item(tx, id);
+        }
+    }
+}
+
+fn has_erased_edit(tx: &Transaction<'_>, memory: &Memory) -> bool {
+    tx.rows()
+        .is_erased(ErasedId::of_edited_version(memory.id, memory.version))
 }
 
 /// Ends a restored key no later than a newer backup says.
@@ -248,6 +322,7 @@ pub fn sweep(tables: &mut dyn Tables, now: Stamp, tenant: &TenantId, at: &Sweep)
                     sweep_session(tx, project, session.clone());
                 }
                 if sessions.is_empty() {
+                    sweep_trash(tx);
                     super::project_name::replay(tx);
                 }
             });
@@ -272,17 +347,27 @@ fn change(tables: &mut dyn Tables, tenant: &TenantId, now: Stamp, body: &dyn Fn(
 }
 
 fn sweep_evidence(tx: &mut Transaction<'_>, memory: &Memory) {
+    // Going back to its earlier text would need the rules, which do not run here.
+    if has_erased_edit(tx, memory) {
+        tx.removing.cause = Some(RemovalCause::Expired);
+        erase(tx, memory);
+        tx.removing.cause = None;
+        return;
+    }
     let rows = tx.rows();
     let turn_of = |evidence: &Evidence| evidence.turn.as_ref().map(|span| span.turn);
     let is_going = |turn: TurnId| rows.is_erased(turn) && rows.turn(turn).is_some();
     let (erased, kept): (Vec<_>, Vec<_>) = rows
         .evidence_of(memory, Memory::EVIDENCE_KEPT_MAX as usize + 1)
         .into_iter()
-        .partition(|(_, evidence)| rows.is_erased(evidence.id) || turn_of(evidence).is_some_and(is_going));
+        .partition(|(_, evidence)| {
+            rows.is_erased(evidence.id) || rows.was_erased(evidence.id) || turn_of(evidence).is_some_and(is_going)
+        });
     if erased.is_empty() {
         return;
     }
-    for (number, _) in &erased {
+    for (number, evidence) in &erased {
+        removal::evidence(tx, memory.id, *number, evidence);
         tx.delete(TenantKey::Evidence(memory.id, *number));
     }
     let turns = |all: &[(u32, Evidence)]| -> BTreeSet<TurnId> {
@@ -323,6 +408,8 @@ fn sweep_session(tx: &mut Transaction<'_>, project: &str, mut session: Session) 
         if !name.is_empty() {
             tx.count(project, |c| c.sessions = c.sessions.saturating_sub(1));
         }
+        removal::session(tx, project, &name);
+        removal::erase_title(tx, project, &name);
         tx.delete(key);
         return;
     }

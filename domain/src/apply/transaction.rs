@@ -12,6 +12,7 @@ use crate::base::format::FormatVersion;
 use crate::base::id::{Item, MemoryId, Principal, TenantId};
 use crate::base::scope::{Scope, name_key};
 use crate::base::time::Millis;
+use crate::federation::RecordKey;
 use crate::graph::change::ChangeKind;
 use crate::graph::link::Link;
 use crate::graph::memory::{ChangeReason, Evidence, Memory, State, Usage, Vector, VectorDraft, Version};
@@ -32,8 +33,13 @@ pub(super) struct Transaction<'a> {
     pub(super) scope: Scope,
     /// While federation captures a command: what each changed graph row was before it.
     pub(super) before: Option<BTreeMap<TenantKey, Option<Row>>>,
-    /// Memories that were deleted earlier and that this command erases. Peers are told again.
-    pub(super) erased_late: Vec<MemoryId>,
+    /// Items that were deleted earlier and that this command erases. Peers are told again.
+    pub(super) erased_late: Vec<RecordKey>,
+    /// Items that start a new generation, which replaces at every peer what was known of them.
+    pub(super) revived: BTreeSet<Item>,
+    pub(super) removing: super::removal::Removing,
+    /// Nothing was ever written to the tenant.
+    is_new: bool,
     effects: &'a mut Effects,
     state: TenantState,
     /// The project whose counters were touched last, with its key; written back on a change of project and at the end.
@@ -49,6 +55,7 @@ impl<'a> Transaction<'a> {
         effects: &'a mut Effects,
     ) -> Self {
         let state = TenantRows::new(&*tables, tenant).state();
+        let is_new = state.changes == 0 && TenantRows::new(&*tables, tenant).get(TenantKey::State).is_none();
         Self {
             format: crate::state::tables::typed::format(&*tables),
             tables,
@@ -58,6 +65,9 @@ impl<'a> Transaction<'a> {
             scope: Scope::default(),
             before: None,
             erased_late: Vec::new(),
+            revived: BTreeSet::new(),
+            removing: super::removal::Removing::default(),
+            is_new,
             effects,
             state,
             project: None,
@@ -66,6 +76,11 @@ impl<'a> Transaction<'a> {
 
     /// Writes the counters. A command that was rejected is never finished, and wrote nothing before.
     pub(super) fn finish(mut self) {
+        if self.is_new && self.format >= FormatVersion::FOURTH {
+            super::removal::change_state(&mut self, |state| {
+                state.default_days = crate::graph::removal::TRASH_DAYS_DEFAULT
+            });
+        }
         self.save_project();
         let state = std::mem::take(&mut self.state);
         self.put(TenantKey::State, Row::State(state));

@@ -106,7 +106,9 @@ fn set_info(tx: &mut Transaction<'_>, id: TurnId, new: Option<TurnInfo>) {
     }
     match &new {
         Some(new) => totals.count(new, u64::saturating_add),
-        None if known.codec == Codec::Zstd => write(tx, TranscriptKey::Body(id), None),
+        None if known.codec == Codec::Zstd && tx.rows().trash_entry(id).is_none() => {
+            write(tx, TranscriptKey::Body(id), None)
+        }
         None => {}
     }
     let row = (totals.rows > 0).then_some(TranscriptRow::Totals(totals));

@@ -3,7 +3,7 @@
 use super::conflicts;
 use super::transaction::Transaction;
 use crate::base::format::FormatVersion;
-use crate::base::id::Item;
+use crate::base::id::{ErasedId, Item};
 use crate::base::kind::Confidence;
 use crate::graph::memory::{Alias, ChangeReason, Evidence, Memory, PASTED, Version};
 use crate::state::command::UpdateMemory;
@@ -64,6 +64,9 @@ pub(super) fn apply_update(tx: &mut Transaction<'_>, command: &UpdateMemory) -> 
     }
     if new.metadata != old.metadata && !old.metadata.is_empty() {
         super::duplicates::forget_merged_metadata(tx, old.id);
+    }
+    if tx.format >= FormatVersion::FOURTH && new.metadata == old.metadata && !old.metadata.is_empty() {
+        super::clear::mark(tx, ErasedId::of_kept_metadata(old.id, old.version));
     }
     new.confidence = Confidence::Explicit;
     let evidence = Evidence {

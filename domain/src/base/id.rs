@@ -137,6 +137,12 @@ impl TurnId {
     }
 }
 
+impl From<LinkId> for ErasedId {
+    fn from(id: LinkId) -> Self {
+        Self::from_bytes(id.bytes())
+    }
+}
+
 impl ErasedId {
     /// Marks a memory or turn as erased on request, which no import undoes. Written from format 3 on.
     pub fn on_request(id: impl Into<Self>) -> Self {
@@ -180,6 +186,20 @@ impl ErasedId {
         identity.copy_from_slice(&message.bytes());
         said.copy_from_slice(&content.0.to_be_bytes());
         Self::hashed(project_key, session, &rest)
+    }
+
+    /// A version of a memory that has, or follows, an erased edit.
+    pub(crate) fn of_edited_version(memory: MemoryId, version: u32) -> Self {
+        Self::hashed("", "\0edited", &[&memory.bytes()[..], &version.to_be_bytes()].concat())
+    }
+
+    /// The edit of this version left the memory's metadata alone. Versions do not keep metadata.
+    pub(crate) fn of_kept_metadata(memory: MemoryId, version: u32) -> Self {
+        Self::hashed(
+            "",
+            "\0metadata",
+            &[&memory.bytes()[..], &version.to_be_bytes()].concat(),
+        )
     }
 
     fn hashed(project_key: &str, session: &str, rest: &[u8]) -> Self {

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::base::id::{EvidenceId, MemoryId, TurnId};
+use crate::base::id::{ErasedId, EvidenceId, MemoryId, TurnId};
 use crate::base::kind::Relationship;
 
 /// What a record describes. A memory has several records, so that changes to different parts never conflict.
@@ -38,6 +38,16 @@ impl RecordKey {
             Self::Link(target, relationship, source)
         } else {
             Self::Link(source, relationship, target)
+        }
+    }
+
+    /// The ID of what the record's deletion removes, unless each site derives that deletion itself.
+    pub(crate) fn item(self) -> Option<ErasedId> {
+        match self {
+            Self::Memory(id) => Some(id.into()),
+            Self::Turn(id) => Some(id.into()),
+            Self::Evidence(id) => Some(id.into()),
+            _ => None,
         }
     }
 

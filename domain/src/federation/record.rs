@@ -1,4 +1,4 @@
-//! A record and its merge: a multi-value register with a final tombstone.
+//! A record and its merge: a multi-value register with a tombstone that is final for its generation.
 
 use std::collections::BTreeSet;
 
@@ -48,11 +48,14 @@ pub struct Record {
     pub key: RecordKey,
     /// The keys of the projects that a policy must allow: one, or two for a link between projects.
     pub projects: BTreeSet<String>,
-    /// The concurrent revisions, in id order. Empty once the thing is deleted, which is final.
+    /// The concurrent revisions, in id order. Empty once the thing is deleted.
     pub heads: Vec<Revision>,
     /// The newest revisions that were overwritten. Explicit ids stay right when a restored site forks its own history,
     /// which a version vector would not.
     pub superseded: BTreeSet<RevisionId>,
+    /// How often a memory or turn was brought back. A part of a memory has the memory's number, and a link the sum of its
+    /// ends'. A higher generation replaces a lower one whole. From format 4.
+    pub generation: u32,
 }
 
 impl Record {
@@ -69,6 +72,15 @@ impl Record {
             projects,
             heads: Vec::new(),
             superseded: BTreeSet::new(),
+            generation: 0,
+        }
+    }
+
+    /// The tombstone of this generation.
+    pub(crate) fn deleted(self) -> Self {
+        Self {
+            generation: self.generation,
+            ..Self::tombstone(self.key, self.projects)
         }
     }
 
@@ -76,13 +88,9 @@ impl Record {
         self.heads.is_empty()
     }
 
-    /// The mark that says that its deletion was an erasure, if it is the tombstone of a memory or turn.
+    /// The mark that says that its deletion was an erasure, if it is the tombstone of a memory, a turn or evidence.
     pub(crate) fn erasure_mark(&self) -> Option<ErasedId> {
-        match self.key {
-            RecordKey::Memory(id) if self.is_deleted() => Some(ErasedId::on_request(id)),
-            RecordKey::Turn(id) if self.is_deleted() => Some(ErasedId::on_request(id)),
-            _ => None,
-        }
+        self.key.item().filter(|_| self.is_deleted()).map(ErasedId::on_request)
     }
 
     /// Whether it is a tombstone that each site derives from a deleted memory. Those never cross: for a live memory, one
@@ -100,8 +108,11 @@ impl Record {
     /// In a valid record every superseded id is below the newest head, so the newest head of all always survives.
     #[must_use]
     pub fn merge(mut self, other: Self) -> Self {
+        if self.generation != other.generation {
+            return std::cmp::max_by_key(self, other, |record| record.generation);
+        }
         if self.is_deleted() || other.is_deleted() {
-            return Self::tombstone(self.key, self.projects);
+            return self.deleted();
         }
         self.superseded.extend(other.superseded);
         while self.superseded.len() > Self::SUPERSEDED_MAX {

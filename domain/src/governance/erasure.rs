@@ -4,9 +4,11 @@
 pub mod literal;
 pub mod retention;
 
-use crate::base::id::{EvidenceId, Item, LinkId, MemoryId, TenantId, TurnId};
-use crate::base::time::Millis;
 use retention::Spared;
+
+use crate::base::id::{EvidenceId, Item, LinkId, MemoryId, Principal, TenantId, TurnId};
+use crate::base::statement::Statement;
+use crate::base::time::Millis;
 
 /// One step of an erasure or a retention run. Needs format 2.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,6 +60,10 @@ pub enum Target {
     EarlierDeletions,
     /// The name of an erased project. Needs format 4.
     ProjectName(ProjectName),
+    /// What some authors changed in somebody else's memory. Needs format 4.
+    Edits(Box<ErasedEdits>),
+    /// The resolution of this link is about to go, so the memory that it closed is current again. Needs format 4.
+    Closure(LinkId),
 }
 
 /// Rows that still name a project whose contents are gone. The name of an end user's project is their ID.
@@ -67,4 +73,14 @@ pub struct ProjectName {
     pub tombstones: Vec<MemoryId>,
     /// Numbers in the change feed.
     pub changes: Vec<u64>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ErasedEdits {
+    pub memory: MemoryId,
+    /// The version that the leader saw. If the text has changed since, it is left for the next run.
+    pub version: u32,
+    pub authors: Vec<Principal>,
+    /// What the rules read in the text that remains.
+    pub statement: Statement,
 }

@@ -101,7 +101,7 @@ fn new_id(rows: TenantRows<'_>, old: MemoryId) -> Option<MemoryId> {
 }
 
 /// An ID with the same time as `id`, so that lists keep their order.
-fn successor(id: [u8; 16], salt: &[u8]) -> [u8; 16] {
+pub(super) fn successor(id: [u8; 16], salt: &[u8]) -> [u8; 16] {
     let time = i64::try_from(u128::from_be_bytes(id) >> 80).unwrap_or_default();
     derived_uuid(Millis(time), &[&id, salt])
 }

@@ -9,9 +9,9 @@ use crate::base::statement::Statement;
 use crate::base::time::{Millis, Stamp};
 use crate::cluster::meta::{ApiKey, JoinToken, KeyId, NodeInfo, Placement, Tenant};
 use crate::cluster::people::ChangePeople;
+use crate::cluster::sign_in::ChangeSignIn;
 use crate::federation::{Federate, Sites};
-use crate::governance::approval::Decide;
-use crate::governance::approval::Review;
+use crate::governance::approval::{Decide, Review};
 use crate::governance::audit::{Audit, Chain};
 use crate::governance::erasure::Erasure;
 use crate::governance::policy::Policy;
@@ -22,6 +22,7 @@ use crate::state::curation::{Curate, CurateNotes, UndoCuration};
 use crate::state::handoff::{RememberMessages, StoreMessages};
 use crate::state::import::ImportRecords;
 use crate::state::moving::MoveStep;
+use crate::state::recovery::Recovery;
 use crate::state::tables::typed::TenantRows;
 
 /// One entry of a shard's log.
@@ -162,6 +163,10 @@ pub enum Command {
     CurateNotes(Box<CurateNotes>),
     /// Meta: changes a tenant's people. Needs format 4.
     ChangePeople(Box<ChangePeople>),
+    /// A step of the trash or of a tenant's restore.
+    Recovery(Box<Recovery>),
+    /// Meta: replaces one record of the authorisation server.
+    ChangeSignIn(Box<ChangeSignIn>),
     /// A tenant's command, with the leader's decision on whether it can wait for approval. Needs format 4.
     Reviewed(Review, Box<Self>),
 }
@@ -196,7 +201,9 @@ impl Command {
             Self::NoteUse(c) => Some(&c.tenant),
             Self::SplitAlias(c) => Some(&c.tenant),
             Self::Reviewed(_, command) => command.tenant(),
+            Self::Recovery(c) => Some(&c.tenant),
             Self::ChangePeople(_)
+            | Self::ChangeSignIn(_)
             | Self::ExpireRequests { .. }
             | Self::InitCluster(_)
             | Self::ChangePlacement(_)

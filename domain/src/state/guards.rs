@@ -7,6 +7,7 @@ use crate::governance::approval::Review;
 use crate::graph::transcript::storage::TurnChange;
 use crate::state::clear::ClearTarget;
 use crate::state::command::{Command, Remember};
+use crate::state::recovery::RecoveryStep;
 
 /// One row of the table.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -150,6 +151,15 @@ impl Command {
                 },
                 ..command.guards()
             },
+            Self::Recovery(c) => match &c.step {
+                RecoveryStep::Untrash { project, .. } => row(Project(project), NoText, Refused, Limited, Recorded),
+                RecoveryStep::Stage(..) => row(Unrestricted, Records, Immediate, Free, Silent),
+                RecoveryStep::Purge { .. } | RecoveryStep::Switch { .. } | RecoveryStep::Continue => {
+                    row(Unrestricted, NoText, Immediate, Free, Recorded)
+                }
+                RecoveryStep::Begin(_) | RecoveryStep::Discard(_) => row(Unrestricted, NoText, Immediate, Free, Silent),
+            },
+            Self::ChangeSignIn(c) => row(Unrestricted, NoText, Immediate, Free, if c.event.is_some() { Recorded } else { Silent }),
             Self::ChangePeople(c) if matches!(c.change, PeopleChange::NoteUse(_)) => {
                 row(Unrestricted, NoText, Immediate, Free, Silent)
             }

@@ -3,6 +3,7 @@
 use crate::base::format::FormatVersion;
 use crate::federation::Action;
 use crate::governance::erasure;
+use crate::graph::removal::RemovalKey;
 use crate::graph::transcript::storage::TurnChange;
 use crate::state::command::{Command, UpdateMemory};
 use crate::state::moving::Step;
@@ -43,7 +44,9 @@ impl Command {
                 FormatVersion::THIRD
             }
             Self::CurateNotes(_) | Self::ChangePeople(_) | Self::Reviewed(..) => FormatVersion::FOURTH,
-            Self::Erasure(erasure) if erases_a_name(&erasure.step) => FormatVersion::FOURTH,
+            Self::Recovery(_) | Self::ChangeSignIn(_) => FormatVersion::FOURTH,
+            Self::Federate(command) if has_generations(&command.action) => FormatVersion::FOURTH,
+            Self::Erasure(erasure) if has_target_of_format_4(&erasure.step) => FormatVersion::FOURTH,
             Self::InstallPolicy(_, policy) if policy.is_deleted() => FormatVersion::THIRD,
             Self::ChangeTurns(turns) if matches!(turns.change, TurnChange::ArchiveExpired(_)) => FormatVersion::THIRD,
             Self::Erasure(erasure) if has_target_of_format_3(&erasure.step) => FormatVersion::THIRD,
@@ -55,6 +58,14 @@ impl Command {
             Self::SetClusterPolicy(_) | Self::ChangeTurns(_) => FormatVersion::SECOND,
             Self::Erasure(_) | Self::Decide(_) => FormatVersion::SECOND,
             Self::MoveStep(step) => match &step.step {
+                Step::Import(chunk)
+                    if chunk
+                        .rows
+                        .iter()
+                        .any(|row| row.key >= TenantKey::Removal(RemovalKey::State)) =>
+                {
+                    FormatVersion::FOURTH
+                }
                 // Key kinds are declared in the order of their introduction.
                 Step::Import(chunk) if chunk.rows.iter().any(|row| row.key >= TenantKey::Policy) => {
                     FormatVersion::SECOND
@@ -70,15 +81,24 @@ impl Command {
     }
 }
 
-fn erases_a_name(step: &erasure::Step) -> bool {
-    let is_name = |target: &erasure::Target| matches!(target, erasure::Target::ProjectName(_));
-    matches!(step, erasure::Step::Remove(targets) if targets.iter().any(is_name))
+fn has_target_of_format_4(step: &erasure::Step) -> bool {
+    let is_new = |target: &erasure::Target| {
+        matches!(
+            target,
+            erasure::Target::ProjectName(_) | erasure::Target::Edits(_) | erasure::Target::Closure(_)
+        )
+    };
+    matches!(step, erasure::Step::Remove(targets) if targets.iter().any(is_new))
 }
 
 fn has_target_of_format_3(step: &erasure::Step) -> bool {
     let is_new =
         |target: &erasure::Target| matches!(target, erasure::Target::Merges(..) | erasure::Target::EarlierDeletions);
     matches!(step, erasure::Step::Remove(targets) if targets.iter().any(is_new))
+}
+
+fn has_generations(action: &Action) -> bool {
+    matches!(action, Action::Merge(batch) if batch.records.iter().any(|shipped| shipped.record.generation > 0))
 }
 
 fn is_of_format_3(action: &Action) -> bool {

@@ -230,9 +230,9 @@ impl fmt::Display for Rejection {
                 f.write_str("this request id was used with other arguments within 24 h; take a new id for a new call")
             }
             Self::AlreadyExists { what, id } => write!(f, "{what} '{}' exists already and differs", id.escape_debug()),
-            Self::ShardMoving => {
-                f.write_str("the tenant is moving to another shard; nothing was done, try again in a moment")
-            }
+            Self::ShardMoving => f.write_str(
+                "the tenant is moving to another shard or being restored; nothing was done, try again in a moment",
+            ),
             Self::WrongShard { owner } => {
                 write!(f, "the tenant lives in {owner} now; nothing was done, ask that shard")
             }

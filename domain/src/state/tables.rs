@@ -16,6 +16,7 @@ use crate::base::statement::Fingerprint;
 use crate::base::time::{Millis, Stamp};
 use crate::cluster::meta::{ApiKey, JoinToken, KeyId, Placement, Slot, Tenant};
 use crate::cluster::people::{Credential, Person};
+use crate::cluster::sign_in::SignInRecord;
 use crate::cluster::unit::{MoveId, Unit};
 use crate::federation::{FederationKey, Sites};
 use crate::governance::approval::Approvals;
@@ -26,12 +27,14 @@ use crate::governance::quota::Charge;
 use crate::graph::change::Change;
 use crate::graph::link::Link;
 use crate::graph::memory::{Evidence, Memory, Tombstone, Usage, Vector, Version};
+use crate::graph::removal::RemovalKey;
 use crate::graph::transcript::storage::{TranscriptKey, TranscriptRow};
 use crate::graph::transcript::{Agent, Message, Project, Session, TenantState, Turn};
 use crate::state::command::Entry;
 use crate::state::federation_rows::FederationRow;
 use crate::state::moving::Gate;
 use crate::state::outcome::Outcome;
+use crate::state::recovery::RemovalRow;
 
 /// What a fingerprint row was made from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -116,6 +119,8 @@ pub enum ShardKey {
     AuthorOfPerson(TenantId, String, String),
     /// Meta: a tenant's control chain. Number 0 is its head.
     Audit(TenantId, u64),
+    /// Meta: the state of sign-ins. See `cluster::sign_in`.
+    SignIn(String),
 }
 
 /// Rows of one tenant. The declared order is the order of the key kinds' numbers.
@@ -187,6 +192,10 @@ pub enum TenantKey {
     Held(u64),
     /// The tenant's data chain. Number 0 is its head.
     Audit(u64),
+    /// Removal records, the index of the trash, and staged restores.
+    Removal(RemovalKey),
+    /// A deleted row, by the key that it had.
+    Trash(Box<Self>),
 }
 
 /// A row.
@@ -266,6 +275,10 @@ pub enum Row {
     Person(Person),
     /// Whose an author is.
     Credential(Credential),
+    /// A row of the trash or of a restore.
+    Removal(Box<RemovalRow>),
+    /// A client, code or grant of the gateways' authorisation server.
+    SignIn(SignInRecord),
     /// An index row that says everything by its key.
     Mark,
 }

@@ -42,6 +42,7 @@ fn record() -> impl Strategy<Value = Record> {
         let older = (from..heads.last().copied().unwrap_or(0)).filter(|number| !heads.contains(number));
         Record {
             superseded: older.take(length).map(id).collect(),
+            generation: 0,
             heads: heads
                 .iter()
                 .map(|head| Revision {

@@ -5,6 +5,7 @@ mod concurrent;
 mod convergence;
 mod operator_histories;
 mod operators;
+mod removals;
 mod restore;
 mod sites;
 mod world;

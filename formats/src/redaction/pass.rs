@@ -73,7 +73,7 @@ impl<'a> Pass<'a> {
         self.masked
     }
 
-    pub(super) fn covers(&self, namespace: &str) -> bool {
+    pub fn covers(&self, namespace: &str) -> bool {
         covers(self.policies, namespace)
     }
 

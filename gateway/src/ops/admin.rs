@@ -12,6 +12,7 @@ pub(crate) mod nodes;
 pub(crate) mod plan_cluster;
 pub(crate) mod policy;
 pub(crate) mod quotas;
+pub(crate) mod restore_tenant;
 pub(crate) mod retention;
 pub(crate) mod rotate_key;
 pub(crate) mod shards;

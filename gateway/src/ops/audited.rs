@@ -74,6 +74,7 @@ fn read_event(entry: &Entry) -> (&'static str, &'static str) {
         "graph_diff" => ("graph.diff.read", "graph"),
         "list_graph" | "list_nodes" | "list_edges" => ("graph.snapshot.read", "graph"),
         "memory_replay" | "list_turns" | "list_transcripts" => ("transcript.read", "transcript"),
+        "list_trash" => ("trash.read", "graph"),
         "get_edge" => ("record.read", "edge"),
         _ => ("record.read", "node"),
     }

@@ -58,6 +58,7 @@ mod store_edge;
 mod store_node;
 mod timeline;
 mod transcripts;
+mod trash;
 mod update_edge;
 mod update_node;
 mod upload;

@@ -95,6 +95,8 @@ tenant_rpcs! {
         erase(EraseRequest) -> EraseReply;
         erasure_status(ErasureStatusRequest) -> ErasureStatusReply;
         retention(RetentionRequest) -> RetentionReply;
+        restore_tenant(RestoreTenantRequest) -> RestoreTenantReply;
+        trash(TrashRequest) -> TrashReply;
     }
     HistoryServiceClient {
         canonicalize(CanonicalizeRequest) -> CanonicalizeReply;
@@ -156,6 +158,7 @@ meta_rpcs! {
     revoke_key(RevokeKeyRequest) -> KeyInfo;
     rotate_key(RotateKeyRequest) -> RotateKeyReply;
     set_node_state(SetNodeStateRequest) -> Placement;
+    sign_ins(SignInsRequest) -> SignInsReply;
     start_move(StartMoveRequest) -> MoveInfo;
     transfer_leader(TransferLeaderRequest) -> TransferLeaderReply;
 }

@@ -86,6 +86,7 @@ pub(crate) fn summary(summary: Summary, digest: u64) -> wire::Summary {
     };
     wire::Summary {
         key: summary.key.to_bytes(),
+        generation: summary.generation,
         heads: summary.heads.into_iter().map(head).collect(),
         digest,
     }
@@ -101,6 +102,7 @@ pub(crate) fn summary_of(summary: &wire::Summary) -> Result<Summary, Error> {
     };
     Ok(Summary {
         key: key_of(&summary.key)?,
+        generation: summary.generation,
         heads: summary.heads.iter().map(id).collect(),
     })
 }

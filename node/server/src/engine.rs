@@ -143,6 +143,8 @@ pub(crate) struct Engine {
     pub(crate) caught_up_terms: Mutex<BTreeMap<ShardId, u64>>,
     /// The cluster uses a format that this release does not support.
     pub(crate) outgrown: CancellationToken,
+    /// A call has met a tenant whose restore is half applied.
+    pub(crate) switch_waited_for: tokio::sync::Notify,
 }
 
 impl Engine {
@@ -290,6 +292,10 @@ impl Engine {
         read: impl FnOnce(TenantRows<'_>) -> Result<T, CallError>,
     ) -> Result<T, CallError> {
         match access(tables, tenant, self.last_arrival(shard, tenant)) {
+            Access::Open | Access::Noted(_) | Access::ReadOnly if TenantRows::new(tables, tenant).is_switching() => {
+                self.switch_waited_for.notify_one();
+                Err(Rejection::ShardMoving.into())
+            }
             Access::Open | Access::Noted(_) | Access::ReadOnly => read(TenantRows::new(tables, tenant)),
             Access::Closed => Err(Rejection::ShardMoving.into()),
             Access::Elsewhere(owner) => Err(Rejection::WrongShard { owner }.into()),

@@ -12,6 +12,7 @@ pub(crate) mod scrub;
 mod sentences;
 mod steady_time;
 pub(crate) mod sweep;
+pub(crate) mod trash;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

@@ -264,6 +264,7 @@ impl Node {
         jobs.start(jobs::RequestIds(engine()));
         jobs.start(jobs::Gauges(engine()));
         jobs.start(jobs::KeyExpiry(engine()));
+        jobs.start(jobs::trash::Trash(engine()));
         jobs.start(Sweeps::new(engine()));
         jobs.start(Scrubber::new(engine(), incoming(), scrubs(), jobs.stopping()));
         jobs.start(RetentionRuns {

@@ -36,6 +36,7 @@ mod resolve;
 mod scoped;
 mod scopes;
 mod split_alias;
+mod statements;
 mod stats;
 mod store_link;
 pub(crate) mod store_memory;

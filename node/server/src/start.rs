@@ -135,6 +135,7 @@ pub(crate) async fn start(options: NodeOptions, clock: Arc<dyn Clock>) -> Result
         leaving: AtomicBool::new(false),
         formats: options.formats,
         activated: Mutex::default(),
+        switch_waited_for: tokio::sync::Notify::new(),
         caught_up_terms: Mutex::default(),
         compressing: Default::default(),
         outgrown: CancellationToken::new(),

@@ -123,6 +123,7 @@ key_kinds! {
     Credential = 23 in State holds Credential;
     AuthorOfPerson = 24 in Index holds Mark;
     ControlAudit = 30 in State holds Audit;
+    SignIn = 31 in State holds SignIn;
 
     // Rows of one tenant.
     State = 32 in State holds State;
@@ -158,6 +159,8 @@ key_kinds! {
     Approvals = 212 in State holds Approvals;
     Held = 213 in State holds Held;
     Audit = 225 in State holds Audit;
+    Removal = 230 in State holds Removal;
+    Trash = 231 in Transcript holds Removal;
 }
 
 impl KeyKind {
@@ -173,46 +176,55 @@ impl KeyKind {
             Key::Shard(ShardKey::Gate(_)) => Self::Gate,
             Key::Shard(ShardKey::MoveNote(..)) => Self::MoveNote,
             Key::Shard(ShardKey::Format) => Self::Format,
+            Key::Shard(ShardKey::SignIn(_)) => Self::SignIn,
             Key::Shard(ShardKey::Sites) => Self::Sites,
             Key::Shard(ShardKey::Person(..)) => Self::Person,
             Key::Shard(ShardKey::Credential(..)) => Self::Credential,
             Key::Shard(ShardKey::AuthorOfPerson(..)) => Self::AuthorOfPerson,
             Key::Shard(ShardKey::Audit(..)) => Self::ControlAudit,
-            Key::Tenant(_, TenantKey::Audit(_)) => Self::Audit,
             Key::Shard(ShardKey::Policy(_)) => Self::Policy,
             Key::Shard(ShardKey::ClusterPolicy) => Self::ClusterPolicy,
-            Key::Tenant(_, TenantKey::State) => Self::State,
-            Key::Tenant(_, TenantKey::Memory(_)) => Self::Memory,
-            Key::Tenant(_, TenantKey::Version(..)) => Self::Version,
-            Key::Tenant(_, TenantKey::Evidence(..)) => Self::Evidence,
-            Key::Tenant(_, TenantKey::Link(_)) => Self::Link,
-            Key::Tenant(_, TenantKey::LinkFrom(..)) => Self::LinkFrom,
-            Key::Tenant(_, TenantKey::LinkTo(..)) => Self::LinkTo,
-            Key::Tenant(_, TenantKey::Turn(_)) => Self::Turn,
-            Key::Tenant(_, TenantKey::TurnAt(..)) => Self::TurnAt,
-            Key::Tenant(_, TenantKey::Session(..)) => Self::Session,
-            Key::Tenant(_, TenantKey::Project(_)) => Self::Project,
-            Key::Tenant(_, TenantKey::Agent(_)) => Self::Agent,
-            Key::Tenant(_, TenantKey::Fingerprint(..)) => Self::Fingerprint,
-            Key::Tenant(_, TenantKey::Vector(_)) => Self::Vector,
-            Key::Tenant(_, TenantKey::AwaitsVector(_)) => Self::AwaitsVector,
-            Key::Tenant(_, TenantKey::Tombstone(_)) => Self::Tombstone,
-            Key::Tenant(_, TenantKey::Request(_)) => Self::Request,
-            Key::Tenant(_, TenantKey::Change(_)) => Self::Change,
-            Key::Tenant(_, TenantKey::Conflict(..)) => Self::Conflict,
-            Key::Tenant(_, TenantKey::Redirect(_)) => Self::Redirect,
-            Key::Tenant(_, TenantKey::Message(..)) => Self::Message,
-            Key::Tenant(_, TenantKey::MessageOf(_)) => Self::MessageOf,
-            Key::Tenant(_, TenantKey::Usage(_)) => Self::Usage,
-            Key::Tenant(_, TenantKey::Erased(_)) => Self::Erased,
-            Key::Tenant(_, TenantKey::Policy) => Self::InstalledPolicy,
-            Key::Tenant(_, TenantKey::Federation(_)) => Self::Federation,
-            Key::Tenant(_, TenantKey::Transcript(_)) => Self::Transcript,
-            Key::Tenant(_, TenantKey::Retention) => Self::Retention,
-            Key::Tenant(_, TenantKey::Charge(_)) => Self::Charge,
-            Key::Tenant(_, TenantKey::AgentUsage(_)) => Self::AgentUsage,
-            Key::Tenant(_, TenantKey::Approvals) => Self::Approvals,
-            Key::Tenant(_, TenantKey::Held(_)) => Self::Held,
+            Key::Tenant(_, key) => Self::of_tenant(key),
+        }
+    }
+
+    pub(crate) const fn of_tenant(key: &TenantKey) -> Self {
+        match key {
+            TenantKey::Audit(_) => Self::Audit,
+            TenantKey::State => Self::State,
+            TenantKey::Memory(_) => Self::Memory,
+            TenantKey::Version(..) => Self::Version,
+            TenantKey::Evidence(..) => Self::Evidence,
+            TenantKey::Link(_) => Self::Link,
+            TenantKey::LinkFrom(..) => Self::LinkFrom,
+            TenantKey::LinkTo(..) => Self::LinkTo,
+            TenantKey::Turn(_) => Self::Turn,
+            TenantKey::TurnAt(..) => Self::TurnAt,
+            TenantKey::Session(..) => Self::Session,
+            TenantKey::Project(_) => Self::Project,
+            TenantKey::Agent(_) => Self::Agent,
+            TenantKey::Fingerprint(..) => Self::Fingerprint,
+            TenantKey::Vector(_) => Self::Vector,
+            TenantKey::AwaitsVector(_) => Self::AwaitsVector,
+            TenantKey::Tombstone(_) => Self::Tombstone,
+            TenantKey::Request(_) => Self::Request,
+            TenantKey::Change(_) => Self::Change,
+            TenantKey::Conflict(..) => Self::Conflict,
+            TenantKey::Redirect(_) => Self::Redirect,
+            TenantKey::Message(..) => Self::Message,
+            TenantKey::MessageOf(_) => Self::MessageOf,
+            TenantKey::Usage(_) => Self::Usage,
+            TenantKey::Erased(_) => Self::Erased,
+            TenantKey::Policy => Self::InstalledPolicy,
+            TenantKey::Federation(_) => Self::Federation,
+            TenantKey::Transcript(_) => Self::Transcript,
+            TenantKey::Retention => Self::Retention,
+            TenantKey::Charge(_) => Self::Charge,
+            TenantKey::AgentUsage(_) => Self::AgentUsage,
+            TenantKey::Approvals => Self::Approvals,
+            TenantKey::Held(_) => Self::Held,
+            TenantKey::Removal(_) => Self::Removal,
+            TenantKey::Trash(_) => Self::Trash,
         }
     }
 }

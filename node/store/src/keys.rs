@@ -23,6 +23,7 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::{KeyId, ShardId, Slot};
 use waggle_domain::cluster::unit::{MoveId, Unit};
 use waggle_domain::federation::FederationKey;
+use waggle_domain::graph::removal::RemovalKey;
 use waggle_domain::graph::transcript::storage::TranscriptKey;
 use waggle_domain::state::tables::{Area, Form, Key, ShardKey, TenantKey};
 
@@ -167,6 +168,7 @@ impl Writer {
             }
             ShardKey::TenantInfo(tenant) | ShardKey::Policy(tenant) => self.text(tenant.as_str()),
             ShardKey::ApiKey(id) | ShardKey::JoinToken(id) => self.text(&id.0),
+            ShardKey::SignIn(name) => self.text(name),
             ShardKey::Gate(slot) => self.bytes.extend_from_slice(&slot.0.to_be_bytes()),
             ShardKey::MoveNote(id, number) => {
                 self.bytes.extend_from_slice(&id.0.to_be_bytes());
@@ -195,6 +197,11 @@ impl Writer {
     fn tenant_key(&mut self, key: &TenantKey) {
         match key {
             TenantKey::State | TenantKey::Policy | TenantKey::Retention => {}
+            TenantKey::Removal(key) => self.bytes.extend(key.to_bytes()),
+            TenantKey::Trash(key) => {
+                self.byte(KeyKind::of_tenant(key).number());
+                self.tenant_key(key);
+            }
             TenantKey::Federation(key) => self.bytes.extend(key.to_bytes()),
             TenantKey::Transcript(key) => self.bytes.extend(key.to_bytes()),
             TenantKey::Memory(id) | TenantKey::Tombstone(id) | TenantKey::Redirect(id) | TenantKey::Usage(id) => {
@@ -335,6 +342,7 @@ impl Reader<'_> {
             KeyKind::LastStamp => ShardKey::LastStamp,
             KeyKind::RequestAge => ShardKey::RequestAge(self.time()?, self.tenant()?, RequestId(self.text()?)),
             KeyKind::Format => ShardKey::Format,
+            KeyKind::SignIn => ShardKey::SignIn(self.text()?),
             KeyKind::Sites => ShardKey::Sites,
             KeyKind::ControlAudit => ShardKey::Audit(self.tenant()?, u64::from_be_bytes(self.array()?)),
             KeyKind::Person => ShardKey::Person(self.tenant()?, self.text()?),
@@ -386,6 +394,13 @@ impl Reader<'_> {
             KeyKind::Charge => TenantKey::Charge(self.item()?),
             KeyKind::AgentUsage => TenantKey::AgentUsage(self.text()?),
             KeyKind::Approvals => TenantKey::Approvals,
+            KeyKind::Removal => TenantKey::Removal(
+                RemovalKey::from_bytes(std::mem::take(&mut self.rest)).ok_or(MalformedKey("not a removal key"))?,
+            ),
+            KeyKind::Trash if self.rest.first() == Some(&KeyKind::Trash.number()) => {
+                return Err(MalformedKey("a trash key is nested"));
+            }
+            KeyKind::Trash => TenantKey::Trash(Box::new(self.tenant_key()?)),
             KeyKind::Held => TenantKey::Held(u64::from_be_bytes(self.array()?)),
             KeyKind::Change => TenantKey::Change(u64::from_be_bytes(self.array()?)),
             KeyKind::Audit => TenantKey::Audit(u64::from_be_bytes(self.array()?)),

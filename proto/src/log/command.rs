@@ -61,6 +61,8 @@ fn command_to_message(command: &Command) -> pb::entry::Command {
         Command::RememberLinked(linked) => Case::RememberLinked(linked.to_message()),
         Command::Curate(curate) => Case::Curate(curate.to_message()),
         Command::CurateNotes(curate) => Case::CurateNotes(curate.to_message()),
+        Command::Recovery(recovery) => Case::Recovery(recovery.to_message()),
+        Command::ChangeSignIn(change) => Case::ChangeSignIn(change.to_message()),
         Command::ChangePeople(people) => Case::ChangePeople(people.to_message()),
         Command::Reviewed(review, command) => Case::Reviewed(Box::new(pb::Reviewed {
             required: *review == Review::Required,
@@ -142,6 +144,8 @@ fn command_from_message(case: pb::entry::Command) -> Result<Command, Malformed> 
         Case::Remember(m) => Command::Remember(Box::new(Remember::from_message(m)?)),
         Case::Curate(m) => Command::Curate(Box::new(Persisted::from_message(m)?)),
         Case::CurateNotes(m) => Command::CurateNotes(Box::new(Persisted::from_message(m)?)),
+        Case::Recovery(m) => Command::Recovery(Box::new(Persisted::from_message(m)?)),
+        Case::ChangeSignIn(m) => Command::ChangeSignIn(Box::new(Persisted::from_message(m)?)),
         Case::ChangePeople(m) => Command::ChangePeople(Box::new(Persisted::from_message(m)?)),
         Case::Reviewed(m) => {
             // These two contain commands themselves, and would nest without limit.

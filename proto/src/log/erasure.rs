@@ -1,9 +1,9 @@
 //! Erasure and retention.
 
-use waggle_domain::base::id::{EvidenceId, LinkId, MemoryId, TurnId};
+use waggle_domain::base::id::{EvidenceId, LinkId, MemoryId, Principal, TurnId};
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::erasure::retention::{Retention, Run, RunStatus, Spared};
-use waggle_domain::governance::erasure::{Erasure, ProjectName, Step, Target};
+use waggle_domain::governance::erasure::{ErasedEdits, Erasure, ProjectName, Step, Target};
 
 use super::generated as pb;
 use super::malformed::{Malformed, bounded, id, ids, need, tenant, word};
@@ -103,6 +103,13 @@ impl Persisted for Target {
                 tombstones: name.tombstones.iter().map(|memory| memory.bytes().to_vec()).collect(),
                 changes: name.changes.clone(),
             }),
+            Self::Closure(link) => Kind::Closure(link.bytes().to_vec()),
+            Self::Edits(edits) => Kind::Edits(pb::ErasedEdits {
+                memory: edits.memory.bytes().to_vec(),
+                version: edits.version,
+                authors: edits.authors.iter().map(|author| author.0.clone()).collect(),
+                statement: Some(edits.statement.to_message()),
+            }),
             Self::EarlierDeletions => Kind::EarlierDeletions(true),
             Self::Turn(turn) => Kind::Turn(turn.bytes().to_vec()),
             Self::Link(link) => Kind::Link(link.bytes().to_vec()),
@@ -136,6 +143,16 @@ impl Persisted for Target {
                     project_key: m.project_key,
                     changes: m.changes,
                 })
+            }
+            Kind::Closure(bytes) => Self::Closure(id("target.link", &bytes, LinkId::from_bytes)?),
+            Kind::Edits(m) => {
+                bounded("target.authors", m.authors.len())?;
+                Self::Edits(Box::new(ErasedEdits {
+                    memory: id("target.memory", &m.memory, MemoryId::from_bytes)?,
+                    version: m.version,
+                    authors: m.authors.into_iter().map(Principal).collect(),
+                    statement: needed("target.statement", m.statement)?,
+                }))
             }
             Kind::EarlierDeletions(_) => Self::EarlierDeletions,
             Kind::Turn(bytes) => Self::Turn(id("target.turn", &bytes, TurnId::from_bytes)?),

@@ -143,6 +143,7 @@ impl Persisted for Record {
             heads: to_messages(&self.heads),
             superseded: self.superseded.iter().map(Persisted::to_message).collect(),
             deleted: self.is_deleted(),
+            generation: self.generation,
         }
     }
 
@@ -153,6 +154,7 @@ impl Persisted for Record {
         Ok(Self {
             key: RecordKey::from_message(m.key)?,
             projects: texts("record.projects", m.projects)?.into_iter().collect(),
+            generation: m.generation,
             heads: from_messages("record.heads", m.heads)?,
             superseded: from_messages("record.superseded", m.superseded)?.into_iter().collect(),
         })

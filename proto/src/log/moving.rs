@@ -8,6 +8,7 @@ use waggle_domain::cluster::meta::{ShardId, Slot};
 use waggle_domain::cluster::placement::moves::{Measured, Move, MoveState};
 use waggle_domain::cluster::unit::{MoveId, Unit};
 use waggle_domain::federation::FederationKey;
+use waggle_domain::graph::removal::RemovalKey;
 use waggle_domain::graph::transcript::storage::TranscriptKey;
 use waggle_domain::state::moving::{Chunk, Gate, MoveStep, MovedRow, Moving, Phase, Progress, Step};
 use waggle_domain::state::tables::{Form, TenantKey};
@@ -336,6 +337,8 @@ mod kind {
     pub(super) const APPROVALS: u32 = 212;
     pub(super) const HELD: u32 = 213;
     pub(super) const AUDIT: u32 = 225;
+    pub(super) const REMOVAL: u32 = 230;
+    pub(super) const TRASH: u32 = 231;
 }
 
 impl Persisted for TenantKey {
@@ -432,6 +435,16 @@ impl Persisted for TenantKey {
                 kind: kind::POLICY,
                 ..none()
             },
+            Self::Removal(key) => pb::TenantKey {
+                kind: kind::REMOVAL,
+                id: key.to_bytes(),
+                ..none()
+            },
+            Self::Trash(key) => pb::TenantKey {
+                kind: kind::TRASH,
+                trashed: Some(Box::new(key.to_message())),
+                ..none()
+            },
             Self::Federation(key) => pb::TenantKey {
                 kind: kind::FEDERATION,
                 id: key.to_bytes(),
@@ -473,6 +486,11 @@ impl Persisted for TenantKey {
             kind::CHARGE => Self::Charge(item()?),
             kind::AGENT_USAGE => Self::AgentUsage(m.text),
             kind::APPROVALS => Self::Approvals,
+            kind::REMOVAL => Self::Removal(RemovalKey::from_bytes(&m.id).ok_or(Malformed::BadId("key.removal"))?),
+            kind::TRASH => Self::Trash(Box::new(needed(
+                "key.trashed",
+                m.trashed.as_deref().filter(|key| key.kind != kind::TRASH).cloned(),
+            )?)),
             kind::HELD => Self::Held(m.number),
             kind::FINGERPRINT => Self::Fingerprint(
                 m.text.clone(),

@@ -65,6 +65,8 @@ impl Persisted for Row {
             Self::Sites(row) => Case::Sites(row.to_message()),
             Self::Person(row) => Case::Person(row.to_message()),
             Self::Credential(row) => Case::Credential(row.to_message()),
+            Self::Removal(row) => Case::Removal(row.to_message()),
+            Self::SignIn(row) => Case::SignIn(row.to_message()),
             Self::Mark => Case::Mark(pb::Mark {}),
         };
         pb::Row {
@@ -117,6 +119,8 @@ impl Persisted for Row {
             Case::Sites(m) => Self::Sites(Persisted::from_message(m)?),
             Case::Person(m) => Self::Person(Persisted::from_message(m)?),
             Case::Credential(m) => Self::Credential(Persisted::from_message(m)?),
+            Case::Removal(m) => Self::Removal(Box::new(Persisted::from_message(m)?)),
+            Case::SignIn(m) => Self::SignIn(Persisted::from_message(m)?),
             Case::Mark(_) => Self::Mark,
         })
     }

@@ -59,6 +59,8 @@ row_kinds! {
     Transcript "transcript";
     Person "person";
     Credential "credential";
+    Removal "removal";
+    SignIn "sign in";
 }
 
 impl RowKind {
@@ -102,6 +104,8 @@ impl RowKind {
             Row::Sites(_) => Self::Sites,
             Row::Person(_) => Self::Person,
             Row::Credential(_) => Self::Credential,
+            Row::Removal(_) => Self::Removal,
+            Row::SignIn(_) => Self::SignIn,
             Row::Mark => Self::Mark,
         }
     }

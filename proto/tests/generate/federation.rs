@@ -107,6 +107,7 @@ impl Draw {
             key: self.record_key(),
             projects: [self.text()].into(),
             superseded: self.list(id).into_iter().collect(),
+            generation: 0,
         }
     }
 

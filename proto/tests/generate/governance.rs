@@ -209,6 +209,15 @@ pub const NAMED_COMMANDS: &[(&str, Generator<Command>)] = &[
             step: erasure::Step::Remove(vec![Target::ProjectName(name)]),
         }))
     }),
+    ("change_sign_in", Draw::change_sign_in),
+    ("erasure_remove_edits", Draw::erase_edits),
+    ("recovery_untrash", |draw| draw.recovery(0)),
+    ("recovery_purge", |draw| draw.recovery(1)),
+    ("recovery_begin", |draw| draw.recovery(2)),
+    ("recovery_stage", |draw| draw.recovery(3)),
+    ("recovery_switch", |draw| draw.recovery(4)),
+    ("recovery_continue", |draw| draw.recovery(5)),
+    ("recovery_discard", |draw| draw.recovery(6)),
 ];
 
 /// Each has the golden file `row_NAME.txt`.
@@ -257,6 +266,13 @@ pub const NAMED_ROWS: &[(&str, Generator<Row>)] = &[
     ("federation_quarantine", |draw| {
         draw.federation_row_where(|row| matches!(row, FederationRow::Quarantine(_)))
     }),
+    ("removal_state", |draw| draw.removal_row(0)),
+    ("removal_record", |draw| draw.removal_row(1)),
+    ("removal_entry", |draw| draw.removal_row(2)),
+    ("removal_index", |draw| draw.removal_row(3)),
+    ("removal_clearing", |draw| draw.removal_row(4)),
+    ("removal_difference", |draw| draw.removal_row(5)),
+    ("removal_trashed", |draw| draw.removal_row(6)),
 ];
 
 impl Draw {

@@ -14,6 +14,7 @@ mod keys;
 mod moving;
 mod people;
 mod records;
+mod recovery;
 mod rows;
 
 use waggle_domain::base::id::{Principal, TenantId};

@@ -140,6 +140,11 @@ impl Draw {
             RowKind::Usage => Row::Usage(self.usage()),
             RowKind::Format => Row::Format(self.format_version()),
             RowKind::Person => Row::Person(self.person()),
+            RowKind::SignIn => Row::SignIn(self.sign_in_record()),
+            RowKind::Removal => {
+                let which = self.below(7);
+                self.removal_row(which)
+            }
             RowKind::Credential => Row::Credential(self.credential()),
             RowKind::Sites => Row::Sites(self.sites()),
             RowKind::Policy => Row::Policy(self.policy()),

@@ -256,6 +256,7 @@ async fn bad_records_are_quarantined_and_the_rest_is_merged() -> Result<()> {
     // A deletion that the feed never delivered is found and repaired, and the memory cannot come back.
     let deleted = with(valid(1), |record, _| record.heads.clear());
     let records = vec![Summary {
+        generation: 0,
         key: deleted.record.key.to_bytes(),
         ..Summary::default()
     }];

@@ -7,7 +7,7 @@ use waggle_client::failure::{self, Failure};
 use waggle_client::output::{OutputArgs, print_error};
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::time::Millis;
-use waggle_node::Shape;
+use waggle_node::{Rebuild, Shape};
 
 use super::encryption::IdentityArgs;
 use super::location::Location;
@@ -68,6 +68,15 @@ pub(crate) fn restore_unattended(
 /// `returns_to` is the ID of a cluster that gets its own tenant back. That tenant knows what was erased since, and unlike a later
 /// backup can tell it from what was only deleted.
 pub(super) fn restore(selection: &Selection, cluster: &NewCluster, returns_to: Option<&str>) -> Result<Built> {
+    load(selection, returns_to, |shape, fill| cluster.build(shape, fill))
+}
+
+/// Gives `build` the shape of the backup's cluster, and a function that loads its rows and later erasures.
+pub(super) fn load<T>(
+    selection: &Selection,
+    returns_to: Option<&str>,
+    build: impl FnOnce(Shape, &dyn Fn(&mut Rebuild) -> Result<()>) -> Result<T>,
+) -> Result<T> {
     let location = Location::open(&selection.from, false)?;
     let catalog = manifest::catalog(&location)?;
     let backup = selection.choose(&catalog)?;
@@ -98,7 +107,7 @@ pub(super) fn restore(selection: &Selection, cluster: &NewCluster, returns_to: O
         tenant: selection.tenant.clone(),
     };
     let read = |of: &Manifest, part: &Part| part.read(&location, &of.id, &keys).map_err(|error| refused(&error));
-    cluster.build(old, |rebuild| {
+    build(old, &|rebuild| {
         let mut progress = Progress::new();
         for (done, part) in backup.rows.iter().enumerate() {
             let loaded = rebuild.load(&read(backup, part)?);
@@ -106,7 +115,7 @@ pub(super) fn restore(selection: &Selection, cluster: &NewCluster, returns_to: O
             let rows = rebuild.counts().rows;
             progress.show(|| format!("file {} of {}, {rows} rows", done + 1, backup.rows.len()));
         }
-        for other in later {
+        for other in &later {
             for part in &other.erasures {
                 rebuild.replay_erasures(&read(other, part)?)?;
                 progress.show(|| format!("erasures of backup {}", other.id));

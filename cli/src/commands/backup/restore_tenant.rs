@@ -1,31 +1,29 @@
-//! `waggle backup restore-tenant`: restores a tenant into a temporary server, and imports its export into a running cluster.
-//! Because it is an import, the cluster's redaction, quotas, audit log and erasure records all apply.
+//! `waggle backup restore-tenant` and `undo-restore`. The command reads the backup; the cluster compares, stages and switches.
 
-use std::collections::HashSet;
-use std::fs::File;
-use std::io::Seek as _;
+mod by_import;
+mod report;
+
+use std::io::{Seek as _, Write as _};
+use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
-use sha2::{Digest as _, Sha256};
-use waggle_client::client::{Client, ClientArgs, percent};
-use waggle_client::commands::transfer::report::{check_complete, lines};
+use waggle_client::client::{Client, ClientArgs};
 use waggle_client::failure::{self, Failure};
-use waggle_client::output::{OutputArgs, print_error};
-use waggle_config::limits::UPLOAD_BYTES_MAX;
+use waggle_client::output::OutputArgs;
+use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
+use waggle_domain::state::recovery::RestorePage;
 
-use super::restore;
-use super::scratch::{self, Server};
+use self::report::Report;
 use super::selection::Selection;
+use super::{restore, scratch};
 use crate::progress::Progress;
 use crate::roles::rebuild::NewCluster;
 
-/// Attempts of a call that meets the rate limit, a second apart.
+/// Attempts of a call during an election or under the rate limit, a second apart.
 const ATTEMPTS_MAX: usize = 120;
-/// The hexadecimal digits of an ID that are its time. An undeleted memory keeps them.
-const ID_TIME_CHARS: usize = 13;
 
 #[derive(clap::Args)]
 #[command(mut_arg("tenant", |tenant| tenant.required(true).help("The tenant in the backup")))]
@@ -41,10 +39,13 @@ pub(crate) struct Args {
     /// With --replace, keep the memories and turns that the backup lacks.
     #[arg(long, requires = "replace")]
     keep_later: bool,
-    /// With --replace, go on although some records cannot return: erased ones, deleted turns and merged memories.
-    #[arg(long, requires = "replace")]
+    /// Go on although some records cannot return because of an erasure.
+    #[arg(long)]
     accept_missing: bool,
-    /// The gateway's public URL; --url is its admin listener's. Default: WAGGLE_URL, then the saved context.
+    /// Show what would change, and change nothing.
+    #[arg(long)]
+    dry_run: bool,
+    /// Before format 4, the gateway's public URL; --url is its admin listener's. Default: WAGGLE_URL, then the saved context.
     #[arg(long, value_name = "URL")]
     gateway_url: Option<String>,
     #[command(flatten)]
@@ -53,92 +54,115 @@ pub(crate) struct Args {
     output: OutputArgs,
 }
 
+#[derive(clap::Args)]
+pub(crate) struct UndoArgs {
+    /// The tenant whose last restore is taken back.
+    #[arg(long, value_name = "ID")]
+    tenant: TenantId,
+    #[command(flatten)]
+    client: ClientArgs,
+    #[command(flatten)]
+    output: OutputArgs,
+}
+
 pub(super) fn run(args: &Args) -> Result<()> {
     let tenant = args.selection.tenant.as_ref().context("pass --tenant")?;
-    let target = args.into.as_ref().unwrap_or(tenant);
-    let (admin, url) = (
-        args.client.admin()?,
-        args.client.public_url(args.gateway_url.as_deref())?,
+    let admin = args.client.admin()?;
+    let cluster = patiently(|| admin.get("/api/admin/cluster"))?;
+    if cluster["format_version"].as_u64() < Some(FormatVersion::FOURTH.0.into()) {
+        if args.dry_run {
+            return Err(Failure::new(failure::CONFLICT, "--dry-run needs format 4")
+                .next("run `waggle cluster finalize-upgrade`")
+                .into());
+        }
+        return by_import::run(args);
+    }
+    let (source, target) = (
+        Remote { admin: &admin, tenant },
+        Remote {
+            admin: &admin,
+            tenant: args.into.as_ref().unwrap_or(tenant),
+        },
     );
-    let cluster = admin.get("/api/admin/cluster")?;
-    let (exists, ca_file) = (check_target(args, &admin, target)?, args.client.ca_file());
-    if ClientArgs::with_token(&url, "", ca_file.as_deref())?
-        .probe("/api/auth/config")?
-        .0
-        != 200
-    {
-        let what = format!("{url} is not a gateway's public address; nothing was changed");
-        return Err(Failure::new(failure::USAGE, what).next("pass --gateway-url").into());
-    }
-    if target != tenant {
-        check_erasures(&args.selection, &admin, &cluster, tenant)?;
-    }
+    let exists = check_target(args, &admin, target.tenant)?;
+    let erasures = source.erasures()?;
 
     let dir = scratch::directory()?;
-    let data = dir.path().join("data");
-    let returns_to = cluster["cluster_id"].as_str().filter(|_| exists && target == tenant);
-    restore::restore(&args.selection, &NewCluster::in_directory(data.clone()), returns_to)?;
-    let server = Server::start(dir.path(), &data)?;
-    let source = TemporaryKey::create(&server.admin, tenant, |key| {
-        ClientArgs::with_token(&server.url, key, None)
+    let returns_to = cluster["cluster_id"].as_str().filter(|_| erasures.is_some());
+    let backup = restore::load(&args.selection, returns_to, |shape, fill| {
+        let mut store = NewCluster::in_directory(dir.path().join("data")).unfinished(shape)?;
+        fill(&mut store).map(|()| store)
     })?;
-    let file = export(&source.client, dir.path())?;
 
-    if !exists {
-        admin.post(
-            "/api/admin/tenants",
-            &json!({"tenant_id": target.as_str(), "name": target.as_str()}),
-        )?;
+    let mut random = [0; 8];
+    crate::roles::prepare::random(&mut random)?;
+    let number = (u64::from_be_bytes(random) >> 1 | 1).to_string();
+    let is_copy = erasures.is_some() && target.tenant != tenant;
+    let mut query = vec![("keep_later", args.keep_later.to_string())];
+    query.extend(is_copy.then(|| ("source", tenant.to_string())));
+    query.extend((!args.dry_run).then(|| ("restore", number.clone())));
+    let mut report = Report::new(exists, args.dry_run);
+    let staged = backup.read_tenant(tenant, |rows| {
+        if !args.dry_run {
+            target.begin(&number, exists)?;
+        }
+        let (mut progress, mut count) = (Progress::new(), 0);
+        waggle_domain::query::tenant_restore::pages(rows, &mut |page| {
+            count += page.contents.len();
+            progress.show(|| format!("compared {count} records"));
+            target.send(&page, &query, dir.path(), &mut report)
+        })
+    })?;
+    let again = format!("run this again with --replace {}", target.tenant);
+    staged.map_err(|error| {
+        let mut failure = Failure::from_error(&error);
+        failure.what = format!("nothing was restored: {}", failure.what);
+        failure.next(format!("fix the cause, and {again}"))
+    })?;
+    if is_copy && source.erasures()? != erasures {
+        return Err(Failure::new(
+            failure::CONFLICT,
+            format!("nothing was restored: {tenant} had an erasure meanwhile"),
+        )
+        .next(again)
+        .into());
     }
-    let destination = TemporaryKey::create(&admin, target, |key| {
-        ClientArgs::with_token(&url, key, ca_file.as_deref())
-    })?;
-    let prunes = exists && !args.keep_later;
-    let mut report =
-        write(&source.client, &destination.client, &file, prunes, args.accept_missing).map_err(|error| {
-            let mut failure = Failure::from_error(&error);
-            failure.what = format!("{target} may be partly restored: {}", failure.what);
-            failure.next(format!("fix the cause, and run this again with --replace {target}"))
-        })?;
-    report["tenant_id"] = json!(target.as_str());
-    args.output.show(&report, || {
-        let next =
-            format!("Next: `waggle key create --tenant-id {target}`, after applying its policy, if it had one.\n");
-        format!("{}{}", lines(&report), if exists { "" } else { &next })
-    })?;
-    if let Some(count) = missing(&report).filter(|_| !args.accept_missing) {
-        let what = format!("{count} records of the backup did not return, so nothing was deleted");
-        let next = "--into restores deleted turns and merged memories too; --accept-missing goes on without them";
-        return Err(Failure::new(failure::PARTIAL, what).next(next).into());
+
+    let is_partial = report.missing > 0 && !args.accept_missing;
+    let keeps_later = args.keep_later || is_partial;
+    if !args.dry_run {
+        target.switch(&number, keeps_later)?;
     }
-    check_complete(&report)
-}
-
-fn missing(report: &Value) -> Option<u64> {
-    report["conflict_count"].as_u64().filter(|count| *count > 0)
-}
-
-/// Another tenant has no record of this one's erasures, so the backups must have them all.
-fn check_erasures(selection: &Selection, admin: &Client, cluster: &Value, tenant: &TenantId) -> Result<()> {
-    let (cluster_id, known_until) = restore::survey(selection)?;
-    let status = match admin.get(&format!("/api/admin/erasures?tenant_id={tenant}")) {
-        Err(error) if Failure::from_error(&error).exit == failure::NOT_FOUND => return Ok(()),
-        status => status?,
-    };
-    let erased_at = status["erased_at"]
-        .as_str()
-        .map(str::parse::<jiff::Timestamp>)
-        .transpose()?;
-    if cluster["cluster_id"] == cluster_id && erased_at.is_some_and(|at| at.as_millisecond() >= known_until.0) {
-        let what =
-            format!("{tenant} had an erasure after {known_until}, which this restore would undo; nothing was changed");
-        let next = format!(
-            "run `waggle backup create --erasures-only --to {}` first",
-            selection.from
+    let fields = report.fields(target.tenant, keeps_later);
+    args.output.show(&fields, || report.text(target.tenant, &fields))?;
+    if is_partial {
+        let what = format!(
+            "{} records of the backup did not return because of an erasure, so nothing was deleted",
+            report.missing
         );
-        return Err(Failure::new(failure::CONFLICT, what).next(next).into());
+        return Err(Failure::new(failure::PARTIAL, what)
+            .next("--accept-missing goes on without them")
+            .into());
     }
     Ok(())
+}
+
+pub(super) fn undo(args: &UndoArgs) -> Result<()> {
+    let (admin, tenant) = (args.client.admin()?, &args.tenant);
+    let remote = Remote { admin: &admin, tenant };
+    let status = remote.step(&json!({"action": "status"}))?;
+    let number = status["undo"].as_str().ok_or_else(|| {
+        Failure::new(
+            failure::NOT_FOUND,
+            format!("{tenant} has no restore to undo; that is possible for 14 days, and until the next erasure"),
+        )
+        .next("`waggle trash list` shows what a restore has removed")
+    })?;
+    remote.switch(number, false)?;
+    args.output
+        .show(&json!({"tenant_id": tenant.as_str(), "undone": true}), || {
+            format!("Undid the last restore of {tenant}. Running this again redoes it.\n")
+        })
 }
 
 /// Whether the tenant exists, which it may only if `--replace` names it.
@@ -164,170 +188,89 @@ fn check_target(args: &Args, admin: &Client, target: &TenantId) -> Result<bool> 
     Err(failure.into())
 }
 
-fn export(source: &Client, dir: &std::path::Path) -> Result<File> {
-    print_error("exporting it");
-    let mut file = tempfile::tempfile_in(dir)?;
-    let query = [("format", "json".to_owned()), ("secrets", "include".to_owned())];
-    source.download("/api/graph/export", &query, &mut file)?;
-    if file.metadata()?.len() > UPLOAD_BYTES_MAX as u64 {
-        let what = format!(
-            "the tenant exceeds the import limit of {} MiB; nothing was changed",
-            UPLOAD_BYTES_MAX >> 20
-        );
-        let next = "restore it with `waggle backup restore --tenant`, then export and import each project";
-        return Err(Failure::new(failure::exit_of_status(413), what).next(next).into());
-    }
-    Ok(file)
+/// A tenant of the running cluster.
+struct Remote<'a> {
+    admin: &'a Client,
+    tenant: &'a TenantId,
 }
 
-/// Nothing is deleted before the backup's content is in.
-fn write(source: &Client, destination: &Client, file: &File, prunes: bool, accepts_missing: bool) -> Result<Value> {
-    let import = || {
-        print_error("importing it");
+impl Remote<'_> {
+    fn step(&self, body: &Value) -> Result<Value> {
         patiently(|| {
-            let mut file = file.try_clone()?;
-            file.rewind()?;
-            let query = [("strategy", "overwrite".to_owned()), ("undelete", "true".to_owned())];
-            destination.upload("/api/graph/import", &query, file)
+            self.admin
+                .post(&format!("/api/admin/tenants/{}/restore", self.tenant), body)
         })
-    };
-    let mut report = import()?;
-    if !prunes || (missing(&report).is_some() && !accepts_missing) {
-        return Ok(report);
     }
-    for records in [MEMORIES, LINKS, TURNS] {
-        report[format!("later_{}_deleted", records.member)] = json!(prune(source, destination, &records)?);
-    }
-    if missing(&report).is_some() {
-        // A memory of the backup may have been merged into one that is now deleted.
-        let mut again = import()?;
-        (report["conflicts"], report["conflict_count"]) = (again["conflicts"].take(), again["conflict_count"].take());
-    }
-    Ok(report)
-}
 
-/// A kind of record, as REST lists and deletes it.
-struct Records {
-    list: &'static str,
-    member: &'static str,
-    id: &'static str,
-    delete: &'static str,
-}
-
-const MEMORIES: Records = Records {
-    list: "/api/graph/nodes?limit=200&include_invalidated=true",
-    member: "nodes",
-    id: "id",
-    delete: "/api/graph/nodes",
-};
-const LINKS: Records = Records {
-    list: "/api/graph/edges?limit=200&include_invalidated=true",
-    member: "edges",
-    id: "id",
-    delete: "/api/graph/edges",
-};
-const TURNS: Records = Records {
-    list: "/api/graph/transcripts?limit=200",
-    member: "transcripts",
-    id: "transcript_id",
-    delete: "/api/transcripts",
-};
-
-/// Deletes the records that `source` lacks, and returns their number.
-fn prune(source: &Client, destination: &Client, records: &Records) -> Result<usize> {
-    // An undeleted memory or link has a new ID, and redaction may have changed its text.
-    let identities = |record: &Value| {
-        let id = record[records.id].as_str().unwrap_or_default();
-        let birth = format!(
-            "{:?} {} {}",
-            id.get(..ID_TIME_CHARS),
-            record["created_at"],
-            record["project"]
-        );
-        let may_be_renamed = record["created_at"].is_string();
-        [
-            Sha256::digest(id),
-            Sha256::digest(if may_be_renamed { &birth } else { id }),
-        ]
-    };
-    let (mut kept, mut later, mut progress) = (HashSet::new(), Vec::new(), Progress::new());
-    walk(source, records, &mut |record| kept.extend(identities(record)))?;
-    walk(destination, records, &mut |record| {
-        if !identities(record).iter().any(|identity| kept.contains(identity)) {
-            later.extend(record[records.id].as_str().map(str::to_owned));
+    /// `None` if there is no such tenant.
+    fn erasures(&self) -> Result<Option<u64>> {
+        match self.step(&json!({"action": "status"})) {
+            Err(error) if Failure::from_error(&error).exit == failure::NOT_FOUND => Ok(None),
+            status => Ok(status?["erasures"].as_u64()),
         }
-    })?;
-    for (done, id) in later.iter().enumerate() {
-        patiently(|| destination.delete(&format!("{}/{}", records.delete, percent(id))))?;
-        progress.show(|| format!("deleted {done} of {} later {}", later.len(), records.member));
     }
-    Ok(later.len())
+
+    fn begin(&self, number: &str, exists: bool) -> Result<()> {
+        if !exists {
+            self.admin.post(
+                "/api/admin/tenants",
+                &json!({"tenant_id": self.tenant.as_str(), "name": self.tenant.as_str()}),
+            )?;
+        }
+        self.step(&json!({"action": "begin", "restore": number})).map(drop)
+    }
+
+    fn send(&self, page: &RestorePage, query: &[(&str, String)], dir: &Path, report: &mut Report) -> Result<()> {
+        let mut file = tempfile::tempfile_in(dir)?;
+        file.write_all(&waggle_proto::log::encode_restore_page(page))?;
+        let mut resume = Vec::new();
+        loop {
+            let compared = patiently(|| {
+                let mut file = file.try_clone()?;
+                file.rewind()?;
+                self.admin.upload(
+                    &format!("/api/admin/tenants/{}/restore/pages", self.tenant),
+                    &[query, &resume].concat(),
+                    file,
+                )
+            })?;
+            report.add(&compared);
+            let Some(next) = compared["resume"].as_str() else {
+                return Ok(());
+            };
+            resume = vec![("resume", next.to_owned())];
+        }
+    }
+
+    fn switch(&self, number: &str, keeps_later: bool) -> Result<()> {
+        let (body, mut progress) = (
+            json!({"action": "switch", "restore": number, "keep_later": keeps_later}),
+            Progress::new(),
+        );
+        while self
+            .step(&body)
+            .context("switch to the restored state; if that has begun, the cluster completes it")?["switching"]
+            == true
+        {
+            progress.show(|| format!("switching; calls to {} wait", self.tenant));
+        }
+        Ok(())
+    }
 }
 
-fn walk(client: &Client, records: &Records, visit: &mut dyn FnMut(&Value)) -> Result<()> {
-    let (mut path, mut progress, mut count) = (records.list.to_owned(), Progress::new(), 0);
-    loop {
-        let page = patiently(|| client.get(&path))?;
-        let listed = page[records.member].as_array().context("a list is malformed")?;
-        listed.iter().for_each(&mut *visit);
-        count += listed.len();
-        progress.show(|| format!("compared {count} {}", records.member));
-        let Some(cursor) = page["next_cursor"].as_str() else {
-            return Ok(());
-        };
-        path = format!("{}&cursor={}", records.list, percent(cursor));
-    }
-}
-
+/// Every call of a restore can be repeated.
 fn patiently(call: impl Fn() -> Result<Value>) -> Result<Value> {
+    let may_pass = |failure: Failure| {
+        failure
+            .code
+            .is_some_and(|code| code == "rate_limited" || failure.exit == failure::UNAVAILABLE)
+    };
     for _ in 1..ATTEMPTS_MAX {
         match call() {
-            Err(error) if Failure::from_error(&error).code.as_deref() == Some("rate_limited") => {
-                #[expect(clippy::disallowed_methods, reason = "a rate limit passes with time")]
-                std::thread::sleep(Duration::from_secs(1));
-            }
+            #[expect(clippy::disallowed_methods, reason = "an election or a rate limit passes with time")]
+            Err(error) if may_pass(Failure::from_error(&error)) => std::thread::sleep(Duration::from_secs(1)),
             result => return result,
         }
     }
     call()
-}
-
-/// An administrator's key of one tenant, which is revoked with this value and otherwise expires in a day.
-struct TemporaryKey<'a> {
-    admin: &'a Client,
-    id: String,
-    client: Client,
-}
-
-impl<'a> TemporaryKey<'a> {
-    fn create(admin: &'a Client, tenant: &TenantId, connect: impl Fn(&str) -> Result<Client>) -> Result<Self> {
-        let scopes = ["graph:read", "graph:write", "admin:write"];
-        let body = json!({"tenant_id": tenant.as_str(), "name": "restore", "scopes": scopes, "expires_in_days": 1});
-        let mut privileged = body.clone();
-        privileged["restore"] = json!(true);
-        let key = match admin.post("/api/admin/keys", &privileged) {
-            // A gateway of release 0.1 has no personal projects.
-            Err(error) if format!("{error:#}").contains("unknown field 'restore'") => {
-                admin.post("/api/admin/keys", &body)?
-            }
-            key => key?,
-        };
-        let text = |name: &str| key[name].as_str().unwrap_or_default();
-        Ok(Self {
-            admin,
-            id: text("key_id").to_owned(),
-            client: connect(text("key"))?,
-        })
-    }
-}
-
-impl Drop for TemporaryKey<'_> {
-    fn drop(&mut self) {
-        if let Err(error) = self.admin.delete(&format!("/api/admin/keys/{}", self.id)) {
-            print_error(&format!(
-                "warning: the key {} was not revoked, and expires in a day: {error:#}",
-                self.id
-            ));
-        }
-    }
 }

@@ -10,6 +10,7 @@ use crate::state::command::Command;
 use crate::state::curation::{Curate, NoteChange};
 use crate::state::guards::Audit;
 use crate::state::outcome::{Outcome, Rejection, Remembered};
+use crate::state::recovery::RecoveryStep;
 use crate::state::tables::{ReadTables, typed};
 
 /// The events of an executed command, the main one first. A command that is not listed gets a generic event.
@@ -53,6 +54,7 @@ pub(super) fn control_tenant(tables: &dyn ReadTables, command: &Command) -> Opti
         Command::CreateTenant(tenant) => Some(tenant.id.clone()),
         Command::CreateKey(key) | Command::RotateKey { new: key, .. } => Some(key.tenant.clone()),
         Command::RevokeKey { id, .. } => typed::api_key(tables, id).map(|key| key.tenant),
+        Command::ChangeSignIn(change) => change.event.as_ref().map(|(tenant, _)| tenant.clone()),
         Command::ChangePeople(people) => Some(people.tenant.clone()),
         Command::SetPolicy(tenant, _) => Some(tenant.clone()),
         _ => typed::placement(tables).and_then(|_| CLUSTER_TENANT.parse().ok()),
@@ -115,6 +117,19 @@ fn of_command(command: &Command) -> Option<Activity> {
         }
         Command::ChangeTurns(turns) => return of_turns(&turns.change),
         Command::Erasure(erasure) => of_erasure(&erasure.step),
+        Command::ChangeSignIn(change) => {
+            let action = if change.value.is_some() { "create" } else { "delete" };
+            Activity::new(&change.event.as_ref()?.1, action, "grant").on([&change.name])
+        }
+        Command::Recovery(recovery) => match &recovery.step {
+            RecoveryStep::Untrash { ids, .. } => {
+                Activity::new("trash.restored", "create", "graph").count("items", ids.len() as u64)
+            }
+            RecoveryStep::Purge { ids, .. } => {
+                Activity::new("trash.emptied", "delete", "graph").count("items", ids.len() as u64)
+            }
+            _ => Activity::new("import.applied", "create", "graph").count("restore", 1),
+        },
         Command::ChangePeople(people) => return of_people(&people.change),
         Command::Federate(federate) => return of_federation(federate),
         Command::CreateTenant(tenant) => Activity::new("tenant.created", "create", "tenant").on([&tenant.id]),

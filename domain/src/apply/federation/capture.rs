@@ -104,7 +104,12 @@ impl Records<'_, '_> {
         let Some(new) = new else {
             match self.tx.rows().redirect(id) {
                 Some(into) => self.write_merge(id, into, projects),
-                None => _ = self.store(Record::tombstone(key, projects)),
+                None => {
+                    _ = self.store(Record {
+                        generation: self.generation_of(key),
+                        ..Record::tombstone(key, projects)
+                    })
+                }
             }
             return self.enqueue_dependents(id.bytes());
         };
@@ -150,7 +155,7 @@ impl Records<'_, '_> {
         }
     }
 
-    fn capture_link(&mut self, key: RecordKey, old: Option<Link>) {
+    pub(super) fn capture_link(&mut self, key: RecordKey, old: Option<Link>) {
         let RecordKey::Link(source, relationship, target) = key else {
             return;
         };

@@ -82,17 +82,21 @@ impl Records<'_, '_> {
             .evidence_of(memory, Memory::EVIDENCE_KEPT_MAX as usize + 1)
     }
 
-    /// Removes evidence rows from a memory. Their records stay.
-    pub(super) fn remove_evidence(&mut self, id: MemoryId, selected: impl Fn(TenantRows<'_>, &Evidence) -> bool) {
+    /// Removes evidence rows from a memory, and returns them. Their records stay.
+    pub(super) fn remove_evidence(
+        &mut self,
+        id: MemoryId,
+        selected: impl Fn(TenantRows<'_>, &Evidence) -> bool,
+    ) -> Vec<(u32, Evidence)> {
         let Some(mut memory) = self.tx.rows().memory(id) else {
-            return;
+            return Vec::new();
         };
         let (removed, kept): (Vec<_>, Vec<_>) = self
             .evidence_of(&memory)
             .into_iter()
             .partition(|(_, evidence)| selected(self.tx.rows(), evidence));
         if removed.is_empty() {
-            return;
+            return removed;
         }
         for (number, _) in &removed {
             self.tx.delete(TenantKey::Evidence(id, *number));
@@ -108,5 +112,6 @@ impl Records<'_, '_> {
             memory.evidence_count = 0;
         }
         self.tx.rewrite_memory(memory);
+        removed
     }
 }

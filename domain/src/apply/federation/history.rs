@@ -71,6 +71,7 @@ impl Records<'_, '_> {
             projects: projects.clone(),
             heads: vec![revision],
             superseded,
+            generation: self.generation_of(key),
         });
     }
 }

@@ -4,6 +4,7 @@ use super::capture::key_of;
 use super::compare::disagreement;
 use super::records::Records;
 use crate::apply::links::{is_full, leads_to};
+use crate::apply::removal;
 use crate::base::id::{LinkId, MemoryId, derived_uuid};
 use crate::base::kind::{Origin, Relationship};
 use crate::federation::{Record, RecordKey, Validity, Value};
@@ -34,7 +35,10 @@ impl Records<'_, '_> {
         }
         let shown = rows.link_of(source, relationship, target);
         let Some(Value::Link(mut link)) = self.local_value(&record) else {
-            return shown.iter().for_each(|shown| self.tx.cut_link(shown));
+            return shown.iter().for_each(|shown| {
+                removal::link(self.tx, shown, false);
+                self.tx.cut_link(shown);
+            });
         };
         if (one.id, other.id) != (source, target) {
             return self.follow_merge(*link, record);
@@ -60,6 +64,7 @@ impl Records<'_, '_> {
             shown => {
                 shown.iter().for_each(|shown| self.tx.cut_link(shown));
                 if !is_full(self.tx, source) && !is_full(self.tx, target) {
+                    removal::lift(self.tx, link.id.into());
                     self.tx.insert_link(*link);
                 }
             }

@@ -37,6 +37,7 @@ impl Records<'_, '_> {
                             projects: record.projects.clone(),
                             heads: vec![head.clone()],
                             superseded: BTreeSet::new(),
+                            generation: 0,
                         });
                         self.open_conflict(copy, id, record.projects.clone());
                     }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::reach::Cause;
+use crate::apply::removal;
 use crate::apply::transaction::Transaction;
 use crate::base::format::FormatVersion;
 use crate::base::id::MemoryId;
@@ -37,6 +38,8 @@ pub(super) struct Records<'t, 'a> {
     pub(super) vectors: BTreeMap<(MemoryId, RevisionId), VectorDraft>,
     /// The highest erased position of each session that lost turns.
     pub(super) gaps: BTreeMap<(String, String), u32>,
+    /// Live memories that a peer has replaced by a new generation, so that their versions go.
+    pub(super) renewed: BTreeSet<MemoryId>,
 }
 
 impl<'t, 'a> Records<'t, 'a> {
@@ -52,6 +55,7 @@ impl<'t, 'a> Records<'t, 'a> {
             queue: BTreeSet::new(),
             vectors: BTreeMap::new(),
             gaps: BTreeMap::new(),
+            renewed: BTreeSet::new(),
         }
     }
 
@@ -71,6 +75,7 @@ impl<'t, 'a> Records<'t, 'a> {
     pub(super) fn finish(mut self) -> Stamp {
         self.project();
         self.close_gaps();
+        self.forget_renewed();
         if self.state != self.stored_state {
             self.put(FederationKey::State, FederationRow::State(self.state.clone()));
         }
@@ -81,8 +86,12 @@ impl<'t, 'a> Records<'t, 'a> {
         self.tx.put(TenantKey::Federation(key), Row::Federation(Box::new(row)));
     }
 
+    /// A part or link counts only in the generation that its memories have here.
     pub(super) fn get(&self, key: RecordKey) -> Option<Record> {
-        self.tx.rows().record(key)
+        self.tx
+            .rows()
+            .record(key)
+            .filter(|record| key.item().is_some() || record.generation == self.generation_of(key))
     }
 
     /// The winning value of a record, with this site's authors in their local form.
@@ -92,6 +101,10 @@ impl<'t, 'a> Records<'t, 'a> {
 
     /// Writes a revision of this site over all current ones.
     pub(super) fn write(&mut self, key: RecordKey, projects: Projects, value: Value) {
+        self.write_in(self.generation_of(key), key, projects, value);
+    }
+
+    pub(super) fn write_in(&mut self, generation: u32, key: RecordKey, projects: Projects, value: Value) {
         let heads = self.get(key).map(|record| record.heads).unwrap_or_default();
         let after = |newest: &Revision| match newest.id.stamp {
             Stamp { wall, .. } if self.is_format_3() && newest.id.is_backdated() => Stamp {
@@ -113,6 +126,7 @@ impl<'t, 'a> Records<'t, 'a> {
             projects,
             heads: vec![revision],
             superseded,
+            generation,
         });
     }
 
@@ -126,7 +140,7 @@ impl<'t, 'a> Records<'t, 'a> {
     /// Deletes a record, if there is one.
     pub(super) fn delete(&mut self, key: RecordKey) {
         if let Some(record) = self.get(key) {
-            self.store(Record::tombstone(key, record.projects));
+            self.store(record.deleted());
         }
     }
 
@@ -142,6 +156,9 @@ impl<'t, 'a> Records<'t, 'a> {
     /// Merges a checked record from a peer. Returns whether it brought anything new.
     pub(super) fn receive(&mut self, site: &str, shipped: &Shipped) -> bool {
         let mut record = shipped.record.clone();
+        if !self.receive_generation(&mut record, shipped.erased) {
+            return false;
+        }
         if let Some(newest) = record.heads.last() {
             let is_plausible = newest.id.stamp.wall <= self.stamp.wall.plus(SKEW_MAX) && !newest.id.is_backdated();
             if is_plausible || !self.is_format_3() {
@@ -154,11 +171,13 @@ impl<'t, 'a> Records<'t, 'a> {
         self.receive_turn(&mut record, &shipped.vector);
         // Projected even if it is known, which repairs a graph that differs from its records.
         self.enqueue(record.key);
-        if let Some(mark) = record
-            .erasure_mark()
-            .filter(|mark| shipped.erased && !self.tx.rows().is_erased(*mark))
-        {
+        if let Some(mark) = record.erasure_mark().filter(|mark| {
+            shipped.erased
+                && (self.is_format_4() || !matches!(record.key, RecordKey::Evidence(_)))
+                && !self.tx.rows().is_erased(*mark)
+        }) {
             crate::apply::clear::mark(self.tx, mark);
+            record.key.item().into_iter().for_each(|id| removal::erase(self.tx, id));
             self.send_again(record.key);
         }
         if record.is_deleted() {
@@ -204,7 +223,11 @@ impl<'t, 'a> Records<'t, 'a> {
         match (key, replaced.as_ref().and_then(Record::value)) {
             (RecordKey::Evidence(id), Some(Value::Evidence(memory, _))) => {
                 let home = self.tx.rows().follow(*memory);
-                self.remove_evidence(home, |_, evidence| evidence.id == id);
+                for (number, evidence) in self.remove_evidence(home, |_, evidence| evidence.id == id) {
+                    if is_deleted {
+                        removal::evidence(self.tx, home, number, &evidence);
+                    }
+                }
             }
             (RecordKey::Memory(id), Some(Value::Memory(memory))) if is_deleted && !self.is_local(key) => {
                 self.remove_merged_wording(id, memory);
@@ -270,6 +293,7 @@ impl<'t, 'a> Records<'t, 'a> {
         while let Some(key) = self.queue.range(at..).next().or(self.queue.first()).copied() {
             self.queue.remove(&key);
             at = key;
+            self.discard_outdated(key);
             match key {
                 RecordKey::Turn(id) => self.project_turn(id),
                 RecordKey::Memory(id) | RecordKey::Attributes(id) | RecordKey::Validity(id) | RecordKey::Merge(id) => {

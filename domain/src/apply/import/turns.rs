@@ -89,11 +89,22 @@ pub(super) fn take_in(tx: &mut Transaction<'_>, import: &mut Import, turn: &Turn
 
 /// Stores a turn at the end of its session.
 pub(in crate::apply) fn append(tx: &mut Transaction<'_>, turn: &Turn, message: Option<Message>, vector: &VectorDraft) {
+    insert(tx, turn, None, message, vector);
+}
+
+/// Stores a turn at a free position of its session, or else at the end.
+pub(in crate::apply) fn insert(
+    tx: &mut Transaction<'_>,
+    turn: &Turn,
+    position: Option<u32>,
+    message: Option<Message>,
+    vector: &VectorDraft,
+) {
     let key = turn.scope.project_key();
     note_scope(tx, &turn.scope, "", turn.recorded_at, turn.recorded_at);
     let mut session = session_of(tx, &key, &turn.scope, turn.recorded_at, &turn.text);
-    let index = session.turn_count;
-    session.turn_count = session.turn_count.saturating_add(1);
+    let index = position.unwrap_or(session.turn_count);
+    session.turn_count = session.turn_count.max(index.saturating_add(1));
     session.last_used_at = session.last_used_at.max(turn.recorded_at);
     put_session(tx, &key, session);
     count_agent(tx, &turn.scope, turn.recorded_at, |agent| {
@@ -249,7 +260,7 @@ fn add_agent(session: &mut Session, agent: &str) {
     }
 }
 
-fn insert_session(tx: &mut Transaction<'_>, key: &str, session: Session) {
+pub(in crate::apply) fn insert_session(tx: &mut Transaction<'_>, key: &str, session: Session) {
     if !session.session_id.is_empty() {
         tx.count(key, |c| c.sessions += 1);
     }
@@ -268,7 +279,13 @@ fn note_scope(tx: &mut Transaction<'_>, scope: &Scope, namespace: &str, first: M
 }
 
 /// A project is as old as the oldest that is known of it.
-fn note_project(tx: &mut Transaction<'_>, name: &str, namespace: &str, first: Millis, last: Millis) {
+pub(in crate::apply) fn note_project(
+    tx: &mut Transaction<'_>,
+    name: &str,
+    namespace: &str,
+    first: Millis,
+    last: Millis,
+) {
     // The beginning of time stands for a project that was never used.
     let first = if first == Millis::default() {
         first.plus(1)

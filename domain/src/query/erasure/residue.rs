@@ -8,6 +8,7 @@ use crate::graph::transcript::storage::TranscriptRow;
 use crate::query::approvals::texts;
 use crate::query::erasure::select::{HISTORY_MAX, Selector};
 use crate::state::federation_rows::FederationRow;
+use crate::state::recovery::RemovalRow;
 use crate::state::tables::Row;
 use crate::state::tables::typed::TenantRows;
 
@@ -25,6 +26,10 @@ impl Selector<'_> {
             }
             Row::Turn(turn) => ("turn", self.origin(&turn.scope, &turn.author)),
             Row::Link(link) => ("link", self.link(link)),
+            Row::Removal(stored) => (
+                "trash",
+                matches!(&**stored, RemovalRow::Entry(entry) if self.trashed_target(rows, entry).is_some()),
+            ),
             _ => return None,
         };
         is_left.then_some(kind)
@@ -64,6 +69,13 @@ impl Selector<'_> {
                 };
                 any("federation_record", of_record(record))
             }
+            Row::Removal(stored) => {
+                // An erasure drops the differences of a restore unread.
+                let RemovalRow::Trashed(row) = &**stored else {
+                    return None;
+                };
+                self.text_in(row).map(|_| "trash")
+            }
             // Settings, and rows of IDs, numbers and fixed words.
             Row::Policy(_)
             | Row::Audit(_)
@@ -87,6 +99,7 @@ impl Selector<'_> {
             | Row::ApiKey(_)
             | Row::Person(_)
             | Row::Credential(_)
+            | Row::SignIn(_)
             | Row::JoinToken(_)
             | Row::Gate(_)
             | Row::MoveNote(..)
@@ -96,14 +109,14 @@ impl Selector<'_> {
     }
 }
 
-pub(super) fn of_memory(memory: &Memory) -> impl Iterator<Item = &str> {
+pub(in crate::query) fn of_memory(memory: &Memory) -> impl Iterator<Item = &str> {
     let own = [&memory.label, &memory.content, &memory.source_prompt, &memory.metadata];
     let aliases = memory.aliases.iter().map(|alias| &alias.text);
     own.into_iter().chain(&memory.tags).chain(aliases).map(String::as_str)
 }
 
 /// The note of a merge is ours.
-pub(super) fn of_version(version: &Version) -> impl Iterator<Item = &str> {
+pub(in crate::query) fn of_version(version: &Version) -> impl Iterator<Item = &str> {
     let note = (version.reason != ChangeReason::Merge).then_some(&version.note);
     let own = [&version.label, &version.content].into_iter().chain(note);
     own.chain(&version.tags).map(String::as_str)

@@ -1,20 +1,26 @@
 //! Finding what an erasure removes, one page of a tenant's rows at a time.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 
-use crate::base::id::{EvidenceId, LinkId, MemoryId, Principal, TurnId};
+use crate::base::format::FormatVersion;
+use crate::base::id::{ErasedId, EvidenceId, LinkId, MemoryId, Principal, TurnId};
 use crate::base::scope::Scope;
 use crate::federation::RecordKey;
 use crate::governance::approval::Approval;
-use crate::governance::erasure::Target;
 use crate::governance::erasure::literal::Literal;
+use crate::governance::erasure::{ErasedEdits, Target};
 use crate::graph::link::Link;
 use crate::graph::memory::{ChangeReason, Evidence, Memory};
+use crate::graph::removal::RemovalKey;
 use crate::graph::transcript::{Session, Turn};
 use crate::query::approvals::contents;
 use crate::query::erasure::derived;
+use crate::query::trash::{FIRST_ID, LAST_ID};
+use crate::state::recovery::TrashEntry;
 use crate::state::tables::typed::TenantRows;
+use crate::state::tables::{Row, TenantKey};
 
 const PAGE: usize = 64;
 /// More than the versions, or the evidence, that one memory keeps.
@@ -48,18 +54,29 @@ pub enum Cursor {
     Memories(Option<MemoryId>),
     Turns(Option<TurnId>),
     Sessions(Option<(String, String)>),
+    Trash(Option<ErasedId>),
 }
 
 /// A memory and the turns that it is derived from. Empty if it was erased before; `None` if it never existed.
 pub fn memory_with_turns(rows: TenantRows<'_>, id: MemoryId) -> Option<Vec<Target>> {
     let Some(memory) = rows.resolved(id).or_else(|| crate::query::undelete::returned(rows, id)) else {
-        return rows.tombstone(rows.follow(id)).map(|_| Vec::new());
+        let evidence = rows
+            .in_trash(|trash| trash.evidence(rows.follow(id), HISTORY_MAX))
+            .into_iter();
+        let turns: BTreeSet<TurnId> = evidence.filter_map(|(_, evidence)| Some(evidence.turn?.turn)).collect();
+        let trashed = rows.trash_entry(rows.follow(id)).map(|_| Target::Memory(id));
+        return rows
+            .tombstone(rows.follow(id))
+            .map(|_| trashed.into_iter().chain(turns.into_iter().map(Target::Turn)).collect());
     };
-    let evidence = rows.evidence(memory.id, HISTORY_MAX).into_iter();
+    let evidence = rows
+        .evidence(memory.id, HISTORY_MAX)
+        .into_iter()
+        .chain(rows.in_trash(|trash| trash.evidence(memory.id, HISTORY_MAX)));
     let mut turns: Vec<TurnId> = evidence.filter_map(|(_, evidence)| Some(evidence.turn?.turn)).collect();
     turns.sort_unstable();
     turns.dedup();
-    turns.retain(|turn| rows.turn_without_body(*turn).is_some());
+    turns.retain(|turn| rows.turn_without_body(*turn).is_some() || rows.trash_entry(*turn).is_some());
     let turns = turns.into_iter().map(Target::Turn);
     Some(std::iter::once(Target::Memory(memory.id)).chain(turns).collect())
 }
@@ -75,8 +92,10 @@ impl Selector<'_> {
                     targets.extend(selected.map(|approval| Target::Approval(approval.id)));
                 }
                 let page = rows.links_after(after, PAGE);
-                let selected = page.iter().filter(|link| self.link(link));
-                targets.extend(selected.map(|link| Target::Link(link.id)));
+                for link in page.iter().filter(|link| self.link(link)) {
+                    targets.extend(self.takes_closure(rows, link).then_some(Target::Closure(link.id)));
+                    targets.push(Target::Link(link.id));
+                }
                 Some(
                     page.last()
                         .map_or(Cursor::Memories(None), |last| Cursor::Links(Some(last.id))),
@@ -112,10 +131,76 @@ impl Selector<'_> {
                     page.iter()
                         .filter_map(|(key, session)| self.session_target(key, session)),
                 );
-                let (project, last) = page.pop()?;
-                Some(Cursor::Sessions(Some((project, last.session_id))))
+                Some(page.pop().map_or(Cursor::Trash(None), |(project, last)| {
+                    Cursor::Sessions(Some((project, last.session_id)))
+                }))
+            }
+            // Last, so that it has what was deleted during the scan.
+            Cursor::Trash(after) => {
+                let mut page = rows.indexed(
+                    RemovalKey::Entry(after.unwrap_or(FIRST_ID)),
+                    RemovalKey::Entry(LAST_ID),
+                    PAGE,
+                );
+                page.retain(|id| Some(*id) != after);
+                targets.extend(
+                    page.iter()
+                        .filter_map(|id| self.trashed_target(rows, &rows.trash_entry(*id)?)),
+                );
+                Some(Cursor::Trash(Some(page.pop()?)))
             }
         }
+    }
+
+    /// Whether the reason for which this link closed a memory is erased with it.
+    fn takes_closure(self, rows: TenantRows<'_>, link: &Link) -> bool {
+        let Some(resolution) = link
+            .resolution
+            .as_ref()
+            .filter(|_| rows.format() >= FormatVersion::FOURTH)
+        else {
+            return false;
+        };
+        resolution.winner.and_then(|id| rows.memory(id)).is_some_and(|winner| {
+            let is_erased = |memory: &Memory| {
+                self.memory_targets(rows, memory, &[])
+                    .contains(&Target::Memory(memory.id))
+            };
+            let is_current = winner
+                .superseded_by
+                .and_then(|id| rows.memory(id))
+                .is_none_or(|next| is_erased(&next));
+            is_current && (is_erased(&winner) || resolution.by.as_ref().is_some_and(|by| self.is_author(&by.0)))
+        })
+    }
+
+    pub(super) fn trashed_target(self, rows: TenantRows<'_>, entry: &TrashEntry) -> Option<Target> {
+        rows.in_trash(|trash| match (&entry.key, rows.trashed(&entry.key)?) {
+            (_, Row::Memory(memory)) => {
+                let evidence: Vec<Evidence> = trash
+                    .evidence(memory.id, HISTORY_MAX)
+                    .into_iter()
+                    .map(|(_, one)| one)
+                    .collect();
+                let found = [trash, rows]
+                    .map(|rows| self.memory_targets(rows, &memory, &evidence))
+                    .concat();
+                found
+                    .iter()
+                    .any(|target| !matches!(target, Target::Evidence(..)))
+                    .then_some(Target::Memory(memory.id))
+            }
+            (TenantKey::Evidence(memory, _), Row::Evidence(evidence)) => self
+                .evidence(trash, &evidence)
+                .then(|| Target::Evidence(*memory, vec![evidence.id])),
+            (_, Row::Turn(turn)) => {
+                let turn = if self.is_textual() { trash.turn(turn.id)? } else { *turn };
+                self.turn(&turn).then_some(Target::Turn(turn.id))
+            }
+            (_, Row::Link(link)) => self.link(&link).then_some(Target::Link(link.id)),
+            (_, Row::Session(session)) => self.session_target(&entry.project, &session),
+            _ => None,
+        })
     }
 
     pub(super) const fn is_textual(self) -> bool {
@@ -180,11 +265,24 @@ impl Selector<'_> {
                         .any(|version| crate::query::erasure::residue::of_version(version).any(matcher))
             }
         };
-        if has_selected_text || self.origin(&memory.scope, &memory.author) {
+        let authors = match self {
+            Self::Author(author) => std::slice::from_ref(author),
+            Self::Authors(authors) => authors,
+            _ => &[],
+        };
+        let edits = (has_selected_text && !authors.is_empty() && rows.format() >= FormatVersion::FOURTH).then(|| {
+            Target::Edits(Box::new(ErasedEdits {
+                memory: memory.id,
+                version: memory.version,
+                authors: authors.to_vec(),
+                statement: memory.statement.clone(),
+            }))
+        });
+        if (has_selected_text && edits.is_none()) || self.origin(&memory.scope, &memory.author) {
             return vec![Target::Memory(memory.id)];
         }
         if selected.is_empty() {
-            return Vec::new();
+            return Vec::from_iter(edits);
         }
         let ids: Vec<EvidenceId> = selected.iter().map(|evidence| evidence.id).collect();
         let merges = match versions().filter(|_| !self.is_textual()) {
@@ -192,7 +290,11 @@ impl Selector<'_> {
             None => Vec::new(),
         };
         let merges = (!merges.is_empty()).then_some(Target::Merges(memory.id, merges));
-        merges.into_iter().chain([Target::Evidence(memory.id, ids)]).collect()
+        merges
+            .into_iter()
+            .chain(edits)
+            .chain([Target::Evidence(memory.id, ids)])
+            .collect()
     }
 
     fn approval(self, rows: TenantRows<'_>, approval: &Approval) -> bool {
@@ -288,6 +390,7 @@ impl fmt::Display for Cursor {
         let (kind, after) = match self {
             Self::Links(id) => ("links", id.map(|id| id.to_string())),
             Self::Memories(id) => ("memories", id.map(|id| id.to_string())),
+            Self::Trash(id) => ("trash", id.map(|id| id.to_string())),
             Self::Turns(id) => ("turns", id.map(|id| id.to_string())),
             Self::Sessions(key) => (
                 "sessions",
@@ -315,6 +418,7 @@ impl Cursor {
         match text.split_once(':')? {
             ("links", after) => id(after).map(Self::Links),
             ("memories", after) => id(after).map(Self::Memories),
+            ("trash", after) => id(after).map(Self::Trash),
             ("turns", after) => id(after).map(Self::Turns),
             ("sessions", "") => Some(Self::Sessions(None)),
             ("sessions", after) => {

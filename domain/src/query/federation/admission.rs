@@ -65,7 +65,7 @@ fn is_well_formed(record: &Record) -> bool {
     };
     let newest = record.heads.last().map(|head| &head.id);
     let mut ids = record.heads.iter().map(|head| &head.id).chain(&record.superseded);
-    !record.is_derived_tombstone() && record.projects.len() <= projects_max
+    !record.is_derived_tombstone() && (record.generation == 0 || !matches!(record.key, RecordKey::Evidence(_))) && record.projects.len() <= projects_max
         // Case folding makes a name at most three times as long.
         && record.projects.iter().all(|project| project.len() <= 3 * Scope::FIELD_BYTES_MAX)
         && record.superseded.len() <= Record::SUPERSEDED_MAX

@@ -27,12 +27,14 @@ pub struct Summary {
     pub key: RecordKey,
     /// Empty for a deleted record.
     pub heads: Vec<RevisionId>,
+    pub generation: u32,
 }
 
 impl Summary {
     pub fn of(record: &Record) -> Self {
         Self {
             key: record.key,
+            generation: record.generation,
             heads: record.heads.iter().map(|head| head.id.clone()).collect(),
         }
     }
@@ -40,6 +42,10 @@ impl Summary {
     /// Whether these rows have that state of the record or a later one.
     pub fn is_known(&self, rows: TenantRows<'_>) -> bool {
         rows.record(self.key).is_some_and(|record| {
+            if record.generation != self.generation && rows.format() >= FormatVersion::FOURTH {
+                return record.generation > self.generation
+                    || record.erasure_mark().is_some_and(|mark| rows.is_erased(mark));
+            }
             record.is_deleted() || (!self.heads.is_empty() && self.heads.iter().all(|id| record.knows(id)))
         })
     }

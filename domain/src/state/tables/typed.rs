@@ -141,6 +141,18 @@ impl<'a> TenantRows<'a> {
         self.tables.get(&self.key(key))
     }
 
+    pub(crate) fn range_back(&self, from: TenantKey, to: TenantKey, limit: usize) -> Vec<(TenantKey, Row)> {
+        let own = |(key, row)| match key {
+            Key::Tenant(_, key) => Some((key, row)),
+            Key::Shard(_) => None,
+        };
+        self.tables
+            .scan_back(&self.key(from), &self.key(to), limit)
+            .into_iter()
+            .filter_map(own)
+            .collect()
+    }
+
     pub(crate) fn range(&self, from: TenantKey, to: TenantKey, limit: usize) -> Vec<(TenantKey, Row)> {
         let own = |(key, row)| match key {
             Key::Tenant(_, key) => Some((key, row)),

@@ -178,6 +178,10 @@ impl MetaService for Shared {
         Err(Status::unimplemented("rotation is tested against real nodes"))
     }
 
+    async fn sign_ins(&self, _: Request<SignInsRequest>) -> Result<Response<SignInsReply>, Status> {
+        Err(Status::unimplemented("sign-ins"))
+    }
+
     async fn people(&self, _: Request<PeopleRequest>) -> Answer<PeopleReply> {
         Ok(Response::new(PeopleReply::default()))
     }

@@ -235,8 +235,15 @@ impl Rebuild {
         Ok(())
     }
 
-    /// Completes the erasures and gives the store its final name.
-    pub fn finish(self) -> Result<Rebuilt, RebuildError> {
+    /// Completes the erasures, and reads one tenant instead of finishing the store.
+    pub fn read_tenant<T>(self, tenant: &TenantId, read: impl FnOnce(TenantRows<'_>) -> T) -> Result<T, RebuildError> {
+        self.sweep()?;
+        Ok(self
+            .database
+            .read(self.shard_of(tenant), |tables| read(TenantRows::new(tables, tenant)))?)
+    }
+
+    fn sweep(&self) -> Result<(), RebuildError> {
         if let Some(tenant) = &self.tenant
             && self.counts.tenants == 0
         {
@@ -253,6 +260,12 @@ impl Rebuild {
                 tables.commit(&self.applied_state)?;
             }
         }
+        Ok(())
+    }
+
+    /// Completes the erasures and gives the store its final name.
+    pub fn finish(self) -> Result<Rebuilt, RebuildError> {
+        self.sweep()?;
         self.align_policies()?;
         let policy = self.database.read(ShardId::META, typed::cluster_policy)?;
         for known in &self.placement.shards {

@@ -226,6 +226,10 @@ impl Feed<'_> {
     async fn merge(&self, merge: Merge) -> Result<Reply, CallError> {
         let directory = self.directory()?;
         let prepared = self.read(move |engine, rows, _| {
+            // Apply would refuse the batch, but only after its text has reached the log.
+            if rows.policy().is_deleted() {
+                return Err(Code::Unavailable.with("the tenant was deleted"));
+            }
             // The pull used the meta shard's rules. Checking it against older ones would quarantine good records.
             if rows.needs_scan()
                 || directory
@@ -257,6 +261,12 @@ impl Feed<'_> {
         };
         if self.site.engine.require_format(FormatVersion::THIRD).is_err() {
             batch.records.iter_mut().for_each(|shipped| shipped.erased = false);
+        }
+        if self.site.engine.require_format(FormatVersion::FOURTH).is_err() {
+            batch
+                .records
+                .iter_mut()
+                .for_each(|shipped| shipped.record.generation = 0);
         }
         if batch.records.iter().any(|shipped| !shipped.record.is_deleted()) {
             self.check_room()?;

@@ -17,6 +17,7 @@ use waggle_domain::cluster::meta::{Placement, ShardId};
 use waggle_domain::governance::audit::{Activity, Audit, CLUSTER_TENANT, Chain, Step};
 use waggle_domain::state::command::Command;
 use waggle_domain::state::moving::missing_units;
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_domain::state::tables::{Key, Row, ShardKey, typed};
 use waggle_proto::wire::backup_service_server::BackupService;
 use waggle_proto::wire::{self, BackupPage, BeginBackupRequest, ReadShardRequest};
@@ -201,6 +202,9 @@ impl Job {
                 None => tenants_in(&view, &self.placement, self.shard)?,
             };
             for tenant in &tenants {
+                if TenantRows::new(&view, tenant).is_switching() && !self.erasures_only {
+                    return Err(Stop::Failed(Status::aborted(format!("{tenant} is being restored"))));
+                }
                 restore::erasures::<Stop>(&view, tenant, &mut |key, row| out.erasure(&key, &row))?;
                 if !self.erasures_only {
                     visit_tenant::<Stop>(&view, tenant, &mut |key, row| out.row(&key, &row))?;

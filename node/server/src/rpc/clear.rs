@@ -157,7 +157,7 @@ fn reply(counts: Cleared, dry_run: bool) -> ClearReply {
 
 fn unconfirmed(counts: &Cleared) -> String {
     format!(
-        "this would permanently delete {} memories, {} edges, {} transcript turns and {} sessions; call again with \
+        "this would delete {} memories, {} edges, {} transcript turns and {} sessions; call again with \
          confirm: true to proceed, or with dry_run: true to see the counts by kind",
         counts.memories_by_kind.iter().sum::<u64>(),
         counts.links,

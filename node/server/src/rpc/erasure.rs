@@ -1,7 +1,9 @@
-//! ErasureService: erasing on request, the state of erasures, and retention.
+//! ErasureService: erasing on request, the state of erasures, retention, the trash and a tenant's restore.
 
 mod erase;
+mod restore_tenant;
 mod retention;
+mod trash;
 
 use std::sync::Arc;
 
@@ -13,6 +15,7 @@ use waggle_proto::wire::erasure_service_server::ErasureService;
 use waggle_proto::wire::{
     CallContext, EraseReply, EraseRequest, ErasureStatusReply, ErasureStatusRequest, RetentionReply, RetentionRequest,
 };
+use waggle_proto::wire::{RestoreTenantReply, RestoreTenantRequest, TrashReply, TrashRequest};
 
 use crate::call::Call;
 use crate::engine::Engine;
@@ -43,6 +46,21 @@ impl ErasureCalls {
 
 #[tonic::async_trait]
 impl ErasureService for ErasureCalls {
+    async fn trash(&self, request: Request<TrashRequest>) -> Result<Response<TrashReply>, Status> {
+        Ok(Response::new(
+            Box::pin(trash::handle(&self.engine, request.into_inner())).await?,
+        ))
+    }
+
+    async fn restore_tenant(
+        &self,
+        request: Request<RestoreTenantRequest>,
+    ) -> Result<Response<RestoreTenantReply>, Status> {
+        let request = request.into_inner();
+        let call = self.begin(request.context.clone()).await?;
+        Ok(Response::new(Box::pin(restore_tenant::handle(&call, request)).await?))
+    }
+
     async fn erase(&self, request: Request<EraseRequest>) -> Result<Response<EraseReply>, Status> {
         let request = request.into_inner();
         let call = self.begin(request.context.clone()).await?;

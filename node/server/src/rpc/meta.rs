@@ -1,6 +1,7 @@
 //! The meta shard's service: placement, tenants, keys, status.
 
 mod people;
+mod sign_ins;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -253,6 +254,10 @@ impl MetaService for MetaCalls {
             self.linearize().await?;
         }
         Ok(Response::new(self.key(KeyId(request.key_id)).await?))
+    }
+
+    async fn sign_ins(&self, request: Request<wire::SignInsRequest>) -> Result<Response<wire::SignInsReply>, Status> {
+        Ok(Response::new(sign_ins::handle(self, request.into_inner()).await?))
     }
 
     async fn people(&self, request: Request<wire::PeopleRequest>) -> Result<Response<wire::PeopleReply>, Status> {

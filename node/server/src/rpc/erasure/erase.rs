@@ -185,12 +185,16 @@ fn note_mentions(name: &mut ProjectName, rows: &[MovedRow]) -> usize {
 fn count(reply: &mut EraseReply, targets: &[Target]) {
     for target in targets {
         match target {
-            Target::Memory(_) | Target::Approval(_) => reply.memories += 1,
+            Target::Memory(_) | Target::Approval(_) | Target::Edits(_) => reply.memories += 1,
             Target::Evidence(_, ids) => reply.evidence += ids.len() as u64,
             Target::Turn(_) => reply.turns += 1,
             Target::Link(_) => reply.links += 1,
             Target::Session(..) => reply.sessions += 1,
-            Target::Title(..) | Target::Merges(..) | Target::EarlierDeletions | Target::ProjectName(_) => {}
+            Target::Title(..)
+            | Target::Merges(..)
+            | Target::EarlierDeletions
+            | Target::ProjectName(_)
+            | Target::Closure(_) => {}
         }
     }
 }
@@ -276,6 +280,14 @@ impl Selection {
                 }
             }
         });
+        for target in &mut targets {
+            if let Target::Edits(edits) = target
+                && let Some(memory) = rows.memory(edits.memory)
+            {
+                let left = waggle_domain::query::erasure::edits::without(rows, &memory, &edits.authors).memory;
+                edits.statement = crate::rpc::statements::statement_of(&left, &left.content, left.recorded_at);
+            }
+        }
         Ok((targets, next.flatten()))
     }
 }

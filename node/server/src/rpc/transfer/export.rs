@@ -91,7 +91,9 @@ impl Job {
     fn run(self, engine: &Engine, pages: &Sender<'_>) {
         let view = engine.database.view(self.shard);
         let refused = match typed::access(&view, &self.tenant) {
-            Access::Open | Access::Noted(_) | Access::ReadOnly => None,
+            Access::Open | Access::Noted(_) | Access::ReadOnly => TenantRows::new(&view, &self.tenant)
+                .is_switching()
+                .then_some(Rejection::ShardMoving),
             Access::Closed => Some(Rejection::ShardMoving),
             Access::Elsewhere(owner) => Some(Rejection::WrongShard { owner }),
         };

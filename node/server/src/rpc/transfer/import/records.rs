@@ -5,10 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use parking_lot::Mutex;
 use waggle_domain::base::id::{ErasedId, MemoryId, Principal};
 use waggle_domain::base::scope::Scope;
-use waggle_domain::base::statement::Statement;
-use waggle_domain::base::time::Millis;
 use waggle_domain::graph::memory::Memory;
-use waggle_domain::graph::record::{MemoryRecord, Record};
+use waggle_domain::graph::record::Record;
 use waggle_domain::query::erased::without_erased;
 use waggle_domain::query::undelete::Undelete;
 use waggle_domain::state::handoff::content_of;
@@ -18,14 +16,13 @@ use waggle_domain::state::import::{ImportStrategy, RecordKind, overwrites_newer}
 use waggle_domain::state::outcome::Rejection;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_formats::redaction::{ImportRedactor, Pass};
-use waggle_language::extract::RULES_VERSION;
-use waggle_language::read::{StatementInput, read_statement};
 use waggle_proto::log::{decode_record, encode_record};
 use waggle_proto::wire::import_head::Strategy;
 use waggle_proto::wire::{ImportHead, RenamedMemory};
 
 use crate::error::CallError;
 use crate::guards::redaction::project_of;
+use crate::rpc::statements::read_again;
 use crate::rpc::store_memory::namespace_of;
 
 /// Most bytes of one record in a command; a larger memory comes in several.
@@ -252,38 +249,6 @@ fn with_claimed_author(metadata: &str, author: &str) -> String {
         .entry(CLAIMED_AUTHOR.to_owned())
         .or_insert_with(|| author.into());
     serde_json::to_string(&members).unwrap_or_else(|_| metadata.to_owned())
-}
-
-fn read_again(record: &mut MemoryRecord) {
-    let observed_at = record
-        .evidence
-        .first()
-        .map_or(record.memory.recorded_at, |(_, evidence)| evidence.observed_at);
-    let memory = &mut record.memory;
-    memory.statement = statement_of(memory, &memory.content, observed_at);
-    memory.rules_version = RULES_VERSION;
-    let wordings: Vec<Option<_>> = memory
-        .aliases
-        .iter()
-        .map(|alias| {
-            alias
-                .exact
-                .map(|_| statement_of(memory, &alias.text, observed_at).reading())
-        })
-        .collect();
-    for (alias, exact) in memory.aliases.iter_mut().zip(wordings) {
-        alias.exact = exact;
-    }
-}
-
-fn statement_of(memory: &Memory, content: &str, observed_at: Millis) -> Statement {
-    read_statement(&StatementInput {
-        label: &memory.label,
-        content,
-        kind: memory.kind,
-        author: &memory.author.0,
-        observed_at,
-    })
 }
 
 /// Which record breaks the rule.

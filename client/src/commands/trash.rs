@@ -1,0 +1,148 @@
+//! `waggle trash`: deleted memories, links and turns, until their period ends.
+
+use anyhow::Result;
+use serde_json::{Value, json};
+
+use crate::client::{Client, ClientArgs, percent};
+use crate::failure::{self, Failure};
+use crate::output::{OutputArgs, cell, print_error, table};
+
+const PREVIEW_CHARS_MAX: usize = 60;
+
+#[derive(clap::Subcommand)]
+pub enum Verb {
+    /// List what you wrote or deleted, newest first. An administrator sees everybody's.
+    List {
+        /// The most items to show.
+        #[arg(long, default_value_t = 50, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..))]
+        limit: u32,
+        #[command(flatten)]
+        selection: Selection,
+    },
+    /// Bring back one item, or a whole batch, under the same IDs.
+    #[command(group = clap::ArgGroup::new("what").args(["id", "batch"]).required(true))]
+    Restore(Selection),
+    /// Make deletions final. Needs an administrator's key, except in your personal project.
+    Empty {
+        /// Confirm that these items can then come back only from a backup.
+        #[arg(long, required = true)]
+        confirm: bool,
+        #[command(flatten)]
+        selection: Selection,
+    },
+}
+
+#[derive(clap::Args)]
+pub struct Selection {
+    /// One memory, link or turn.
+    id: Option<String>,
+    /// All that one call deleted, by its number in the list.
+    #[arg(long, value_name = "NUMBER")]
+    batch: Option<u32>,
+    /// Only in this project.
+    #[arg(long, value_name = "NAME")]
+    project: Option<String>,
+    #[command(flatten)]
+    client: ClientArgs,
+    #[command(flatten)]
+    output: OutputArgs,
+}
+
+pub fn run(verb: &Verb) -> Result<()> {
+    let (Verb::List { selection, .. } | Verb::Restore(selection) | Verb::Empty { selection, .. }) = verb;
+    let client = selection.client.public()?;
+    let mut body = json!({"id": selection.id, "batch": selection.batch, "project": selection.project});
+    let (path, done) = match verb {
+        Verb::List { limit, .. } => {
+            let page = list(&client, body, *limit as usize)?;
+            return selection.output.show(&page, || overview(&page));
+        }
+        Verb::Restore(_) => ("/api/trash/restore", "RESTORED"),
+        Verb::Empty { .. } => {
+            body["confirm"] = json!(true);
+            ("/api/trash/empty", "EMPTIED")
+        }
+    };
+    let mut sums = [("memories", 0), ("links", 0), ("turns", 0), ("kept", 0)];
+    loop {
+        let mut page = client.post(path, &body)?;
+        sums.iter_mut()
+            .for_each(|(name, sum)| *sum += page[*name].as_u64().unwrap_or_default());
+        body["after"] = page["next"].take();
+        if body["after"].is_null() {
+            break;
+        }
+        print_error(&format!("{} memories and {} turns so far", sums[0].1, sums[2].1));
+    }
+    if let Some(batch) = selection.batch.filter(|_| sums.iter().all(|(_, sum)| *sum == 0)) {
+        return Err(
+            Failure::new(failure::NOT_FOUND, format!("nothing of batch {batch} is in your trash"))
+                .next("see `waggle trash list`")
+                .into(),
+        );
+    }
+    let [shown @ .., (_, kept)] = sums;
+    selection.output.show(&Value::from_iter(sums), || {
+        table(
+            &["KIND", done],
+            &shown.map(|(name, sum)| vec![name.to_owned(), sum.to_string()]),
+        )
+    })?;
+    if kept > 0 {
+        let what =
+            format!("{kept} links stay in the trash, because an end is deleted or the same link was drawn again");
+        return Err(Failure::new(failure::PARTIAL, what).into());
+    }
+    Ok(())
+}
+
+fn list(client: &Client, mut arguments: Value, limit: usize) -> Result<Value> {
+    let mut items = Vec::new();
+    loop {
+        arguments["limit"] = json!((limit - items.len()).min(200));
+        let given = arguments
+            .as_object()
+            .into_iter()
+            .flatten()
+            .filter(|(_, value)| !value.is_null());
+        let query: Vec<String> = given
+            .map(|(name, value)| format!("{name}={}", value.as_str().map_or_else(|| value.to_string(), percent)))
+            .collect();
+        let mut page = client.get(&format!("/api/trash?{}", query.join("&")))?;
+        items.extend(page["items"].as_array().into_iter().flatten().cloned());
+        if page["next"].is_null() || items.len() >= limit {
+            page["items"] = json!(items);
+            return Ok(page);
+        }
+        arguments["after"] = page["next"].take();
+    }
+}
+
+fn overview(page: &Value) -> String {
+    let row = |item: &Value| {
+        let preview = cell(&item["preview"]);
+        let mut text: String = preview.chars().take(PREVIEW_CHARS_MAX).collect();
+        text.extend((text.len() < preview.len()).then_some('…'));
+        let day = cell(&item["expires_at"]).chars().take("2000-01-01".len()).collect();
+        ["batch", "id", "kind", "project", "cause"]
+            .map(|field| cell(&item[field]))
+            .into_iter()
+            .chain([day, text])
+            .collect()
+    };
+    let rows: Vec<Vec<String>> = page["items"].as_array().into_iter().flatten().map(row).collect();
+    match rows[..] {
+        [] if page["days"] == 0 => {
+            "The trash is off. An operator turns it on with `days` in the [trash] section of the policy.\n".to_owned()
+        }
+        [] => "The trash is empty.\n".to_owned(),
+        _ => {
+            table(&["BATCH", "ID", "KIND", "PROJECT", "CAUSE", "UNTIL", "TEXT"], &rows)
+                + if page["next"].is_null() {
+                    ""
+                } else {
+                    "Pass a higher --limit to see more.\n"
+                }
+        }
+    }
+}

@@ -1,0 +1,440 @@
+//! Removal records and the trash. Whatever removes an item calls this module first, while its rows are still there.
+
+mod reinstate;
+pub(super) mod switch;
+pub(super) mod untrash;
+
+use super::clear::mark;
+use super::transaction::Transaction;
+use crate::base::format::FormatVersion;
+use crate::base::id::{ErasedId, Item, MemoryId, TurnId};
+use crate::base::time::Millis;
+use crate::federation::{RecordKey, site_of};
+use crate::governance::erasure::Step;
+use crate::graph::link::Link;
+use crate::graph::memory::{Evidence, Memory};
+use crate::graph::removal::{Removal, RemovalCause, RemovalKey, RemovedKind, TRASH_DAYS_DEFAULT};
+use crate::graph::transcript::Session;
+use crate::graph::transcript::storage::{TranscriptKey, TurnChange};
+use crate::state::clear::{Clear, ClearTarget};
+use crate::state::command::Command;
+use crate::state::curation::is_only_curated;
+use crate::state::outcome::{Outcome, Rejection};
+use crate::state::recovery::{RecoveryStep, RemovalRow, RemovalState, TrashEntry};
+use crate::state::tables::typed::TenantRows;
+use crate::state::tables::{Row, TenantKey};
+
+pub(super) use reinstate::lift;
+
+/// What the removals of one command share.
+#[derive(Default)]
+pub(super) struct Removing {
+    /// `None` while a recovery replays removals, whose records are already there.
+    pub(super) cause: Option<RemovalCause>,
+    batch: Option<u64>,
+}
+
+pub(super) fn cause_of(command: &Command) -> RemovalCause {
+    match command {
+        Command::Erasure(erasure) if matches!(erasure.step, Step::Prune { .. }) => RemovalCause::Expired,
+        Command::Erasure(_) => RemovalCause::Erased,
+        Command::ChangeTurns(turns) if matches!(turns.change, TurnChange::Prune(_)) => RemovalCause::Expired,
+        Command::Clear(_) => RemovalCause::Cleared,
+        Command::Recovery(_) => RemovalCause::RolledBack,
+        _ => RemovalCause::Deleted,
+    }
+}
+
+pub(super) fn apply_step(tx: &mut Transaction<'_>, step: &RecoveryStep) -> Result<Outcome, Rejection> {
+    match step {
+        RecoveryStep::Untrash { project, ids } => {
+            for id in ids {
+                if tx
+                    .rows()
+                    .trash_entry(*id)
+                    .is_some_and(|entry| entry.project == *project)
+                {
+                    untrash::item(tx, *id);
+                }
+            }
+        }
+        RecoveryStep::Purge { last_batch, ids } => {
+            for id in ids {
+                if tx
+                    .rows()
+                    .trash_entry(*id)
+                    .is_some_and(|entry| entry.batch <= *last_batch)
+                {
+                    tx.rows()
+                        .trash_dependents(*id)
+                        .into_iter()
+                        .chain([*id])
+                        .for_each(|id| purge(tx, id));
+                }
+            }
+        }
+        RecoveryStep::Begin(list) => switch::begin(tx, *list),
+        RecoveryStep::Stage(list, differences) => switch::stage(tx, *list, differences)?,
+        RecoveryStep::Switch { list, keeps_later } => switch::start(tx, *list, *keeps_later)?,
+        RecoveryStep::Continue => switch::advance(tx),
+        RecoveryStep::Discard(until) => switch::discard(tx, *until),
+    }
+    Ok(Outcome::Done)
+}
+
+pub(super) fn put(tx: &mut Transaction<'_>, key: RemovalKey, row: RemovalRow) {
+    tx.put(TenantKey::Removal(key), Row::Removal(Box::new(row)));
+}
+
+pub(super) fn change_state(tx: &mut Transaction<'_>, change: impl FnOnce(&mut RemovalState)) {
+    let mut state = tx.rows().removal_state();
+    change(&mut state);
+    put(tx, RemovalKey::State, RemovalRow::State(state));
+}
+
+fn batch(tx: &mut Transaction<'_>) -> u64 {
+    if let Some(batch) = tx.removing.batch {
+        return batch;
+    }
+    change_state(tx, |state| state.last_batch = state.last_batch.saturating_add(1));
+    let batch = tx.rows().removal_state().last_batch;
+    *tx.removing.batch.insert(batch)
+}
+
+/// Runs one step of a clear in the batch of its earlier steps.
+pub(super) fn clearing(
+    tx: &mut Transaction<'_>,
+    command: &Clear,
+    step: fn(&mut Transaction<'_>, &Clear) -> Outcome,
+) -> Outcome {
+    if tx.format < FormatVersion::FOURTH {
+        return step(tx, command);
+    }
+    let (project, session) = match &command.target {
+        ClearTarget::All => ("", ""),
+        ClearTarget::Project(project) => (project.as_str(), ""),
+        ClearTarget::Session { project, session } => (project.as_deref().unwrap_or_default(), session.as_str()),
+    };
+    let key = RemovalKey::Clearing(xxhash_rust::xxh3::xxh3_64(
+        [&tx.principal.0, project, session].join("\0").as_bytes(),
+    ));
+    if let (Some(_), Some(RemovalRow::Clearing(batch))) = (&command.from, tx.rows().removal_row(key)) {
+        tx.removing.batch = Some(batch);
+    }
+    let outcome = step(tx, command);
+    match (&outcome, tx.removing.batch) {
+        (Outcome::Cleared(done), Some(batch)) if done.next.is_some() => put(tx, key, RemovalRow::Clearing(batch)),
+        _ => tx.delete(TenantKey::Removal(key)),
+    }
+    outcome
+}
+
+/// An item that is about to be removed.
+struct Removed {
+    id: ErasedId,
+    kind: RemovedKind,
+    key: TenantKey,
+    project: String,
+    parents: Vec<ErasedId>,
+    version: u32,
+    is_dependent: bool,
+}
+
+impl Removed {
+    fn new(id: impl Into<ErasedId>, kind: RemovedKind, key: TenantKey, project: String) -> Self {
+        Self {
+            id: id.into(),
+            kind,
+            key,
+            project,
+            parents: Vec::new(),
+            version: 0,
+            is_dependent: false,
+        }
+    }
+}
+
+/// Writes the removal record. Returns whether the item goes to the trash, where the caller then puts its rows.
+fn note(tx: &mut Transaction<'_>, item: Removed) -> bool {
+    if tx.format < FormatVersion::FOURTH {
+        return false;
+    }
+    drop_entry(tx, item.id);
+    let rows = tx.rows();
+    let is_erased = item.parents.iter().chain([&item.id]).any(|id| rows.was_erased(*id));
+    let (given, mut days) = (tx.removing.cause, rows.trash_days(&item.project));
+    let mut removal = match rows.removal(item.id).filter(|_| given.is_none()) {
+        Some(replayed) => {
+            days = if replayed.gone_at.is_some() {
+                0
+            } else if days > 0 {
+                days
+            } else {
+                TRASH_DAYS_DEFAULT.into()
+            };
+            replayed
+        }
+        None => {
+            let site = site_of(tx.principal).unwrap_or_default().to_owned();
+            // Neither an older backup nor a peer's removal of a link says whether it was an erasure.
+            if given.is_none() || (item.kind == RemovedKind::Link && !item.is_dependent && !site.is_empty()) {
+                days = 0;
+            }
+            Removal {
+                kind: item.kind,
+                cause: given.unwrap_or(RemovalCause::Deleted),
+                at: tx.now,
+                author: tx.principal.clone(),
+                batch: batch(tx),
+                site,
+                version: item.version,
+                is_dependent: item.is_dependent,
+                gone_at: None,
+            }
+        }
+    };
+    let is_erased = is_erased || removal.cause == RemovalCause::Erased;
+    let is_kept = days > 0 && removal.cause.uses_trash() && !is_erased;
+    if is_kept {
+        let entry = TrashEntry {
+            key: item.key,
+            kind: item.kind,
+            batch: removal.batch,
+            project: item.project,
+            parents: item.parents,
+            expires_at: tx.now.plus(days.saturating_mul(Millis::DAY)),
+        };
+        index_keys(item.id, &entry).for_each(|key| put(tx, key, RemovalRow::Index));
+        put(tx, RemovalKey::Entry(item.id), RemovalRow::Entry(entry));
+    } else {
+        removal.gone_at = removal.gone_at.or(Some(tx.now));
+    }
+    put(tx, RemovalKey::Record(item.id), RemovalRow::Record(removal));
+    if is_erased {
+        erase(tx, item.id);
+    }
+    is_kept
+}
+
+fn index_keys(id: ErasedId, entry: &TrashEntry) -> impl Iterator<Item = RemovalKey> {
+    let own = [
+        RemovalKey::Batch(entry.batch, entry.kind, id),
+        RemovalKey::Expiry(entry.expires_at.0.unsigned_abs(), id),
+    ];
+    entry
+        .parents
+        .iter()
+        .map(move |parent| RemovalKey::Dependent(*parent, id))
+        .chain(own)
+}
+
+fn put_trashed(tx: &mut Transaction<'_>, key: TenantKey, row: Row) {
+    tx.put(
+        TenantKey::Trash(Box::new(key)),
+        Row::Removal(Box::new(RemovalRow::Trashed(Box::new(row)))),
+    );
+}
+
+/// The keys of an item's rows, given its main one.
+fn keys_of(rows: TenantRows<'_>, main: TenantKey) -> Vec<TenantKey> {
+    match main {
+        TenantKey::Memory(id) => {
+            let versions = rows
+                .versions(id, usize::MAX)
+                .into_iter()
+                .map(|version| TenantKey::Version(id, version.version));
+            versions
+                .chain([TenantKey::Vector(Item::Memory(id)), TenantKey::Usage(id), main])
+                .collect()
+        }
+        TenantKey::Turn(id) => vec![TenantKey::Vector(Item::Turn(id)), TenantKey::MessageOf(id), main],
+        _ => vec![main],
+    }
+}
+
+fn note_and_copy(tx: &mut Transaction<'_>, item: Removed) {
+    let main = item.key.clone();
+    if note(tx, item) {
+        for key in keys_of(tx.rows(), main) {
+            if let Some(row) = tx.rows().get(key.clone()) {
+                put_trashed(tx, key, row);
+            }
+        }
+    }
+}
+
+pub(super) fn memory(tx: &mut Transaction<'_>, memory: &Memory) {
+    let item = Removed::new(
+        memory.id,
+        RemovedKind::Memory,
+        TenantKey::Memory(memory.id),
+        memory.scope.project_key(),
+    );
+    note_and_copy(
+        tx,
+        Removed {
+            version: memory.version,
+            ..item
+        },
+    );
+}
+
+pub(super) fn turn(tx: &mut Transaction<'_>, project: &str, id: TurnId) {
+    note_and_copy(
+        tx,
+        Removed::new(id, RemovedKind::Turn, TenantKey::Turn(id), project.to_owned()),
+    );
+}
+
+pub(super) fn session(tx: &mut Transaction<'_>, project: &str, name: &str) {
+    let key = TenantKey::Session(project.to_owned(), name.to_owned());
+    let item = Removed::new(
+        ErasedId::of_session(project, name),
+        RemovedKind::Session,
+        key,
+        project.to_owned(),
+    );
+    note_and_copy(
+        tx,
+        Removed {
+            is_dependent: true,
+            ..item
+        },
+    );
+}
+
+pub(super) fn link(tx: &mut Transaction<'_>, link: &Link, is_dependent: bool) {
+    let project = tx
+        .rows()
+        .memory(link.source)
+        .map(|source| source.scope.project_key())
+        .unwrap_or_default();
+    let item = Removed::new(link.id, RemovedKind::Link, TenantKey::Link(link.id), project);
+    note_and_copy(
+        tx,
+        Removed {
+            parents: vec![link.source.into(), link.target.into()],
+            version: link.version,
+            is_dependent,
+            ..item
+        },
+    );
+}
+
+pub(super) fn evidence(tx: &mut Transaction<'_>, memory: MemoryId, number: u32, evidence: &Evidence) {
+    // A memory that has lost all its evidence uses the numbers again.
+    let mut keys = (number..=u32::MAX).map(|number| TenantKey::Evidence(memory, number));
+    let Some(key) = keys.find(|key| tx.rows().trashed(key).is_none()) else {
+        return;
+    };
+    let parents = evidence
+        .turn
+        .iter()
+        .map(|span| span.turn.into())
+        .chain([memory.into()])
+        .collect();
+    let item = Removed::new(
+        evidence.id,
+        RemovedKind::Evidence,
+        key.clone(),
+        evidence.scope.project_key(),
+    );
+    if note(
+        tx,
+        Removed {
+            parents,
+            is_dependent: true,
+            ..item
+        },
+    ) {
+        put_trashed(tx, key, Row::Evidence(Box::new(evidence.clone())));
+    }
+}
+
+/// Takes an item's rows out of the trash, and returns its entry.
+fn drop_entry(tx: &mut Transaction<'_>, id: ErasedId) -> Option<TrashEntry> {
+    let entry = tx.rows().trash_entry(id)?;
+    for key in index_keys(id, &entry).chain([RemovalKey::Entry(id)]) {
+        tx.delete(TenantKey::Removal(key));
+    }
+    for key in tx.rows().in_trash(|trash| keys_of(trash, entry.key.clone())) {
+        tx.delete(TenantKey::Trash(Box::new(key)));
+    }
+    if let TenantKey::Turn(turn) = entry.key {
+        tx.delete(TenantKey::Transcript(TranscriptKey::Body(turn)));
+    }
+    Some(entry)
+}
+
+/// Ends an item's time in the trash.
+pub(super) fn purge(tx: &mut Transaction<'_>, id: ErasedId) {
+    if drop_entry(tx, id).is_some()
+        && let Some(mut removal) = tx.rows().removal(id)
+    {
+        removal.gone_at = removal.gone_at.or(Some(tx.now));
+        put(tx, RemovalKey::Record(id), RemovalRow::Record(removal));
+    }
+}
+
+/// Makes an item's removal an erasure, and destroys every copy that was kept to bring it back.
+pub(super) fn erase(tx: &mut Transaction<'_>, id: impl Into<ErasedId>) {
+    let id = id.into();
+    if tx.format < FormatVersion::FOURTH {
+        return;
+    }
+    switch::discard(tx, Millis(i64::MAX));
+    mark(tx, ErasedId::on_request(id));
+    let key = tx.rows().trash_entry(id).map(|entry| entry.key);
+    let row = key.as_ref().and_then(|key| tx.rows().trashed(key));
+    purge(tx, id);
+    if let Some(removal) = tx
+        .rows()
+        .removal(id)
+        .filter(|removal| removal.cause != RemovalCause::Erased)
+    {
+        put(
+            tx,
+            RemovalKey::Record(id),
+            RemovalRow::Record(Removal {
+                cause: RemovalCause::Erased,
+                ..removal
+            }),
+        );
+    }
+    match (key, row) {
+        (_, Some(Row::Memory(memory))) => tx.erased_late.push(RecordKey::Memory(memory.id)),
+        (_, Some(Row::Turn(turn))) => {
+            tx.erased_late.push(RecordKey::Turn(turn.id));
+            erase_title(tx, &turn.scope.project_key(), &turn.scope.session_id);
+        }
+        (Some(TenantKey::Evidence(of, _)), Some(Row::Evidence(evidence))) => {
+            tx.erased_late.push(RecordKey::Evidence(evidence.id));
+            // A curator's paraphrase goes with the last turn that it rests on.
+            if tx.rows().in_trash(|trash| {
+                trash.memory(of).is_some_and(|memory| is_only_curated(&memory)) && trash.evidence(of, 1).is_empty()
+            }) {
+                erase(tx, of);
+            }
+        }
+        _ => {}
+    }
+    tx.rows()
+        .trash_dependents(id)
+        .into_iter()
+        .for_each(|dependent| erase(tx, dependent));
+}
+
+/// Removes the title of a session in the trash.
+pub(super) fn erase_title(tx: &mut Transaction<'_>, project: &str, name: &str) {
+    let key = TenantKey::Session(project.to_owned(), name.to_owned());
+    if let Some(Row::Session(session)) = tx.rows().trashed(&key) {
+        put_trashed(
+            tx,
+            key,
+            Row::Session(Session {
+                title: String::new(),
+                ..session
+            }),
+        );
+    }
+}

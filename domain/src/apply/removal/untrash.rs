@@ -1,0 +1,141 @@
+//! Brings an item back from the trash, with the evidence and links that went with it.
+
+use super::reinstate;
+use crate::apply::transaction::Transaction;
+use crate::base::id::{ErasedId, Item, MemoryId};
+use crate::base::scope::Scope;
+use crate::federation::RecordKey;
+use crate::graph::link::{Link, Resolution};
+use crate::graph::memory::{ChangeReason, Memory};
+use crate::graph::transcript::Session;
+use crate::state::tables::typed::TenantRows;
+use crate::state::tables::{Row, TenantKey};
+
+/// Evidence and links stay in the trash as long as something that they refer to is gone.
+pub(in crate::apply) fn item(tx: &mut Transaction<'_>, id: ErasedId) {
+    let Some(entry) = tx.rows().trash_entry(id) else { return };
+    match (&entry.key, tx.rows().trashed(&entry.key)) {
+        (_, Some(Row::Session(session))) => reinstate::session(tx, &session),
+        (TenantKey::Turn(turn), _) => {
+            let read = |trash: TenantRows<'_>| {
+                Some((
+                    trash.turn(*turn)?,
+                    trash.message_of(*turn),
+                    trash.vector(Item::Turn(*turn)),
+                ))
+            };
+            if let Some((turn, message, vector)) = tx.rows().in_trash(read) {
+                session_of(tx, &turn.scope);
+                reinstate::turn(tx, &turn, message, vector);
+                dependents(tx, id, entry.batch);
+            }
+        }
+        (TenantKey::Memory(memory), _) => {
+            memory_alone(tx, *memory);
+            dependents(tx, id, entry.batch);
+            reinstate::settle(tx, *memory);
+        }
+        (TenantKey::Evidence(memory, number), Some(Row::Evidence(evidence))) => {
+            let rows = tx.rows();
+            let has_returned = |id| rows.record(RecordKey::Evidence(id)).is_some();
+            if rows
+                .evidence_lineage(evidence.id)
+                .skip(1)
+                .last()
+                .is_some_and(has_returned)
+            {
+                // A peer restored it first.
+                reinstate::lift(tx, id);
+            } else {
+                reinstate::evidence(tx, *memory, *number, *evidence);
+            }
+        }
+        (_, Some(Row::Link(link))) if reinstate::link(tx, &link) => close_again(tx, &link),
+        _ => {}
+    }
+}
+
+/// The session's row has the curator's progress. Its title may quote a turn that stays in the trash.
+fn session_of(tx: &mut Transaction<'_>, scope: &Scope) {
+    if let Some(session) = tx
+        .rows()
+        .in_trash(|trash| trash.session(&scope.project_key(), &scope.session_id))
+    {
+        reinstate::session(
+            tx,
+            &Session {
+                title: String::new(),
+                ..session
+            },
+        );
+    }
+}
+
+/// A memory with its versions, but without evidence and links.
+pub(super) fn memory_alone(tx: &mut Transaction<'_>, id: MemoryId) {
+    let read = |trash: TenantRows<'_>| {
+        Some((
+            trash.memory(id)?,
+            trash.versions(id, usize::MAX),
+            trash.usage(id),
+            trash.vector(Item::Memory(id)),
+        ))
+    };
+    let Some((mut memory, versions, usage, vector)) = tx.rows().in_trash(read) else {
+        return;
+    };
+    memory
+        .superseded_by
+        .take_if(|winner| tx.rows().tombstone(*winner).is_some());
+    session_of(tx, &memory.scope);
+    reinstate::memory(tx, &memory, usage, vector);
+    for version in versions {
+        tx.put(TenantKey::Version(id, version.version), Row::Version(Box::new(version)));
+    }
+}
+
+/// What was removed for its own sake stays: a link that somebody deleted, or a statement whose session was cleared.
+fn dependents(tx: &mut Transaction<'_>, parent: ErasedId, batch: u64) {
+    for id in tx.rows().trash_dependents(parent) {
+        let Some((entry, removal)) = tx.rows().trash_entry(id).zip(tx.rows().removal(id)) else {
+            continue;
+        };
+        if removal.is_dependent && (entry.batch == batch || entry.parents.len() > 1 || !removal.site.is_empty()) {
+            item(tx, id);
+        }
+    }
+}
+
+/// A replacement that returns closes the original again, unless something else has replaced that since.
+fn close_again(tx: &mut Transaction<'_>, link: &Link) {
+    let Some(Resolution {
+        winner: Some(winner),
+        loser_valid_to_before: Some(before),
+        at,
+        ..
+    }) = link.resolution
+    else {
+        return;
+    };
+    let Some(loser) = tx
+        .rows()
+        .memory(link.other_end(winner))
+        .filter(|loser| loser.superseded_by.is_none())
+    else {
+        return;
+    };
+    let mut closed = Memory {
+        superseded_by: Some(winner),
+        ..loser.clone()
+    };
+    if loser.valid_to != before {
+        return tx.rewrite_memory(closed);
+    }
+    let versions = tx.rows().versions(loser.id, Memory::VERSIONS_KEPT_MAX as usize);
+    let earlier = versions
+        .iter()
+        .find(|version| version.superseded_by == Some(winner))
+        .and_then(|version| version.valid_to);
+    closed.valid_to = Some(earlier.or(at).unwrap_or(tx.now).max(loser.valid_from.plus(1)));
+    tx.change_memory(&loser, closed, ChangeReason::Resolve);
+}

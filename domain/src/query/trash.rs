@@ -1,0 +1,191 @@
+//! Reads removal records and the trash.
+
+use std::ops::RangeInclusive;
+
+use crate::base::id::{ErasedId, EvidenceId};
+use crate::base::scope::namespace_of;
+use crate::base::time::Millis;
+use crate::graph::removal::{Removal, RemovalKey, RemovedKind, TRASH_DAYS};
+use crate::graph::transcript::storage::TranscriptKey;
+use crate::state::recovery::{RemovalRow, RemovalState, TrashEntry};
+use crate::state::tables::typed::TenantRows;
+use crate::state::tables::{Key, ReadTables, Row, TenantKey};
+
+pub(crate) const FIRST_ID: ErasedId = ErasedId::from_bytes([0; 16]);
+pub(crate) const LAST_ID: ErasedId = ErasedId::from_bytes([0xff; 16]);
+
+/// The trash under the keys that its rows had, so that every query can read it.
+struct TrashTables<'a>(TenantRows<'a>);
+
+impl TrashTables<'_> {
+    fn range(&self, from: &Key, to: &Key, limit: usize, is_backwards: bool) -> Vec<(Key, Row)> {
+        let (Key::Tenant(tenant, from), Key::Tenant(_, to)) = (from, to) else {
+            return Vec::new();
+        };
+        let [from, to] = [from, to].map(|key| TenantKey::Trash(Box::new(key.clone())));
+        let rows = if is_backwards {
+            self.0.range_back(from, to, limit)
+        } else {
+            self.0.range(from, to, limit)
+        };
+        let original = |(key, row)| match key {
+            TenantKey::Trash(key) => Some((Key::Tenant(tenant.clone(), *key), unwrapped(row)?)),
+            _ => None,
+        };
+        rows.into_iter().filter_map(original).collect()
+    }
+}
+
+fn unwrapped(row: Row) -> Option<Row> {
+    let Row::Removal(row) = row else { return None };
+    let RemovalRow::Trashed(row) = *row else { return None };
+    Some(*row)
+}
+
+impl ReadTables for TrashTables<'_> {
+    fn get(&self, key: &Key) -> Option<Row> {
+        match key {
+            // A compressed body stays in place: moving it would decode it, and a corrupt turn must be deletable.
+            Key::Tenant(_, key @ TenantKey::Transcript(TranscriptKey::Body(_))) => self.0.get(key.clone()),
+            Key::Tenant(_, key) => self.0.trashed(key),
+            Key::Shard(_) => None,
+        }
+    }
+
+    fn scan(&self, from: &Key, to: &Key, limit: usize) -> Vec<(Key, Row)> {
+        self.range(from, to, limit, false)
+    }
+
+    fn scan_back(&self, from: &Key, to: &Key, limit: usize) -> Vec<(Key, Row)> {
+        self.range(from, to, limit, true)
+    }
+}
+
+impl TenantRows<'_> {
+    /// Runs `read` on the trash as if it were the tenant.
+    pub fn in_trash<T>(self, read: impl FnOnce(TenantRows<'_>) -> T) -> T {
+        read(TenantRows::new(&TrashTables(self), self.tenant()))
+    }
+
+    pub(crate) fn trashed(&self, key: &TenantKey) -> Option<Row> {
+        unwrapped(self.get(TenantKey::Trash(Box::new(key.clone())))?)
+    }
+
+    pub(crate) fn removal_row(&self, key: RemovalKey) -> Option<RemovalRow> {
+        match self.get(TenantKey::Removal(key))? {
+            Row::Removal(row) => Some(*row),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn removal_range(
+        &self,
+        from: RemovalKey,
+        to: RemovalKey,
+        limit: usize,
+    ) -> Vec<(RemovalKey, RemovalRow)> {
+        let typed = |entry| match entry {
+            (TenantKey::Removal(key), Row::Removal(row)) => Some((key, *row)),
+            _ => None,
+        };
+        self.range(TenantKey::Removal(from), TenantKey::Removal(to), limit)
+            .into_iter()
+            .filter_map(typed)
+            .collect()
+    }
+
+    pub fn removal_state(&self) -> RemovalState {
+        match self.removal_row(RemovalKey::State) {
+            Some(RemovalRow::State(state)) => state,
+            _ => RemovalState::default(),
+        }
+    }
+
+    /// Whether a restore is half applied. Nobody may read or write the tenant then.
+    pub fn is_switching(&self) -> bool {
+        self.removal_state().switching.is_some()
+    }
+
+    pub fn removal(&self, id: impl Into<ErasedId>) -> Option<Removal> {
+        match self.removal_row(RemovalKey::Record(id.into()))? {
+            RemovalRow::Record(removal) => Some(removal),
+            _ => None,
+        }
+    }
+
+    /// Also true for an erasure in format 3, which left no removal record.
+    pub(crate) fn was_erased(&self, id: impl Into<ErasedId>) -> bool {
+        self.is_erased(ErasedId::on_request(id))
+    }
+
+    pub fn trash_entry(&self, id: impl Into<ErasedId>) -> Option<TrashEntry> {
+        match self.removal_row(RemovalKey::Entry(id.into()))? {
+            RemovalRow::Entry(entry) => Some(entry),
+            _ => None,
+        }
+    }
+
+    /// How long a deletion in this project stays in the trash.
+    pub fn trash_days(&self, project: &str) -> i64 {
+        let set = self.policies().number(TRASH_DAYS, &namespace_of(project));
+        set.unwrap_or_else(|| self.removal_state().default_days.into())
+    }
+
+    /// The items of these batches after a position, each with its own position.
+    pub fn trash_page(
+        &self,
+        batches: RangeInclusive<u64>,
+        after: Option<RemovalKey>,
+        newest_first: bool,
+        limit: usize,
+    ) -> Vec<(RemovalKey, ErasedId)> {
+        let first = RemovalKey::Batch(*batches.start(), RemovedKind::Session, FIRST_ID);
+        let last = RemovalKey::Batch(*batches.end(), RemovedKind::Link, LAST_ID);
+        let at = |end| TenantKey::Removal(after.map_or(end, |after| after.max(first).min(last)));
+        let rows = if newest_first {
+            self.range_back(TenantKey::Removal(first), at(last), limit.saturating_add(1))
+        } else {
+            self.range(at(first), TenantKey::Removal(last), limit.saturating_add(1))
+        };
+        let item = |(key, _)| match key {
+            TenantKey::Removal(key @ RemovalKey::Batch(_, _, id)) if Some(key) != after => Some((key, id)),
+            _ => None,
+        };
+        rows.into_iter().filter_map(item).take(limit).collect()
+    }
+
+    /// The items whose period in the trash has ended.
+    pub fn trash_due(&self, now: Millis, limit: usize) -> Vec<ErasedId> {
+        self.indexed(
+            RemovalKey::Expiry(0, FIRST_ID),
+            RemovalKey::Expiry(now.0.unsigned_abs(), LAST_ID),
+            limit,
+        )
+    }
+
+    /// The evidence and links in the trash that refer to a memory or turn.
+    pub(crate) fn trash_dependents(&self, parent: ErasedId) -> Vec<ErasedId> {
+        self.indexed(
+            RemovalKey::Dependent(parent, FIRST_ID),
+            RemovalKey::Dependent(parent, LAST_ID),
+            usize::MAX,
+        )
+    }
+
+    pub(crate) fn indexed(&self, from: RemovalKey, to: RemovalKey, limit: usize) -> Vec<ErasedId> {
+        let id = |(key, _)| match key {
+            RemovalKey::Expiry(_, id) | RemovalKey::Dependent(_, id) | RemovalKey::Entry(id) => Some(id),
+            _ => None,
+        };
+        self.removal_range(from, to, limit).into_iter().filter_map(id).collect()
+    }
+
+    /// The IDs that a piece of evidence has had, and last the one that it has or would return under. Peers take the
+    /// removal of evidence as final, so each return needs a new ID.
+    pub(crate) fn evidence_lineage(self, id: EvidenceId) -> impl Iterator<Item = EvidenceId> {
+        std::iter::successors(Some(id), move |id| {
+            self.is_erased(*id)
+                .then(|| EvidenceId::from_bytes(super::undelete::successor(id.bytes(), b"restored")))
+        })
+    }
+}

@@ -1,0 +1,526 @@
+//! Deletions, the trash, erasures and restores at two sites, against a model that only knows who removed what.
+
+use std::collections::BTreeSet;
+use std::convert::Infallible;
+
+use proptest::prelude::*;
+use proptest::test_runner::{Config, RngAlgorithm, TestCaseError, TestRng, TestRunner};
+use waggle_domain::apply::restore::{self, Sweep};
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::{ErasedId, Item, LinkId, MemoryId};
+use waggle_domain::base::kind::Relationship;
+use waggle_domain::base::statement::{Fingerprint, Statement};
+use waggle_domain::base::time::Millis;
+use waggle_domain::federation::{Action, site_of};
+use waggle_domain::governance::erasure::{Erasure, Step as ErasureStep, Target};
+use waggle_domain::graph::memory::Memory;
+use waggle_domain::query::erasure::select::{Cursor, Selector};
+use waggle_domain::query::invariant;
+use waggle_domain::query::tenant_restore::{effective, later, pages, screen};
+use waggle_domain::state::clear::{Clear, ClearTarget};
+use waggle_domain::state::command::{Command, ResolveConflict, StoreLink};
+use waggle_domain::state::outcome::Outcome;
+use waggle_domain::state::recovery::{Recovery, RecoveryStep, TrashEntry};
+use waggle_domain::state::tables::TenantKey;
+use waggle_domain::state::tables::model::Model;
+use waggle_domain::state::tables::typed::TenantRows;
+
+use super::Step;
+use super::sites::{ALL, Sites};
+use super::world::{World, tenant};
+
+const PROJECTS: [&str; 2] = ["P0", "P1"];
+
+#[derive(Clone, Copy, Debug)]
+enum Op {
+    Store,
+    Say,
+    Edit,
+    Supersede,
+    Delete,
+    Clear,
+    Untrash,
+    Empty,
+    Erase,
+    Retention,
+    Backup,
+    Restore,
+    Undo,
+    Recover,
+    Pull,
+    Settle,
+}
+
+/// Each stands for a mistake in the code between a backup or a peer and the log.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Fault {
+    None,
+    RestoreIgnoresErasures,
+    RetentionRunsOnTheBackup,
+    PeerDropsGenerations,
+}
+
+struct Run {
+    sites: Sites,
+    fault: Fault,
+    /// Every text has a word of its own.
+    words: usize,
+    erased: Vec<String>,
+    /// Memories that nobody has removed, or that somebody has brought back.
+    kept: BTreeSet<MemoryId>,
+    backups: [Option<Model>; 2],
+    /// What the last restore of each site brought back, which its undo removes.
+    returned: [BTreeSet<MemoryId>; 2],
+}
+
+fn memories(model: &Model) -> Vec<Memory> {
+    TenantRows::new(model, &tenant()).memories_after(None, 10_000)
+}
+
+fn ids(model: &Model) -> BTreeSet<MemoryId> {
+    memories(model).iter().map(|memory| memory.id).collect()
+}
+
+impl Run {
+    fn new(fault: Fault) -> Self {
+        let mut sites = Sites::new(2);
+        sites.formats = vec![FormatVersion::FOURTH; 2];
+        sites.join(0, 1, "*", ALL);
+        Self {
+            sites,
+            fault,
+            words: 0,
+            erased: Vec::new(),
+            kept: BTreeSet::new(),
+            backups: [None, None],
+            returned: Default::default(),
+        }
+    }
+
+    fn word(&mut self) -> String {
+        self.words += 1;
+        format!("word{}end", self.words)
+    }
+
+    fn recovery(&mut self, site: usize, step: RecoveryStep) {
+        assert_eq!(
+            self.sites
+                .apply(site, Command::Recovery(Box::new(Recovery { tenant: tenant(), step }))),
+            Outcome::Done
+        );
+    }
+
+    fn erasure(&mut self, site: usize, step: ErasureStep) {
+        self.sites
+            .apply(site, Command::Erasure(Box::new(Erasure { tenant: tenant(), step })));
+    }
+
+    fn pull(&mut self, to: usize, limit: usize) -> bool {
+        let Some(mut batch) = self.sites.read(1 - to, to, limit) else {
+            return false;
+        };
+        if self.fault == Fault::PeerDropsGenerations {
+            batch
+                .records
+                .iter_mut()
+                .for_each(|shipped| shipped.record.generation = 0);
+        }
+        self.sites.federate(to, 1 - to, Action::Merge(batch));
+        true
+    }
+
+    fn settle(&mut self) {
+        assert!(
+            (0..20).any(|_| !(self.pull(0, usize::MAX) | self.pull(1, usize::MAX))),
+            "the sites keep sending"
+        );
+    }
+
+    fn is_settled(&self) -> bool {
+        (0..2).all(|to| self.sites.read(1 - to, to, 1).is_none())
+    }
+
+    fn store(&mut self, site: usize, n: u8, with_turn: bool) -> MemoryId {
+        let step = Step::Say {
+            project: n % 2,
+            session: n % 3,
+            texts: vec![(1, 0)],
+        };
+        let (Some(Command::Remember(mut command)), word) = (self.sites.world.command(&step), self.word()) else {
+            unreachable!()
+        };
+        let new = &mut command.memories[0];
+        (new.content, new.evidence.text, command.turns[0].text) =
+            (word.clone(), word.clone(), format!("{word} was said"));
+        new.statement = Statement {
+            exact: Fingerprint::of("exact", &word),
+            canonical: None,
+            claims: Vec::new(),
+            ..new.statement.clone()
+        };
+        if !with_turn {
+            (new.evidence.span, command.turns) = (None, Vec::new());
+        }
+        let id = new.id;
+        self.sites.apply(site, Command::Remember(command));
+        self.kept.insert(id);
+        id
+    }
+
+    fn edit(&mut self, site: usize, memory: &Memory) {
+        let Some(Command::UpdateMemory(mut update)) = self.sites.world.command(&Step::Update {
+            which: 1,
+            text: 1,
+            value: 0,
+        }) else {
+            return;
+        };
+        (update.id, update.content, update.statement) = (memory.id, Some(self.word()), None);
+        self.sites.apply(site, Command::UpdateMemory(update));
+    }
+
+    fn supersede(&mut self, site: usize, old: &Memory) {
+        let (new, id) = (
+            self.store(site, u8::from(old.scope.project == "P1"), false),
+            LinkId::from_bytes(self.sites.world.bytes()),
+        );
+        self.sites.apply(
+            site,
+            Command::StoreLink(StoreLink {
+                tenant: tenant(),
+                id,
+                source: new,
+                target: old.id,
+                relationship: Relationship::Updates,
+                weight_thousandths: 500,
+            }),
+        );
+        self.sites.apply(
+            site,
+            Command::ResolveConflict(ResolveConflict {
+                tenant: tenant(),
+                link: id,
+                winner: Some(new),
+                note: String::new(),
+                valid_to: None,
+            }),
+        );
+    }
+
+    fn clear(&mut self, site: usize, project: &str) {
+        for memory in memories(&self.sites.models[site])
+            .iter()
+            .filter(|memory| memory.scope.project == project)
+        {
+            self.kept.remove(&memory.id);
+        }
+        let mut command = Clear {
+            tenant: tenant(),
+            target: ClearTarget::Project(project.to_owned()),
+            from: None,
+            rows_max: 10,
+        };
+        while let Outcome::Cleared(done) = self.sites.apply(site, Command::Clear(command.clone()))
+            && done.next.is_some()
+        {
+            command.from = done.next;
+        }
+    }
+
+    /// The items of one batch in the trash.
+    fn batch(&self, site: usize, n: u8) -> Vec<(ErasedId, TrashEntry)> {
+        let rows = self.sites.rows(site);
+        let all = rows.trash_page(0..=u64::MAX, None, false, 10_000);
+        let mut all: Vec<_> = all
+            .into_iter()
+            .map(|(_, id)| (id, rows.trash_entry(id).expect("an indexed entry")))
+            .collect();
+        let batch = all.get(usize::from(n) % all.len().max(1)).map(|(_, entry)| entry.batch);
+        all.retain(|(_, entry)| Some(entry.batch) == batch);
+        all
+    }
+
+    fn untrash(&mut self, site: usize, n: u8) {
+        let is_settled = self.is_settled();
+        for (id, entry) in self.batch(site, n) {
+            // A removal that is still on its way may take it again.
+            if let (TenantKey::Memory(id), true) = (entry.key, is_settled)
+                && self.sites.world.memories.contains(&id)
+            {
+                self.kept.insert(id);
+            }
+            self.recovery(
+                site,
+                RecoveryStep::Untrash {
+                    project: entry.project,
+                    ids: vec![id],
+                },
+            );
+        }
+    }
+
+    /// At each site, as the manual says: an erasure searches only the rows of its own.
+    fn erase(&mut self, word: &str) {
+        for site in 0..2 {
+            let (mut targets, mut next) = (Vec::new(), Cursor::parse(""));
+            while let Some(cursor) = next {
+                next =
+                    Selector::Text(&|text| text.contains(word)).scan_page(self.sites.rows(site), cursor, &mut targets);
+            }
+            self.kept.retain(|id| !targets.contains(&Target::Memory(*id)));
+            targets.push(Target::EarlierDeletions);
+            self.erasure(site, ErasureStep::Remove(targets));
+        }
+        self.erased.push(word.to_owned());
+    }
+
+    fn expire(&mut self, site: usize, id: MemoryId) {
+        self.erasure(
+            site,
+            ErasureStep::Configure {
+                enabled: Some(true),
+                days: Some(1),
+                interval_hours: None,
+            },
+        );
+        self.erasure(
+            site,
+            ErasureStep::BeginRun {
+                now: Millis(9 * Millis::DAY),
+                batch_size: 10,
+            },
+        );
+        let run = self.sites.rows(site).retention().runs[0].id;
+        self.erasure(
+            site,
+            ErasureStep::Prune {
+                run,
+                items: vec![Item::Memory(id)],
+            },
+        );
+    }
+
+    fn restore(&mut self, site: usize) {
+        let Some(mut backup) = self.backups[site].clone() else {
+            return;
+        };
+        let (saved, before, is_settled) = (ids(&backup), memories(&self.sites.models[site]), self.is_settled());
+        for memory in before
+            .iter()
+            .filter(|memory| site_of(&memory.author).is_none() && !saved.contains(&memory.id))
+        {
+            self.kept.remove(&memory.id);
+        }
+        if is_settled && self.erased.is_empty() {
+            let own = memories(&backup)
+                .into_iter()
+                .filter(|memory| site_of(&memory.author).is_none());
+            self.kept.extend(
+                own.map(|memory| memory.id)
+                    .filter(|id| self.sites.world.memories.contains(id)),
+            );
+        }
+        if self.fault == Fault::RetentionRunsOnTheBackup {
+            std::mem::swap(&mut self.sites.models[site], &mut backup);
+            saved.iter().for_each(|id| self.expire(site, *id));
+            std::mem::swap(&mut self.sites.models[site], &mut backup);
+        }
+        self.sites.world.counter += 1;
+        let list = self.sites.world.counter as u64 * 1_000;
+        self.recovery(site, RecoveryStep::Begin(list));
+        let Ok(()) = pages::<Infallible>(TenantRows::new(&backup, &tenant()), &mut |mut page| {
+            let rows = self.sites.rows(site);
+            let (removals, _) = later(rows, &page, None, rows.last_stamp().wall, 10_000);
+            if self.fault != Fault::RestoreIgnoresErasures {
+                screen(rows, &mut page);
+            }
+            let differences = removals
+                .into_iter()
+                .chain(page.contents)
+                .filter_map(|one| effective(rows, one, false))
+                .collect();
+            self.recovery(site, RecoveryStep::Stage(list, differences));
+            Ok(())
+        });
+        self.switch(site, list);
+    }
+
+    fn switch(&mut self, site: usize, list: u64) {
+        let before = ids(&self.sites.models[site]);
+        self.recovery(
+            site,
+            RecoveryStep::Switch {
+                list,
+                keeps_later: false,
+            },
+        );
+        self.returned[site].extend(&ids(&self.sites.models[site]) - &before);
+    }
+
+    /// Builds a new cluster from a site's backup and its present erasure records, beside the site.
+    fn recover(&self, site: usize) -> Result<(), TestCaseError> {
+        let Some(backup) = &self.backups[site] else {
+            return Ok(());
+        };
+        let (mut new, tenant, live) = (backup.clone(), tenant(), self.sites.rows(site));
+        let Ok(()) = restore::erasures::<Infallible>(&self.sites.models[site], &tenant, &mut |key, row| {
+            restore::replay(&mut new, live.last_stamp(), key, row);
+            Ok(())
+        });
+        let mut next = Some(Sweep::START);
+        while let Some(at) = next {
+            next = restore::sweep(&mut new, live.last_stamp(), &tenant, &at);
+        }
+        prop_assert_eq!(invariant::check(new.rows()), []);
+        let place = |rows: TenantRows<'_>, id| (rows.memory(id).is_some(), rows.trash_entry(id).is_some());
+        for id in ids(backup) {
+            prop_assert_eq!(
+                place(TenantRows::new(&new, &tenant), id),
+                place(live, id),
+                "{} is elsewhere after a recovery",
+                id
+            );
+        }
+        Ok(())
+    }
+
+    fn step(&mut self, op: Op, site: usize, n: u8) -> Result<(), TestCaseError> {
+        let live = memories(&self.sites.models[site]);
+        match (op, World::pick(&Vec::from_iter(&live), n)) {
+            (Op::Store | Op::Say, _) => drop(self.store(site, n, matches!(op, Op::Say))),
+            (Op::Edit, Some(memory)) => self.edit(site, memory),
+            (Op::Supersede, Some(memory)) => self.supersede(site, memory),
+            (Op::Delete, Some(memory)) => {
+                self.kept.remove(&memory.id);
+                self.sites.apply(
+                    site,
+                    Command::DeleteMemory {
+                        tenant: tenant(),
+                        id: memory.id,
+                        expected_version: None,
+                    },
+                );
+            }
+            (Op::Clear, _) => self.clear(site, PROJECTS[usize::from(n % 2)]),
+            (Op::Untrash, _) => self.untrash(site, n),
+            (Op::Empty, _) => self.recovery(
+                site,
+                RecoveryStep::Purge {
+                    last_batch: u64::MAX,
+                    ids: self.batch(site, n).iter().map(|(id, _)| *id).collect(),
+                },
+            ),
+            (Op::Erase, _) if self.words > 0 => self.erase(&format!("word{}end", 1 + usize::from(n) % self.words)),
+            (Op::Retention, Some(memory)) => {
+                // Each site has its own policy, and one alone would leave the other's copy.
+                self.settle();
+                if (0..2).all(|site| {
+                    self.sites
+                        .rows(site)
+                        .memory(memory.id)
+                        .is_some_and(|one| one.link_count == 0)
+                }) {
+                    self.kept.remove(&memory.id);
+                    (0..2).for_each(|site| self.expire(site, memory.id));
+                }
+            }
+            (Op::Backup, _) => self.backups[site] = Some(self.sites.models[site].clone()),
+            (Op::Restore, _) => self.restore(site),
+            (Op::Undo, _) => {
+                if let Some((list, _)) = self.sites.rows(site).removal_state().undo {
+                    self.kept = &self.kept - &std::mem::take(&mut self.returned[site]);
+                    self.switch(site, list);
+                }
+            }
+            (Op::Recover, _) => self.recover(site)?,
+            (Op::Pull, _) => drop(self.pull(site, 1 + usize::from(n % 6))),
+            (Op::Settle, _) => self.settle(),
+            _ => {}
+        }
+        prop_assert_eq!(invariant::check(self.sites.models[site].rows()), []);
+        Ok(())
+    }
+
+    fn finish(mut self) -> Result<(), TestCaseError> {
+        self.settle();
+        let [one, other] = [0, 1].map(|site| {
+            // Earlier wordings, and the evidence that quotes them, stay at their site.
+            let shared = |line: &String| !line.starts_with("(EvidenceId") && !line.contains("label");
+            let states = memories(&self.sites.models[site])
+                .into_iter()
+                .map(|one| format!("{} {} {:?}", one.id, one.content, one.valid_to));
+            self.sites
+                .graph(site, &PROJECTS)
+                .into_iter()
+                .filter(shared)
+                .chain(states)
+                .collect::<BTreeSet<_>>()
+        });
+        prop_assert!(
+            one == other,
+            "the sites differ: {:?} and {:?}",
+            &one - &other,
+            &other - &one
+        );
+        for model in &self.sites.models {
+            prop_assert!(self.kept.is_subset(&ids(model)), "lost: {:?}", &self.kept - &ids(model));
+            for row in model
+                .rows()
+                .filter(|_| !self.erased.is_empty())
+                .map(|row| format!("{row:?}"))
+            {
+                prop_assert!(
+                    !self.erased.iter().any(|word| row.contains(word)),
+                    "erased text: {}",
+                    row
+                );
+            }
+        }
+        Ok(())
+    }
+}
+
+/// `PROPTEST_CASES` raises the number of histories.
+fn search(fault: Fault) -> Result<(), String> {
+    use Op::*;
+    let ops = vec![
+        Store, Say, Say, Edit, Supersede, Delete, Delete, Clear, Untrash, Untrash, Empty, Erase, Retention, Backup,
+        Restore, Restore, Undo, Recover, Pull, Pull, Settle, Settle,
+    ];
+    let history = proptest::collection::vec((proptest::sample::select(ops), 0..2usize, any::<u8>()), 1..70);
+    let config = Config {
+        cases: Config::default().cases.max(600),
+        failure_persistence: None,
+        max_shrink_iters: if fault == Fault::None { 4_000 } else { 0 },
+        ..Config::default()
+    };
+    let found =
+        TestRunner::new_with_rng(config, TestRng::deterministic_rng(RngAlgorithm::ChaCha)).run(&history, |history| {
+            let mut run = Run::new(fault);
+            history
+                .into_iter()
+                .try_for_each(|(op, site, n)| run.step(op, site, n))?;
+            run.finish()
+        });
+    found.map_err(|error| format!("{error:?}"))
+}
+
+#[test]
+fn erased_text_never_returns_nothing_else_is_lost_and_the_sites_converge() {
+    assert_eq!(search(Fault::None), Ok(()));
+}
+
+#[test]
+fn each_planted_fault_is_found() {
+    for (fault, symptom) in [
+        (Fault::RestoreIgnoresErasures, "erased text"),
+        (Fault::RetentionRunsOnTheBackup, "lost"),
+        (Fault::PeerDropsGenerations, "the sites differ"),
+    ] {
+        let found = search(fault);
+        assert!(
+            found.as_ref().is_err_and(|error| error.contains(symptom)),
+            "{fault:?}: {found:?}"
+        );
+    }
+}

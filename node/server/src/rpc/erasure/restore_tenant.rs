@@ -1,0 +1,192 @@
+//! The leader's part of a tenant's restore: it compares pages of a backup with the tenant, and stages what differs.
+
+use std::collections::BTreeMap;
+
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::{ErasedId, MemoryId};
+use waggle_domain::base::scope::namespace_of;
+use waggle_domain::graph::record::Record;
+use waggle_domain::graph::removal::RemovedKind;
+use waggle_domain::query::tenant_restore::{effective, later, screen};
+use waggle_domain::state::recovery::{Difference, RecoveryStep};
+use waggle_domain::state::tables::typed::TenantRows;
+use waggle_formats::redaction::{ImportRedactor, Pass};
+use waggle_proto::log::{decode_restore_page, encode_restore_page};
+use waggle_proto::wire::restore_tenant_reply::Missing;
+use waggle_proto::wire::restore_tenant_request::Action;
+use waggle_proto::wire::{RestoreTenantReply, RestoreTenantRequest};
+
+use crate::call::Call;
+use crate::engine::Engine;
+use crate::error::CallError;
+use crate::guards::redaction::with_pass;
+use crate::jobs::trash::{command, state};
+
+/// Live items that one call checks for being later than the backup.
+const LIVE_MAX: usize = 4_000;
+
+pub(super) async fn handle(call: &Call, request: RestoreTenantRequest) -> Result<RestoreTenantReply, CallError> {
+    call.engine.require_format(FormatVersion::FOURTH)?;
+    let (list, keeps_later, action) = (request.list, request.keeps_later, request.action());
+    let (step, mut reply) = match action {
+        Action::Status => (None, RestoreTenantReply::default()),
+        Action::Begin => (Some(RecoveryStep::Begin(list)), RestoreTenantReply::default()),
+        Action::Switch => (
+            Some(RecoveryStep::Switch { list, keeps_later }),
+            RestoreTenantReply::default(),
+        ),
+        Action::Screen | Action::Compare | Action::Stage => {
+            let (differences, reply) = call.read(move |engine, rows| compare(engine, rows, &request)).await?;
+            (
+                (action == Action::Stage && !differences.is_empty()).then_some(RecoveryStep::Stage(list, differences)),
+                reply,
+            )
+        }
+    };
+    if let Some(step) = step {
+        call.propose(command(&call.tenant, step)).await?;
+    }
+    let (state, erasures) = state(&call.engine, call.shard, &call.tenant).await?;
+    (reply.is_switching, reply.undo, reply.erasures) =
+        (state.switching.is_some(), state.undo.map(|(list, _)| list), erasures);
+    Ok(reply)
+}
+
+fn compare(
+    engine: &Engine,
+    rows: TenantRows<'_>,
+    request: &RestoreTenantRequest,
+) -> Result<(Vec<Difference>, RestoreTenantReply), CallError> {
+    let mut page = decode_restore_page(&request.page).map_err(|why| CallError::invalid("page", why.to_string()))?;
+    let (mut reply, mut differences) = (RestoreTenantReply::default(), Vec::new());
+    if request.action() != Action::Screen && !request.keeps_later {
+        let resume = request
+            .resume
+            .as_ref()
+            .map(|id| waggle_proto::wire::memory_id("resume", id))
+            .transpose()?;
+        let staging = rows.removal_state().staging.filter(|(list, _)| *list == request.list);
+        let began = staging.map_or(rows.last_stamp().wall, |(_, since)| since);
+        let (removals, next) = later(rows, &page, resume.map(ErasedId::from), began, LIVE_MAX);
+        (differences, reply.resume) = (removals, next.map(|id| id.bytes().to_vec()));
+    }
+    if request.resume.is_some() {
+        page.contents.clear();
+    }
+    let screened = screen(rows, &mut page);
+    for (is_erased, items) in [(true, screened.erased), (false, screened.unsearched)] {
+        let record = |kind| {
+            if kind == RemovedKind::Turn {
+                "transcript"
+            } else {
+                "node"
+            }
+        };
+        reply.missing.extend(items.into_iter().map(|(kind, id)| Missing {
+            record: record(kind).to_owned(),
+            id: id.bytes().to_vec(),
+            is_erased,
+        }));
+    }
+    reply.counts.insert("trimmed".to_owned(), screened.trimmed);
+    if request.action() == Action::Screen {
+        reply.page = encode_restore_page(&page);
+        return Ok((Vec::new(), reply));
+    }
+    let mut staged = Vec::new();
+    with_pass(engine, &rows.policies(), |pass| {
+        for difference in differences.into_iter().chain(std::mem::take(&mut page.contents)) {
+            let counted = counted_as(rows, &difference);
+            let mut left = effective(rows, difference, request.keeps_later);
+            if let Some(difference) = &mut left {
+                prepare(engine, pass, &page.projects, difference)?;
+            }
+            if let Some((changed, unchanged)) = counted
+                && let Some(name) = left.as_ref().map(|_| changed).or(unchanged)
+            {
+                *reply.counts.entry(name.to_owned()).or_default() += 1;
+            }
+            staged.extend(left);
+        }
+        Ok((staged, reply))
+    })
+}
+
+/// The names of the report's counts for a difference that changes something, and for one that does not.
+fn counted_as(rows: TenantRows<'_>, difference: &Difference) -> Option<(&'static str, Option<&'static str>)> {
+    Some(match difference {
+        Difference::Put(Record::Memory(record), _) => (
+            if rows.memory(record.memory.id).is_some() {
+                "nodes_updated"
+            } else {
+                "nodes_created"
+            },
+            Some("nodes_unchanged"),
+        ),
+        Difference::Put(Record::Link(link), _) => (
+            if rows.link(link.id).is_some() {
+                "edges_updated"
+            } else {
+                "edges_created"
+            },
+            Some("edges_unchanged"),
+        ),
+        Difference::Put(Record::Turn(..), _) => ("transcripts_created", None),
+        Difference::Put(Record::Session(session), _)
+            if rows
+                .session(
+                    &waggle_domain::base::scope::name_key(&session.project),
+                    &session.session_id,
+                )
+                .is_none() =>
+        {
+            ("sessions_created", None)
+        }
+        Difference::Put(Record::Tombstone(..), _) => ("tombstones_created", None),
+        Difference::Remove(RemovedKind::Memory, _) => ("later_nodes_deleted", Some("later_kept_for_peers")),
+        Difference::Remove(RemovedKind::Link, _) => ("later_edges_deleted", Some("later_kept_for_peers")),
+        Difference::Remove(..) => ("later_transcripts_deleted", Some("later_kept_for_peers")),
+        Difference::Put(..) | Difference::Version(..) => return None,
+    })
+}
+
+/// Applies today's redaction rules, and drops a vector that no longer fits its text or the cluster's model.
+fn prepare(
+    engine: &Engine,
+    pass: &mut Pass<'_>,
+    projects: &BTreeMap<MemoryId, String>,
+    difference: &mut Difference,
+) -> Result<(), CallError> {
+    let masked = pass.masked();
+    let namespace = |id: &MemoryId| namespace_of(projects.get(id).map_or("", String::as_str));
+    match difference {
+        Difference::Remove(..) => {}
+        Difference::Version(id, version) => {
+            for text in [&mut version.label, &mut version.content, &mut version.note]
+                .into_iter()
+                .chain(&mut version.tags)
+            {
+                pass.text(&namespace(id), "version", text)?;
+            }
+        }
+        Difference::Put(record, vector) => {
+            ImportRedactor::default().redact(pass, record, &|id| projects.get(&id).cloned())?;
+            let is_masked = pass.masked() > masked;
+            vector.take_if(|vector| is_masked || vector.model != engine.embedder.model());
+            match record {
+                Record::Memory(record) if is_masked => crate::rpc::statements::read_again(record),
+                Record::Turn(_, message) if is_masked => *message = None,
+                // They are pieces of words, which no rule would recognise.
+                Record::Link(link)
+                    if [link.source, link.target]
+                        .iter()
+                        .any(|end| pass.covers(&namespace(end))) =>
+                {
+                    link.shared_terms.clear()
+                }
+                _ => {}
+            }
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,220 @@
+//! Lists, restores and empties the trash, one page for each call.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::ErasedId;
+use waggle_domain::base::scope::name_key;
+use waggle_domain::governance::approval::Review;
+use waggle_domain::governance::permissions::Right;
+use waggle_domain::graph::removal::{Removal, RemovalKey, RemovedKind};
+use waggle_domain::state::command::Command;
+use waggle_domain::state::recovery::{RecoveryStep, TrashEntry};
+use waggle_domain::state::tables::TenantKey;
+use waggle_domain::state::tables::typed::TenantRows;
+use waggle_proto::wire::trash_reply::Item;
+use waggle_proto::wire::trash_request::Action;
+use waggle_proto::wire::{TrashReply, TrashRequest};
+
+use crate::call::Call;
+use crate::engine::Engine;
+use crate::error::CallError;
+use crate::jobs::trash::command;
+
+/// Entries that one call reads, and that it changes.
+const SCANNED_MAX: usize = 5_000;
+const CHANGED_MAX: usize = 500;
+const PREVIEW_BYTES_MAX: usize = 400;
+
+/// An entry that the caller has chosen and may see.
+struct Chosen {
+    id: ErasedId,
+    entry: TrashEntry,
+    removal: Removal,
+    preview: String,
+}
+
+impl Chosen {
+    /// `None` for what users never name.
+    fn kind(&self) -> Option<&'static str> {
+        match self.entry.kind {
+            RemovedKind::Memory => Some("memory"),
+            RemovedKind::Turn => Some("turn"),
+            RemovedKind::Link if !self.removal.is_dependent => Some("link"),
+            _ => None,
+        }
+    }
+
+    fn into_item(self) -> Option<Item> {
+        Some(Item {
+            id: self.id.bytes().to_vec(),
+            kind: self.kind()?.to_owned(),
+            project: self.entry.project,
+            preview: self.preview,
+            batch: self.entry.batch,
+            cause: self.removal.cause.word().to_owned(),
+            deleted_by: self.removal.author.0,
+            deleted_at: self.removal.at.0,
+            expires_at: self.entry.expires_at.0,
+        })
+    }
+}
+
+pub(super) async fn handle(engine: &Arc<Engine>, request: TrashRequest) -> Result<TrashReply, CallError> {
+    let (mut call, action) = (
+        Call::new(engine, request.context.clone())?.without_request(),
+        request.action(),
+    );
+    // An administrator's clear takes personal projects too, so its undo must. It shows none of their text.
+    if request.is_administrator && action != Action::List && request.id.is_none() && call.viewer.end_user.is_none() {
+        call = call.privileged();
+    }
+    engine.require_format(FormatVersion::FOURTH)?;
+    call.linearize().await?;
+    let (caller, asked) = (call.clone(), request.clone());
+    let (chosen, mut reply) = call
+        .unfiltered()
+        .read(move |_, rows| choose(&caller, rows, &asked))
+        .await?;
+    let ids = |some: &[Chosen]| some.iter().map(|one| one.id).collect();
+    match action {
+        Action::List => {
+            reply.items = chosen.into_iter().filter_map(Chosen::into_item).collect();
+            return Ok(reply);
+        }
+        Action::Restore => {
+            let mut projects: BTreeMap<String, Vec<ErasedId>> = BTreeMap::new();
+            chosen
+                .iter()
+                .for_each(|one| projects.entry(one.entry.project.clone()).or_default().push(one.id));
+            for (project, ids) in projects {
+                let restore = command(&call.tenant, RecoveryStep::Untrash { project, ids });
+                call.propose(if request.is_administrator {
+                    Command::Reviewed(Review::Waived, Box::new(restore))
+                } else {
+                    restore
+                })
+                .await?;
+            }
+        }
+        Action::Empty => {
+            let all = call.unfiltered();
+            if let Some(last_batch) = chosen.iter().map(|one| one.entry.batch).max() {
+                all.propose_always(command(
+                    &call.tenant,
+                    RecoveryStep::Purge {
+                        last_batch,
+                        ids: ids(&chosen),
+                    },
+                ))
+                .await?;
+            }
+        }
+    }
+    call.unfiltered()
+        .read(move |_, rows| {
+            for (one, kind) in chosen.iter().filter_map(|one| Some((one, one.kind()?))) {
+                match rows.trash_entry(one.id) {
+                    Some(_) => reply.kept += 1,
+                    None => *reply.counts.entry(kind.to_owned()).or_default() += 1,
+                }
+            }
+            Ok(reply)
+        })
+        .await
+}
+
+fn choose(call: &Call, rows: TenantRows<'_>, request: &TrashRequest) -> Result<(Vec<Chosen>, TrashReply), CallError> {
+    let days = rows.trash_days(request.project.as_deref().unwrap_or_default());
+    let mut reply = TrashReply {
+        days: u32::try_from(days).unwrap_or_default(),
+        ..TrashReply::default()
+    };
+    if let Some(id) = &request.id {
+        let id = waggle_proto::wire::memory_id("id", id)?;
+        let found = visible(call, rows, request, id.into());
+        return Ok((
+            vec![found.ok_or_else(|| {
+                CallError::rejected(
+                    "not_found",
+                    format!("{id} is not in the trash; see `waggle trash list`"),
+                )
+            })?],
+            reply,
+        ));
+    }
+    let after = RemovalKey::from_bytes(&request.after);
+    if after.is_none() && !request.after.is_empty() {
+        return Err(CallError::invalid("after", "is not the `next` of an earlier response"));
+    }
+    let is_list = request.action() == Action::List;
+    let limit = if is_list { request.limit as usize } else { CHANGED_MAX };
+    let page = rows.trash_page(
+        request.batch.map_or(0..=u64::MAX, |batch| batch..=batch),
+        after,
+        is_list,
+        SCANNED_MAX,
+    );
+    let mut chosen = Vec::new();
+    for (read, (position, id)) in page.into_iter().enumerate() {
+        chosen.extend(visible(call, rows, request, id).filter(|one| !is_list || one.kind().is_some()));
+        if chosen.len() >= limit || read + 1 == SCANNED_MAX {
+            reply.next = position.to_bytes();
+            break;
+        }
+    }
+    Ok((chosen, reply))
+}
+
+/// Within their permissions, people see what they wrote or deleted, and administrators see everything.
+fn visible(call: &Call, rows: TenantRows<'_>, request: &TrashRequest, id: ErasedId) -> Option<Chosen> {
+    let (entry, removal, view) = (rows.trash_entry(id)?, rows.removal(id)?, call.view());
+    let allows = |right, project: &str| {
+        view.as_ref().is_none_or(|view| {
+            view.allows_project(right, project)
+                && (request.action() == Action::List || view.allows_project(Right::Write, project))
+        })
+    };
+    let right = if entry.kind == RemovedKind::Turn {
+        Right::Transcripts
+    } else {
+        Right::Read
+    };
+    if !allows(right, &entry.project)
+        || request
+            .project
+            .as_ref()
+            .is_some_and(|project| name_key(project) != entry.project)
+    {
+        return None;
+    }
+    let (author, mut preview) = rows.in_trash(|trash| match entry.key {
+        TenantKey::Memory(id) => trash.memory(id).map(|memory| (memory.author, memory.content)),
+        // Reading a corrupt text fails here, and not in apply. It can still be emptied.
+        TenantKey::Turn(id) if request.action() != Action::Empty => trash.turn(id).map(|turn| (turn.author, turn.text)),
+        TenantKey::Link(id) => {
+            let link = trash.link(id)?;
+            let end = |id| rows.resolved(id).or_else(|| trash.memory(id));
+            let [source, target] = [link.source, link.target].map(end);
+            if target
+                .as_ref()
+                .is_some_and(|target| !allows(Right::Read, &target.scope.project))
+            {
+                return None;
+            }
+            let [source, target] = [source, target].map(|end| end.map(|memory| memory.label).unwrap_or_default());
+            Some((link.author, format!("{source} [{}] {target}", link.relationship)))
+        }
+        _ => Some((removal.author.clone(), String::new())),
+    })?;
+    if preview.len() > PREVIEW_BYTES_MAX {
+        preview = format!("{}…", &preview[..preview.floor_char_boundary(PREVIEW_BYTES_MAX)]);
+    }
+    (request.is_administrator || call.is_own(&author) || call.is_own(&removal.author)).then_some(Chosen {
+        id,
+        entry,
+        removal,
+        preview,
+    })
+}

@@ -1,0 +1,132 @@
+//! The trash, restores and sign-ins.
+
+use waggle_domain::base::id::{ErasedId, Principal};
+use waggle_domain::cluster::sign_in::{ChangeSignIn, SignInRecord};
+use waggle_domain::governance::erasure::{ErasedEdits, Erasure, Step, Target};
+use waggle_domain::graph::record::Record;
+use waggle_domain::graph::removal::{Removal, RemovalCause, RemovalKey, RemovedKind};
+use waggle_domain::state::command::Command;
+use waggle_domain::state::recovery::{
+    Difference, Recovery, RecoveryStep, RemovalRow, RemovalState, Switching, TrashEntry,
+};
+use waggle_domain::state::tables::{Row, TenantKey};
+
+use super::Draw;
+
+impl Draw {
+    fn removed_id(&mut self) -> ErasedId {
+        ErasedId::from_bytes(self.bytes())
+    }
+
+    pub(super) fn sign_in_record(&mut self) -> SignInRecord {
+        SignInRecord {
+            version: self.u64(),
+            expires_at: self.time(),
+            value: self.text(),
+        }
+    }
+
+    pub(super) fn change_sign_in(&mut self) -> Command {
+        Command::ChangeSignIn(Box::new(ChangeSignIn {
+            kind: self.text(),
+            name: self.text(),
+            expected: Some(self.u64()),
+            value: Some(self.sign_in_record()),
+            kept_max: self.u64(),
+            event: Some((self.tenant(), self.text())),
+        }))
+    }
+
+    pub(super) fn erase_edits(&mut self) -> Command {
+        let memory = self.memory();
+        let edits = ErasedEdits {
+            memory: memory.id,
+            version: memory.version,
+            authors: vec![memory.author],
+            statement: memory.statement,
+        };
+        let targets = vec![Target::Edits(Box::new(edits)), Target::Closure(self.link().id)];
+        Command::Erasure(Box::new(Erasure {
+            tenant: self.tenant(),
+            step: Step::Remove(targets),
+        }))
+    }
+
+    pub(super) fn recovery(&mut self, which: usize) -> Command {
+        let step = match which {
+            0 => RecoveryStep::Untrash {
+                project: self.text(),
+                ids: self.list(Self::removed_id),
+            },
+            1 => RecoveryStep::Purge {
+                last_batch: self.u64(),
+                ids: self.list(Self::removed_id),
+            },
+            2 => RecoveryStep::Begin(self.u64()),
+            3 => RecoveryStep::Stage(
+                self.u64(),
+                vec![
+                    Difference::Put(Record::Turn(Box::new(self.turn()), None), Some(self.vector())),
+                    Difference::Version(self.memory_id(), Box::new(self.version())),
+                    Difference::Remove(RemovedKind::Link, self.removed_id()),
+                ],
+            ),
+            4 => RecoveryStep::Switch {
+                list: self.u64(),
+                keeps_later: self.flag(),
+            },
+            5 => RecoveryStep::Continue,
+            _ => RecoveryStep::Discard(self.time()),
+        };
+        Command::Recovery(Box::new(Recovery {
+            tenant: self.tenant(),
+            step,
+        }))
+    }
+
+    pub(super) fn removal_row(&mut self, which: usize) -> Row {
+        let (kind, batch, at) = (RemovedKind::Memory, self.u64(), self.time());
+        Row::Removal(Box::new(match which {
+            0 => RemovalRow::State(RemovalState {
+                default_days: 14,
+                last_batch: batch,
+                staging: Some((self.u64(), at)),
+                undo: Some((self.u64(), at)),
+                switched: self.u64(),
+                switching: Some(Switching {
+                    next: RemovalKey::Difference(batch, 3, self.removed_id(), 2),
+                    batch,
+                    keeps_later: self.flag(),
+                    keeps_undo: self.flag(),
+                }),
+            }),
+            1 => RemovalRow::Record(Removal {
+                kind,
+                cause: RemovalCause::Cleared,
+                at,
+                author: Principal(self.text()),
+                batch,
+                site: self.text(),
+                version: 3,
+                is_dependent: self.flag(),
+                gone_at: Some(self.time()),
+            }),
+            2 => RemovalRow::Entry(TrashEntry {
+                key: TenantKey::Trash(Box::new(TenantKey::Removal(RemovalKey::Batch(
+                    batch,
+                    kind,
+                    self.removed_id(),
+                )))),
+                kind,
+                batch,
+                project: self.text(),
+                parents: self.list(Self::removed_id),
+                expires_at: at,
+            }),
+            3 => RemovalRow::Index,
+            4 => RemovalRow::Clearing(batch),
+            5 => RemovalRow::Difference(Difference::Remove(kind, self.removed_id())),
+            _ => RemovalRow::Trashed(Box::new(Row::Evidence(Box::new(self.evidence())))),
+        }))
+    }
+}
