@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-"""Measures the peak memory of backup create and restore, and restore time against a JSON import. Linux only.
+"""Measures the time and peak memory of backup create, restore and restore-tenant, and of a JSON import. Linux only.
 
+Each `_ratio` is to the time or peak of `backup restore`. A server's memory is that of its node and gateway together.
 Each size gets clusters of one node and one gateway on loopback. Prints JSON lines to stdout and a table to stderr.
 """
 
@@ -13,6 +14,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import urllib.request
 import uuid
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
@@ -21,6 +23,7 @@ from pathlib import Path
 from typing import Any
 
 START_SECONDS_MAX = 600
+OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 SYLLABLES = [consonant + vowel for consonant in "bdfgklmnprstvz" for vowel in "aeiou"]
 SECRETS = "--pepper-file source/secrets/pepper --cluster-secret-file source/secrets/cluster-secret"
 
@@ -41,7 +44,12 @@ class Workspace:
     def __init__(self, binary: Path, folder: Path) -> None:
         self.binary, self.folder = binary, folder
         inherited = {name: value for name, value in os.environ.items() if not name.startswith(("WAGGLE", "XDG_"))}
-        self.environment = inherited | {"HOME": str(folder)}
+        self.environment = inherited | {
+            "HOME": str(folder),
+            # restore-tenant unpacks the backup there, and must use the same disk as restore.
+            "TMPDIR": str(folder),
+            "WAGGLE__LIMITS__WRITES_PER_MINUTE": "10000000",
+        }
 
     def spawn(self, line: str, stdout: int, stderr: int) -> subprocess.Popen[str]:
         command = [str(self.binary), *line.split()]
@@ -79,7 +87,8 @@ class Cluster:
         with ExitStack() as sockets:
             ports = [sockets.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(4)]
         node, node_admin, public, admin = (f"127.0.0.1:{port}" for port in ports)
-        self.public = f"--url http://{public}"
+        self.url = f"http://{public}"
+        self.public = f"--url {self.url}"
         self.admin = f"--url http://{admin} --key-file {name}/secrets/operator-key"
         sections: dict[str, dict[str, Any]] = {
             "node": {"data_dir": name, "listen": node, "admin_listen": node_admin, "disk_reserve_bytes": "256MiB"},
@@ -96,8 +105,8 @@ class Cluster:
             (workspace.folder / f"{name}-{role}.toml").write_text(toml(role, settings) + toml("tls", tls))
 
     @contextmanager
-    def running(self) -> Iterator[int]:
-        """Yields the node's process ID once the cluster serves requests."""
+    def running(self) -> Iterator[tuple[int, int]]:
+        """Yields the process IDs of the node and the gateway once the cluster serves requests."""
         log = f"{self.name}.log"
         with (
             self.workspace.server(f"node --config {self.name}-node.toml", log) as node,
@@ -108,7 +117,7 @@ class Cluster:
                 if node.poll() is not None or gateway.poll() is not None or time.monotonic() > deadline:
                     raise RuntimeError(f"the cluster did not start: {(self.workspace.folder / log).read_text()}")
                 time.sleep(0.1)
-            yield node.pid
+            yield node.pid, gateway.pid
 
     def is_ready(self) -> bool:
         try:
@@ -120,18 +129,36 @@ class Cluster:
     def initialise(self) -> None:
         self.workspace.run(f"cluster init --config {self.name}-node.toml --shards 1 --replication 1")
 
-    def create_key(self) -> str:
-        """Creates a tenant and returns the option that names its key."""
+    def create_tenant(self) -> Path:
+        """Returns the file of its key."""
         self.workspace.run(f"tenant create --tenant-id bench {self.admin}")
-        key = self.workspace.run(f"key create --tenant-id bench --name bench --json {self.admin}").json()
-        file = self.workspace.folder / f"{self.name}.key"
+        return self.create_key("bench")
+
+    def create_key(self, tenant: str) -> Path:
+        key = self.workspace.run(f"key create --tenant-id {tenant} --name bench --json {self.admin}").json()
+        file = self.workspace.folder / f"{self.name}-{tenant}.key"
         file.touch(mode=0o600)
         file.write_text(key["raw_api_key"])
-        return f"--key-file {file.name}"
+        return file
+
+    def call(self, key: Path, path: str, body: dict[str, str] | None = None) -> Any:
+        headers = {"Authorization": f"Bearer {key.read_text()}", "Content-Type": "application/json"}
+        data = None if body is None else json.dumps(body).encode()
+        with OPENER.open(urllib.request.Request(f"{self.url}/api/{path}", data, headers), timeout=60) as response:
+            return json.load(response)
+
+    def settle(self, key: Path) -> None:
+        """Waits for the embeddings, so that a backup has them and no measurement competes with them."""
+        while self.call(key, "tools/get_stats", {})["embedding_status"]["awaiting"]:
+            time.sleep(0.2)
 
 
 def toml(section: str, settings: dict[str, Any]) -> str:
     return f"[{section}]\n" + "".join(f"{name} = {json.dumps(value)}\n" for name, value in settings.items())
+
+
+def memory_id(number: int) -> str:
+    return str(uuid.UUID(int=number + 1, version=4))
 
 
 def write_memories(path: Path, count: int) -> None:
@@ -142,7 +169,7 @@ def write_memories(path: Path, count: int) -> None:
         file.write('{"schema_version": 7, "tenant_id": "bench", "edges": [], "nodes": [')
         for number in range(count):
             memory = {
-                "id": str(uuid.UUID(int=number + 1, version=4)),
+                "id": memory_id(number),
                 "label": f"Sample {number}",
                 "content": f"Sample {number}: " + " ".join(generator.choices(words, k=20)),
                 "node_type": "note",
@@ -159,12 +186,58 @@ def status_mib(pid: int, field: str) -> float:
     return next(int(line.split()[1]) / 1024 for line in lines if line.startswith(f"{field}:"))
 
 
+def reset_peak(pid: int) -> float:
+    """Resets a process's peak to its present size, and returns that."""
+    Path(f"/proc/{pid}/clear_refs").write_text("5")
+    return status_mib(pid, "VmRSS")
+
+
 def expect(what: str, found: int, count: int) -> None:
     if found != count:
         raise RuntimeError(f"{what} has {found} of {count} memories")
 
 
-def measure(workspace: Workspace, count: int) -> dict[str, float]:
+def change(cluster: Cluster, key: Path, numbers: range) -> None:
+    """Edits, deletes and adds memories in turn."""
+    for number in numbers[0::3]:
+        cluster.call(key, "tools/update_node", {"node_id": memory_id(number), "content": f"Edited {number}"})
+    for number in numbers[1::3]:
+        cluster.call(key, "tools/delete_node", {"node_id": memory_id(number)})
+    for number in numbers[2::3]:
+        text = f"later {number}"
+        cluster.call(key, "tools/store_node", {"label": text, "content": text, "node_type": "note"})
+    cluster.settle(key)
+
+
+def restore_tenant(cluster: Cluster, mode: str, tenant: str, count: int, baseline: Result) -> dict[str, float]:
+    """Starts the servers afresh, so that memory which earlier work has freed does not hide their growth."""
+    changed = range(0, count, 100)
+    with cluster.running() as servers:
+        if mode == "replace":
+            change(cluster, cluster.create_key(tenant), changed)
+        before = sum(reset_peak(pid) for pid in servers)
+        line = f"backup restore-tenant --from backups --tenant bench --{mode} {tenant} {cluster.admin}"
+        result = cluster.workspace.run(line)
+        peak = sum(status_mib(pid, "VmHWM") for pid in servers)
+        # The command's report counts what was compared, so the tenant itself is checked.
+        key = cluster.create_key(tenant)
+        expect(f"the tenant after --{mode}", cluster.call(key, "tools/get_stats", {})["total_nodes"], count)
+        for number in changed:
+            if not cluster.call(key, f"graph/nodes/{memory_id(number)}")["content"].startswith("Sample"):
+                raise RuntimeError(f"--{mode} did not restore {memory_id(number)}")
+        cluster.settle(key)
+    return {
+        f"{mode}_s": result.seconds,
+        f"{mode}_time_ratio": result.seconds / baseline.seconds,
+        f"{mode}_peak_mib": result.peak_mib,
+        f"{mode}_peak_ratio": result.peak_mib / baseline.peak_mib,
+        f"{mode}_server_peak_mib": peak,
+        f"{mode}_server_peak_ratio": peak / baseline.peak_mib,
+        f"{mode}_server_growth_mib": max(0.0, peak - before),
+    }
+
+
+def measure(workspace: Workspace, count: int, with_import: bool) -> dict[str, float]:
     def step(text: str) -> None:
         print(f"{count} memories: {text}", file=sys.stderr)
 
@@ -176,33 +249,26 @@ def measure(workspace: Workspace, count: int) -> dict[str, float]:
     step("loading")
     source = Cluster(workspace, "source")
     source.initialise()
-    with source.running() as node:
-        key = source.create_key()
-        run(f"import sample.json {source.public} {key}")
-        run(f"export --output export.json {source.public} {key}")
+    with source.running() as (node, _):
+        key = source.create_tenant()
+        run(f"import sample.json {source.public} --key-file {key.name}")
+        source.settle(key)
+        if with_import:
+            run(f"export --output export.json {source.public} --key-file {key.name}")
         step("backing up")
-        # Resets the node's peak to its present size.
-        Path(f"/proc/{node}/clear_refs").write_text("5")
-        before = status_mib(node, "VmRSS")
+        before = reset_peak(node)
         create = run("backup create --config source-gateway.toml --to backups --json")
         growth = max(0.0, status_mib(node, "VmHWM") - before)
-
-    step("importing")
-    imported = Cluster(workspace, "imported")
-    imported.initialise()
-    with imported.running():
-        load = run(f"import export.json --json {imported.public} {imported.create_key()}")
-    expect("the import", load.json()["nodes_created"], count)
 
     step("restoring")
     restored = Cluster(workspace, "restored")
     restore = run(f"backup restore --from backups --config restored-node.toml {SECRETS} --json")
     expect("the restore", restore.json()["memories"], count)
     with restored.running():
-        if "Sample" not in run(f"memory search sample {restored.public} {key}").output:
+        if "Sample" not in run(f"memory search sample {restored.public} --key-file {key.name}").output:
             raise RuntimeError("the restored cluster recalls nothing")
 
-    return {
+    row: dict[str, float] = {
         "memories": count,
         "backup_mib": create.json()["bytes"] / 2**20,
         "create_s": create.seconds,
@@ -210,9 +276,19 @@ def measure(workspace: Workspace, count: int) -> dict[str, float]:
         "node_growth_mib": growth,
         "restore_s": restore.seconds,
         "restore_peak_mib": restore.peak_mib,
-        "import_s": load.seconds,
-        "speedup": load.seconds / restore.seconds,
     }
+    if with_import:
+        step("importing")
+        imported = Cluster(workspace, "imported")
+        imported.initialise()
+        with imported.running():
+            load = run(f"import export.json --json {imported.public} --key-file {imported.create_tenant().name}")
+        expect("the import", load.json()["nodes_created"], count)
+        row |= {"import_s": load.seconds, "speedup": load.seconds / restore.seconds}
+    for mode, tenant in (("replace", "bench"), ("into", "copy")):
+        step(f"restoring the tenant with --{mode}")
+        row |= restore_tenant(source, mode, tenant, count, restore)
+    return row
 
 
 def sizes(text: str) -> list[int]:
@@ -227,19 +303,20 @@ def main() -> None:
     parser.add_argument("--binary", type=Path, required=True, help="the waggle binary")
     parser.add_argument("--sizes", type=sizes, default="10000,100000", help="memories (default: %(default)s)")
     parser.add_argument("--directory", help="where to put temporary data, preferably on a real disk")
+    parser.add_argument("--no-import", action="store_true", help="skip the export and import, which load all data again")
     arguments = parser.parse_args()
     rows = []
     for count in arguments.sizes:
         with tempfile.TemporaryDirectory(prefix="waggle-bench-", dir=arguments.directory) as folder:
             try:
-                row = measure(Workspace(arguments.binary.resolve(), Path(folder).resolve()), count)
+                workspace = Workspace(arguments.binary.resolve(), Path(folder).resolve())
+                row = measure(workspace, count, not arguments.no_import)
             except (RuntimeError, OSError) as error:
                 sys.exit(f"error: {error}")
         rows.append({name: round(value, 2) for name, value in row.items()})
         print(json.dumps(rows[-1]), flush=True)
-    print("  ".join(rows[0]), file=sys.stderr)
-    for row in rows:
-        print("  ".join(f"{value:>{len(name)}}" for name, value in row.items()), file=sys.stderr)
+    for name in rows[0]:
+        print(f"{name:<26}" + "".join(f"{row[name]:>12}" for row in rows), file=sys.stderr)
 
 
 if __name__ == "__main__":
