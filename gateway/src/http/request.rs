@@ -98,7 +98,10 @@ fn query(entry: &Entry, route: &Route, uri: &Uri) -> Result<Arguments, Fault> {
     for (name, mut text) in pairs(uri)? {
         let kind = entry.field(&name).map(|field| &field.kind);
         // The admin API ignores the parameters that it does not use.
-        if entry.is_admin() && (kind.is_none() || (route.method != Method::GET && name != "confirm")) {
+        if entry.is_admin()
+            && (kind.is_none()
+                || (route.method != Method::GET && name != "confirm" && !matches!(entry.payload, Payload::Upload(_))))
+        {
             continue;
         }
         if matches!(kind, Some(FieldKind::Flag)) && text.is_empty() {
