@@ -62,3 +62,20 @@ fn every_command_is_in_one_group() {
     listed.sort_unstable();
     assert_eq!(listed, defined);
 }
+
+#[test]
+fn the_client_has_each_command_or_knows_that_the_server_does() {
+    use clap::Subcommand as _;
+    use waggle_client::command::{Command as Shared, SERVER_COMMANDS};
+    for name in GROUPS
+        .iter()
+        .flat_map(|(_, names)| names.split(' '))
+        .filter(|name| *name != "version")
+    {
+        assert_ne!(
+            Shared::has_subcommand(name),
+            SERVER_COMMANDS.split(' ').any(|known| known == name),
+            "{name}"
+        );
+    }
+}

@@ -45,6 +45,8 @@ struct Cli {
 enum Command {
     /// Run a complete local server.
     Dev(roles::dev::Args),
+    #[command(flatten)]
+    Client(waggle_client::command::Command),
     /// Run a node, which hosts shard replicas.
     Node(roles::node::Args),
     /// Run a gateway, which serves MCP and REST.
@@ -75,16 +77,6 @@ enum Command {
     /// List, add, group and remove people.
     #[command(subcommand)]
     Person(commands::person::Verb),
-    /// Show whose credential this is, or claim a key as your own.
-    Whoami(client::whoami::Args),
-    /// Add, search, list, edit and delete memories.
-    #[command(subcommand)]
-    Memory(client::memory::Verb),
-    /// Read, edit, pin and export what coding agents are told about a project.
-    #[command(subcommand)]
-    Page(client::page::Verb),
-    /// Let a language model turn stored conversations into memories.
-    Curate(Box<client::curate::Args>),
     /// Erase a memory, session, author or pattern from every node's files.
     Erase(commands::erase::Args),
     /// Delete a tenant's unused memories after a number of days.
@@ -96,9 +88,6 @@ enum Command {
     /// List and decide writes that wait for approval.
     #[command(subcommand)]
     Approval(commands::approval::Verb),
-    /// List, restore and empty what was deleted.
-    #[command(subcommand)]
-    Trash(waggle_client::commands::trash::Verb),
     /// List, verify and export a tenant's audit log.
     #[command(subcommand)]
     Audit(commands::audit::Verb),
@@ -110,39 +99,12 @@ enum Command {
     /// Apply, show and explain policies, such as how long turns are kept.
     #[command(subcommand)]
     Policy(commands::policy::Verb),
-    /// Export the graph of a scope to a file.
-    Export(client::transfer::Export),
-    /// Import a backup, vault, conversation or another product's export.
-    Import(client::transfer::Import),
     /// Export an .abhi file and upload it to Google Drive, S3 or a directory.
     Push(Box<commands::remote::Push>),
     /// Download an .abhi file and import it.
     Pull(Box<commands::remote::Pull>),
     /// Let anyone with the link read a file in Google Drive.
     Share(commands::remote::Share),
-    /// Store a complete transcript and extract memories from it.
-    #[command(name = "ingest-transcript-handoff")]
-    IngestTranscriptHandoff(Box<client::handoff::Args>),
-    /// Sign in with the gateway's identity provider, instead of using an API key.
-    Login(client::login::Login),
-    /// End the sign-in.
-    Logout,
-    /// Configure MCP clients to use a gateway. Their configuration files are backed up first.
-    Connect(client::connect::Connect),
-    /// Connect every installed client through the stdio bridge, and write the rules for agents.
-    Setup(client::connect::setup::Setup),
-    /// Like `setup`, but ask which clients to connect.
-    Init(client::connect::setup::Setup),
-    /// Remove Waggle Cluster from the configuration of MCP clients.
-    Disconnect(client::connect::Disconnect),
-    /// Handle one lifecycle event of a client; `waggle connect --hooks` installs it.
-    AgentHook(client::agent_hook::Args),
-    /// Run the stdio bridge between an MCP client and a gateway.
-    Mcp(client::mcp::Args),
-    /// The original Waggle's name for `waggle mcp`.
-    Serve(client::serve::Serve),
-    /// Diagnose the connection to the gateway. Exits with 9 if a check fails.
-    Doctor(client::doctor::Args),
     /// List the features of this build.
     Features(commands::features::Args),
     /// Load a small example into a running server and show recall, a conflict and history.
@@ -208,10 +170,11 @@ fn main() -> ExitCode {
     let matches = help::grouped(Cli::command()).try_get_matches_from(client::serve::arguments());
     let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => cli,
-        Err(error) => return client::handoff::wrong_arguments(&error),
+        Err(error) => return waggle_client::command::wrong_arguments(&error),
     };
     let outcome = match cli.command {
         Command::Dev(args) => roles::dev::run(args),
+        Command::Client(command) => return command.run(),
         Command::Node(args) => roles::node::run(args),
         Command::Gateway(args) => roles::gateway::run(args),
         Command::Cluster(verb) => commands::cluster::run(verb),
@@ -223,35 +186,17 @@ fn main() -> ExitCode {
         Command::Tenant(verb) => commands::tenant::run(verb),
         Command::Key(verb) => commands::key::run(verb),
         Command::Person(verb) => commands::person::run(&verb),
-        Command::Whoami(args) => client::whoami::run(&args),
-        Command::Memory(verb) => client::memory::run(verb),
-        Command::Page(verb) => client::page::run(&verb),
-        Command::Curate(args) => client::curate::run(&args),
         Command::Erase(args) => commands::erase::run(&args),
         Command::Retention(verb) => commands::retention::run(&verb),
         Command::Quota(verb) => commands::quota::run(&verb),
-        Command::Trash(verb) => waggle_client::commands::trash::run(&verb),
         Command::Approval(verb) => commands::approval::run(&verb),
         Command::Audit(verb) => commands::audit::run(&verb),
         Command::Replay(args) => commands::replay::run(args),
         Command::Transcript(verb) => commands::transcript::run(verb),
         Command::Policy(verb) => commands::policy::run(verb),
-        Command::Export(args) => client::transfer::export(args),
-        Command::Import(args) => client::transfer::import(args),
         Command::Push(args) => commands::remote::push(&args),
         Command::Pull(args) => commands::remote::pull(*args),
         Command::Share(args) => commands::remote::share(&args),
-        Command::IngestTranscriptHandoff(args) => return client::handoff::run(&args),
-        Command::Login(args) => client::login::login(&args),
-        Command::Logout => client::login::logout(),
-        Command::Connect(args) => client::connect::connect(args),
-        Command::Setup(args) => client::connect::setup::setup(args),
-        Command::Init(args) => client::connect::setup::init(args),
-        Command::Disconnect(args) => client::connect::disconnect(args),
-        Command::AgentHook(args) => client::agent_hook::run(&args),
-        Command::Mcp(args) => client::mcp::run(args),
-        Command::Serve(args) => client::serve::run(args),
-        Command::Doctor(args) => client::doctor::run(args),
         Command::Features(args) => commands::features::run(args, &Cli::command()),
         Command::Demo(args) => commands::demo::run(args),
         Command::Abhi(verb) => commands::abhi::run(verb),

@@ -107,6 +107,20 @@ impl ClientArgs {
         })
     }
 
+    /// The same options for this gateway, and for this key file if one is given.
+    pub(crate) fn at(&self, url: &str, key_file: Option<PathBuf>) -> Self {
+        Self {
+            url: Some(url.to_owned()),
+            key_file: key_file.or_else(|| self.key_file.clone()),
+            ..self.clone()
+        }
+    }
+
+    /// Whether the person has named a key, and not left it to what is saved.
+    pub(crate) fn names_key(&self) -> bool {
+        self.key_file.is_some() || variable_text("WAGGLE_KEY").is_some()
+    }
+
     /// Whether `--url` is that of an MCP endpoint, not only of a gateway.
     pub(crate) fn names_endpoint(&self) -> bool {
         self.url
@@ -173,6 +187,13 @@ impl ClientArgs {
         let context = self.context()?;
         let base = self.base(Side::Public, context.as_ref())?;
         let from_variable = self.key_file.is_none() && variable_text("WAGGLE_KEY").is_some();
+        if let Some(file) = saved_key(&base, context.as_ref()).filter(|_| self.key_file.is_none() && !from_variable) {
+            return Ok(Known {
+                base,
+                credential: Some(Credential::read(&file)?),
+                key_file: Some(file),
+            });
+        }
         let key_file = match &self.key_file {
             _ if from_variable => None,
             Some(path) => Some(path.clone()),
@@ -217,6 +238,7 @@ impl ClientArgs {
                 Failure::new(failure::USAGE, "no cluster URL is configured")
                     .next(format!("start one with `waggle dev`, pass --url, or set {variable}"))
             })?;
+        check_scheme(&base)?;
         Ok(base)
     }
 
@@ -239,6 +261,9 @@ impl ClientArgs {
         if let Some(key) = variable_text("WAGGLE_KEY") {
             return Ok(Credential::Key(key.trim().to_owned()));
         }
+        if let Some(file) = saved_key(base, context) {
+            return Credential::read(&file);
+        }
         let Some(context) = context else {
             return Err(no_credential().into());
         };
@@ -257,6 +282,29 @@ impl ClientArgs {
         };
         Credential::read(path)
     }
+}
+
+/// A context for the very same gateway comes first.
+fn saved_key(base: &str, context: Option<&Context>) -> Option<PathBuf> {
+    context::saved_key(base)
+        .filter(|file| !context.is_some_and(|context| context.is_exactly_at(base)) && file.is_file())
+}
+
+pub(crate) fn check_scheme(url: &str) -> Result<()> {
+    if url.contains("://") {
+        return Ok(());
+    }
+    let (scheme, url) = (
+        if is_loopback(&format!("http://{url}")) {
+            "http"
+        } else {
+            "https"
+        },
+        url.escape_debug(),
+    );
+    Err(Failure::new(failure::USAGE, format!("the URL '{url}' has no scheme"))
+        .next(format!("write {scheme}://{url}"))
+        .into())
 }
 
 /// For calls to one address.
@@ -526,7 +574,10 @@ pub(crate) fn variable_text(name: &str) -> Option<String> {
 /// People paste the URL that they gave their client.
 pub fn without_mcp(url: &str) -> &str {
     let url = url.trim_end_matches('/');
-    let known = ToolSet::SERVED.into_iter().map(ToolSet::path);
+    let known = ToolSet::SERVED
+        .into_iter()
+        .map(ToolSet::path)
+        .chain([waggle_formats::mcp::RESEARCH_PATH]);
     let base = known
         .filter_map(|path| url.strip_suffix(path))
         .min_by_key(|base| base.len());

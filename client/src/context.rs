@@ -104,7 +104,13 @@ pub(crate) fn config_home() -> Option<PathBuf> {
     let of = |name: &str| env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
     of("WAGGLE_CONFIG_HOME")
         .or_else(|| of("XDG_CONFIG_HOME").map(|dir| dir.join("waggle")))
-        .or_else(|| of("HOME").map(|dir| dir.join(".config/waggle")))
+        .or_else(|| crate::platform::home().map(|dir| dir.join(".config/waggle")))
+}
+
+/// Where `waggle connect` keeps the API key for exactly this gateway.
+pub(crate) fn saved_key(url: &str) -> Option<PathBuf> {
+    let digest = <sha2::Sha256 as sha2::Digest>::digest(crate::client::without_mcp(url));
+    Some(config_home()?.join("keys").join(hex::encode(&digest[..8])))
 }
 
 /// The contexts that exist here, by name.
@@ -138,6 +144,6 @@ fn path_of(name: &str) -> Option<PathBuf> {
 pub fn default_data_dir() -> PathBuf {
     let of = |name: &str| env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
     of("XDG_DATA_HOME")
-        .or_else(|| of("HOME").map(|home| home.join(".local/share")))
+        .or_else(|| crate::platform::home().map(|home| home.join(".local/share")))
         .map_or_else(|| Path::new("waggle-data").to_owned(), |dir| dir.join("waggle"))
 }

@@ -3,6 +3,7 @@
 
 mod bridge;
 pub mod client;
+pub mod command;
 pub mod commands;
 pub mod connect;
 pub mod context;
@@ -10,5 +11,6 @@ pub mod failure;
 pub mod oauth;
 pub mod output;
 pub mod peers;
+mod platform;
 mod project;
 mod responses;

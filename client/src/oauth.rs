@@ -1,7 +1,6 @@
 //! What every OAuth sign-in needs: an authorization code with PKCE that comes back to a loopback port (RFC 8252), and form posts.
 
 use std::collections::HashMap;
-use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow};
@@ -25,7 +24,6 @@ const SIGN_IN_TIME_MAX: Duration = Duration::from_secs(300);
 const CONNECT_TIME_MAX: Duration = Duration::from_secs(10);
 /// Longest silence of a server, which includes the time to send it one chunk.
 const READ_TIME_MAX: Duration = Duration::from_secs(300);
-const OPENER: &str = if cfg!(target_os = "macos") { "open" } else { "xdg-open" };
 /// The largest response of a provider.
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
 
@@ -40,6 +38,8 @@ pub struct Code {
     code: String,
     verifier: String,
     redirect: String,
+    /// Who says that they issued it (RFC 9207).
+    pub(crate) issuer: Option<String>,
 }
 
 impl Code {
@@ -64,24 +64,19 @@ impl Callback {
 
     /// Sends the user to `url`, which names the client and the scopes, and waits for the code.
     pub async fn authorize(self, mut url: Url, service: &str, opens_browser: bool) -> Result<Code> {
-        let (state, verifier) = (random()?, random()?);
+        let (state, (verifier, challenge)) = (random()?, pkce()?);
         url.query_pairs_mut()
             .append_pair("redirect_uri", &self.redirect)
             .append_pair("response_type", "code")
             .append_pair("state", &state)
             .append_pair("code_challenge_method", "S256")
-            .append_pair("code_challenge", &URL_SAFE_NO_PAD.encode(Sha256::digest(&verifier)));
+            .append_pair("code_challenge", &challenge);
         let seconds = SIGN_IN_TIME_MAX.as_secs();
         print_error(&format!("Sign in to {service} within {seconds} s:\n{url}"));
-        if opens_browser {
-            let mut opener = Command::new(OPENER);
-            opener.arg(url.as_str());
-            opener.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-            if let Err(error) = opener.spawn() {
-                print_error(&format!(
-                    "warning: {OPENER} did not start ({error}); open the URL yourself"
-                ));
-            }
+        if opens_browser && let Err(error) = crate::platform::open_browser(url.as_str()) {
+            print_error(&format!(
+                "warning: the browser did not start ({error}); open the URL yourself"
+            ));
         }
         let (sender, mut answers) = mpsc::channel(1);
         let routes = Router::new().route("/", get(callback)).with_state((state, sender));
@@ -93,11 +88,17 @@ impl Callback {
         let late = || Failure::new(failure::TIME_OUT, format!("nobody signed in within {seconds} s"));
         let mut answer: Parameters = answer.ok_or_else(late)?;
         let Some(code) = answer.remove("code") else {
-            let why = answer.get("error").map_or("no reason given", String::as_str);
+            let reasons = ["error", "error_description"]
+                .into_iter()
+                .filter_map(|name| answer.remove(name));
+            let why = reasons
+                .reduce(|error, description| format!("{error}: {description}"))
+                .unwrap_or_else(|| "no reason given".to_owned());
             return Err(Failure::new(failure::PERMISSION, format!("the sign-in was refused: {why}")).into());
         };
         let redirect = self.redirect;
         Ok(Code {
+            issuer: answer.remove("iss"),
             code,
             verifier,
             redirect,
@@ -136,6 +137,13 @@ async fn callback(
         return (StatusCode::BAD_REQUEST, "waggle is not waiting for this sign-in.");
     }
     (StatusCode::OK, "You can close this page and return to the terminal.")
+}
+
+/// A verifier and its S256 challenge.
+pub(crate) fn pkce() -> Result<(String, String)> {
+    let verifier = random()?;
+    let challenge = URL_SAFE_NO_PAD.encode(Sha256::digest(&verifier));
+    Ok((verifier, challenge))
 }
 
 fn random() -> Result<String> {

@@ -15,6 +15,7 @@ pub mod access;
 pub mod embedding;
 mod monitoring;
 mod reader;
+pub mod sign_in;
 
 pub use monitoring::MetricsConfig;
 use reader::Reader;
@@ -86,6 +87,8 @@ pub struct GatewayConfig {
     limits: CallLimits,
     https: Option<access::HttpsConfig>,
     oidc: Option<access::OidcConfig>,
+    sign_in: Option<sign_in::SignInConfig>,
+    downloads: Option<PathBuf>,
     metrics: MetricsConfig,
     tls: TlsFiles,
     log: LogConfig,
@@ -194,6 +197,15 @@ impl GatewayConfig {
 
     pub fn oidc(&self) -> Option<&access::OidcConfig> {
         self.oidc.as_ref()
+    }
+
+    /// `None` unless the gateway issues tokens itself.
+    pub fn sign_in(&self) -> Option<&sign_in::SignInConfig> {
+        self.sign_in.as_ref()
+    }
+
+    pub fn downloads(&self) -> Option<&Path> {
+        self.downloads.as_deref()
     }
 }
 
@@ -317,6 +329,8 @@ pub fn gateway(raw: &Raw) -> Result<GatewayConfig, Problems> {
         },
         https: access::https(&mut reader),
         oidc: access::oidc(&mut reader),
+        sign_in: sign_in::read(&mut reader),
+        downloads: reader.optional_path("gateway.downloads"),
         metrics: monitoring::read(&mut reader, ["gateway.listen", "gateway.admin_listen"]),
         tls: tls(&mut reader),
         log: log(&mut reader),

@@ -209,15 +209,35 @@ pub fn write(path: &Path, bytes: &[u8], access: Access) -> Result<(), IdentityEr
         file.write_all(bytes)?;
         file.sync_all()
     });
-    if let Err(error) = written.and_then(|()| fs::rename(&new, path)) {
+    if let Err(error) = written.and_then(|()| rename(&new, path)) {
         // The half-written file is of no use; that it cannot be removed changes nothing about the error.
         drop(fs::remove_file(&new));
         return Err(io("write")(error));
+    }
+    // Windows cannot open a directory, and journals the rename.
+    if cfg!(windows) {
+        return Ok(());
     }
     // Without it the name may be gone after a loss of power.
     fs::File::open(dir)
         .and_then(|dir| dir.sync_all())
         .map_err(io("sync the directory of"))
+}
+
+/// Replaces a file. On Windows that fails for a moment while another program, such as a virus scanner, has either one open.
+pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
+    const ACCESS_DENIED: i32 = 5;
+    const SHARING_VIOLATION: i32 = 32;
+    for pause in [10, 40, 200, 750].into_iter().filter(|_| cfg!(windows)) {
+        match fs::rename(from, to) {
+            #[expect(clippy::disallowed_methods, reason = "nothing says when the other program is done")]
+            Err(error) if matches!(error.raw_os_error(), Some(ACCESS_DENIED | SHARING_VIOLATION)) => {
+                std::thread::sleep(std::time::Duration::from_millis(pause))
+            }
+            result => return result,
+        }
+    }
+    fs::rename(from, to)
 }
 
 /// A secret file: one line. Refuses one that others may read.

@@ -14,13 +14,13 @@ use http::Response;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 use waggle_config::checked::access::OidcConfig;
+use waggle_formats::mcp::RESEARCH_PATH;
 use waggle_proto::wire::PolicyRequest;
 
 use crate::audit::recorder::{self, Recorder};
 use crate::audit::signing::AuditKey;
 use crate::auth::Auth;
 use crate::auth::oidc::OidcError;
-use crate::conformance;
 use crate::cursor::Cursors;
 use crate::host_origin::HostOrigin;
 use crate::http::gate::{Endpoint, Inner};
@@ -28,16 +28,14 @@ use crate::http::listener::{End, Listener};
 use crate::http::{admin, admin_access, gate, health, openapi, rest, sign_in, studio};
 use crate::limits::{RateLimits, share_rates};
 use crate::mcp::server;
-use crate::metric;
-use crate::ops::ToolSet;
-use crate::options::GatewayOptions;
+use crate::options::{GatewayOptions, Secret};
 use crate::read_point::ReadPoints;
-use crate::route::Cluster;
-use crate::route::MetaRpc as _;
+use crate::route::{Cluster, MetaRpc as _};
 use crate::secret_marks::secret_marks;
 use crate::state::App;
 use crate::transfer::Transfer;
 use crate::uses::{Uses, tell_nodes};
+use crate::{conformance, metric};
 
 const INSTALL_AGAIN: Duration = Duration::from_secs(5);
 
@@ -130,6 +128,9 @@ impl Gateway {
             hooks: Arc::default(),
             clock: options.clock,
             secret_marks: secret_marks(options.pepper.bytes(), options.cluster_secret.bytes()),
+            oauth: OnceLock::new(),
+            oauth_key: crate::seal::keyed_hash(options.cluster_secret.bytes(), &[b"oauth", options.pepper.bytes()]),
+            downloads: OnceLock::new(),
             pepper: options.pepper,
             public_url: OnceLock::new(),
             environment: options.environment,
@@ -187,6 +188,26 @@ impl Gateway {
     /// Accepts the access tokens of an OpenID Connect provider beside API keys. Call it once, before [`Self::serve`].
     pub fn enable_oidc(&self, config: OidcConfig) -> Result<(), OidcError> {
         self.app.auth.enable_oidc(config)
+    }
+
+    /// Makes the gateway the authorisation server for its own URL. Call it once, before [`Self::serve`].
+    pub fn enable_sign_in(
+        &self,
+        config: waggle_config::checked::sign_in::SignInConfig,
+        provider_secret: Option<Secret>,
+    ) {
+        self.app
+            .oauth
+            .get_or_init(|| crate::oauth::Server::new(config, provider_secret, self.app.oauth_key));
+    }
+
+    /// Offers the client archives of this folder.
+    #[must_use]
+    pub fn with_downloads(self, folder: Option<PathBuf>) -> Self {
+        if let Some(folder) = folder {
+            self.app.downloads.get_or_init(|| folder);
+        }
+        self
     }
 
     /// Where MCP listens, with the port that was picked.
@@ -284,18 +305,19 @@ fn public_router(app: &Arc<App>, with_fixtures: bool, abandon: &CancellationToke
     let mut router = Router::new()
         .merge(health::public_routes())
         .merge(rest::public_routes())
+        .merge(crate::http::welcome::routes())
+        .merge(crate::oauth::routes())
         .merge(openapi::routes())
         .merge(studio::routes(app.auth.oidc().map(|oidc| oidc.config.issuer.as_str())));
-    for set in ToolSet::SERVED {
-        let service = server::service(Arc::clone(app), set, abandon);
+    for (path, set) in crate::mcp::endpoints() {
+        let service = server::service(Arc::clone(app), set, path == RESEARCH_PATH, abandon);
         let endpoint = Endpoint {
             app: Arc::clone(app),
             surface: "mcp",
             inner: Inner::Mcp(service),
         };
-        // The twin under /k is for clients that drop a static key once they see OAuth discovery; there is none here,
-        // and the two will differ only when there is.
-        for path in [set.path().to_owned(), format!("/k{}", set.path())] {
+        // The twin under /k is for clients that drop a static key once they see OAuth discovery.
+        for path in [path.to_owned(), format!("/k{path}")] {
             router = router
                 .route(&format!("{path}/"), endpoint_route(endpoint.clone()))
                 .route(&path, endpoint_route(endpoint.clone()));

@@ -6,14 +6,13 @@ mod grants;
 mod identity;
 mod jwks;
 pub(crate) mod oidc;
+mod request;
 mod restricted;
 pub(crate) mod token_error;
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use http::HeaderMap;
-use http::header::AUTHORIZATION;
 use moka::sync::Cache;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
@@ -28,6 +27,7 @@ use waggle_domain::state::min_format::upgrade_required;
 pub(crate) use waggle_formats::handoff::names_tenant;
 use waggle_proto::wire;
 
+use self::request::Presented;
 use crate::fault::Fault;
 use crate::keys::{ApiKeyText, hash_matches};
 use crate::options::Secret;
@@ -106,7 +106,7 @@ impl Caller {
             return Ok(());
         }
         metrics::counter!("waggle_gateway_rejected_requests_total", "reason" => "scope").increment(1);
-        let credential = if self.principal.starts_with("user:") {
+        let credential = if self.principal.starts_with("user:") || self.identity.grant.is_some() {
             "token"
         } else {
             "key"
@@ -131,17 +131,6 @@ impl Caller {
 pub(crate) fn tenant_given() -> Fault {
     let what = "the tenant is the one of the credential and cannot be chosen; leave 'tenant_id' out";
     Fault::new("authorization_failed", what).with_field("tenant_id")
-}
-
-/// What the request carries.
-enum Presented<'a> {
-    Nothing,
-    Key(&'a str),
-    /// A bearer token that is no key of ours.
-    Token(&'a str),
-    /// Another scheme, or an X-API-Key that is no key.
-    Other,
-    Disagreeing,
 }
 
 struct CachedKey {
@@ -200,25 +189,40 @@ impl Auth {
         }
     }
 
-    pub(crate) async fn authenticate(&self, headers: &HeaderMap) -> Result<Caller, Fault> {
-        let (method, outcome) = match (presented(headers), self.oidc()) {
-            // Boxed, so that the future of every request does not grow by that of an HTTP client.
-            (Presented::Token(token), Some(oidc)) => ("oidc", Box::pin(self.check_token(oidc, token)).await),
-            (other, _) => ("api_key", self.check_key(other).await),
-        };
-        let (result, reason) = match &outcome {
-            Ok(_) => ("ok", "none"),
-            Err((_, reason)) => ("refused", *reason),
-        };
-        metrics::counter!("waggle_auth_attempts_total", "method" => method, "outcome" => result, "reason" => reason)
-            .increment(1);
-        let mut caller = outcome.map_err(|(fault, _)| fault)?;
-        caller.identity.end_user = identity::end_user(headers)?;
-        Ok(caller)
+    async fn check_token(&self, oidc: &Oidc, token: &str) -> Result<Caller, (Fault, &'static str)> {
+        self.admit(oidc.caller_of(token).await.map_err(TokenError::into_refusal)?)
+            .await
     }
 
-    async fn check_token(&self, oidc: &Oidc, token: &str) -> Result<Caller, (Fault, &'static str)> {
-        let mut caller = oidc.caller_of(token).await.map_err(TokenError::into_refusal)?;
+    /// The person whom verified claims of the provider describe, within `scopes`.
+    pub(crate) async fn caller_of_claims(
+        &self,
+        claims: &serde_json::Value,
+        scopes: KeyScopes,
+    ) -> Result<Caller, Fault> {
+        let oidc = self.oidc().filter(|oidc| claims["iss"] == oidc.config.issuer.as_str());
+        let oidc = oidc.ok_or_else(|| refused("the identity provider has changed; sign in again"))?;
+        let mut claims = claims.clone();
+        (claims["scope"], claims["scp"]) = (scopes.words().join(" ").into(), serde_json::Value::Null);
+        let caller = claims::caller_of(&oidc.config, &claims).map_err(|error| error.into_refusal().0)?;
+        self.admit(caller).await.map_err(|(fault, _)| fault)
+    }
+
+    /// The holder of a key whose secret was checked before.
+    pub(crate) async fn caller_of_key_id(&self, id: &str) -> Result<Caller, Fault> {
+        let info = self
+            .find(id)
+            .await?
+            .key
+            .ok_or_else(|| refused("the key behind this sign-in is gone; sign in again"))?;
+        self.holder(info).map_err(|(fault, _)| fault)
+    }
+
+    pub(crate) async fn caller_of_key(&self, key: &str) -> Result<Caller, Fault> {
+        self.check_key(Presented::Key(key)).await.map_err(|(fault, _)| fault)
+    }
+
+    async fn admit(&self, mut caller: Caller) -> Result<Caller, (Fault, &'static str)> {
         let exists = self.has_tenant(&caller.tenant).await;
         if !exists.map_err(|fault| (fault, "unavailable"))? {
             let what = format!(
@@ -348,6 +352,11 @@ impl Auth {
                 "unknown",
             ));
         };
+        self.holder(info)
+    }
+
+    #[allow(clippy::result_large_err, reason = "its asynchronous callers return the same type")]
+    fn holder(&self, info: wire::KeyInfo) -> Result<Caller, (Fault, &'static str)> {
         let now = self.clock.wall().0;
         // Whenever that was: the time is that of the meta shard's leader, whose clock may be ahead of ours.
         if info.revoked_at.is_some() {
@@ -501,74 +510,4 @@ fn removed() -> Fault {
 fn refused(what: &str) -> Fault {
     metrics::counter!("waggle_gateway_rejected_requests_total", "reason" => "auth").increment(1);
     Fault::new("authentication_failed", what)
-}
-
-fn presented(headers: &HeaderMap) -> Presented<'_> {
-    let mut bearers = headers.get_all(AUTHORIZATION).iter();
-    let mut keys = headers.get_all("x-api-key").iter();
-    let (authorization, api_key) = (bearers.next(), keys.next());
-    if bearers.next().is_some() || keys.next().is_some() {
-        return Presented::Disagreeing;
-    }
-    let bearer = match authorization.map(|value| value.to_str().ok().and_then(bearer_token)) {
-        Some(None) => return Presented::Other,
-        Some(Some(token)) => Some(token),
-        None => None,
-    };
-    let key = match api_key.map(|value| value.to_str().map(str::trim)) {
-        Some(Err(_)) => return Presented::Other,
-        Some(Ok(key)) => Some(key),
-        None => None,
-    };
-    match (bearer, key) {
-        (None, None) => Presented::Nothing,
-        (Some(one), Some(two)) if one != two => Presented::Disagreeing,
-        (Some(text), _) | (None, Some(text)) if text.starts_with("wg_") => Presented::Key(text),
-        (Some(text), _) => Presented::Token(text),
-        _ => Presented::Other,
-    }
-}
-
-fn bearer_token(value: &str) -> Option<&str> {
-    let (scheme, token) = value.trim().split_once(' ')?;
-    scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn seen(pairs: &[(&'static str, &str)]) -> &'static str {
-        let mut headers = HeaderMap::new();
-        for (name, value) in pairs {
-            headers.append(*name, value.parse().expect("header"));
-        }
-        match presented(&headers) {
-            Presented::Nothing => "nothing",
-            Presented::Key(_) => "key",
-            Presented::Token(_) => "token",
-            Presented::Other => "other",
-            Presented::Disagreeing => "disagreeing",
-        }
-    }
-
-    #[test]
-    fn a_credential_is_found_in_either_header_and_must_agree() {
-        assert_eq!(seen(&[]), "nothing");
-        assert_eq!(seen(&[("authorization", "Bearer wg_a")]), "key");
-        assert_eq!(seen(&[("authorization", "bearer  wg_a")]), "key");
-        assert_eq!(seen(&[("x-api-key", "wg_a")]), "key");
-        assert_eq!(seen(&[("authorization", "Bearer wg_a"), ("x-api-key", "wg_a")]), "key");
-        assert_eq!(
-            seen(&[("authorization", "Bearer wg_a"), ("x-api-key", "wg_b")]),
-            "disagreeing"
-        );
-        assert_eq!(
-            seen(&[("authorization", "Bearer wg_a"), ("authorization", "Bearer wg_b")]),
-            "disagreeing"
-        );
-        assert_eq!(seen(&[("authorization", "Basic wg_a")]), "other");
-        assert_eq!(seen(&[("authorization", "Bearer eyJ.x.y")]), "token");
-        assert_eq!(seen(&[("x-api-key", "eyJ.x.y")]), "other");
-    }
 }

@@ -21,6 +21,7 @@ mod host_origin;
 mod limits;
 mod metric;
 mod model;
+mod outbound;
 mod people;
 mod read_point;
 mod response;
@@ -39,6 +40,7 @@ pub mod keys;
 
 mod http;
 mod mcp;
+mod oauth;
 mod ops;
 
 mod conformance;

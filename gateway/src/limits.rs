@@ -2,7 +2,7 @@
 //! count the last on their own.
 
 mod admission;
-mod bucket;
+pub(crate) mod bucket;
 mod share;
 
 use std::num::NonZeroU32;

@@ -49,4 +49,10 @@ pub(crate) struct App {
     pub(crate) process: metrics_process::Collector,
     /// Cancelled when shutdown begins.
     pub(crate) draining: CancellationToken,
+    /// Set if the gateway issues tokens itself.
+    pub(crate) oauth: OnceLock<crate::oauth::Server>,
+    /// Keys its tokens.
+    pub(crate) oauth_key: [u8; 32],
+    /// The folder with the client archives.
+    pub(crate) downloads: OnceLock<std::path::PathBuf>,
 }

@@ -16,6 +16,8 @@ pub(crate) enum Verb {
     List(Common),
     /// Add a person. `waggle key create --name NAME` does so too.
     Add(Add),
+    /// Print a single-use invitation for the sign-in page, where there is no identity provider.
+    Invite(Invite),
     /// Rename or regroup a person, or give them a further key or sign-in.
     Edit(Edit),
     /// Revoke all of a person's keys and refuse their sign-ins, within 5 s.
@@ -86,9 +88,44 @@ pub(crate) struct Remove {
     common: Common,
 }
 
+#[derive(clap::Args)]
+pub(crate) struct Invite {
+    /// A new person's name, or the ID or name of one who has to sign in again.
+    person: String,
+    /// What they may do.
+    #[arg(long, value_delimiter = ',', default_value = "graph:read,graph:write")]
+    scopes: Vec<String>,
+    /// The invitation is for somebody who is already listed, and opens their personal memory.
+    #[arg(long)]
+    again: bool,
+    #[command(flatten)]
+    common: Common,
+}
+
+fn invite(client: &Client, tenant: &str, args: &Invite) -> Result<()> {
+    let person = match find(client, tenant, &args.person) {
+        Err(error) if !args.again && Failure::from_error(&error).exit == failure::NOT_FOUND => None,
+        Ok(_) if !args.again => {
+            let what = format!("{:?} is listed already", args.person);
+            return Err(Failure::new(failure::CONFLICT, what)
+                .next("pass --again for the same person, or give another name")
+                .into());
+        }
+        found => Some(found?),
+    };
+    // Its sign-ins have a maximum age, so the key behind them needs none.
+    let body = json!({"tenant_id": tenant, "name": args.person, "person": person, "scopes": args.scopes, "expires_in_days": 0});
+    let response = client.post("/api/admin/invitations", &body)?;
+    let [invitation, end] = ["invitation", "expires_at"].map(|name| response[name].as_str().unwrap_or_default());
+    args.common.output.show(&response, || {
+        format!("{invitation}\nSend it privately. It works once, on the gateway's sign-in page, until {end}.\n")
+    })
+}
+
 pub(crate) fn run(verb: &Verb) -> Result<()> {
     let (Verb::List(common)
     | Verb::Add(Add { common, .. })
+    | Verb::Invite(Invite { common, .. })
     | Verb::Edit(Edit { common, .. })
     | Verb::Remove(Remove { common, .. })) = verb;
     let (client, tenant) = (
@@ -97,6 +134,7 @@ pub(crate) fn run(verb: &Verb) -> Result<()> {
     );
     let path_of = |person: &str| find(&client, tenant, person).map(|id| format!("{PATH}/{id}?tenant_id={tenant}"));
     let mut response = match verb {
+        Verb::Invite(args) => return invite(&client, tenant, args),
         Verb::List(_) => {
             let (response, people) = list(&client, tenant)?;
             return common.output.show(&response, || people_table(&people));

@@ -95,6 +95,9 @@ pub(crate) struct Args {
     /// Qdrant's gRPC endpoint, for tenants whose policy sets qdrant.enabled.
     #[arg(long, value_name = "URL", conflicts_with = "sites")]
     qdrant_url: Option<String>,
+    /// Offer the client archives of this folder on the root page; `make dist-client` builds them.
+    #[arg(long, value_name = "DIR", conflicts_with = "sites")]
+    downloads: Option<PathBuf>,
     /// Apply rate limits to the printed key.
     #[arg(long)]
     limits: bool,
@@ -147,6 +150,7 @@ fn refuse_what_one_process_has(args: &Args) -> Result<()> {
         ("--public-host", !args.public_hosts.is_empty()),
         ("--allow-origin", !args.origins.is_empty()),
         ("--model", args.model.is_some()),
+        ("--downloads", args.downloads.is_some()),
         ("--rerank", args.rerank),
         ("--limits", args.limits),
         ("--hooks", args.hooks.is_some()),
@@ -283,7 +287,9 @@ async fn serve(args: Args, settings: settings::Settings) -> Result<()> {
         leave_time: Duration::ZERO,
         conformance: args.conformance_fixtures,
     })
-    .await?;
+    .await?
+    .with_downloads(args.downloads.as_deref().map(super::gateway::downloads).transpose()?);
+    gateway.enable_sign_in(Default::default(), None);
     super::hooks::load_and_watch(gateway.hooks(), args.hooks, &tasks)?;
 
     let mcp_url = format!(

@@ -95,10 +95,19 @@ async fn serve(
     })
     .await?
     .with_public_url(config.public_url())
+    .with_downloads(config.downloads().map(downloads).transpose()?)
     .with_follower_reads(config.follower_reads());
     super::hooks::load_and_watch(gateway.hooks(), config.hooks_file().map(Path::to_owned), &tasks)?;
     if let Some(oidc) = config.oidc() {
         gateway.enable_oidc(oidc.clone())?;
+    }
+    if let Some(sign_in) = config.sign_in() {
+        let provider_secret = sign_in
+            .provider_secret_file
+            .as_deref()
+            .map(identity::read_key)
+            .transpose()?;
+        gateway.enable_sign_in(sign_in.clone(), provider_secret.map(Secret::new));
     }
     if let Some(section) = config.transcripts() {
         tasks.spawn(Kind::Job, "transcripts policy", gateway.install_transcripts(section));
@@ -130,4 +139,9 @@ fn listeners(config: &GatewayConfig, clock: &Arc<dyn Clock>, tasks: &Tasks) -> R
 
 fn secret(path: &Path) -> Result<Secret> {
     Ok(Secret::new(identity::read_secret(path)?))
+}
+
+pub(super) fn downloads(folder: &Path) -> Result<PathBuf> {
+    std::fs::read_dir(folder).with_context(|| format!("read the folder of client archives, {}", folder.display()))?;
+    Ok(folder.to_owned())
 }

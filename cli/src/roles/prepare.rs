@@ -285,6 +285,9 @@ nodes = ["{id}@127.0.0.1:7710"]
 pepper_file = "../secrets/pepper"
 cluster_secret_file = "../secrets/cluster-secret"
 
+[sign_in]
+mode = "on"
+
 [tls]
 ca_file = "../certificates/ca.pem"
 certificate_file = "../certificates/gateway-1.pem"

@@ -83,6 +83,9 @@ pub(crate) struct SignIn {
     /// The tenant and the author.
     pub(crate) user: String,
     pub(crate) resource: String,
+    /// What was requested. Empty in a sign-in of release 0.1.
+    #[serde(default)]
+    pub(crate) scope: String,
     pub(crate) client_id: String,
     pub(crate) token_endpoint: String,
     pub(crate) revocation_endpoint: Option<String>,
@@ -135,11 +138,23 @@ impl SignIn {
 
     /// Posts a form to one of the provider's endpoints, as this client.
     pub(crate) async fn post(&self, url: &str, fields: &[(&str, &str)]) -> Result<Value> {
-        let target = endpoint(url)?;
-        let own = [
-            ("client_id", self.client_id.as_str()),
-            ("resource", self.resource.as_str()),
-        ];
+        let response = self
+            .post_plain(url, &[fields, &[("resource", self.resource.as_str())]].concat())
+            .await?;
+        // Entra ID names the API by its scopes, and may refuse the parameter.
+        let refuses_resource = response["error"] == "invalid_target"
+            || response["error_description"]
+                .as_str()
+                .is_some_and(|text| text.contains("AADSTS901002"));
+        if refuses_resource {
+            self.post_plain(url, fields).await
+        } else {
+            Ok(response)
+        }
+    }
+
+    async fn post_plain(&self, url: &str, fields: &[(&str, &str)]) -> Result<Value> {
+        let (target, own) = (endpoint(url)?, [("client_id", self.client_id.as_str())]);
         match post_form(&self.http(&target)?, target, &[fields, &own].concat()).await {
             Ok((status, body)) if status.is_success() || (status.is_client_error() && body["error"].is_string()) => {
                 Ok(body)
@@ -190,7 +205,12 @@ impl SignIn {
                 .into());
         };
         let grant = [("grant_type", "refresh_token"), ("refresh_token", token.as_str())];
-        let response = self.post(&self.token_endpoint, &grant).await?;
+        let scope = Vec::from_iter((!self.scope.is_empty()).then_some(("scope", self.scope.as_str())));
+        let mut response = self.post(&self.token_endpoint, &[&grant[..], &scope].concat()).await?;
+        // The provider granted less than was requested.
+        if response["error"] == "invalid_scope" {
+            response = self.post(&self.token_endpoint, &grant).await?;
+        }
         self.accept(&response)
     }
 }

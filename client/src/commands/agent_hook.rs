@@ -90,7 +90,19 @@ pub fn run(args: &Args) -> Result<()> {
         warn(&error);
         json!({})
     });
-    print(&format!("{output}\n"))
+    // PowerShell 5.1 re-encodes what passes through it, unless that is ASCII.
+    let escaped = |unit: u16| {
+        u8::try_from(unit)
+            .ok()
+            .filter(u8::is_ascii)
+            .map_or_else(|| format!("\\u{unit:04x}"), |byte| char::from(byte).to_string())
+    };
+    let line = format!("{output}\n");
+    print(&if cfg!(windows) {
+        line.encode_utf16().map(escaped).collect()
+    } else {
+        line
+    })
 }
 
 fn warn(error: &anyhow::Error) {
@@ -134,7 +146,10 @@ fn read_payload() -> Result<Value> {
         bytes.len() <= PAYLOAD_BYTES_MAX,
         "it has more than {PAYLOAD_BYTES_MAX} bytes"
     );
-    let mut json = decode(&bytes, LineEndings::Keep)?.into_bytes();
+    let mut json = decode(&bytes, LineEndings::Keep)?
+        .trim_start_matches('\u{feff}')
+        .as_bytes()
+        .to_vec();
     replace_lone_surrogates(&mut json);
     Ok(serde_json::from_slice(&json)?)
 }
@@ -151,7 +166,10 @@ fn prefix(text: &str, bytes_max: usize) -> &str {
 
 fn directory(payload: &Value) -> PathBuf {
     let given = payload["workspace_roots"][0].as_str().or(payload["cwd"].as_str());
-    given.map_or_else(|| std::env::current_dir().unwrap_or_default(), PathBuf::from)
+    given.map_or_else(
+        || std::env::current_dir().unwrap_or_default(),
+        crate::platform::directory,
+    )
 }
 
 /// Records what the event says, and recalls.

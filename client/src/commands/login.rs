@@ -1,4 +1,4 @@
-//! `waggle login` and `waggle logout`: a sign-in with the gateway's OpenID Connect provider, for commands, the bridge and hooks.
+//! `waggle login` and `waggle logout`: a sign-in at the gateway or its identity provider, for commands, the bridge and hooks.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -23,7 +23,7 @@ const DEVICE_SECONDS_MAX: u64 = 1_800;
 
 #[derive(clap::Args)]
 pub struct Login {
-    /// The gateway's URL. Default: WAGGLE_URL, then that of the last sign-in.
+    /// The gateway's URL. Default: WAGGLE_URL, then that of the last sign-in, then that of `waggle dev`.
     #[arg(long, value_name = "URL")]
     url: Option<String>,
     /// Its admin listener, for admin commands. Default: WAGGLE_ADMIN_URL.
@@ -73,8 +73,43 @@ struct Provider {
     scopes_supported: Vec<String>,
 }
 
+impl Login {
+    pub(crate) fn at(url: &str, ca_file: Option<PathBuf>, device: bool, output: OutputArgs) -> Self {
+        Self {
+            url: Some(url.to_owned()),
+            admin_url: None,
+            device,
+            no_open_browser: false,
+            callback_port: 0,
+            client_id: None,
+            scopes: Vec::new(),
+            ca_file,
+            output,
+        }
+    }
+}
+
 pub fn login(args: &Login) -> Result<()> {
-    let last = || Some(Context::load(context::LOGIN).ok()??.mcp_url);
+    let (context, user) = sign_in(args)?;
+    let report =
+        json!({"url": context.mcp_url, "tenant_id": context.tenant, "author": user.author, "scopes": user.scopes});
+    args.output.show(&report, || {
+        format!(
+            "Signed in to {} as {}.\nNext: `waggle connect {}`\n",
+            context.tenant,
+            user.author,
+            without_mcp(&context.mcp_url)
+        )
+    })
+}
+
+/// Signs in, and saves the tokens and the context.
+pub(crate) fn sign_in(args: &Login) -> Result<(Context, Capabilities)> {
+    let last = || {
+        [context::LOGIN, context::DEV]
+            .into_iter()
+            .find_map(|name| Some(Context::load(name).ok()??.mcp_url))
+    };
     let url = args.url.clone().or_else(|| variable_text("WAGGLE_URL")).or_else(last);
     let url = mcp_url(&url.ok_or_else(|| Failure::new(failure::USAGE, "no gateway is named").next("pass --url"))?)?;
     let gateway = without_mcp(&url).to_owned();
@@ -103,7 +138,7 @@ pub fn login(args: &Login) -> Result<()> {
             .or_else(|| variable_text("WAGGLE_ADMIN_URL"))
             .unwrap_or(gateway),
         mcp_url: url,
-        tenant: user.tenant_id,
+        tenant: user.tenant_id.clone(),
         key_file: file.clone(),
         operator_key_file: file,
         data_dir: PathBuf::new(),
@@ -112,15 +147,7 @@ pub fn login(args: &Login) -> Result<()> {
     if sign_in.refresh_token.is_none() {
         print_error("warning: the provider issued no refresh token, so this sign-in ends when its token expires");
     }
-    let report =
-        json!({"url": context.mcp_url, "tenant_id": context.tenant, "author": user.author, "scopes": user.scopes});
-    args.output.show(&report, || {
-        let author = &user.author;
-        format!(
-            "Signed in to {} as {author}.\nNext: `waggle connect CLIENT --hooks`\n",
-            context.tenant
-        )
-    })
+    Ok((context, user))
 }
 
 /// Asks the gateway, which also shows whether it accepts the token.
@@ -141,9 +168,12 @@ async fn authenticate(args: &Login, sign_in: &mut SignIn) -> Result<()> {
     let mut config = get(sign_in, &format!("{}/api/auth/config", sign_in.gateway)).await?;
     let Ok(settings) = serde_json::from_value::<Settings>(config.get_mut("oidc").map(Value::take).unwrap_or_default())
     else {
-        let what = format!("{} has no identity provider", sign_in.gateway);
+        let what = format!(
+            "{} has no identity provider, and its own sign-in is off",
+            sign_in.gateway
+        );
         return Err(Failure::new(failure::CONFIGURATION, what)
-            .next("use an API key, or have oidc.issuer set")
+            .next("use an API key, or have sign_in.mode turned on")
             .into());
     };
     // Otherwise a server could collect tokens for another one (RFC 9728).
@@ -174,7 +204,26 @@ async fn authenticate(args: &Login, sign_in: &mut SignIn) -> Result<()> {
         .chain(offline)
         .map(String::as_str)
         .collect();
+    match authorize(args, sign_in, &settings, &provider, &scopes).await {
+        // Keycloak lists the scope for the whole realm, and refuses it to a client that lacks it.
+        Err(error) if scopes.contains(&"offline_access") && format!("{error:#}").contains("invalid_scope") => {
+            print_error("The provider refused the scopes; trying again without offline_access.");
+            let fewer: Vec<&str> = scopes.into_iter().filter(|scope| *scope != "offline_access").collect();
+            authorize(args, sign_in, &settings, &provider, &fewer).await
+        }
+        outcome => outcome,
+    }
+}
+
+async fn authorize(
+    args: &Login,
+    sign_in: &mut SignIn,
+    settings: &Settings,
+    provider: &Provider,
+    scopes: &[&str],
+) -> Result<()> {
     let scope = scopes.join(" ");
+    sign_in.scope.clone_from(&scope);
     let callback = if args.device {
         None
     } else {
@@ -183,17 +232,17 @@ async fn authenticate(args: &Login, sign_in: &mut SignIn) -> Result<()> {
     sign_in.client_id = match args
         .client_id
         .clone()
-        .or(settings.client_id)
+        .or(settings.client_id.clone())
         .filter(|id| !id.is_empty())
     {
         Some(id) => id,
-        None => register(sign_in, &provider, callback.as_ref()).await?,
+        None => register(sign_in, provider, callback.as_ref()).await?,
     };
-    sign_in.resource = settings.resource;
+    sign_in.resource.clone_from(&settings.resource);
     sign_in.token_endpoint.clone_from(&provider.token_endpoint);
     sign_in.revocation_endpoint.clone_from(&provider.revocation_endpoint);
     let Some(callback) = callback else {
-        let response = device_flow(sign_in, &provider, &scope).await?;
+        let response = device_flow(sign_in, provider, &scope).await?;
         return sign_in.accept(&response);
     };
     let mut url = endpoint(&provider.authorization_endpoint)?;
@@ -208,6 +257,10 @@ async fn authenticate(args: &Login, sign_in: &mut SignIn) -> Result<()> {
         ])
         .extend_pairs(asks_consent.then_some(("prompt", "consent")));
     let code = callback.authorize(url, &sign_in.gateway, !args.no_open_browser).await?;
+    anyhow::ensure!(
+        code.issuer.as_ref().is_none_or(|issuer| *issuer == provider.issuer),
+        "the sign-in came back from another issuer"
+    );
     let response = sign_in.post(&sign_in.token_endpoint, &code.grant()).await?;
     sign_in.accept(&response)
 }
@@ -251,7 +304,15 @@ async fn device_flow(sign_in: &SignIn, provider: &Provider, scope: &str) -> Resu
             .next(next)
             .into());
     };
-    let started = sign_in.post(url, &[("scope", scope)]).await?;
+    // Keycloak may require PKCE here too, and Auth0 names the API by `audience`. Others ignore both.
+    let (verifier, challenge) = crate::oauth::pkce()?;
+    let request = [
+        ("scope", scope),
+        ("audience", &sign_in.resource),
+        ("code_challenge", &challenge),
+        ("code_challenge_method", "S256"),
+    ];
+    let started = sign_in.post(url, &request).await?;
     let [Some(device_code), Some(user_code), Some(page)] =
         ["device_code", "user_code", "verification_uri"].map(|name| started[name].as_str())
     else {
@@ -268,7 +329,11 @@ async fn device_flow(sign_in: &SignIn, provider: &Provider, scope: &str) -> Resu
     while waited < lifetime {
         tokio::time::sleep(Duration::from_secs(pause)).await;
         waited += pause;
-        let grant = [("grant_type", DEVICE_GRANT), ("device_code", device_code)];
+        let grant = [
+            ("grant_type", DEVICE_GRANT),
+            ("device_code", device_code),
+            ("code_verifier", &verifier),
+        ];
         let response = sign_in.post(&sign_in.token_endpoint, &grant).await?;
         match response["error"].as_str() {
             Some("authorization_pending") => {}
@@ -290,6 +355,9 @@ pub fn logout() -> Result<()> {
             print_error(&format!("warning: the provider has not revoked the sign-in: {error:#}"));
         }
         std::fs::remove_file(&context.key_file).with_context(|| format!("remove {}", context.key_file.display()))?;
+    }
+    if let Some(copy) = context::saved_key(&context.mcp_url).filter(|copy| copy.exists()) {
+        std::fs::remove_file(&copy).with_context(|| format!("remove {}", copy.display()))?;
     }
     Context::remove(context::LOGIN).context("remove the context")?;
     print(&format!("Signed out of {}.\n", context.mcp_url))

@@ -8,6 +8,7 @@ pub mod handoff;
 pub mod login;
 pub mod mcp;
 pub mod memory;
+#[cfg(feature = "sqlite")]
 pub mod migrate;
 pub mod page;
 pub mod serve;

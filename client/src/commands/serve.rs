@@ -35,6 +35,7 @@ pub fn arguments() -> Vec<OsString> {
     match arguments
         .first()
         .and_then(|program| Path::new(program).file_name()?.to_str())
+        .map(|name| name.trim_end_matches(".exe"))
     {
         Some("waggle-mcp") if arguments.len() == 1 => arguments.push("serve".into()),
         Some("transcript-extractor") => drop(arguments.splice(1..1, ["hooks".into(), "transcript-extractor".into()])),

@@ -19,6 +19,15 @@ pub(super) fn render(source: &str, command: &str) -> String {
         &format!("{COMMAND_LINE}{}", json!(command)),
         1,
     );
+    // Windows has no such shell, and needs none.
+    let shared = match super::powershell::words(command).as_deref() {
+        Some([program, args @ ..]) => shared.replacen(
+            r#""/bin/sh", ["-c", COMMAND], {"#,
+            &format!("{}, {}, {{ windowsHide: true,", json!(program), json!(args)),
+            1,
+        ),
+        _ => shared,
+    };
     let (_import, own) = source.split_once('\n').unwrap_or_default();
     format!("{HEADER}{shared}{own}")
 }

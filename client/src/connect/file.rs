@@ -231,7 +231,7 @@ fn beside(path: &Path, suffix: &str) -> PathBuf {
 fn replace(path: &Path, text: &str, mode: u32) -> Result<(), FileError> {
     let new = beside(path, &format!(".{}.new", std::process::id()));
     drop(fs::remove_file(&new));
-    let written = write_new(&new, text, mode).and_then(|()| fs::rename(&new, path));
+    let written = write_new(&new, text, mode).and_then(|()| waggle_config::identity::rename(&new, path));
     written.map_err(|error| {
         drop(fs::remove_file(&new));
         io_error("write", path)(error)

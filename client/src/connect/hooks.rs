@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use super::malformed::Malformed;
 use super::places::Places;
+use super::powershell;
 use super::target::Target;
 use super::{extensions, jsonc};
 
@@ -168,6 +169,20 @@ impl Hooks {
 
     /// The shell command. It cannot fail, even if the program is gone or older: exit code 2 would block the agent.
     pub(crate) fn command(&self, target: &Target, flags: &str) -> String {
+        if cfg!(windows) {
+            let given = target
+                .bridge
+                .arguments
+                .iter()
+                .skip(1)
+                .map(String::as_str)
+                .chain(flags.split_whitespace());
+            return powershell::line(
+                [target.bridge.program.as_str(), "agent-hook", self.client]
+                    .into_iter()
+                    .chain(given),
+            );
+        }
         // The bridge's arguments after `mcp` name the gateway and the key file.
         let arguments: Vec<String> = target
             .bridge
@@ -202,7 +217,7 @@ impl Hooks {
                     .as_array()
                     .map_or(std::slice::from_ref(&item), Vec::as_slice);
                 let ours = handlers.iter().filter(|handler| self.is_ours(handler));
-                commands.extend(ours.filter_map(|handler| handler["command"].as_str().map(str::to_owned)));
+                commands.extend(ours.filter_map(command_of));
             }
         }
         Ok(commands)
@@ -224,7 +239,16 @@ impl Hooks {
         if self.is_installed(text, command)? {
             return Ok(text.to_owned());
         }
-        let grouped = |timeout: u64| json!({"hooks": [{"type": "command", "command": command, "timeout": timeout}]});
+        // Claude Code needs no shell. On Windows it would choose between two.
+        let words = powershell::words(command)
+            .filter(|_| self.client == "claude-code")
+            .unwrap_or_default();
+        let grouped = |timeout: u64| match words.split_first() {
+            Some((program, args)) => {
+                json!({"hooks": [{"type": "command", "command": program, "args": args, "timeout": timeout}]})
+            }
+            None => json!({"hooks": [{"type": "command", "command": command, "timeout": timeout}]}),
+        };
         let item = match self.dialect {
             Dialect::Claude => grouped(TIMEOUT_SECONDS),
             Dialect::Gemini => grouped(TIMEOUT_SECONDS * 1000),
@@ -292,10 +316,15 @@ impl Hooks {
 
     fn is_ours(&self, handler: &Value) -> bool {
         let mark = format!(" agent-hook {} ", self.client);
-        handler["command"]
-            .as_str()
-            .is_some_and(|command| command.contains(&mark))
+        command_of(handler).is_some_and(|command| command.contains(&mark))
     }
+}
+
+/// A handler's command as one line, also where it is a program with arguments.
+fn command_of(handler: &Value) -> Option<String> {
+    let command = handler["command"].as_str()?;
+    let with = |args: &Vec<Value>| powershell::line([command].into_iter().chain(args.iter().filter_map(Value::as_str)));
+    Some(handler["args"].as_array().map_or_else(|| command.to_owned(), with))
 }
 
 fn items(text: &str, event: &str) -> Result<Vec<Value>, Malformed> {
@@ -321,11 +350,17 @@ mod tests {
 
     #[test]
     fn hooks_are_added_once_and_removed_without_touching_others() {
-        for hooks in ALL
+        let in_json = ALL
             .iter()
-            .filter(|hooks| !matches!(hooks.dialect, Dialect::Extension(_)))
-        {
-            let command = |url: &str| format!("/bin/waggle agent-hook {} --url {url} || true", hooks.client);
+            .filter(|hooks| !matches!(hooks.dialect, Dialect::Extension(_)));
+        for (hooks, on_windows) in in_json.flat_map(|hooks| [(hooks, false), (hooks, true)]) {
+            let command = |url: &str| {
+                if on_windows {
+                    powershell::line([r"C:\A B\waggle.exe", "agent-hook", hooks.client, "--url", url])
+                } else {
+                    format!("/bin/waggle agent-hook {} --url {url} || true", hooks.client)
+                }
+            };
             let mine = json!({"version": 1, "hooks": {hooks.names[0]: [{"command": "mine"}]}});
             let before = format!("// note\n{mine:#}\n");
             let after = hooks.install(&before, &command("a")).expect("JSON");

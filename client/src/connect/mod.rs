@@ -14,6 +14,7 @@ pub mod target;
 mod extensions;
 pub(crate) mod file;
 pub(crate) mod places;
+pub(crate) mod powershell;
 pub(crate) mod rules;
 
 pub(crate) mod diff;

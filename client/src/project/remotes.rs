@@ -72,7 +72,10 @@ fn normalise(url: &str) -> Option<String> {
     let (authority, path) = match url.split_once("://") {
         Some(("file", _)) => return None,
         Some((_, rest)) => rest.split(['?', '#']).next()?.split_once('/')?,
-        None => url.split_once(':').filter(|(host, _)| !host.contains('/'))?,
+        // One letter is a drive.
+        None => url
+            .split_once(':')
+            .filter(|(host, _)| !(host.contains('/') || (cfg!(windows) && host.len() == 1)))?,
     };
     let host = authority.rsplit('@').next()?.split(':').next()?;
     let host = host

@@ -93,14 +93,22 @@ pub(super) fn caller_of(config: &OidcConfig, claims: &Value) -> Result<Caller, T
     ))
 }
 
-/// The client of a token that was issued to a service and not to a person: it is its own subject, or Entra ID says so.
+/// The client of a token that was issued to a service and not to a person: it is its own subject, or Entra ID, Auth0 or
+/// Keycloak says so. Keycloak sets `clientHost` only for a service account; a name alone could be a person's.
 fn service_of(claims: &Value) -> Option<&str> {
     let client = ["cid", "client_id", "azp", "appid"]
         .into_iter()
         .find_map(|name| claims[name].as_str());
     let subject = claims["sub"].as_str()?;
-    let is_service =
-        client == Some(subject) || claims["idtyp"] == "app" || (claims["oid"] == subject && !has_scope_claim(claims));
+    let is_service = client == Some(subject)
+        || (client.is_some() && subject.strip_suffix("@clients") == client)
+        || claims["gty"] == "client-credentials"
+        || (claims["clientHost"].is_string()
+            && claims["preferred_username"]
+                .as_str()
+                .is_none_or(|name| name.starts_with("service-account-")))
+        || claims["idtyp"] == "app"
+        || (claims["oid"] == subject && !has_scope_claim(claims));
     is_service.then(|| client.unwrap_or(subject))
 }
 

@@ -26,6 +26,8 @@ pub(crate) struct Identity {
     pub(crate) end_user: Option<String>,
     /// Set by an operation that covers every personal project and returns none of their text.
     pub(crate) is_privileged: bool,
+    /// The grant of a token that this cluster issued.
+    pub(crate) grant: Option<Arc<str>>,
 }
 
 pub(super) fn end_user(headers: &HeaderMap) -> Result<Option<String>, Fault> {
@@ -58,7 +60,7 @@ impl Caller {
         owner?.id.parse().ok()
     }
 
-    fn authors(&self) -> impl Iterator<Item = &String> {
+    pub(crate) fn authors(&self) -> impl Iterator<Item = &String> {
         let known = self
             .identity
             .owner

@@ -23,10 +23,12 @@ pub(super) const REFETCH_INTERVAL: Duration = Duration::from_secs(10);
 const KEYS_AGE_MAX: Duration = Duration::from_secs(24 * 3600);
 const DOCUMENT_BYTES_MAX: usize = 1024 * 1024;
 
-pub(super) struct SigningKeys {
+pub(crate) struct SigningKeys {
     issuer: String,
     refresh_interval: Duration,
-    http: reqwest::Client,
+    pub(crate) http: reqwest::Client,
+    /// The last valid discovery document.
+    discovery: ArcSwapOption<Value>,
     clock: Arc<dyn Clock>,
     current: ArcSwapOption<KeySet>,
     last_fetch_failed: AtomicBool,
@@ -79,6 +81,7 @@ impl SigningKeys {
             http: builder.build()?,
             clock,
             current: ArcSwapOption::empty(),
+            discovery: ArcSwapOption::empty(),
             last_fetch_failed: AtomicBool::new(false),
             fetching: Mutex::new(None),
             refresh_now: Notify::new(),
@@ -128,6 +131,14 @@ impl SigningKeys {
         }
     }
 
+    pub(crate) async fn discovery(&self) -> Option<Arc<Value>> {
+        if self.discovery.load().is_none() {
+            // A miss waits for the fetch that is under way, or starts one.
+            drop(self.find(None, "").await);
+        }
+        self.discovery.load_full()
+    }
+
     fn cached(&self, id: Option<&str>, algorithm: &str) -> Option<DecodingKey> {
         let set = self.current.load_full()?;
         if self.clock.monotonic().saturating_sub(set.fetched_at) >= KEYS_AGE_MAX {
@@ -170,6 +181,7 @@ impl SigningKeys {
         if is_downgrade || !is_secure_url(keys_url) {
             return Err(format!("{url} has no jwks_uri with https"));
         }
+        self.discovery.store(Some(Arc::new(discovery.clone())));
         let document = self.get(keys_url).await?;
         match document["keys"].as_array() {
             Some(keys) => Ok(keys.iter().filter_map(PublicKey::from_jwk).collect()),
@@ -178,19 +190,11 @@ impl SigningKeys {
     }
 
     async fn get(&self, url: &str) -> Result<Value, String> {
-        let failed = |error: reqwest::Error| format!("{url}: {}", root_cause(&error));
-        let mut response = self.http.get(url).send().await.map_err(failed)?;
-        if !response.status().is_success() {
-            return Err(format!("{url}: HTTP {}", response.status()));
+        match crate::outbound::json(self.http.get(url), DOCUMENT_BYTES_MAX).await {
+            Ok((status, document)) if status.is_success() => Ok(document),
+            Ok((status, _)) => Err(format!("{url}: HTTP {status}")),
+            Err(why) => Err(format!("{url}: {why}")),
         }
-        let mut body = Vec::new();
-        while let Some(chunk) = response.chunk().await.map_err(failed)? {
-            if body.len() + chunk.len() > DOCUMENT_BYTES_MAX {
-                return Err(format!("{url}: the response exceeds {DOCUMENT_BYTES_MAX} bytes"));
-            }
-            body.extend_from_slice(&chunk);
-        }
-        serde_json::from_slice(&body).map_err(|error| format!("{url}: not JSON: {error}"))
     }
 }
 
@@ -232,14 +236,6 @@ fn select<'a>(keys: &'a [PublicKey], id: Option<&str>, algorithm: &str) -> Optio
     found.map(|found| &found.key)
 }
 
-fn root_cause(error: &reqwest::Error) -> String {
-    let mut cause: &dyn std::error::Error = error;
-    while let Some(source) = cause.source() {
-        cause = source;
-    }
-    cause.to_string()
-}
-
 #[cfg(test)]
 mod tests {
     use futures::FutureExt as _;
@@ -258,6 +254,7 @@ mod tests {
             http: reqwest::Client::builder().no_proxy().build().unwrap(),
             clock: Arc::new(System::new()),
             current: ArcSwapOption::empty(),
+            discovery: ArcSwapOption::empty(),
             last_fetch_failed: AtomicBool::new(false),
             fetching: Mutex::new(None),
             refresh_now: Notify::new(),

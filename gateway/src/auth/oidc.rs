@@ -14,7 +14,7 @@ use waggle_config::runtime::clock::Clock;
 use super::jwks::SigningKeys;
 use super::token_error::TokenError;
 use super::{Caller, claims};
-use crate::ToolSet;
+use crate::fault::Fault;
 
 const TOKEN_BYTES_MAX: usize = 16 * 1024;
 /// How far the provider's clock and ours may differ.
@@ -32,7 +32,7 @@ pub enum OidcError {
 pub(crate) struct Oidc {
     pub(crate) config: OidcConfig,
     audiences: Vec<String>,
-    keys: SigningKeys,
+    pub(crate) keys: SigningKeys,
     clock: Arc<dyn Clock>,
 }
 
@@ -47,7 +47,9 @@ struct Header {
 impl Oidc {
     pub(super) fn new(config: OidcConfig, clock: Arc<dyn Clock>) -> Result<Self, OidcError> {
         let audiences = if config.audiences.is_empty() {
-            ToolSet::SERVED.into_iter().map(|set| resource(&config, set)).collect()
+            crate::mcp::endpoints()
+                .map(|(path, _)| format!("{}{path}", config.public_url))
+                .collect()
         } else {
             config.audiences.clone()
         };
@@ -65,8 +67,26 @@ impl Oidc {
 
     pub(super) async fn caller_of(&self, token: &str) -> Result<Caller, TokenError> {
         let verified = self.verify_signature(token).await?;
-        self.check_claims(&verified)?;
+        self.check_claims(&verified, &self.audiences)?;
         claims::caller_of(&self.config, &verified)
+    }
+
+    /// The claims of an ID token that the provider issued to this client.
+    pub(crate) async fn id_token(&self, token: &str, client_id: &str) -> Result<Value, Fault> {
+        let refusal = |error: TokenError| error.into_refusal().0;
+        let claims = self.verify_signature(token).await.map_err(refusal)?;
+        self.check_claims(&claims, &[client_id.to_owned()]).map_err(refusal)?;
+        let has_other_audiences = claims["aud"].as_array().is_some_and(|all| all.len() > 1);
+        if claims["azp"]
+            .as_str()
+            .map_or(has_other_audiences, |party| party != client_id)
+        {
+            return Err(refusal(TokenError::invalid(
+                "audience",
+                "the ID token was issued to another client",
+            )));
+        }
+        Ok(claims)
     }
 
     async fn verify_signature(&self, token: &str) -> Result<Value, TokenError> {
@@ -99,19 +119,15 @@ impl Oidc {
         }
     }
 
-    fn check_claims(&self, token: &Value) -> Result<(), TokenError> {
+    fn check_claims(&self, token: &Value, audiences: &[String]) -> Result<(), TokenError> {
         if token["iss"].as_str() != Some(self.config.issuer.as_str()) {
             let what = format!("the token's issuer is not {}", self.config.issuer);
             return Err(TokenError::invalid("issuer", what));
         }
-        let is_ours = |audience: &Value| {
-            self.audiences
-                .iter()
-                .any(|ours| audience.as_str() == Some(ours.as_str()))
-        };
+        let is_ours = |audience: &Value| audiences.iter().any(|ours| audience.as_str() == Some(ours.as_str()));
         let audience = &token["aud"];
         if !(is_ours(audience) || audience.as_array().is_some_and(|all| all.iter().any(is_ours))) {
-            let what = format!("the token's audience is none of {}", self.audiences.join(", "));
+            let what = format!("the token's audience is none of {}", audiences.join(", "));
             return Err(TokenError::invalid("audience", what));
         }
         let now = self.clock.wall().0 as f64 / 1_000.0;
@@ -132,11 +148,6 @@ impl Oidc {
         }
         Ok(())
     }
-}
-
-/// The OAuth resource identifier of an MCP endpoint: the URL that users give their clients.
-pub(crate) fn resource(config: &OidcConfig, set: ToolSet) -> String {
-    format!("{}{}", config.public_url, set.path())
 }
 
 fn header_of(token: &str) -> Option<Header> {

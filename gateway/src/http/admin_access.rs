@@ -37,7 +37,7 @@ async fn require_operator(State(app): State<Arc<App>>, request: Request, next: N
 }
 
 async fn check_operator(app: &App, headers: &HeaderMap) -> Result<(), Fault> {
-    let caller = app.auth.authenticate(headers).await?;
+    let caller = app.authenticate(headers, "").await?;
     let caller = caller.for_scopes(KeyScopes::ADMIN_READ);
     if !caller.is_operator() {
         return Err(Fault::new(

@@ -76,7 +76,7 @@ impl Endpoint {
 
     async fn admitted(&self, request: Request<Body>, request_id: &str, op: &mut String) -> Response<Body> {
         let refuse = |fault: &Fault, number| rpc_fault(fault, number, Value::Null, request_id);
-        let caller = match self.app.auth.authenticate(request.headers()).await {
+        let caller = match self.app.authenticate(request.headers(), request.uri().path()).await {
             Ok(caller) => caller,
             Err(fault) if fault.status == 503 => return self.unavailable(&fault, request, request_id, op).await,
             Err(fault) => return refuse(&fault, REFUSED),
@@ -315,6 +315,11 @@ pub(crate) fn no_such_path(app: &App, request: &Request<Body>) -> Response<Body>
     let request_id = Uuid::now_v7().to_string();
     match app.public_guard.check(request.uri(), request.headers()) {
         Err(fault) => rest_fault(&fault, &request_id),
+        Ok(_) if request.uri().path().starts_with("/api/admin/") => {
+            let what =
+                "this is the public listener; admin commands need the URL of the admin listener (gateway.admin_listen)";
+            rest_fault(&Fault::new("not_found", what), &request_id)
+        }
         Ok(_) => super::answer::not_found(&request_id),
     }
 }

@@ -74,10 +74,10 @@ impl Listener {
             }) else {
                 break;
             };
-            let stream = tokio::select! {
+            let (stream, peer) = tokio::select! {
                 () = stop.cancelled() => break,
                 accepted = self.socket.accept() => match accepted {
-                    Ok((stream, _)) => stream,
+                    Ok(accepted) => accepted,
                     Err(error) => {
                         tracing::warn!(listener = self.name, %error, "accept failed");
                         tokio::time::sleep(ACCEPT_PAUSE).await;
@@ -86,6 +86,7 @@ impl Listener {
                 },
             };
             let connection = Connection {
+                peer,
                 router: router.clone(),
                 end: end.clone(),
                 idle_time: self.idle_time,
@@ -118,6 +119,7 @@ struct Connection {
     router: Router,
     end: End,
     idle_time: Duration,
+    peer: SocketAddr,
 }
 
 impl Connection {
@@ -150,6 +152,7 @@ impl Connection {
             .keep_alive_interval(Duration::from_secs(20));
         let End { leaving, stop, .. } = self.end;
         let service = Served {
+            peer: self.peer,
             router: TowerToHyperService::new(self.router),
             leaving: leaving.clone(),
             speaks_http2: Arc::default(),
@@ -214,6 +217,7 @@ struct Served {
     speaks_http2: Arc<AtomicBool>,
     has_asked: Arc<AtomicBool>,
     has_tls: bool,
+    peer: SocketAddr,
 }
 
 impl Service<Request<Incoming>> for Served {
@@ -228,6 +232,7 @@ impl Service<Request<Incoming>> for Served {
                 .headers_mut()
                 .insert("x-forwarded-proto", HeaderValue::from_static("https"));
         }
+        request.extensions_mut().insert(self.peer);
         let http2 = request.version() == Version::HTTP_2;
         self.speaks_http2.store(http2, Ordering::Relaxed);
         self.has_asked.store(true, Ordering::Relaxed);

@@ -121,7 +121,7 @@ impl Resource {
         request_id: &str,
         methods: &str,
     ) -> Result<Response<Body>, Fault> {
-        let caller = app.auth.authenticate(request.headers()).await?;
+        let caller = app.authenticate(request.headers(), request.uri().path()).await?;
         if !self.is_admin && !request::named_tenants(request.uri()).is_empty() {
             return Err(tenant_given());
         }

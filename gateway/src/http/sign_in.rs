@@ -9,55 +9,90 @@ use axum::extract::{Request, State};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::routing::{MethodRouter, any};
 use http::header::{ALLOW, AUTHORIZATION, WWW_AUTHENTICATE};
+use http::request::Parts;
 use http::{HeaderValue, Method, Response, StatusCode};
 use serde_json::{Value, json};
 use uuid::Uuid;
-use waggle_config::checked::access::OidcConfig;
 
 use super::answer::{json_response, rest_fault};
-use crate::ToolSet;
-use crate::auth::oidc::resource;
 use crate::fault::Fault;
+use crate::mcp::endpoints;
+use crate::oauth;
 use crate::state::App;
 
 const METADATA_PATH: &str = "/.well-known/oauth-protected-resource";
 
-/// Adds sign-in to the public router. Without a provider there is no metadata, because some clients then ignore their static key.
-pub(crate) fn extend(router: Router, app: &Arc<App>) -> Router {
-    let Some(oidc) = app.auth.oidc() else {
-        return router.route("/api/auth/config", document(app, json!({"oidc": null})));
-    };
-    let config = &oidc.config;
-    let settings = json!({"oidc": {
-        "issuer": config.issuer,
-        "client_id": config.client_id,
-        "scopes": config.scopes,
-        "resource": resource(config, ToolSet::All),
-    }});
-    let mut router = router
-        .route("/api/auth/config", document(app, settings))
-        .route(METADATA_PATH, document(app, metadata(config, ToolSet::All)));
-    for set in ToolSet::SERVED {
-        let path = format!("{METADATA_PATH}{}", set.path());
-        router = router.route(&path, document(app, metadata(config, set)));
-    }
-    router.layer(from_fn_with_state(Arc::new(config.clone()), add_challenge))
+/// Where this request's client signs in.
+struct Authority {
+    base_url: String,
+    issuer: String,
+    client_id: Option<String>,
+    scopes: Vec<String>,
 }
 
-fn metadata(config: &OidcConfig, set: ToolSet) -> Value {
+fn authority(app: &App, parts: &Parts) -> Option<Authority> {
+    if let Some(issuer) = oauth::issuer(app, parts) {
+        let scopes = oauth::DEFAULT_SCOPES.words().into_iter().map(str::to_owned).collect();
+        return Some(Authority {
+            base_url: issuer.clone(),
+            issuer,
+            client_id: Some(oauth::OWN_CLIENT.to_owned()),
+            scopes,
+        });
+    }
+    let config = app.auth.oidc()?.config.clone();
+    Some(Authority {
+        base_url: config.public_url,
+        issuer: config.issuer,
+        client_id: config.client_id,
+        scopes: config.scopes,
+    })
+}
+
+/// Adds sign-in to the public router. Where nobody can sign in there is no metadata, because some clients then ignore their
+/// static key.
+pub(crate) fn extend(router: Router, app: &Arc<App>) -> Router {
+    let settings = |authority: Option<Authority>| {
+        let oidc = authority.map(|at| json!({"issuer": at.issuer, "client_id": at.client_id, "scopes": at.scopes, "resource": format!("{}/mcp", at.base_url)}));
+        Some(json!({"oidc": oidc}))
+    };
+    let mut router = router.route("/api/auth/config", document(app, settings));
+    if app.auth.oidc().is_none() && app.oauth.get().is_none() {
+        return router;
+    }
+    for (suffix, path) in endpoints().map(|(path, _)| (path, path)).chain([("", "/mcp")]) {
+        router = router.route(
+            &format!("{METADATA_PATH}{suffix}"),
+            document(app, move |at| Some(metadata(&at?, path))),
+        );
+    }
+    router.layer(from_fn_with_state(Arc::clone(app), add_challenge))
+}
+
+fn metadata(authority: &Authority, path: &str) -> Value {
     json!({
-        "resource": resource(config, set),
+        "resource": format!("{}{path}", authority.base_url),
         "resource_name": "Waggle",
-        "authorization_servers": [config.issuer],
-        "scopes_supported": config.scopes,
+        "authorization_servers": [authority.issuer],
+        "scopes_supported": authority.scopes,
         "bearer_methods_supported": ["header"],
     })
 }
 
-/// A fixed JSON document that needs no credential.
-fn document(app: &Arc<App>, body: Value) -> MethodRouter {
-    let (app, body) = (Arc::clone(app), Arc::new(body));
-    any(move |request: Request| std::future::ready(serve_document(&app, &request, &body)))
+/// A JSON document that needs no credential.
+fn document(
+    app: &Arc<App>,
+    body: impl Fn(Option<Authority>) -> Option<Value> + Clone + Send + Sync + 'static,
+) -> MethodRouter {
+    let app = Arc::clone(app);
+    any(move |request: Request| {
+        let (parts, rest) = request.into_parts();
+        let (body, request) = (body(authority(&app, &parts)), Request::from_parts(parts, rest));
+        std::future::ready(body.map_or_else(
+            || super::gate::no_such_path(&app, &request),
+            |body| serve_document(&app, &request, &body),
+        ))
+    })
 }
 
 fn serve_document(app: &App, request: &Request, body: &Value) -> Response<Body> {
@@ -84,19 +119,24 @@ fn serve_document(app: &App, request: &Request, body: &Value) -> Response<Body> 
 }
 
 /// Completes the bare challenge of a refusal. The paths under `/k` are for static keys and keep it bare.
-async fn add_challenge(State(config): State<Arc<OidcConfig>>, request: Request, next: Next) -> Response<Body> {
-    let path = request.uri().path();
-    if path.starts_with("/k/") {
+async fn add_challenge(State(app): State<Arc<App>>, request: Request, next: Next) -> Response<Body> {
+    if request.uri().path().starts_with("/k/") {
         return next.run(request).await;
     }
-    let set = ToolSet::SERVED
-        .into_iter()
-        .find(|set| set.path() == path.trim_end_matches('/'));
-    let has_credential = request.headers().contains_key(AUTHORIZATION);
+    let (mut parts, ()) = http::Request::new(()).into_parts();
+    (parts.uri, parts.headers) = (request.uri().clone(), request.headers().clone());
     let mut response = next.run(request).await;
-    if !response.headers().contains_key(WWW_AUTHENTICATE) {
+    let Some(authority) = response
+        .headers()
+        .get(WWW_AUTHENTICATE)
+        .and_then(|_| authority(&app, &parts))
+    else {
         return response;
-    }
+    };
+    let path = endpoints()
+        .map(|(path, _)| path)
+        .find(|path| *path == parts.uri.path().trim_end_matches('/'));
+    let has_credential = parts.headers.contains_key(AUTHORIZATION);
     let error = if response.status() == StatusCode::FORBIDDEN {
         "error=\"insufficient_scope\", "
     } else if has_credential {
@@ -106,9 +146,9 @@ async fn add_challenge(State(config): State<Arc<OidcConfig>>, request: Request, 
     };
     let challenge = format!(
         "Bearer {error}resource_metadata=\"{}{METADATA_PATH}{}\", scope=\"{}\"",
-        config.public_url,
-        set.unwrap_or(ToolSet::All).path(),
-        config.scopes.join(" ")
+        authority.base_url,
+        path.unwrap_or("/mcp"),
+        authority.scopes.join(" ")
     );
     if let Ok(value) = HeaderValue::from_str(&challenge) {
         response.headers_mut().insert(WWW_AUTHENTICATE, value);

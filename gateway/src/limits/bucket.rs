@@ -11,7 +11,7 @@ const WINDOW: Duration = Duration::from_secs(60);
 /// Less use than this waits for a later report, so that a key far below its limit causes few reports.
 const REPORT_MIN: Duration = Duration::from_secs(1);
 
-pub(super) struct Bucket {
+pub(crate) struct Bucket {
     /// What one call takes of the window.
     cost: Duration,
     full_at: Instant,
@@ -19,7 +19,7 @@ pub(super) struct Bucket {
 }
 
 impl Bucket {
-    pub(super) fn new(per_minute: NonZeroU32, now: Instant) -> Self {
+    pub(crate) fn new(per_minute: NonZeroU32, now: Instant) -> Self {
         Self {
             cost: WINDOW / per_minute.get(),
             full_at: now,
@@ -28,7 +28,7 @@ impl Bucket {
     }
 
     /// Admits a call, or returns how long to wait.
-    pub(super) fn take(&mut self, now: Instant) -> Result<(), Duration> {
+    pub(crate) fn take(&mut self, now: Instant) -> Result<(), Duration> {
         let backlog = self.full_at.saturating_duration_since(now) + self.cost;
         if backlog > WINDOW {
             return Err(backlog - WINDOW);

@@ -18,6 +18,7 @@ use rmcp::{RoleServer, ServerHandler};
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
+use super::research;
 use crate::arguments::{Arguments, Surface};
 use crate::auth::Caller;
 use crate::fault::Fault;
@@ -42,11 +43,13 @@ pub(crate) struct HttpRequestId(pub(crate) String);
 pub(crate) struct Mcp {
     app: Arc<App>,
     set: ToolSet,
+    /// It shows `search` and `fetch` in place of the set.
+    is_research: bool,
 }
 
 /// The library's service for one path. Host, Origin and body size are the gate's business, which has passed every
 /// request before.
-pub(crate) fn service(app: Arc<App>, set: ToolSet, abandon: &CancellationToken) -> McpService {
+pub(crate) fn service(app: Arc<App>, set: ToolSet, is_research: bool, abandon: &CancellationToken) -> McpService {
     let config = StreamableHttpServerConfig::default()
         .with_legacy_session_mode(false)
         .with_json_response(true)
@@ -55,7 +58,7 @@ pub(crate) fn service(app: Arc<App>, set: ToolSet, abandon: &CancellationToken) 
         .with_cancellation_token(abandon.clone())
         .disable_allowed_hosts()
         .disable_allowed_origins();
-    let mcp = Mcp { app, set };
+    let mcp = Mcp { app, set, is_research };
     StreamableHttpService::new(
         move || Ok(mcp.clone()),
         Arc::new(NeverSessionManager::default()),
@@ -195,7 +198,9 @@ impl ServerHandler for Mcp {
         identity.title = Some("Waggle memory".to_owned());
         ServerConfig::new(capabilities)
             .with_server_info(identity)
-            .with_instructions(if self.set == ToolSet::Agent {
+            .with_instructions(if self.is_research {
+                research::INSTRUCTIONS
+            } else if self.set == ToolSet::Agent {
                 agent::INSTRUCTIONS
             } else {
                 INSTRUCTIONS
@@ -219,7 +224,11 @@ impl ServerHandler for Mcp {
         context: RequestContext<RoleServer>,
     ) -> Result<ListToolsResult, ErrorData> {
         let caller = &asked(&context)?.caller;
-        let tools = schema::list_tools(self.set, |tool| caller.is_allowed(tool.name, tool.scopes()));
+        let tools = if self.is_research {
+            research::tools()
+        } else {
+            schema::list_tools(self.set, |tool| caller.is_allowed(tool.name, tool.scopes()))
+        };
         let list = ListToolsResult::with_all_items(tools);
         Ok(if is_modern(&context) {
             list.with_ttl_ms(LIST_TTL_MS).with_cache_scope(CacheScope::Private)
@@ -238,6 +247,15 @@ impl ServerHandler for Mcp {
         context: RequestContext<RoleServer>,
     ) -> Result<CallToolResponse, ErrorData> {
         let asked = asked(&context)?;
+        if self.is_research {
+            let research = research::Research {
+                app: &self.app,
+                caller: asked.caller,
+                request_id: asked.request_id,
+                base_url: base_url(&self.app, asked.parts),
+            };
+            return Ok(Box::pin(research.call(request)).await?.into());
+        }
         let Some(tool) = registry::find(&request.name).filter(|entry| entry.is_tool) else {
             let name: String = request.name.chars().take(64).flat_map(char::escape_debug).collect();
             return Err(ErrorData::invalid_params(

@@ -29,7 +29,7 @@ pub(crate) struct AgentTool {
 const TOOLS: [AgentTool; 8] = [
     AgentTool {
         name: "delete_node",
-        description: "Delete a memory or a turn for good. If something has only changed, use store_node with supersedes.",
+        description: "Delete a memory or a turn. If something has only changed, use store_node with supersedes.",
         fields: &["node_id"],
     },
     AgentTool {

@@ -32,6 +32,7 @@ mod get_node_history;
 mod get_related;
 mod get_stats;
 mod get_topics;
+mod grants;
 mod graph_diff;
 mod handles;
 mod handoff;

@@ -201,6 +201,12 @@ async fn apply(cx: &Context<'_>, id: &PersonId, change: PeopleChange) -> Outcome
     cx.app
         .audit
         .touch(&tenant, waggle_domain::governance::audit::Chain::Control);
+    // They are refused already, but must not work again after a readmission.
+    let removed = person.credentials.iter().filter(|_| person.removed_at.is_some());
+    let authors: Vec<String> = removed.map(|credential| credential.author.clone()).collect();
+    for grant in crate::oauth::grants::of(cx.app, &tenant, &authors).await? {
+        grant.end(cx.app, &cx.caller.principal, "grant.ended").await?;
+    }
     Ok(Person::from(person).into())
 }
 

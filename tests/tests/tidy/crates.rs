@@ -165,6 +165,7 @@ pub(crate) const TARGETS: &[&str] = &[
     "x86_64-unknown-linux-gnu",
     "aarch64-unknown-linux-gnu",
     "aarch64-apple-darwin",
+    "x86_64-pc-windows-gnu",
 ];
 
 #[test]

@@ -117,17 +117,9 @@ impl Demo {
         let answer = self.client.recall(&arguments)?;
         let nodes = answer["nodes"].as_array().cloned().unwrap_or_default();
         let mut text = String::new();
-        for node in &nodes {
+        for (rank, node) in (1..).zip(&nodes) {
             // Writing to a String cannot fail.
-            let _ = writeln!(
-                text,
-                "{:.3}  {}",
-                node["score"].as_f64().unwrap_or(0.0),
-                one_line(&node["content"])
-            );
-            if let Some(why) = node.get("explain") {
-                let _ = writeln!(text, "       because {}", plain(why));
-            }
+            let _ = writeln!(text, "{rank}. {}", one_line(&node["content"]));
         }
         if nodes.is_empty() {
             let _ = writeln!(text, "nothing: {}", one_line(&answer["empty_reason"]));
@@ -235,21 +227,6 @@ fn one_line(value: &Value) -> String {
         Value::String(text) => text.split_whitespace().collect::<Vec<_>>().join(" "),
         Value::Null => "-".to_owned(),
         other => other.to_string(),
-    }
-}
-
-/// Names and values of an explanation, without brackets.
-fn plain(value: &Value) -> String {
-    match value {
-        Value::Object(fields) => {
-            let parts: Vec<String> = fields
-                .iter()
-                .map(|(name, inner)| format!("{name} {}", plain(inner)))
-                .collect();
-            parts.join(", ")
-        }
-        Value::Array(items) => items.iter().map(plain).collect::<Vec<_>>().join(" "),
-        other => one_line(other),
     }
 }
 

@@ -192,7 +192,8 @@ fn gateway_file(layout: &Layout, number: u64, listen: SocketAddr, admin: SocketA
     let secrets = layout.node_dir(1).join("secrets");
     format!(
         "# Written by `waggle dev --nodes`.\n\n[gateway]\nlisten = \"{listen}\"\nadmin_listen = \"{admin}\"\n\
-         environment = \"dev\"\nleave_time = \"0ms\"\nnodes = [{}]\npepper_file = {:?}\ncluster_secret_file = {:?}\n\n{}",
+         environment = \"dev\"\nleave_time = \"0ms\"\nnodes = [{}]\npepper_file = {:?}\ncluster_secret_file = {:?}\n\n\
+         [sign_in]\nmode = \"on\"\n\n{}",
         nodes.join(", "),
         secrets.join("pepper").display().to_string(),
         secrets.join("cluster-secret").display().to_string(),

@@ -3,7 +3,7 @@
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
@@ -93,11 +93,7 @@ impl Queue {
         }
         let mut worker = Command::new(std::env::current_exe()?);
         worker.args(std::env::args_os().skip(1)).arg("--worker");
-        worker.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-        // A client ends the process group of its hook.
-        #[cfg(unix)]
-        std::os::unix::process::CommandExt::process_group(&mut worker, 0);
-        worker.spawn().map(drop).context("start the curator")
+        crate::platform::detach(&mut worker).context("start the curator")
     }
 
     /// Works until only failed conversations are left. A later hook starts the worker again for those.

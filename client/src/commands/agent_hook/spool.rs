@@ -145,7 +145,12 @@ impl Spool {
             for path in self.pending().into_iter().take_while(|_| Instant::now() < until) {
                 let bytes = match fs::read(&path) {
                     // Another hook delivered it.
-                    Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+                    Err(error)
+                        if error.kind() == io::ErrorKind::NotFound
+                            || (cfg!(windows) && error.kind() == io::ErrorKind::PermissionDenied) =>
+                    {
+                        continue;
+                    }
                     other => other?,
                 };
                 let Ok(handoff) = serde_json::from_slice::<Map<String, Value>>(&bytes) else {
@@ -214,7 +219,7 @@ impl Spool {
     fn reject(&self, path: &Path, why: &str) -> Result<()> {
         let kept = self.dir.join("rejected").join(path.file_name().unwrap_or_default());
         identity::write(&kept.with_extension("error"), why.as_bytes(), Access::Owner)?;
-        fs::rename(path, &kept)?;
+        identity::rename(path, &kept)?;
         super::warn(&anyhow::anyhow!("{} was rejected: {why}", kept.display()));
         Ok(())
     }
@@ -296,7 +301,7 @@ fn root() -> Option<PathBuf> {
             .filter(|value| !value.is_empty())
             .map(PathBuf::from)
     };
-    let state = variable("XDG_STATE_HOME").or_else(|| variable("HOME").map(|home| home.join(".local/state")));
+    let state = variable("XDG_STATE_HOME").or_else(|| crate::platform::home().map(|home| home.join(".local/state")));
     Some(state?.join("waggle/hooks"))
 }
 

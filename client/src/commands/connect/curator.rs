@@ -24,9 +24,11 @@ pub(super) struct Choice {
 impl Choice {
     /// The hook's flags for the curator, given its `installed` command, and what to tell the person.
     pub(super) fn decide(&self, client: &str, installed: &str, may_ask: bool) -> (String, Option<String>) {
-        let earlier = installed
-            .find(CURATOR_FLAG)
-            .map(|at| installed[at..].trim_end_matches(" || true"));
+        let earlier = installed.find(CURATOR_FLAG).map(|at| {
+            installed[at..]
+                .trim_end_matches(" || true")
+                .trim_end_matches(crate::connect::powershell::SUFFIX)
+        });
         if self.no_curator || (self.curator.is_none() && earlier.is_some()) {
             return (
                 earlier.filter(|_| !self.no_curator).unwrap_or_default().to_owned(),
@@ -58,7 +60,7 @@ impl Choice {
     }
 }
 
-fn agrees(question: &str) -> bool {
+pub(super) fn agrees(question: &str) -> bool {
     if !io::stdin().is_terminal() || !io::stderr().is_terminal() {
         return false;
     }

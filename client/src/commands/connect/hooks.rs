@@ -14,7 +14,8 @@ use crate::connect::target::Target;
 use crate::failure;
 use crate::output::Format;
 
-const SHARED: &str =
+pub(super) const UNSUPPORTED: &str = "--hooks does not support";
+pub(super) const SHARED: &str =
     "from now on the project shares your prompts, final answers, commands, errors, branches and file names";
 
 /// Adds a line for the hooks of each client in `lines`.
@@ -26,7 +27,7 @@ pub(super) fn connect(args: &Connect, places: &Places, target: &Target, lines: &
     for line in lines.iter_mut() {
         let client = line.client;
         let Some(hooks) = Hooks::find(client.id) else {
-            line.warnings.push(format!("--hooks does not support {}", client.name));
+            line.warnings.push(format!("{UNSUPPORTED} {}", client.name));
             continue;
         };
         if line.exit != 0 && !args.check {
@@ -54,7 +55,7 @@ fn install(
 ) -> Result<Line, Malformed> {
     let before = text.unwrap_or_default();
     let installed = hooks.installed(before)?.pop().unwrap_or_default();
-    let may_ask = !args.check && !args.which.dry_run && args.output.format() == Format::Table;
+    let may_ask = !args.yes && !args.check && !args.which.dry_run && args.output.format() == Format::Table;
     let (curator, notice) = args.curator.decide(hooks.client, &installed, may_ask);
     let command = &hooks.command(target, &format!("{EPISODES_FLAG}{curator}"));
     let is_earlier = args.check && curator.is_empty() && installed == hooks.command(target, "");
@@ -97,7 +98,7 @@ pub(super) fn disconnect(client: &'static Client, places: &Places, which: &Which
     let hooks = Hooks::find(client.id)?;
     let path = hooks.file(places, which.project_dir.as_deref());
     let text = match file::read(&path) {
-        Ok(text) => text.filter(|text| text.contains(" agent-hook "))?,
+        Ok(text) => text.filter(|text| text.contains(" agent-hook ") || text.contains("\"agent-hook\""))?,
         Err(error) => {
             return which
                 .hooks
@@ -118,7 +119,7 @@ pub(super) fn disconnect(client: &'static Client, places: &Places, which: &Which
 }
 
 fn stop_curator(hooks: &Hooks, installed: &str) {
-    if installed.contains(CURATOR_FLAG) {
+    if installed.contains(CURATOR_FLAG.trim()) {
         Spool::all()
             .iter()
             .for_each(|spool| Queue::of(spool).cancel(hooks.client));

@@ -2,9 +2,11 @@
 
 mod curator;
 mod hooks;
+mod onboard;
 mod report;
 mod rules;
 mod run;
+mod saved_key;
 pub mod setup;
 
 use std::path::PathBuf;
@@ -19,7 +21,7 @@ use crate::failure::{self, Failure};
 use crate::output::OutputArgs;
 
 pub(crate) use run::check_all;
-pub use run::{connect, disconnect};
+pub use run::disconnect;
 
 #[derive(clap::Args)]
 pub struct Connect {
@@ -28,6 +30,12 @@ pub struct Connect {
     /// Report each client's status and test its URL, changing nothing. Exits with 9 if a client is not connected.
     #[arg(long)]
     check: bool,
+    /// With a URL: agree to what is shared, without being asked.
+    #[arg(long)]
+    yes: bool,
+    /// With a URL: sign in by entering a code on another device, for a machine without a browser.
+    #[arg(long)]
+    device: bool,
     /// Environment variable from which clients read the key.
     #[arg(long, value_name = "NAME", default_value = "WAGGLE_KEY")]
     key_env: String,
@@ -56,9 +64,9 @@ pub struct Disconnect {
 #[derive(clap::Args)]
 struct Which {
     /// The clients: antigravity, claude-code, claude-desktop, codex, cursor, gemini, opencode, openwaggle, pi, vscode,
-    /// windsurf, zed.
-    #[arg(value_name = "CLIENT", required_unless_present = "all", value_parser = parse_client)]
-    clients: Vec<&'static Client>,
+    /// windsurf, zed. For `connect`, a gateway's URL signs in, and connects every installed client with its hooks.
+    #[arg(value_name = "CLIENT", required_unless_present = "all", value_parser = parse_named)]
+    clients: Vec<Named>,
     /// Select every installed client.
     #[arg(long, conflicts_with = "clients")]
     all: bool,
@@ -76,6 +84,42 @@ struct Which {
     /// Show what would change, and change nothing.
     #[arg(long)]
     dry_run: bool,
+}
+
+#[derive(Clone)]
+enum Named {
+    Client(&'static Client),
+    Gateway(String),
+}
+
+fn parse_named(text: &str) -> Result<Named, String> {
+    if text.contains(['.', ':']) {
+        Ok(Named::Gateway(text.to_owned()))
+    } else {
+        parse_client(text).map(Named::Client)
+    }
+}
+
+impl Which {
+    fn take_gateways(&mut self) -> Vec<String> {
+        let urls = self.clients.extract_if(.., |named| matches!(named, Named::Gateway(_)));
+        urls.filter_map(|named| {
+            if let Named::Gateway(url) = named {
+                Some(url)
+            } else {
+                None
+            }
+        })
+        .collect()
+    }
+}
+
+pub fn connect(mut args: Connect) -> Result<()> {
+    match &args.which.take_gateways()[..] {
+        [] => run::connect(&args),
+        [url] => onboard::run(args, url),
+        _ => Err(Failure::new(failure::USAGE, "more than one gateway URL is given").into()),
+    }
 }
 
 fn parse_client(id: &str) -> Result<&'static Client, String> {
@@ -163,6 +207,7 @@ pub(crate) fn mcp_url(base: &str) -> Result<String> {
         Failure::new(failure::USAGE, format!("--url: '{}' {why}", base.escape_debug()))
             .next("give an address such as https://memory.example.org/mcp")
     };
+    crate::client::check_scheme(base)?;
     let url = reqwest::Url::parse(base).map_err(|error| wrong(&format!("is not a valid URL: {error}")))?;
     if !matches!(url.scheme(), "http" | "https") || url.host_str().is_none() {
         return Err(wrong("is not http:// or https://").into());

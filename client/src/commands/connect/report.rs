@@ -106,7 +106,8 @@ pub(crate) fn screen(lines: &[Line], places: &Places) -> String {
     let mut text = table(&["CLIENT", "STATE", "CHANGED", "FILE"], &rows);
     for line in lines {
         // Writing to a String cannot fail.
-        if !line.diff.is_empty() {
+        // The changes of a dry run are its result. Otherwise the backup has what was there.
+        if !line.diff.is_empty() && !line.changed {
             let _ = write!(text, "\n{}\n{}", line.client.id, line.diff);
         }
         if let Some(backup) = &line.backup {

@@ -19,7 +19,14 @@ use crate::connect::plan::{self, State};
 use crate::connect::target::{Target, Way};
 use crate::failure;
 
-pub fn connect(args: Connect) -> Result<()> {
+pub(super) fn connect(args: &Connect) -> Result<()> {
+    let (lines, url) = connect_clients(args)?;
+    finish(&lines, &places()?, args.output, &url)?;
+    report::outcome(&lines)
+}
+
+/// Also returns the MCP URL.
+pub(super) fn connect_clients(args: &Connect) -> Result<(Vec<Line>, String)> {
     let places = places()?;
     let target = args.target()?;
     let mut lines: Vec<Line> = args
@@ -38,17 +45,22 @@ pub fn connect(args: Connect) -> Result<()> {
         .collect();
     if args.check {
         try_address(&args.client, &mut lines);
-        hooks::connect(&args, &places, &target, &mut lines);
+        hooks::connect(args, &places, &target, &mut lines);
     } else {
-        how_to_give_the_key(&args, &target, &mut lines);
-        hooks::connect(&args, &places, &target, &mut lines);
+        if args.which.hooks && !args.which.dry_run {
+            super::saved_key::keep_for_hooks(args, &mut lines)?;
+        }
+        how_to_give_the_key(args, &target, &mut lines);
+        hooks::connect(args, &places, &target, &mut lines);
         rules::connect(&args.which, &mut lines);
     }
-    finish(&lines, &places, args.output, &target.url)?;
-    report::outcome(&lines)
+    Ok((lines, target.url))
 }
 
-pub fn disconnect(args: Disconnect) -> Result<()> {
+pub fn disconnect(mut args: Disconnect) -> Result<()> {
+    if !args.which.take_gateways().is_empty() {
+        return Err(failure::Failure::new(failure::USAGE, "`disconnect` takes clients or --all, not a URL").into());
+    }
     let places = places()?;
     // The entry is recognised by its name, place and shape; address and key do not matter.
     let target = Target {
@@ -91,13 +103,15 @@ pub(crate) fn check_all(client: &ClientArgs) -> Result<Vec<Line>> {
 }
 
 impl Which {
-    fn clients(&self, places: &Places) -> Vec<&'static Client> {
+    pub(super) fn clients(&self, places: &Places) -> Vec<&'static Client> {
         if self.all {
             return ALL.into_iter().filter(|client| client.is_installed(places)).collect();
         }
         let mut once: Vec<&'static Client> = Vec::new();
-        for client in &self.clients {
-            if !once.iter().any(|known| known.id == client.id) {
+        for named in &self.clients {
+            if let super::Named::Client(client) = named
+                && !once.iter().any(|known| known.id == client.id)
+            {
                 once.push(client);
             }
         }
@@ -105,7 +119,7 @@ impl Which {
     }
 }
 
-fn finish(lines: &[Line], places: &Places, output: crate::output::OutputArgs, url: &str) -> Result<()> {
+pub(super) fn finish(lines: &[Line], places: &Places, output: crate::output::OutputArgs, url: &str) -> Result<()> {
     let clients: Vec<_> = lines.iter().map(Line::json).collect();
     let mut data = json!({"clients": clients});
     if !url.is_empty() {
@@ -414,6 +428,10 @@ fn how_to_give_the_key(args: &Connect, target: &Target, lines: &mut [Line]) {
     for line in lines.iter_mut().filter(|line| line.exit == 0 && line.changed) {
         match line.client.reference {
             Reference::Nothing => {}
+            _ if cfg!(windows) => line.next.push(format!(
+                "it reads the key from the variable {}; --bridge needs none",
+                target.variable
+            )),
             _ => line.next.push(format!(
                 "it reads the key from its environment: export {}={source}",
                 target.variable

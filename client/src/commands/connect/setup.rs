@@ -122,7 +122,7 @@ fn run(args: Setup) -> Result<()> {
     }
     connect(Connect {
         which: Which {
-            clients,
+            clients: clients.into_iter().map(super::Named::Client).collect(),
             all: false,
             project_dir: None,
             rules: (!args.no_project_instructions).then(|| PathBuf::from(".")),
@@ -131,6 +131,8 @@ fn run(args: Setup) -> Result<()> {
         },
         curator: super::curator::Choice::default(),
         check: false,
+        yes: false,
+        device: false,
         key_env: "WAGGLE_KEY".to_owned(),
         key_in_file: false,
         // The bridge reads the key's file, so no variable has to be exported afterwards.

@@ -212,8 +212,7 @@ impl<'a> Model<'a> {
         let Question { instructions, input } = question;
         let (text, body) = match (&self.args.command, self.args.preset) {
             (Some(script), _) => {
-                let mut shell = tokio::process::Command::new("sh");
-                shell.args(["-c", script]);
+                let shell = crate::platform::shell(script).into();
                 (
                     block_on(program::run(
                         "--command",

@@ -50,7 +50,7 @@ impl Preset {
         let file = tempfile::NamedTempFile::new_in(&dir)?;
         fs::write(&file, instructions)?;
         let mut command = match self {
-            Self::ClaudeCode => claude_code(instructions),
+            Self::ClaudeCode => claude_code(instructions, file.path()),
             Self::Codex => codex(file.path(), &places)?,
             Self::Gemini => gemini(file.path(), &dir)?,
         };
@@ -65,8 +65,8 @@ impl Preset {
     }
 }
 
-fn claude_code(instructions: &str) -> Command {
-    let mut command = Command::new("claude");
+fn claude_code(instructions: &str, file: &Path) -> Command {
+    let mut command = Command::new(crate::platform::program("claude"));
     command.args([
         "--print",
         "--tools",
@@ -75,12 +75,13 @@ fn claude_code(instructions: &str) -> Command {
         "--no-session-persistence",
         "--disable-slash-commands",
     ]);
-    command.args([
-        "--settings",
-        r#"{"disableAllHooks":true}"#,
-        "--system-prompt",
-        instructions,
-    ]);
+    command.args(["--settings", r#"{"disableAllHooks":true}"#]);
+    // An argument of a `.cmd` file cannot have a line break.
+    if cfg!(windows) {
+        command.arg("--system-prompt-file").arg(file);
+    } else {
+        command.args(["--system-prompt", instructions]);
+    }
     // A hook inherits this mark, with which Claude Code refuses to start.
     command
         .env_remove("CLAUDECODE")
@@ -109,7 +110,7 @@ fn codex(instructions: &Path, places: &Places) -> Result<Command> {
                 .map(|(name, _)| format!("mcp_servers.{name}.enabled=false")),
         );
     }
-    let mut command = Command::new("codex");
+    let mut command = Command::new(crate::platform::program("codex"));
     command.args(["exec", "--ephemeral", "--skip-git-repo-check", "--sandbox", "read-only"]);
     command
         .args(settings.iter().flat_map(|setting| ["-c", setting]))
@@ -125,7 +126,7 @@ fn gemini(instructions: &Path, dir: &Path) -> Result<Command> {
         settings.to_string().as_bytes(),
         Access::Owner,
     )?;
-    let mut command = Command::new("gemini");
+    let mut command = Command::new(crate::platform::program("gemini"));
     // An empty list would allow every server.
     command.args([
         "--extensions=none",

@@ -9,6 +9,7 @@ use crate::commands::connect;
 use crate::connect::plan::State;
 
 /// Less than this of the disk is a warning, and less than a third of it a failure.
+#[cfg(unix)]
 const FREE_PERCENT_MIN: u64 = 15;
 
 pub(super) fn context(client: &ClientArgs) -> Vec<Check> {

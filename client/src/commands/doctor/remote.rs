@@ -169,8 +169,24 @@ fn key_and_version(client: &Client) -> Vec<Check> {
     };
     let ours = release::describe(env!("CARGO_PKG_VERSION"), release::commit());
     let theirs = release::describe(&capabilities.server.version, &capabilities.server.commit);
-    let version = if ours == theirs {
-        Check::ok("version", ours)
+    let numbers = |version: &str| {
+        Vec::from_iter(
+            version
+                .split(['.', '-', '+'])
+                .map_while(|part| part.parse::<u64>().ok()),
+        )
+    };
+    // The program for laptops does not know its commit.
+    let is_same =
+        ours == theirs || (release::commit() == "unknown" && capabilities.server.version == env!("CARGO_PKG_VERSION"));
+    let version = if is_same {
+        Check::ok("version", theirs)
+    } else if numbers(env!("CARGO_PKG_VERSION")) < numbers(&capabilities.server.version) {
+        Check::warn(
+            "version",
+            format!("this client is too old: it is {ours}, and the server is {theirs}"),
+            format!("install it again, as {}/ shows", client.base()),
+        )
     } else {
         Check::warn(
             "version",

@@ -17,7 +17,9 @@ use super::progress::Progress;
 use super::report::{check_complete, lines};
 use super::source::{self, Source, Upload};
 use crate::client::{Client, ClientArgs};
-use crate::commands::{handoff, migrate};
+use crate::commands::handoff;
+#[cfg(feature = "sqlite")]
+use crate::commands::migrate;
 use crate::failure::{self, Failure};
 use crate::output::{OutputArgs, decode, print_error, table};
 use crate::project::Project;
@@ -114,6 +116,17 @@ fn import_found(args: &Import, client: &Client) -> Result<Value> {
 }
 
 fn import_path(path: &Path, args: Import, client: &Client) -> Result<Value> {
+    #[cfg(not(feature = "sqlite"))]
+    if is_sqlite(path) {
+        let what = format!(
+            "{} is an SQLite database, which only the server program imports",
+            path.display()
+        );
+        return Err(Failure::new(failure::USAGE, what)
+            .next(crate::command::SERVER_SOURCE)
+            .into());
+    }
+    #[cfg(feature = "sqlite")]
     if migrate::is_one(path) {
         if args.session_id.is_some() {
             return usage(NO_CONVERSATION);
@@ -327,12 +340,31 @@ fn folder_name(path: &Path) -> Option<String> {
             let project = Project::of(root).ok()??;
             Some(Path::new(&project.name).join(folder.strip_prefix(root).ok()?))
         });
-    let digest = Sha256::digest(
-        in_repository
-            .as_deref()
-            .unwrap_or(folder)
-            .as_os_str()
-            .as_encoded_bytes(),
-    );
+    // Clones on different systems must agree.
+    let name = in_repository
+        .as_deref()
+        .unwrap_or(folder)
+        .as_os_str()
+        .as_encoded_bytes()
+        .iter();
+    let digest = Sha256::digest(Vec::from_iter(name.map(|byte| {
+        if std::path::is_separator(char::from(*byte)) {
+            b'/'
+        } else {
+            *byte
+        }
+    })));
     Some(digest.iter().take(16).map(|byte| format!("{byte:02x}")).collect())
+}
+
+#[cfg(not(feature = "sqlite"))]
+fn is_sqlite(path: &Path) -> bool {
+    let mut header = [0; 16];
+    path.is_file()
+        && std::fs::OpenOptions::new()
+            .read(true)
+            .open(path)
+            .and_then(|mut file| std::io::Read::read_exact(&mut file, &mut header))
+            .is_ok()
+        && header == *b"SQLite format 3\0"
 }

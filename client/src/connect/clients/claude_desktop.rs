@@ -4,21 +4,34 @@
 //! Documented at <https://support.claude.com/en/articles/11175166> (remote connectors) and
 //! <https://modelcontextprotocol.io/docs/develop/connect-local-servers> (the file and its places).
 
+use std::path::PathBuf;
+
 use super::{Client, common};
 use crate::connect::entry::Entry;
+use crate::connect::places::Places;
 use crate::connect::target::{Reference, Target, Way};
 
 pub(crate) const CLIENT: Client = Client {
     id: "claude-desktop",
     name: "Claude Desktop",
-    signs: |places| vec![places.application("Claude")],
-    files: |places| vec![places.application("Claude").join("claude_desktop_config.json")],
+    signs: |places| vec![folder(places)],
+    files: |places| vec![folder(places).join("claude_desktop_config.json")],
     project_files: &[],
     reference: Reference::Nothing,
     entry,
     rules_file: "CLAUDE.md",
     afterwards: "restart Claude Desktop",
 };
+
+/// From the Microsoft Store, it has an AppData of its own.
+fn folder(places: &Places) -> PathBuf {
+    let packaged = places.home("AppData/Local/Packages/Claude_pzs8sxrjxfjjc/LocalCache/Roaming/Claude");
+    if packaged.is_dir() {
+        packaged
+    } else {
+        places.application("Claude")
+    }
+}
 
 fn entry(target: &Target, _text: &str) -> Entry {
     let target = Target {

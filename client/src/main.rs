@@ -1,0 +1,67 @@
+//! The program for laptops, which people call `waggle`.
+
+use std::process::ExitCode;
+
+use clap::{CommandFactory as _, FromArgMatches as _, Parser};
+use waggle_client::command::{Command, SERVER_COMMANDS, SERVER_SOURCE, wrong_arguments};
+use waggle_client::commands::serve;
+use waggle_client::failure::{self, Failure};
+
+/// Windows gives the main thread an eighth of this.
+const STACK_BYTES: usize = 8 << 20;
+/// They work, but are for programs or for users of the original Waggle.
+const UNLISTED: [&str; 6] = [
+    "agent-hook",
+    "ingest-transcript-handoff",
+    "init",
+    "mcp",
+    "serve",
+    "setup",
+];
+
+/// Shared long-term memory for AI agents. Start with `waggle connect URL`.
+#[derive(Parser)]
+#[command(name = "waggle", bin_name = "waggle", version, max_term_width = 100)]
+struct Cli {
+    #[command(subcommand)]
+    command: Command,
+}
+
+fn main() -> ExitCode {
+    if !cfg!(windows) {
+        return run();
+    }
+    let thread = std::thread::Builder::new().stack_size(STACK_BYTES).spawn(run);
+    thread
+        .ok()
+        .and_then(|thread| thread.join().ok())
+        .unwrap_or(ExitCode::FAILURE)
+}
+
+fn run() -> ExitCode {
+    waggle_config::certificates::install_provider();
+    let mut arguments = serve::arguments();
+    match arguments.get(1).and_then(|name| name.to_str()) {
+        // A coding client that ignores a hook's `args` runs the bare program, and takes exit code 2 as a veto.
+        None if arguments.len() == 1 => {
+            waggle_client::output::print_error("Start with `waggle connect URL`; `waggle --help` lists the commands.");
+            return ExitCode::FAILURE;
+        }
+        Some("version") => arguments[1] = "--version".into(),
+        Some(name) if SERVER_COMMANDS.split(' ').any(|known| known == name) => {
+            let what = format!("`waggle {name}` is a command of the server program, and this is the client");
+            return failure::report(&Failure::new(failure::USAGE, what).next(SERVER_SOURCE).into());
+        }
+        _ => {}
+    }
+    let program = UNLISTED.into_iter().fold(Cli::command(), |program, name| {
+        program.mut_subcommand(name, |command| command.hide(true))
+    });
+    match program
+        .try_get_matches_from(arguments)
+        .and_then(|matches| Cli::from_arg_matches(&matches))
+    {
+        Ok(cli) => cli.command.run(),
+        Err(error) => wrong_arguments(&error),
+    }
+}

@@ -1,0 +1,202 @@
+//! The person's part of a sign-in: the client's request, the consent, and the way back to the client.
+
+use axum::response::Response;
+use serde::{Deserialize, Serialize};
+use url::Url;
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::KeyScopes;
+
+use super::clients::{self, Client};
+use super::exchange::Exchange;
+use super::grants::{self, Subject, Terms};
+use super::refusal::Refusal;
+use super::{DEFAULT_SCOPES, SIGN_IN_TIME, device, invitations, page, provider, scopes_in, tokens};
+use crate::ops::ToolSet;
+
+const CODE_LIFETIME: i64 = 120 * Millis::SECOND;
+const STATE_BYTES_MAX: usize = 4_096;
+/// Ties the pages of a sign-in to one browser.
+const BROWSER_COOKIE: &str = "browser";
+
+/// A request that waits for the person.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Pending {
+    pub(super) terms: Terms,
+    pub(super) state: Option<String>,
+    /// Set in the device flow.
+    pub(super) user_code: Option<String>,
+    pub(super) until: i64,
+}
+
+impl Pending {
+    /// The client's address with a response. It names the issuer, so that the client cannot mistake it for another's (RFC 9207).
+    fn back(&self, fields: &[(&str, &str)]) -> Option<String> {
+        let mut url = Url::parse(&self.terms.redirect_uri).ok()?;
+        url.query_pairs_mut()
+            .extend_pairs(fields)
+            .extend_pairs(self.state.iter().map(|state| ("state", state)))
+            .append_pair("iss", &self.terms.issuer);
+        Some(url.into())
+    }
+
+    /// The error page gets a link. A redirect would let anybody who registers a client send people anywhere.
+    pub(super) fn refuse(&self, refusal: Refusal) -> Refusal {
+        Refusal {
+            back: self.back(&[("error", refusal.error), ("error_description", &refusal.plain())]),
+            ..refusal
+        }
+    }
+}
+
+/// The MCP path that the parameter `resource` names (RFC 8707).
+pub(super) fn resource(exchange: &Exchange<'_>, issuer: &str) -> Result<Option<(&'static str, ToolSet)>, Refusal> {
+    let Some(given) = exchange.get("resource") else {
+        return Ok(None);
+    };
+    let canonical = |url: &str| Url::parse(url.trim_end_matches('/')).ok();
+    let is_named =
+        |path: &str| canonical(given).is_some_and(|given| Some(given) == canonical(&format!("{issuer}{path}")));
+    let found = crate::mcp::endpoints().find(|(path, set)| is_named(path) || (*set == ToolSet::All && is_named("")));
+    found.map(Some).ok_or_else(|| {
+        Refusal::new(
+            "invalid_target",
+            format!("resource must be {issuer}/mcp or an endpoint below it"),
+        )
+    })
+}
+
+/// Reads what the authorisation request and the device request have in common.
+pub(super) fn terms(exchange: &Exchange<'_>, client: Client, redirect_uri: &str) -> Result<Terms, Refusal> {
+    let challenge = exchange.get("code_challenge").unwrap_or_default();
+    let is_s256 = exchange.get("code_challenge_method") == Some("S256") && challenge.len() == 43;
+    if !(is_s256 || (challenge.is_empty() && redirect_uri.is_empty())) {
+        return Err(Refusal::request(
+            "PKCE is required: send code_challenge with code_challenge_method=S256",
+        ));
+    }
+    let (path, set) = resource(exchange, &exchange.issuer)?.unwrap_or((ToolSet::All.path(), ToolSet::All));
+    let scopes = match scopes_in(exchange.get("scope").unwrap_or_default()) {
+        _ if set == ToolSet::ReadOnly => KeyScopes::GRAPH_READ,
+        asked if asked == KeyScopes::default() => DEFAULT_SCOPES,
+        asked => asked,
+    };
+    Ok(Terms {
+        client_id: exchange.need("client_id")?.to_owned(),
+        client_name: client.name,
+        redirect_uri: redirect_uri.to_owned(),
+        challenge: challenge.to_owned(),
+        scope: scopes.words().join(" "),
+        issuer: exchange.issuer.clone(),
+        path: path.to_owned(),
+    })
+}
+
+pub(super) async fn ask(exchange: &Exchange<'_>) -> Result<Response, Refusal> {
+    let client = clients::find(exchange).await?;
+    let redirect_uri = match (exchange.get("redirect_uri"), &client.redirect_uris[..]) {
+        (None, [only]) => only.clone(),
+        (given, _) => given.unwrap_or_default().to_owned(),
+    };
+    if !client.may_redirect_to(&redirect_uri) {
+        return Err(Refusal::request(
+            "redirect_uri is not one that the client has registered",
+        ));
+    }
+    if exchange.get("state").is_some_and(|state| state.len() > STATE_BYTES_MAX) {
+        return Err(Refusal::request(format!("state has more than {STATE_BYTES_MAX} bytes")));
+    }
+    let read = match exchange.get("response_type") {
+        Some("code") => terms(exchange, client, &redirect_uri),
+        _ => Err(Refusal::new("unsupported_response_type", "response_type must be code")),
+    };
+    let mut pending = Pending {
+        terms: Terms {
+            redirect_uri,
+            issuer: exchange.issuer.clone(),
+            ..Terms::default()
+        },
+        state: exchange.get("state").map(str::to_owned),
+        user_code: None,
+        until: exchange.now().0 + SIGN_IN_TIME,
+    };
+    pending.terms = read.map_err(|refusal| pending.refuse(refusal))?;
+    show(exchange, &pending, None).await
+}
+
+/// The consent page. It is shown for every request, whatever the person has allowed before.
+pub(super) async fn show(
+    exchange: &Exchange<'_>,
+    pending: &Pending,
+    problem: Option<&str>,
+) -> Result<Response, Refusal> {
+    let browser = exchange
+        .cookie(BROWSER_COOKIE)
+        .map_or_else(tokens::random, |known| Ok(known.to_owned()))?;
+    exchange.set_cookie(BROWSER_COOKIE, &browser, 2 * SIGN_IN_TIME);
+    let sealed = exchange.server.keys.seal(&format!("consent {browser}"), pending)?;
+    let proof = match exchange.app.auth.oidc() {
+        Some(_) => page::Proof::Provider,
+        None => page::Proof::Secret(invitations::session(exchange).await?.map(|(_, name)| name)),
+    };
+    Ok(page::consent(
+        pending,
+        &clients::provenance(exchange, &pending.terms.client_id),
+        &sealed,
+        &proof,
+        problem,
+    ))
+}
+
+pub(super) fn expired() -> Refusal {
+    Refusal::request("this sign-in has expired, or was started in another browser; start it again in the application")
+}
+
+pub(super) fn browser<'a>(exchange: &'a Exchange<'_>) -> Result<&'a str, Refusal> {
+    exchange.cookie(BROWSER_COOKIE).ok_or_else(expired)
+}
+
+pub(super) async fn consent(exchange: &Exchange<'_>) -> Result<Response, Refusal> {
+    let pending = exchange
+        .server
+        .keys
+        .open::<Pending>(&format!("consent {}", browser(exchange)?), exchange.need("request")?);
+    let pending = pending
+        .filter(|pending| pending.until > exchange.now().0)
+        .ok_or_else(expired)?;
+    let note_refusal = |code| super::routes::audit_refusal(exchange.app, "/oauth/consent", code);
+    if exchange.get("deny").is_some() {
+        note_refusal("access_denied");
+        return match &pending.user_code {
+            Some(code) => device::decide(exchange, code, None).await,
+            None => Ok(page::redirect(
+                &pending.back(&[("error", "access_denied")]).ok_or_else(expired)?,
+            )),
+        };
+    }
+    if exchange.app.auth.oidc().is_some() {
+        return provider::start(exchange, pending).await;
+    }
+    match invitations::identify(exchange).await {
+        Ok(subject) => finish(exchange, &pending, subject).await,
+        Err(fault) if fault.status == 401 => {
+            note_refusal(fault.code);
+            show(exchange, &pending, Some(&fault.what)).await
+        }
+        Err(fault) => Err(fault.into()),
+    }
+}
+
+/// Records the grant of a person who has consented and is identified.
+pub(super) async fn finish(exchange: &Exchange<'_>, pending: &Pending, subject: Subject) -> Result<Response, Refusal> {
+    let created = grants::create(exchange.app, pending.terms.clone(), subject, 0, CODE_LIFETIME).await;
+    let name = created.map_err(|fault| pending.refuse(fault.into()))?;
+    clients::note_use(exchange, &pending.terms.client_id).await?;
+    match &pending.user_code {
+        Some(code) => device::decide(exchange, code, Some(name)).await,
+        None => Ok(page::redirect(
+            &pending
+                .back(&[("code", &exchange.server.keys.sign(tokens::CODE, &name, 0))])
+                .ok_or_else(expired)?,
+        )),
+    }
+}

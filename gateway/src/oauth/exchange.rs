@@ -1,0 +1,129 @@
+//! One request to the authorisation server: its parameters, its cookies and its rate limits.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+use std::num::NonZeroU32;
+use std::sync::Arc;
+
+use http::HeaderMap;
+use http::header::{COOKIE, SET_COOKIE};
+use http::request::Parts;
+use parking_lot::Mutex;
+use tokio::time::Instant;
+use waggle_domain::base::time::Millis;
+
+use super::Server;
+use super::refusal::Refusal;
+use crate::fault::Fault;
+use crate::limits::bucket::Bucket;
+use crate::state::App;
+
+/// A whole gateway admits this many times what one address may send.
+const ADDRESSES: u32 = 10;
+
+pub(super) struct Exchange<'a> {
+    pub(super) app: &'a App,
+    pub(super) server: &'a Server,
+    pub(super) issuer: String,
+    pub(super) parts: Parts,
+    pub(super) parameters: BTreeMap<String, String>,
+    pub(super) cookies: Mutex<Vec<String>>,
+}
+
+/// A repeated parameter is refused, and an empty one counts as absent (RFC 6749, section 3.1).
+pub(super) fn parameters(form: &[u8]) -> Result<BTreeMap<String, String>, Refusal> {
+    let mut all = BTreeMap::new();
+    for (name, value) in url::form_urlencoded::parse(form)
+        .into_owned()
+        .filter(|(_, value)| !value.is_empty())
+    {
+        if value.contains('\0') || all.insert(name, value).is_some() {
+            return Err(Refusal::request("a parameter is repeated, or has a NUL"));
+        }
+    }
+    Ok(all)
+}
+
+impl Exchange<'_> {
+    pub(super) fn get(&self, name: &str) -> Option<&str> {
+        self.parameters.get(name).map(String::as_str)
+    }
+
+    pub(super) fn need(&self, name: &str) -> Result<&str, Refusal> {
+        self.get(name)
+            .ok_or_else(|| Refusal::request(format!("the parameter {name} is missing")))
+    }
+
+    pub(super) fn now(&self) -> Millis {
+        self.app.clock.wall()
+    }
+
+    /// The prefix keeps a neighbouring host from setting it.
+    fn cookie_name(&self, name: &str) -> (String, &'static str) {
+        if self.issuer.starts_with("https:") {
+            (format!("__Host-waggle-{name}="), "; Secure")
+        } else {
+            (format!("waggle-{name}="), "")
+        }
+    }
+
+    pub(super) fn cookie(&self, name: &str) -> Option<&str> {
+        let (name, _) = self.cookie_name(name);
+        let lines = self
+            .parts
+            .headers
+            .get_all(COOKIE)
+            .into_iter()
+            .filter_map(|line| line.to_str().ok());
+        lines
+            .flat_map(|line| line.split(';'))
+            .find_map(|pair| pair.trim().strip_prefix(&name))
+            .filter(|value| !value.is_empty())
+    }
+
+    pub(super) fn set_cookie(&self, name: &str, value: &str, lifetime: i64) {
+        let ((name, secure), seconds) = (self.cookie_name(name), lifetime / Millis::SECOND);
+        self.cookies.lock().push(format!(
+            "{name}{value}; Path=/; Max-Age={seconds}; HttpOnly; SameSite=Lax{secure}"
+        ));
+    }
+
+    pub(super) fn write_cookies(&self, headers: &mut HeaderMap) {
+        for cookie in self.cookies.lock().iter().filter_map(|cookie| cookie.parse().ok()) {
+            headers.append(SET_COOKIE, cookie);
+        }
+    }
+
+    /// For a caller who has proved nothing yet.
+    pub(super) fn limit_address(&self, step: &str, per_minute: u32) -> Result<(), Fault> {
+        let address = match self
+            .parts
+            .extensions
+            .get::<SocketAddr>()
+            .map(|peer| peer.ip().to_canonical())
+        {
+            // One subscriber has a whole /64.
+            Some(IpAddr::V6(address)) => (address.to_bits() >> 64).to_string(),
+            address => format!("{address:?}"),
+        };
+        self.limit(format!("{step} {address}"), per_minute)?;
+        self.limit(step.to_owned(), per_minute * ADDRESSES)
+    }
+
+    pub(super) fn limit(&self, subject: String, per_minute: u32) -> Result<(), Fault> {
+        let (now, rate) = (Instant::now(), NonZeroU32::new(per_minute).unwrap_or(NonZeroU32::MIN));
+        let taken = self
+            .server
+            .rates
+            .get_with(subject, || Arc::new(Mutex::new(Bucket::new(rate, now))))
+            .lock()
+            .take(now);
+        taken.map_err(|wait| {
+            Fault::new(
+                "rate_limited",
+                format!("more than {per_minute} such requests a minute; try again shortly"),
+            )
+            .with_retry_after(wait)
+        })
+    }
+}

@@ -1,0 +1,151 @@
+//! A grant: one person's consent to one client. Its code and all its tokens name it, and end with it.
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::base::owner::PersonId;
+use waggle_domain::cluster::meta::KeyScopes;
+
+use super::store::{Audited, Kind, Stored};
+use super::{common, scopes_in};
+use crate::auth::Caller;
+use crate::fault::Fault;
+use crate::state::App;
+
+/// A further grant ends the one of this person that was renewed longest ago.
+const PER_PERSON_MAX: usize = 100;
+
+/// What a client has asked for.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Terms {
+    pub(crate) client_id: String,
+    pub(crate) client_name: String,
+    /// Empty for the device flow.
+    pub(crate) redirect_uri: String,
+    /// Of PKCE. Only the device flow may leave it empty.
+    pub(super) challenge: String,
+    pub(crate) scope: String,
+    pub(super) issuer: String,
+    /// The MCP path of the resource.
+    pub(crate) path: String,
+}
+
+/// How the person proved who they are.
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) enum Subject {
+    /// The grant ends with this API key.
+    Key(String),
+    /// The claims of the last ID token, and the provider's refresh token, sealed.
+    Provider {
+        claims: Value,
+        renewal: Option<String>,
+        checked_at: i64,
+    },
+}
+
+impl Subject {
+    /// The person as they are now, with those of `scope` that they have.
+    pub(super) async fn caller(&self, app: &App, scope: &str) -> Result<Caller, Fault> {
+        let mut caller = match self {
+            Self::Key(id) => Box::pin(app.auth.caller_of_key_id(id)).await?,
+            Self::Provider { claims, .. } => Box::pin(app.auth.caller_of_claims(claims, scopes_in(scope))).await?,
+        };
+        caller.scopes = common(caller.scopes, scopes_in(scope));
+        if caller.scopes == KeyScopes::default() {
+            return Err(Fault::new(
+                "authorization_failed",
+                format!("you have none of the scopes that the client needs: {scope}"),
+            ));
+        }
+        Ok(caller)
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Grant {
+    pub(crate) terms: Terms,
+    pub(super) subject: Subject,
+    pub(super) author: String,
+    /// The number of the one refresh token that is valid. While it is 0, the code is.
+    pub(crate) generation: u64,
+    pub(crate) created_at: i64,
+    pub(crate) renewed_at: i64,
+}
+
+impl Kind for Grant {
+    const NAME: &str = "grant";
+    const KEPT_MAX: u64 = 1_000_000;
+}
+
+/// Grants are filed under the credential, which stays when an administrator gives it to another person.
+fn prefix(tenant: &TenantId, author: &str) -> String {
+    format!("{tenant}/{}/", PersonId::derived(author))
+}
+
+/// The grants that rest on these credentials.
+pub(crate) async fn of(app: &App, tenant: &TenantId, authors: &[String]) -> Result<Vec<Stored<Grant>>, Fault> {
+    let mut all = Vec::new();
+    for prefix in authors.iter().map(|author| prefix(tenant, author)) {
+        all.extend(Stored::between(app, &prefix, &format!("{prefix}~")).await?);
+    }
+    Ok(all)
+}
+
+/// Returns its name.
+pub(super) async fn create(
+    app: &App,
+    mut terms: Terms,
+    subject: Subject,
+    generation: u64,
+    lifetime: i64,
+) -> Result<String, Fault> {
+    let (caller, now) = (subject.caller(app, &terms.scope).await?, app.clock.wall());
+    let earlier = of(app, &caller.tenant, std::slice::from_ref(&caller.principal)).await?;
+    if let Some(idle) = earlier
+        .iter()
+        .min_by_key(|grant| grant.value.renewed_at)
+        .filter(|_| earlier.len() >= PER_PERSON_MAX)
+    {
+        idle.end(app, "system", "grant.ended").await?;
+    }
+    terms.scope = caller.scopes.words().join(" ");
+    let name = prefix(&caller.tenant, &caller.principal) + &hex::encode(super::tokens::random_bytes::<16>()?);
+    let grant = Grant {
+        terms,
+        subject,
+        author: caller.principal.clone(),
+        generation,
+        created_at: now.0,
+        renewed_at: now.0,
+    };
+    let audited = Audited {
+        tenant: caller.tenant.clone(),
+        actor: &caller.principal,
+        event_type: "grant.created",
+    };
+    Stored::new(name.clone(), grant, now.plus(lifetime))
+        .save(app, Some(audited))
+        .await?;
+    Ok(name)
+}
+
+impl Stored<Grant> {
+    pub(crate) fn id(&self) -> &str {
+        self.name.rsplit('/').next().unwrap_or_default()
+    }
+
+    pub(crate) async fn end(&self, app: &App, actor: &str, event_type: &'static str) -> Result<(), Fault> {
+        let tenant = self.name.split('/').next().and_then(|tenant| tenant.parse().ok());
+        self.remove(
+            app,
+            tenant.map(|tenant| Audited {
+                tenant,
+                actor,
+                event_type,
+            }),
+        )
+        .await?;
+        app.oauth.get().inspect(|server| server.callers.invalidate(&self.name));
+        Ok(())
+    }
+}

@@ -1,0 +1,140 @@
+//! The clients that a person has signed in, and invitations.
+
+use super::admin::create_key::CreateKey;
+use super::prelude::*;
+use crate::oauth::{grants, invitations};
+
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct ListGrants {}
+
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct EndGrant {
+    id: Text<32>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct Invite {
+    #[serde(flatten)]
+    key: CreateKey,
+}
+
+output! {
+    pub(super) struct GrantList {
+        grants: Vec<GrantInfo>,
+    }
+
+    pub(super) struct GrantInfo {
+        id: String,
+        client_id: String,
+        /// The client may have chosen it.
+        client_name: String,
+        /// Empty for a device or a browser.
+        redirect_uri: String,
+        scopes: Vec<String>,
+        /// The MCP path that its tokens are for.
+        resource: String,
+        created_at: String,
+        renewed_at: String,
+        expires_at: String,
+        /// This request came with its token.
+        current: bool,
+    }
+
+    pub(super) struct EndedGrant {
+        id: String,
+    }
+
+    pub(super) struct Invitation {
+        tenant_id: String,
+        /// It works once, on the sign-in page, and is shown only here.
+        invitation: String,
+        expires_at: String,
+        /// Revoking this key ends the invitation and every sign-in that came from it.
+        key_id: String,
+    }
+}
+
+/// Before format 4 nobody has a grant, and nodes may not know the question.
+fn authors(cx: &Context<'_>) -> Vec<String> {
+    cx.caller
+        .authors()
+        .filter(|_| cx.app.auth.people.are_kept())
+        .cloned()
+        .collect()
+}
+
+impl Operation for ListGrants {
+    type Output = GrantList;
+    const TITLE: &str = "List my sign-ins";
+    const DESCRIPTION: &str = "The clients that the caller has allowed to act for them, newest first.";
+    const EFFECT: Effect = Effect::Read;
+
+    async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
+        let mut all = grants::of(cx.app, &cx.caller.tenant, &authors(cx)).await?;
+        all.sort_by_key(|grant| std::cmp::Reverse(grant.value.created_at));
+        let grants = all
+            .into_iter()
+            .filter(|grant| grant.value.generation > 0)
+            .map(|grant| GrantInfo {
+                id: grant.id().to_owned(),
+                current: cx.caller.identity.grant.as_deref() == Some(&grant.name),
+                client_id: grant.value.terms.client_id,
+                client_name: grant.value.terms.client_name,
+                redirect_uri: grant.value.terms.redirect_uri,
+                scopes: grant.value.terms.scope.split(' ').map(str::to_owned).collect(),
+                resource: grant.value.terms.path,
+                created_at: time(grant.value.created_at),
+                renewed_at: time(grant.value.renewed_at),
+                expires_at: time(grant.expires_at.0),
+            });
+        Ok(GrantList {
+            grants: grants.collect(),
+        }
+        .into())
+    }
+}
+
+impl Operation for EndGrant {
+    type Output = EndedGrant;
+    const TITLE: &str = "End a sign-in";
+    const DESCRIPTION: &str = "End one of the caller's grants. Every gateway refuses its tokens within seconds.";
+    const EFFECT: Effect = Effect::Destructive;
+
+    async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
+        let all = grants::of(cx.app, &cx.caller.tenant, &authors(cx)).await?;
+        let grant = all
+            .iter()
+            .find(|grant| grant.id() == self.id.0)
+            .ok_or_else(|| Fault::new("not_found", "you have no such sign-in"))?;
+        grant.end(cx.app, &cx.caller.principal, "grant.ended").await?;
+        Ok(EndedGrant { id: self.id.0 }.into())
+    }
+}
+
+impl Operation for Invite {
+    type Output = Invitation;
+    const TITLE: &str = "Invite a person";
+    const DESCRIPTION: &str = "Create a key whose secret nobody gets, and a single-use invitation to sign in with it.";
+    const EFFECT: Effect = Effect::Write;
+
+    async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
+        if cx.app.oauth.get().is_none() || cx.app.auth.oidc().is_some() {
+            return Err(Fault::validation(
+                "",
+                "invitations need sign_in.mode = \"on\", and a gateway without an identity provider",
+            ));
+        }
+        cx.require_format(waggle_domain::base::format::FormatVersion::FOURTH)
+            .await?;
+        let key = self.key.run(cx).await?.answer.complete().structured;
+        let [tenant_id, key_id] = ["tenant_id", "key_id"].map(|name| key[name].as_str().unwrap_or_default().to_owned());
+        let (invitation, until) = invitations::create(cx.app, key_id.clone()).await?;
+        Ok(Invitation {
+            tenant_id,
+            invitation,
+            expires_at: time(until.0),
+            key_id,
+        }
+        .into())
+    }
+}
