@@ -76,6 +76,7 @@ pub struct Batch {
 pub struct Shipped {
     pub record: Record,
     pub vector: VectorDraft,
-    /// The record is the tombstone of a memory or turn that was erased on request. Needs format 3.
+    /// The record is the tombstone of a memory or turn that was erased on request. Needs format 3. From format 4, it may also
+    /// be a memory whose generation began with an erasure of edits.
     pub erased: bool,
 }

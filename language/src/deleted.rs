@@ -42,6 +42,8 @@ pub fn without_deleted(rows: TenantRows<'_>, mut turn: Turn) -> Option<Turn> {
     }
     let spans = deleted_spans(rows, &turn);
     for &(start, end) in &spans {
+        let rest = turn.text.get(end..)?;
+        let end = end + rest.len() - rest.trim_start_matches(['.', '!', ';', '。']).len();
         let length = turn.text.get(start..end)?.len();
         turn.text.replace_range(start..end, &" ".repeat(length));
     }

@@ -47,6 +47,7 @@ mod redaction;
 mod repeats;
 mod rerank;
 mod rest_edit;
+mod restore_tenant;
 mod round_trips;
 mod scopes;
 mod several_nodes;

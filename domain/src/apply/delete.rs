@@ -11,7 +11,9 @@ use crate::base::id::{ErasedId, Item, MemoryId, TurnId};
 use crate::base::kind::Kind;
 use crate::graph::change::ChangeKind;
 use crate::graph::memory::{Erased, Memory, Tombstone};
+use crate::graph::removal::RemovalKey;
 use crate::state::outcome::{Outcome, Rejection};
+use crate::state::recovery::RemovalRow;
 use crate::state::tables::{Row, TenantKey};
 
 pub(super) fn apply_delete(
@@ -84,7 +86,9 @@ fn mark_sources(tx: &mut Transaction<'_>, memory: &Memory) {
     }
     let evidence = tx.rows().evidence(memory.id, Memory::EVIDENCE_KEPT_MAX as usize);
     for span in evidence.into_iter().filter_map(|(_, evidence)| evidence.turn) {
-        mark(tx, ErasedId::of_deleted_source(span.turn));
+        let source = ErasedId::of_deleted_source(span.turn);
+        mark(tx, source);
+        removal::put(tx, RemovalKey::Dependent(source, memory.id.into()), RemovalRow::Index);
     }
 }
 
@@ -186,6 +190,18 @@ pub(super) fn unname(tx: &mut Transaction<'_>, turns: &BTreeSet<TurnId>, id: Mem
             turn.memories.retain(|memory| *memory != id);
             tx.changed(Item::Turn(turn.id));
             tx.put(TenantKey::Turn(turn.id), Row::Turn(Box::new(turn)));
+        }
+    }
+}
+
+/// Lets recall show a whole turn again once all the memories that were deleted from it are back.
+pub(super) fn unmark_source(tx: &mut Transaction<'_>, memory: MemoryId, turn: TurnId) {
+    let source = ErasedId::of_deleted_source(turn);
+    let key = RemovalKey::Dependent(source, memory.into());
+    if tx.rows().removal_row(key).is_some() {
+        tx.delete(TenantKey::Removal(key));
+        if tx.rows().trash_dependents(source).is_empty() {
+            tx.delete(TenantKey::Erased(source));
         }
     }
 }

@@ -1,18 +1,28 @@
 //! Erases what some authors changed in another person's memory, which stays.
 
+use std::collections::BTreeSet;
+
 use super::clear::mark;
 use super::remember::prefix;
 use super::transaction::Transaction;
-use crate::base::id::{ErasedId, Item};
+use crate::base::id::{ErasedId, Item, Principal};
+use crate::base::statement::{Fingerprint, Statement};
+use crate::federation::RecordKey;
 use crate::governance::erasure::ErasedEdits;
 use crate::graph::change::ChangeKind;
-use crate::graph::memory::{ChangeReason, Evidence, VectorDraft};
+use crate::graph::memory::{ChangeReason, Evidence, Memory, VectorDraft};
 use crate::query::erasure::edits::{Unedited, without};
+use crate::state::tables::typed::TenantRows;
 use crate::state::tables::{Row, TenantKey};
 
 pub(super) fn erase(tx: &mut Transaction<'_>, edits: &ErasedEdits) {
     let id = edits.memory;
-    let Some(old) = tx.rows().memory(id) else { return };
+    for author in &edits.authors {
+        mark(tx, ErasedId::of_editor(id, &author.0));
+    }
+    let Some(old) = tx.rows().memory(id) else {
+        return erase_in_trash(tx, edits);
+    };
     let Unedited {
         memory: mut new,
         versions,
@@ -34,13 +44,112 @@ pub(super) fn erase(tx: &mut Transaction<'_>, edits: &ErasedEdits) {
         (new.statement, new.text_version) = (edits.statement.clone(), new.version);
         tx.set_vector(Item::Memory(id), &VectorDraft::Pending);
     }
-    let quotes = |evidence: &Evidence, text: &str| evidence.text == prefix(text, Evidence::TEXT_BYTES_MAX);
     let kept = new.content.clone();
     tx.replace_memory(&old, new, ChangeKind::Updated);
-    super::erasure::take_evidence(tx, id, |one| {
-        one.turn.is_none() && !quotes(one, &kept) && erased.iter().any(|text| quotes(one, text))
-    });
+    super::erasure::take_evidence(tx, id, |one| quotes_erased(one, &kept, &erased));
     super::conflicts::refresh_reasons(tx, id);
     // Peers drop their versions of it, too.
+    if let Some(record) = tx.rows().record(RecordKey::Memory(id)) {
+        mark(
+            tx,
+            ErasedId::of_edited_generation(id, record.generation.saturating_add(1)),
+        );
+    }
     tx.revived.insert(Item::Memory(id));
+}
+
+fn quotes_erased(evidence: &Evidence, kept: &str, erased: &BTreeSet<String>) -> bool {
+    let quotes = |text: &str| evidence.text == prefix(text, Evidence::TEXT_BYTES_MAX);
+    evidence.turn.is_none() && !quotes(kept) && erased.iter().any(|text| quotes(text))
+}
+
+fn erase_in_trash(tx: &mut Transaction<'_>, edits: &ErasedEdits) {
+    let id = edits.memory;
+    let read = |trash: TenantRows<'_>| {
+        Some((
+            without(trash, &trash.memory(id)?, &edits.authors),
+            trash.evidence(id, usize::MAX),
+        ))
+    };
+    let Some((
+        Unedited {
+            mut memory,
+            versions,
+            erased,
+            first_affected,
+        },
+        evidence,
+    )) = tx.rows().in_trash(read)
+    else {
+        return;
+    };
+    for version in versions
+        .into_iter()
+        .chain([tx.version_of(&memory, ChangeReason::Import)])
+    {
+        if version.version >= first_affected {
+            mark(tx, ErasedId::of_edited_version(id, version.version));
+        }
+        super::removal::put_trashed(
+            tx,
+            TenantKey::Version(id, version.version),
+            Row::Version(Box::new(version)),
+        );
+    }
+    memory.version = memory.version.saturating_add(1);
+    (memory.statement, memory.text_version) = (edits.statement.clone(), memory.version);
+    let kept = memory.content.clone();
+    tx.delete(TenantKey::Trash(Box::new(TenantKey::Vector(Item::Memory(id)))));
+    super::removal::put_trashed(tx, TenantKey::Memory(id), Row::Memory(Box::new(memory)));
+    for (_, one) in evidence.iter().filter(|(_, one)| quotes_erased(one, &kept, &erased)) {
+        super::removal::erase(tx, one.id);
+    }
+}
+
+/// Repeats an erasure of edits on a memory from an older backup. Returns false if the authors are not known.
+pub(super) fn replay(tx: &mut Transaction<'_>, memory: &Memory) -> bool {
+    let (rows, id) = (tx.rows(), memory.id);
+    let versions = [
+        rows.versions(id, usize::MAX),
+        rows.in_trash(|trash| trash.versions(id, usize::MAX)),
+    ]
+    .concat();
+    let editors = versions.into_iter().map(|version| version.replaced_by);
+    let authors: Vec<Principal> = editors
+        .chain(memory.aliases.iter().map(|alias| alias.author.clone()))
+        .filter(|author| rows.is_erased(ErasedId::of_editor(id, &author.0)))
+        .collect();
+    if authors.is_empty() {
+        return false;
+    }
+    // The language rules do not run during a recovery, so it is nobody's duplicate until its next edit.
+    let unique = Fingerprint::of("unread", &id.to_string());
+    let statement = Statement {
+        exact: unique,
+        canonical: None,
+        label: unique,
+        acronym: None,
+        general: Vec::new(),
+        modality: memory.statement.modality,
+        claims: Vec::new(),
+        ends: Vec::new(),
+    };
+    erase(
+        tx,
+        &ErasedEdits {
+            memory: id,
+            version: memory.version,
+            authors,
+            statement,
+        },
+    );
+    // The lost cluster may have marked later versions, whose numbers are now used again.
+    for version in memory.version.saturating_add(1)..u32::MAX {
+        let mark = ErasedId::of_edited_version(id, version);
+        if !tx.rows().is_erased(mark) {
+            break;
+        }
+        tx.delete(TenantKey::Erased(mark));
+    }
+    true
 }

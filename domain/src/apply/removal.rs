@@ -228,7 +228,7 @@ fn index_keys(id: ErasedId, entry: &TrashEntry) -> impl Iterator<Item = RemovalK
         .chain(own)
 }
 
-fn put_trashed(tx: &mut Transaction<'_>, key: TenantKey, row: Row) {
+pub(super) fn put_trashed(tx: &mut Transaction<'_>, key: TenantKey, row: Row) {
     tx.put(
         TenantKey::Trash(Box::new(key)),
         Row::Removal(Box::new(RemovalRow::Trashed(Box::new(row)))),

@@ -14,6 +14,7 @@ use crate::base::id::{ErasedId, LinkId, MemoryId, Principal, TenantId, TurnId};
 use crate::base::time::{Millis, Stamp};
 use crate::cluster::meta::ApiKey;
 use crate::governance::approval::Status;
+use crate::graph::change::ChangeKind;
 use crate::graph::memory::{Evidence, Memory};
 use crate::graph::removal::{Removal, RemovalCause, RemovalKey};
 use crate::graph::transcript::Session;
@@ -109,6 +110,13 @@ pub fn erasures<E>(
             }
         }
     }
+    let retention = rows.retention();
+    if rows.format() >= FormatVersion::FOURTH && retention.unmarked_until() > Millis(0) {
+        visit(
+            Key::Tenant(tenant.clone(), TenantKey::Retention),
+            Row::Retention(Box::new(retention)),
+        )?;
+    }
     Ok(())
 }
 
@@ -186,6 +194,12 @@ pub fn replay(tables: &mut dyn Tables, now: Stamp, key: Key, row: Row) -> Replay
     };
     match place {
         TenantKey::Removal(RemovalKey::Record(id)) => replay_removal(tables, now, tenant, id, row),
+        TenantKey::Retention => {
+            if matches!(row, Row::Retention(later) if later.unmarked_until() > rows.retention().unmarked_until()) {
+                change(tables, &tenant, now, &drop_replaced_metadata);
+            }
+            Replayed::Nothing
+        }
         _ if rows.get(place.clone()).is_some() => Replayed::Nothing,
         TenantKey::Tombstone(id) if is_undone(id.into()) => Replayed::Nothing,
         TenantKey::Erased(id) if is_undone(id) => Replayed::Nothing,
@@ -209,6 +223,38 @@ pub fn replay(tables: &mut dyn Tables, now: Stamp, key: Key, row: Row) -> Replay
             Replayed::Marked(tenant)
         }
         _ => Replayed::Nothing,
+    }
+}
+
+/// An erasure since the backup could not search metadata that had been replaced, so that metadata does not return.
+fn drop_replaced_metadata(tx: &mut Transaction<'_>) {
+    for is_trash in [false, true] {
+        let mut after = None;
+        loop {
+            let read = |rows: TenantRows<'_>| rows.memories_after(after, PAGE);
+            let page = if is_trash {
+                tx.rows().in_trash(read)
+            } else {
+                read(tx.rows())
+            };
+            let Some(last) = page.last() else { break };
+            after = Some(last.id);
+            for old in page.into_iter().filter(|memory| !memory.metadata.is_empty()) {
+                let mut later = old.version..old.version.saturating_add(Memory::VERSIONS_KEPT_MAX);
+                if !later.any(|version| tx.rows().is_erased(ErasedId::of_replaced_metadata(old.id, version))) {
+                    continue;
+                }
+                let new = Memory {
+                    metadata: String::new(),
+                    ..old.clone()
+                };
+                if is_trash {
+                    removal::put_trashed(tx, TenantKey::Memory(old.id), Row::Memory(Box::new(new)));
+                } else {
+                    tx.replace_memory(&old, new, ChangeKind::Updated);
+                }
+            }
+        }
     }
 }
 
@@ -254,7 +300,7 @@ fn sweep_trash(tx: &mut Transaction<'_>) {
         let memory = tx
             .rows()
             .in_trash(|trash| trash.memory(MemoryId::from_bytes(id.bytes())));
-        if memory.is_some_and(|memory| has_erased_edit(tx, &memory)) {
+        if memory.is_some_and(|memory| has_erased_edit(tx, &memory) && !super::edits::replay(tx, &memory)) {
             removal::purge(tx, id);
         } else if tx
             .rows()
@@ -347,8 +393,15 @@ fn change(tables: &mut dyn Tables, tenant: &TenantId, now: Stamp, body: &dyn Fn(
 }
 
 fn sweep_evidence(tx: &mut Transaction<'_>, memory: &Memory) {
-    // Going back to its earlier text would need the rules, which do not run here.
     if has_erased_edit(tx, memory) {
+        if super::edits::replay(tx, memory) {
+            return tx
+                .rows()
+                .memory(memory.id)
+                .iter()
+                .for_each(|reverted| sweep_evidence(tx, reverted));
+        }
+        // A peer erased the edit. This site's copy goes, and the peer keeps its own.
         tx.removing.cause = Some(RemovalCause::Expired);
         erase(tx, memory);
         tx.removing.cause = None;

@@ -65,8 +65,13 @@ pub(super) fn apply_update(tx: &mut Transaction<'_>, command: &UpdateMemory) -> 
     if new.metadata != old.metadata && !old.metadata.is_empty() {
         super::duplicates::forget_merged_metadata(tx, old.id);
     }
-    if tx.format >= FormatVersion::FOURTH && new.metadata == old.metadata && !old.metadata.is_empty() {
-        super::clear::mark(tx, ErasedId::of_kept_metadata(old.id, old.version));
+    if tx.format >= FormatVersion::FOURTH && !old.metadata.is_empty() {
+        let of = if new.metadata == old.metadata {
+            ErasedId::of_kept_metadata
+        } else {
+            ErasedId::of_replaced_metadata
+        };
+        super::clear::mark(tx, of(old.id, old.version));
     }
     new.confidence = Confidence::Explicit;
     let evidence = Evidence {

@@ -202,6 +202,29 @@ impl ErasedId {
         )
     }
 
+    /// The edit of this version replaced metadata, which no later erasure can search.
+    pub(crate) fn of_replaced_metadata(memory: MemoryId, version: u32) -> Self {
+        Self::hashed(
+            "",
+            "\0replaced",
+            &[&memory.bytes()[..], &version.to_be_bytes()].concat(),
+        )
+    }
+
+    /// This author's edits of a memory were erased.
+    pub(crate) fn of_editor(memory: MemoryId, author: &str) -> Self {
+        Self::hashed(author, "\0editor", &memory.bytes())
+    }
+
+    /// This generation of a memory began with an erasure of edits, not with a return from the trash.
+    pub(crate) fn of_edited_generation(memory: MemoryId, generation: u32) -> Self {
+        Self::hashed(
+            "",
+            "\0generation",
+            &[&memory.bytes()[..], &generation.to_be_bytes()].concat(),
+        )
+    }
+
     fn hashed(project_key: &str, session: &str, rest: &[u8]) -> Self {
         let mut hasher = xxhash_rust::xxh3::Xxh3::new();
         for name in [project_key, session] {

@@ -103,7 +103,8 @@ pub enum RemovalKey {
     Batch(u64, RemovedKind, ErasedId),
     /// Index of the trash by the end of the period, in milliseconds.
     Expiry(u64, ErasedId),
-    /// Index: a memory or turn, and the evidence or link in the trash that refers to it.
+    /// Index: a memory or turn, and the evidence or link in the trash that refers to it. Also the mark of a turn with
+    /// deleted passages, and each memory that was deleted from it.
     Dependent(ErasedId, ErasedId),
     /// The batch of an unfinished clear, by a hash of its author and target.
     Clearing(u64),

@@ -231,6 +231,7 @@ fn is_only_ours(rows: TenantRows<'_>, kind: RemovedKind, id: ErasedId) -> Option
                 .map(|(_, one)| RecordKey::Evidence(one.id));
             !evidence
                 .chain([RecordKey::Memory(memory.id)])
+                .chain(rows.links_at(memory.id, usize::MAX).iter().map(link_key))
                 .any(|key| is_peers(rows, key))
                 && !is_from_peer(rows, &memory.author)
         }

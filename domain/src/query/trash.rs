@@ -9,7 +9,7 @@ use crate::graph::removal::{Removal, RemovalKey, RemovedKind, TRASH_DAYS};
 use crate::graph::transcript::storage::TranscriptKey;
 use crate::state::recovery::{RemovalRow, RemovalState, TrashEntry};
 use crate::state::tables::typed::TenantRows;
-use crate::state::tables::{Key, ReadTables, Row, TenantKey};
+use crate::state::tables::{Key, ReadTables, Row, ShardKey, TenantKey};
 
 pub(crate) const FIRST_ID: ErasedId = ErasedId::from_bytes([0; 16]);
 pub(crate) const LAST_ID: ErasedId = ErasedId::from_bytes([0xff; 16]);
@@ -48,6 +48,7 @@ impl ReadTables for TrashTables<'_> {
             // A compressed body stays in place: moving it would decode it, and a corrupt turn must be deletable.
             Key::Tenant(_, key @ TenantKey::Transcript(TranscriptKey::Body(_))) => self.0.get(key.clone()),
             Key::Tenant(_, key) => self.0.trashed(key),
+            Key::Shard(ShardKey::Format) => Some(Row::Format(self.0.format())),
             Key::Shard(_) => None,
         }
     }
@@ -116,6 +117,15 @@ impl TenantRows<'_> {
     /// Also true for an erasure in format 3, which left no removal record.
     pub(crate) fn was_erased(&self, id: impl Into<ErasedId>) -> bool {
         self.is_erased(ErasedId::on_request(id))
+    }
+
+    /// Whether an item was deleted for good before an erasure searched the tenant, so that it may have the erased text.
+    pub(crate) fn escaped_search(&self, id: impl Into<ErasedId>) -> bool {
+        let gone_at = self
+            .removal(id)
+            .filter(|removal| removal.cause.uses_trash())
+            .and_then(|removal| removal.gone_at);
+        gone_at.is_some_and(|at| at <= self.retention().unmarked_until())
     }
 
     pub fn trash_entry(&self, id: impl Into<ErasedId>) -> Option<TrashEntry> {

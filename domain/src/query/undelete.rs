@@ -91,13 +91,19 @@ fn new_id(rows: TenantRows<'_>, old: MemoryId) -> Option<MemoryId> {
         let is_evicted = rows.reach(RecordKey::Memory(deleted)) == Some(Reach::LOCAL);
         if is_evicted
             || rows.is_erased(ErasedId::on_request(deleted))
-            || tombstone.deleted_at <= rows.retention().unmarked_until()
+            || (tombstone.deleted_at <= rows.retention().unmarked_until() && !was_searched(rows, deleted))
         {
             return None;
         }
         id = MemoryId::from_bytes(successor(id.bytes(), b"undelete"));
     }
     None
+}
+
+/// A memory in the trash was searched by every erasure. If it was ever changed, an export may still have other text.
+fn was_searched(rows: TenantRows<'_>, id: MemoryId) -> bool {
+    rows.in_trash(|trash| trash.memory(id))
+        .is_some_and(|memory| memory.version == 1)
 }
 
 /// An ID with the same time as `id`, so that lists keep their order.

@@ -48,6 +48,8 @@ pub(super) struct Curate {
     from: u32,
     /// As /api/curation/turns returned it
     to: u32,
+    /// As /api/curation/turns returned it. The call is refused if something was erased since
+    erasures: Option<u64>,
     add: Option<List<Addition, OPERATIONS_MAX>>,
     links: Option<List<Link, OPERATIONS_MAX>>,
     /// Memories extracted from these turns, to be closed
@@ -154,6 +156,8 @@ output! {
     pub(super) struct UncuratedTurns {
         from: u32,
         to: u32,
+        /// Counts the tenant's erasures.
+        erasures?: Option<u64>,
         /// The exchange before `from`.
         earlier: Vec<UncuratedTurn>,
         turns: Vec<UncuratedTurn>,
@@ -286,6 +290,7 @@ impl Operation for ReadUncurated {
         Ok(Reply::from(UncuratedTurns {
             from: reply.from,
             to: reply.to,
+            erasures: reply.erasures,
             page_length: reply.page_length,
             page_bytes_left: reply.page_bytes_left,
             earlier: reply.earlier.into_iter().map(turn).collect(),
@@ -354,6 +359,7 @@ impl Operation for Curate {
             scope: self.conversation.into_wire(),
             from: self.from,
             to: self.to,
+            erasures: self.erasures,
             add: items(self.add).map(Into::into).collect(),
             links: items(self.links).map(Into::into).collect(),
             confirm: items(self.confirm).map(Into::into).collect(),

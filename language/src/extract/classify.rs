@@ -98,6 +98,7 @@ pub(crate) fn classify(piece: &Piece, sentence: &Sentence, speaker: Speaker) -> 
         .or_else(|| view.preference(clause))
         .or_else(|| view.task(clause))
         .or_else(|| view.definition(clause))
+        .or_else(|| view.resolution(clause))
         .or_else(|| view.fact(clause))
 }
 
@@ -288,6 +289,21 @@ impl View<'_> {
             tag_choice(&mut class, choice);
         }
         Some(class)
+    }
+
+    /// "We agreed to review schemas in pairs" is a decision, although it picks no named option.
+    fn resolution(&self, clause: &Clause) -> Option<Class> {
+        let is_decided = clause
+            .outer
+            .is_some_and(|verb| is_in(list!("decide choose agree opt"), verb));
+        let is_ours = self.is_ours(clause) || is_our_group(self.subject(clause));
+        let fact = self
+            .fact(clause)
+            .filter(|_| is_decided && is_ours && clause.negations == 0 && clause.modal.is_none())?;
+        Some(Class {
+            kind: Kind::Decision,
+            ..fact
+        })
     }
 
     /// To-dos and one-off wishes.

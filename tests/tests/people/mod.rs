@@ -6,6 +6,7 @@ mod end_users;
 mod origin;
 mod privacy;
 mod reviews;
+mod trash;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};

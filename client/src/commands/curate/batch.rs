@@ -12,6 +12,7 @@ const MEMORY_OVERHEAD_BYTES: usize = 80;
 pub(super) struct Batch {
     pub(super) from: u32,
     pub(super) to: u32,
+    pub(super) erasures: Option<u64>,
     earlier: Vec<Turn>,
     pub(super) turns: Vec<Turn>,
     pub(super) memories: Vec<Memory>,

@@ -96,6 +96,9 @@ impl Curator<'_> {
             for (name, value) in place.as_object().into_iter().flatten() {
                 request[name] = value.clone();
             }
+            if let Some(erasures) = batch.erasures {
+                request["erasures"] = erasures.into();
+            }
             match patiently(|| self.client.post("/api/curation", &request)).and_then(|done| decode::<Applied>(&done)) {
                 Ok(done) if done.already_curated => proposed.clear(),
                 Ok(done) if done.error_code == "pending_approval" => report.held_writes += 1,

@@ -7,12 +7,22 @@ use super::capture::key_of;
 use super::records::Records;
 use crate::apply::removal;
 use crate::base::format::FormatVersion;
-use crate::base::id::{ErasedId, Item};
+use crate::base::id::{ErasedId, Item, LinkId};
+use crate::base::time::Millis;
 use crate::federation::{FederationKey, Record, RecordKey, Value};
 use crate::graph::change::ChangeKind;
+use crate::graph::memory::{Memory, Version};
 use crate::graph::removal::RemovedKind;
 use crate::graph::transcript::Turn;
-use crate::state::tables::TenantKey;
+use crate::state::tables::{Row, TenantKey};
+
+/// Why a peer began a new generation of a memory.
+pub(super) enum Renewal {
+    /// It erased an edit. The memory had this version here, or 0 if it was not here.
+    Edited(u32),
+    /// It undid a deletion. These versions were in this site's trash, newest first.
+    Restored(Vec<Version>),
+}
 
 impl Records<'_, '_> {
     pub(super) fn is_format_4(&self) -> bool {
@@ -97,35 +107,116 @@ impl Records<'_, '_> {
             return false;
         }
         self.renew(record.key);
-        if !record.is_deleted() {
-            self.renewed
-                .extend(record.key.memory().filter(|id| self.tx.rows().memory(*id).is_some()));
-            self.tx.unbury(item);
-            // The peer sends the evidence that returns, under new IDs.
-            for dependent in self.tx.rows().trash_dependents(id) {
-                if self
-                    .tx
-                    .rows()
-                    .trash_entry(dependent)
-                    .is_some_and(|entry| entry.kind == RemovedKind::Evidence)
-                {
-                    removal::purge(self.tx, dependent);
+        if record.is_deleted() {
+            return true;
+        }
+        let own = self.tx.rows().record(record.key);
+        let is_next = record.generation - known == 1;
+        let was_deleted = self
+            .tx
+            .rows()
+            .removal(id)
+            .is_some_and(|removal| removal.cause.uses_trash());
+        // Erasing an edit undoes no deletion, and a peer's trash undoes no erasure.
+        if (is_erasure && is_next && was_deleted) || self.tx.rows().escaped_search(id) {
+            removal::purge(self.tx, id);
+            self.cause = super::Cause::Request;
+            self.store(record.clone().deleted());
+            self.cause = super::Cause::Projection;
+            return false;
+        }
+        if let Item::Memory(id) = item {
+            // A generation that this site missed may have been an erasure.
+            let renewal = if is_erasure || !is_next {
+                Renewal::Edited(self.tx.rows().memory(id).map_or(0, |memory| memory.version))
+            } else {
+                Renewal::Restored(self.tx.rows().in_trash(|trash| trash.versions(id, usize::MAX)))
+            };
+            self.renewed.insert(id, renewal);
+            if is_erasure {
+                crate::apply::clear::mark(self.tx, ErasedId::of_edited_generation(id, record.generation));
+                // An edit that was made here meanwhile stays, as in any conflict.
+                if let Some(mut own) = own.filter(|_| is_next) {
+                    own.heads.retain(|head| head.id.site == self.state.site);
+                    if !own.heads.is_empty() {
+                        *record = Record {
+                            generation: record.generation,
+                            ..own
+                        }
+                        .merge(record.clone());
+                    }
                 }
             }
         }
+        self.tx.unbury(item);
+        self.drop_trashed_evidence(id);
         true
     }
 
-    /// The peer deleted these, or erased an edit of them. Either way, what they said before is gone.
-    pub(super) fn forget_renewed(&mut self) {
-        for id in std::mem::take(&mut self.renewed) {
-            if let Some(mut memory) = self.tx.rows().memory(id) {
-                crate::apply::delete::remove_versions(self.tx, &memory);
-                memory.aliases.retain(|alias| alias.exact.is_some());
-                if let Some(old) = self.tx.rows().memory(id).filter(|old| *old != memory) {
-                    self.tx.replace_memory(&old, memory, ChangeKind::Updated);
+    /// The peer sends the evidence that returns, under new IDs.
+    fn drop_trashed_evidence(&mut self, parent: ErasedId) {
+        for id in self.tx.rows().trash_dependents(parent) {
+            if let Some(entry) = self
+                .tx
+                .rows()
+                .trash_entry(id)
+                .filter(|entry| entry.kind == RemovedKind::Evidence)
+            {
+                if let (TenantKey::Evidence(memory, _), Some(Row::Evidence(evidence))) =
+                    (&entry.key, self.tx.rows().trashed(&entry.key))
+                    && let Some(span) = evidence.turn.filter(|_| parent == ErasedId::from(*memory))
+                {
+                    crate::apply::delete::unmark_source(self.tx, *memory, span.turn);
+                }
+                removal::purge(self.tx, id);
+            }
+        }
+    }
+
+    /// Deals with what only this site has of the memories that began a generation: versions and unshared links.
+    pub(super) fn finish_renewals(&mut self) {
+        for (id, renewal) in std::mem::take(&mut self.renewed) {
+            let Some(old) = self.tx.rows().memory(id) else { continue };
+            match renewal {
+                Renewal::Edited(version) => self.forget_history(&old, version),
+                Renewal::Restored(versions) => {
+                    if let Some(newest) = versions.first().filter(|_| old.version == 1) {
+                        self.tx.rewrite_memory(Memory {
+                            version: newest.version.saturating_add(1),
+                            ..old
+                        });
+                        for version in versions {
+                            self.tx
+                                .put(TenantKey::Version(id, version.version), Row::Version(Box::new(version)));
+                        }
+                    }
                 }
             }
+            for dependent in self.tx.rows().trash_dependents(id.into()) {
+                let rows = self.tx.rows();
+                let link = rows.in_trash(|trash| trash.link(LinkId::from_bytes(dependent.bytes())));
+                if link.is_some_and(|link| rows.record(key_of(&link)).is_none() && link.resolution.is_none())
+                    && rows.removal(dependent).is_some_and(|removal| removal.is_dependent)
+                {
+                    removal::untrash::item(self.tx, dependent);
+                }
+            }
+        }
+    }
+
+    /// The peer erased an edit, which any version up to `last` may have.
+    fn forget_history(&mut self, old: &Memory, last: u32) {
+        for version in (1..old.version).take_while(|version| *version <= last) {
+            crate::apply::clear::mark(self.tx, ErasedId::of_edited_version(old.id, version));
+        }
+        if last > 0 {
+            removal::switch::discard(self.tx, Millis(i64::MAX));
+        }
+        crate::apply::delete::remove_versions(self.tx, old);
+        let mut memory = old.clone();
+        memory.aliases.retain(|alias| alias.exact.is_some());
+        if memory != *old {
+            self.tx.replace_memory(old, memory, ChangeKind::Updated);
         }
     }
 

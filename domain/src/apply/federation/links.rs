@@ -40,6 +40,21 @@ impl Records<'_, '_> {
                 self.tx.cut_link(shown);
             });
         };
+        // A peer brought it back from its trash, which an erasure at this site does not search.
+        if self.is_format_4() && shown.is_none() {
+            if rows.was_erased(link.id) {
+                return self.write(record.key, record.projects, Value::Removed);
+            }
+            if rows.escaped_search(link.id)
+                && let Some(resolution) = link
+                    .resolution
+                    .as_mut()
+                    .filter(|resolution| !resolution.note.is_empty())
+            {
+                resolution.note.clear();
+                return self.write(record.key, record.projects, Value::Link(link));
+            }
+        }
         if (one.id, other.id) != (source, target) {
             return self.follow_merge(*link, record);
         }

@@ -39,7 +39,7 @@ pub(super) struct Records<'t, 'a> {
     /// The highest erased position of each session that lost turns.
     pub(super) gaps: BTreeMap<(String, String), u32>,
     /// Live memories that a peer has replaced by a new generation, so that their versions go.
-    pub(super) renewed: BTreeSet<MemoryId>,
+    pub(super) renewed: BTreeMap<MemoryId, super::generations::Renewal>,
 }
 
 impl<'t, 'a> Records<'t, 'a> {
@@ -55,7 +55,7 @@ impl<'t, 'a> Records<'t, 'a> {
             queue: BTreeSet::new(),
             vectors: BTreeMap::new(),
             gaps: BTreeMap::new(),
-            renewed: BTreeSet::new(),
+            renewed: BTreeMap::new(),
         }
     }
 
@@ -75,7 +75,7 @@ impl<'t, 'a> Records<'t, 'a> {
     pub(super) fn finish(mut self) -> Stamp {
         self.project();
         self.close_gaps();
-        self.forget_renewed();
+        self.finish_renewals();
         if self.state != self.stored_state {
             self.put(FederationKey::State, FederationRow::State(self.state.clone()));
         }

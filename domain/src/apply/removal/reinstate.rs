@@ -150,6 +150,7 @@ pub(super) fn evidence(tx: &mut Transaction<'_>, of: MemoryId, number: u32, mut 
         && let Some(mut turn) = tx.rows().turn_row(span.turn)
     {
         span.turn_index = turn.turn_index;
+        crate::apply::delete::unmark_source(tx, of, turn.id);
         if !turn.memories.contains(&memory.id) && turn.memories.len() < Turn::MEMORIES_MAX {
             turn.memories.push(memory.id);
             tx.changed(Item::Turn(turn.id));

@@ -7,6 +7,7 @@ use crate::base::scope::Scope;
 use crate::federation::RecordKey;
 use crate::graph::link::{Link, Resolution};
 use crate::graph::memory::{ChangeReason, Memory};
+use crate::graph::removal::RemovalCause;
 use crate::graph::transcript::Session;
 use crate::state::tables::typed::TenantRows;
 use crate::state::tables::{Row, TenantKey};
@@ -31,7 +32,11 @@ pub(in crate::apply) fn item(tx: &mut Transaction<'_>, id: ErasedId) {
             }
         }
         (TenantKey::Memory(memory), _) => {
+            let winner = tx.rows().in_trash(|trash| trash.memory(*memory)?.superseded_by);
             memory_alone(tx, *memory);
+            winner
+                .into_iter()
+                .for_each(|winner| reopen(tx, *memory, winner, entry.batch));
             dependents(tx, id, entry.batch);
             reinstate::settle(tx, *memory);
         }
@@ -52,6 +57,35 @@ pub(in crate::apply) fn item(tx: &mut Transaction<'_>, id: ErasedId) {
         }
         (_, Some(Row::Link(link))) if reinstate::link(tx, &link) => close_again(tx, &link),
         _ => {}
+    }
+}
+
+/// Makes a memory current if its replacement was removed while it was in the trash.
+fn reopen(tx: &mut Transaction<'_>, id: MemoryId, winner: MemoryId, batch: u64) {
+    let rows = tx.rows();
+    let is_removed = rows.removal(winner).is_some_and(|removal| {
+        removal.batch > batch && (removal.cause.uses_trash() || removal.cause == RemovalCause::Erased)
+    });
+    let was_current = rows
+        .in_trash(|trash| trash.memory(winner))
+        .is_none_or(|winner| winner.superseded_by.is_none());
+    if is_removed
+        && was_current
+        && let Some(closed) = rows.memory(id)
+        && let Some(open) = rows
+            .versions(id, usize::MAX)
+            .into_iter()
+            .find(|version| version.superseded_by.is_none())
+    {
+        let valid_to = open.valid_to.filter(|end| *end > closed.valid_from);
+        tx.change_memory(
+            &closed,
+            Memory {
+                valid_to,
+                ..closed.clone()
+            },
+            ChangeReason::Reopen,
+        );
     }
 }
 

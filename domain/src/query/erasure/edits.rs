@@ -32,10 +32,10 @@ struct Fields {
 impl Fields {
     /// Makes the same change as somebody else made from `before` to `after`.
     fn follow(&mut self, before: &Self, after: &Self) {
-        if before.label != after.label {
+        if before.label != after.label && !builds_on(&self.label, &before.label, &after.label) {
             self.label.clone_from(&after.label);
         }
-        if before.content != after.content {
+        if before.content != after.content && !builds_on(&self.content, &before.content, &after.content) {
             self.content.clone_from(&after.content);
         }
         if before.validity != after.validity {
@@ -48,6 +48,18 @@ impl Fields {
         self.tags.sort();
         self.tags.dedup();
     }
+}
+
+/// Whether a later text keeps at least half of the words that an erased edit added to the clean one.
+fn builds_on(clean: &str, edited: &str, later: &str) -> bool {
+    let words = |text: &str| -> BTreeSet<String> {
+        text.split(|c: char| !c.is_alphanumeric())
+            .filter(|word| !word.is_empty())
+            .map(str::to_lowercase)
+            .collect()
+    };
+    let added = &words(edited) - &words(clean);
+    !added.is_empty() && 2 * added.intersection(&words(later)).count() >= added.len()
 }
 
 pub fn without(rows: TenantRows<'_>, memory: &Memory, authors: &[Principal]) -> Unedited {

@@ -185,10 +185,19 @@ impl Selector<'_> {
                 let found = [trash, rows]
                     .map(|rows| self.memory_targets(rows, &memory, &evidence))
                     .concat();
-                found
+                let mut found: Vec<Target> = found
+                    .into_iter()
+                    .filter(|target| !matches!(target, Target::Evidence(..)))
+                    .collect();
+                // Only the erasure of a whole memory reaches a peer's trash.
+                let is_shared = rows.record(RecordKey::Memory(memory.id)).is_some();
+                if found
                     .iter()
-                    .any(|target| !matches!(target, Target::Evidence(..)))
-                    .then_some(Target::Memory(memory.id))
+                    .any(|target| is_shared || !matches!(target, Target::Edits(_)))
+                {
+                    return Some(Target::Memory(memory.id));
+                }
+                found.pop()
             }
             (TenantKey::Evidence(memory, _), Row::Evidence(evidence)) => self
                 .evidence(trash, &evidence)

@@ -7,7 +7,7 @@ use std::rc::Rc;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::base::format::FormatVersion;
-use crate::base::id::{Item, MemoryId};
+use crate::base::id::{ErasedId, Item, MemoryId};
 use crate::base::time::Millis;
 use crate::federation::{
     BATCH_RECORDS_MAX, Checkpoint, FederationKey, PeerView, Pulled, Record, RecordKey, Revision, RevisionId, Sharing,
@@ -293,7 +293,12 @@ impl<'a> Outbound<'a> {
             }
         }
         let vector = item.and_then(|item| self.rows.vector(item));
-        let mark = record.erasure_mark();
+        let mark = record.erasure_mark().or_else(|| match record.key {
+            RecordKey::Memory(id) if record.generation > 0 => {
+                Some(ErasedId::of_edited_generation(id, record.generation))
+            }
+            _ => None,
+        });
         Shipped {
             erased: mark.is_some_and(|mark| self.rows.is_erased(mark)),
             record,

@@ -20,7 +20,7 @@ const PREFIXES: [(usize, &str); 5] = [
          nvapi- ya29. hvs. hvb. lin_api_ ntn_ sbp_ sntrys_ sntryu_ glsa_ glc_ tskey- dp.pt. dp.st. pul- PMAK- NRAK- ATATT \
          figd_ rubygems_ pscale_pw_ pscale_tkn_ nfp_ lsv2_ tvly- pcsk_ xkeysib- AGE-SECRET-KEY-1 fm2_ ops_ey",
     ),
-    (30, "AIza dapi key- secret_ re_"),
+    (30, "AIza dapi key- secret_ re_ wga_ wgc_ wgd_ wgi_ wgr_ wgs_"),
     // Keys of this product: environment, id, secret, check.
     (48, "wg_"),
 ];

@@ -60,6 +60,12 @@ pub(super) async fn apply(call: &Call, request: Apply) -> Result<CurationReply, 
     call.engine.warm(shard, &call.tenant).await?;
     let (mut command, skipped) = reader
         .read(move |engine, rows| {
+            if request.erasures.is_some_and(|read| read != rows.retention().erasures) {
+                return Err(CallError::invalid(
+                    "erasures",
+                    "has changed: something was erased while the model worked, so curate this conversation again",
+                ));
+            }
             let page = super::read::page_of(engine, rows, shard, &scope)?;
             Ok(check(rows, scope, &request, &page))
         })

@@ -206,6 +206,7 @@ fn select(
     let range = CurationReply {
         from,
         to,
+        erasures: Some(rows.retention().erasures),
         ..CurationReply::default()
     };
     Ok((range, earlier, turns))

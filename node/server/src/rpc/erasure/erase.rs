@@ -281,10 +281,14 @@ impl Selection {
             }
         });
         for target in &mut targets {
-            if let Target::Edits(edits) = target
-                && let Some(memory) = rows.memory(edits.memory)
-            {
-                let left = waggle_domain::query::erasure::edits::without(rows, &memory, &edits.authors).memory;
+            let Target::Edits(edits) = target else { continue };
+            let read = |rows: TenantRows<'_>| {
+                Some(
+                    waggle_domain::query::erasure::edits::without(rows, &rows.memory(edits.memory)?, &edits.authors)
+                        .memory,
+                )
+            };
+            if let Some(left) = read(rows).or_else(|| rows.in_trash(read)) {
                 edits.statement = crate::rpc::statements::statement_of(&left, &left.content, left.recorded_at);
             }
         }
