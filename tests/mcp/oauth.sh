@@ -2,6 +2,7 @@
 # usage: tests/mcp/oauth.sh BINARY
 # The official TypeScript client, given only a URL, signs in at a real OpenID Connect provider over HTTPS, stores and recalls.
 # Then `waggle login` does, for the command line, the bridge and hooks.
+# Last come the tests of the gateway as its own authorisation server (docs/develop/design/sign-in.md).
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 binary=${1:?usage: oauth.sh BINARY}
@@ -24,3 +25,4 @@ for program in sign_in login; do
     cp "$work"/https.* "$work/$program/"
     NODE_EXTRA_CA_CERTS=$work/https.pem node "$place/$program.ts" "$binary" "$work/$program"
 done
+HOME=$work node --test-reporter=spec "$place/authorization.ts" "$binary" "$work"

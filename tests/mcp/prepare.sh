@@ -48,5 +48,5 @@ npm_install "$place/inspector" "the MCP inspector"
 venv py1
 venv py2
 # A JavaScript module finds its libraries beside itself, so the programs are copied to where those are.
-cp "$here"/clients/*.mjs "$here"/clients/*.py "$here"/auth_proxy.mjs "$here"/oauth/*.ts "$place/"
+cp "$here"/clients/*.mjs "$here"/clients/*.py "$here"/auth_proxy.mjs "$here"/oauth/*.{ts,py} "$place/"
 echo "$place"

@@ -18,7 +18,7 @@ export class Servers {
 
   async start(binary: string, work: string, port: number, issuer: string): Promise<void> {
     const dev = ["dev", "--json", "--gateways", "2", "--shards", "1", "--listen", "127.0.0.1:0", "--data", `${work}/data`];
-    await this.#run(binary, dev, { WAGGLE_CONFIG_HOME: work }, '"mcp_url"');
+    await this.run(binary, dev, { WAGGLE_CONFIG_HOME: work }, '"mcp_url"');
     const settings = {
       TMPDIR: work,
       WAGGLE_LOG: "info",
@@ -31,7 +31,7 @@ export class Servers {
       WAGGLE__OIDC__CA_FILE: `${work}/https.pem`,
       WAGGLE__OIDC__GRANTS: "staff -> dev graph:read graph:write",
     };
-    await this.#run(binary, ["gateway", "--config", `${work}/data/config/gateway-1.toml`], settings, '"ready"');
+    await this.run(binary, ["gateway", "--config", `${work}/data/config/gateway-1.toml`], settings, '"ready"');
   }
 
   async stop(): Promise<void> {
@@ -42,15 +42,15 @@ export class Servers {
     }
   }
 
-  /** Resolves when the process prints a line that contains `ready`. It also ends if this process is killed. */
-  #run(binary: string, args: string[], settings: Record<string, string>, ready: string): Promise<void> {
+  /** Resolves with the first line that contains `ready`. The process also ends if this one is killed. */
+  run(binary: string, args: string[], settings: Record<string, string>, ready: string): Promise<string> {
     const child = spawn(binary, [...args, "--stop-with-stdin"], { env: { ...process.env, ...settings } });
     this.#running.push(child);
     return new Promise((resolve, reject) => {
       for (const input of [child.stdout, child.stderr]) {
         createInterface({ input }).on("line", (line: string) => {
           if (input === child.stderr) this.log.push(line);
-          if (line.includes(ready)) resolve();
+          if (line.includes(ready)) resolve(line);
         });
       }
       child.on("error", reject);
