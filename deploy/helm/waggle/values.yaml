@@ -40,6 +40,8 @@ gateway:
   replicas: 2
   # Host names in clients' URLs, in addition to the Service's names and localhost.
   publicHosts: []
+  # Let people sign in with only the URL (docs/operate/sign-in.md). Turn it on for a new release.
+  signIn: false
   serviceType: ClusterIP
   env: {}
   resources:

@@ -63,6 +63,11 @@ public_hosts = {{ concat .Values.gateway.publicHosts $hosts | toJson }}
 nodes = {{ include "waggle.nodes" . | splitList "," | toJson }}
 pepper_file = "/run/waggle/pepper"
 cluster_secret_file = "/run/waggle/cluster-secret"
+{{- if .Values.gateway.signIn }}
+
+[sign_in]
+mode = "on"
+{{- end }}
 
 [metrics]
 listen = "0.0.0.0:7702"
