@@ -3,6 +3,7 @@ import { render } from "preact";
 import { useCallback, useEffect, useMemo, useState } from "preact/hooks";
 import { PAGE_BUDGET, request, tool } from "./api/client.ts";
 import type { Schemas } from "./api/types.ts";
+import { Grants } from "./auth/Grants.tsx";
 import { SignIn } from "./auth/SignIn.tsx";
 import { Memories } from "./browse/Memories.tsx";
 import { AgentContext } from "./context/AgentContext.tsx";
@@ -15,6 +16,7 @@ import { ClaimKey } from "./people/ClaimKey.tsx";
 import { loadNames } from "./people/load.ts";
 import { People } from "./people/People.tsx";
 import { Transfer } from "./transfer/Transfer.tsx";
+import { Trash } from "./trash/Trash.tsx";
 import { useLoad } from "./ui/async.ts";
 import { ignoreDoubleClicks } from "./ui/double-click.ts";
 import { projectName } from "./ui/format.ts";
@@ -31,6 +33,8 @@ const PAGES = [
     { id: "graph", title: "Graph" },
     { id: "inbox", title: "Inbox" },
     { id: "transfer", title: "Import and export" },
+    { id: "trash", title: "Trash" },
+    { id: "sign-ins", title: "Sign-ins" },
 ];
 const ADMIN_PAGES = [
     { id: "overview", title: "Overview" },
@@ -138,6 +142,14 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
                 {page === "context" && <AgentContext key={project} />}
                 {page === "inbox" && <Inbox key={project} approvals={approvals} />}
                 {page === "transfer" && <Transfer />}
+                {page === "trash" && (
+                    <Trash
+                        key={project}
+                        isAdministrator={identity.scopes.includes("admin:write")}
+                        personalProject={me?.personal_project}
+                    />
+                )}
+                {page === "sign-ins" && <Grants signOut={signOut} />}
                 {page === "overview" && <Overview />}
                 {page === "people" && (
                     <People ownId={me?.person?.id} canManage={identity.scopes.includes("admin:write")} />

@@ -76,7 +76,7 @@ test("10,000 memories and 200 conversations are paged, filtered, changed and del
     await expect(page.getByRole("list", { name: "Turns" })).toContainText("Reply about topic42x");
     await expectAccessible(page);
     await button(page, "Delete conversation").click();
-    await button(page, "Delete permanently").click();
+    await button(page, "Delete it").click();
     await expect(page.getByText("0 conversations")).toBeVisible();
     const exported = await (await api.fetch("GET", "/api/graph/export")).text();
     expect([exported.includes("topic42x"), exported.includes("topic43x")]).toEqual([false, true]);
@@ -113,7 +113,7 @@ test("the reader renders Markdown, and markup in it stays text", async ({ page, 
     await expect(turns).toContainText("User · test");
     await expectAccessible(page);
     await button(turns, "Delete turn").first().click();
-    await button(page, "Delete permanently").click();
+    await button(page, "Delete it").click();
     await expect(turns).not.toContainText("injected");
 });
 
@@ -134,7 +134,7 @@ test("memories are joined through their conversation, and deleted with their sou
     await expectAccessible(page);
     await button(inspector(page), "Delete").click();
     await page.getByLabel("Also delete the source turns").check();
-    await button(page, "Delete permanently").click();
+    await button(page, "Delete it").click();
     await expect(page.getByText("Memory and 1 turn deleted.")).toBeVisible();
     const exported = await (await api.fetch("GET", "/api/graph/export")).text();
     expect([exported.includes("tea in"), exported.includes("PostgreSQL")]).toEqual([false, true]);
@@ -204,7 +204,7 @@ test("a turn or a whole conversation is deleted from a search result", async ({ 
         await results(page).getByRole("button").filter({ hasText: code }).click();
         await button(page, `Delete ${what}`).click();
         await expectAccessible(page);
-        await button(page, "Delete permanently").click();
+        await button(page, "Delete it").click();
         await expect(page.getByText(`Deleted the ${what}.`)).toBeVisible();
         expect(await stored()).not.toContain(code);
     }

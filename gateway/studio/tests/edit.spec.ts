@@ -36,7 +36,7 @@ test("create, edit, link and delete", async ({ page, api }) => {
     expect(edges).toMatchObject([{ source_id: nodes[1]?.id, target_id: target, confidence: "explicit" }]);
 
     await button(inspector(page), "Delete").click();
-    await button(dialog, "Delete permanently").click();
+    await button(dialog, "Delete it").click();
     await expect(results(page)).toHaveText([/The ledger/]);
     expect(await api.graph()).toMatchObject({ nodes: [{ id: target }], edges: [] });
 });
@@ -59,7 +59,7 @@ test("a concurrent edit is shown, and neither edit is lost", async ({ page, api 
 
     await button(page, "Delete").click();
     await editElsewhere({ content: "Tokens never expire" });
-    await button(dialog, "Delete permanently").click();
+    await button(dialog, "Delete it").click();
     await expect(dialog).toContainText(/Tokens never expire.*Someone else edited this memory first/);
     expect(await api.memory(id)).toMatchObject({ state: "current" });
 });

@@ -50,9 +50,11 @@ export const test = base.extend<Fixtures, { dev: Awaited<ReturnType<typeof start
             if (!/^(blob:)?http:\/\/127\.0\.0\.1:/.test(request.url())) problems.push(request.url());
         });
         if (process.env.STUDIO_FROM_DIST) {
-            await page.route(/\/studio\/\w+\.(js|css)$/, (route) =>
-                route.fulfill({ path: `dist/${basename(route.request().url())}` }),
-            );
+            await page
+                .context()
+                .route(/\/studio\/\w+\.(js|css)$/, (route) =>
+                    route.fulfill({ path: `dist/${basename(route.request().url())}` }),
+                );
         }
         await provide(page);
         expect(problems).toEqual([]);
@@ -71,6 +73,19 @@ export async function signIn(page: Page, { url, key }: { url: string; key: strin
     await page.goto(`${url}/studio${fragment}`);
     await page.getByLabel("API key").fill(key);
     await page.keyboard.press("Enter");
+    await expect(button(page, "Sign out")).toBeVisible();
+}
+
+/** Consents on the gateway's page, with a key or an invitation. */
+export async function allow(page: Page, secret: string): Promise<void> {
+    await page.getByLabel("invitation or API key").fill(secret);
+    await button(page, "Allow").click();
+}
+
+export async function signInAtGateway(page: Page, link: string, secret: string): Promise<void> {
+    await page.goto(link);
+    await button(page, "Continue with Waggle sign-in").click();
+    await allow(page, secret);
     await expect(button(page, "Sign out")).toBeVisible();
 }
 
@@ -113,7 +128,9 @@ export async function expectAccessible(page: Page): Promise<void> {
     await expect(page.locator(".spinner")).toHaveCount(0);
     for (const colorScheme of ["dark", "light"] as const) {
         await page.emulateMedia({ colorScheme });
-        await expect(page.locator("html")).toHaveAttribute("data-theme", colorScheme);
+        // The gateway's own pages follow the theme without a script.
+        if (await page.locator("script").count())
+            await expect(page.locator("html")).toHaveAttribute("data-theme", colorScheme);
         const axe = new AxeBuilder({ page }).setLegacyMode();
         // Only colours differ between the themes.
         const { violations } = await (colorScheme === "dark" ? axe.withRules("color-contrast") : axe).analyze();

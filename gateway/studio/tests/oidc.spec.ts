@@ -65,6 +65,7 @@ test("single sign-on through a provider on another origin", async ({ page, serve
     const origin = await serve((incoming, outgoing) => forward(incoming, outgoing, target + (incoming.url ?? "")));
     const settings = {
         GATEWAY__PUBLIC_URL: origin,
+        SIGN_IN__MODE: "off",
         OIDC__ISSUER: await serve(mockProvider()),
         OIDC__GRANTS: "* -> dev graph:read graph:write",
     };

@@ -1,7 +1,7 @@
 import type { Schemas, Tools } from "./types.ts";
 
 /** Studio is served at `<prefix>/studio/`. */
-const BASE = new URL("../", location.href);
+export const BASE = new URL("../", location.href);
 
 /** The largest `token_budget` that every paginated tool accepts. */
 export const PAGE_BUDGET = 20_000;
@@ -11,6 +11,7 @@ export class ApiError extends Error {
         message: string,
         readonly status: number,
         readonly code?: string,
+        readonly field?: string | null,
     ) {
         super(message);
     }
@@ -20,7 +21,14 @@ export function hasStatus(error: unknown, status: number): boolean {
     return error instanceof ApiError && error.status === status;
 }
 
-let credential: { token: string; onRejected: () => void } | undefined;
+interface Credential {
+    token: () => Promise<string>;
+    /** Whether there is now a newer token than the refused one. */
+    renew: (refused: string) => Promise<boolean>;
+    onRejected: () => void;
+}
+
+let credential: Credential | undefined;
 
 export function setCredential(next: typeof credential): void {
     credential = next;
@@ -43,17 +51,27 @@ export async function send(
         if (value !== undefined && value !== null && value !== "") url.searchParams.set(name, String(value));
     }
     const used = credential;
-    const headers = new Headers({ ...extra, ...(used && { authorization: `Bearer ${used.token}` }) });
+    const headers = new Headers(extra);
     if (body) headers.set("content-type", body instanceof Blob ? "application/octet-stream" : "application/json");
-    let response: Response;
-    try {
-        response = await fetch(url, { method, headers, body: body instanceof Blob ? body : JSON.stringify(body) });
-    } catch {
-        throw new ApiError("The gateway is unreachable. Check your connection and try again.", 0);
-    }
+    const attempt = (token?: string) => {
+        if (token) headers.set("authorization", `Bearer ${token}`);
+        return reach(url, { method, headers, body: body instanceof Blob ? body : JSON.stringify(body) });
+    };
+    const token = await used?.token();
+    let response = await attempt(token);
+    if (response.status === 401 && used && token && (await used.renew(token)))
+        response = await attempt(await used.token());
     if (response.ok) return response;
     if (response.status === 401 && used === credential) used?.onRejected();
     throw await errorOf(response);
+}
+
+export async function reach(url: URL, init: RequestInit): Promise<Response> {
+    try {
+        return await fetch(url, init);
+    } catch {
+        throw new ApiError("The gateway is unreachable. Check your connection and try again.", 0);
+    }
 }
 
 async function errorOf(response: Response): Promise<ApiError> {
@@ -64,6 +82,7 @@ async function errorOf(response: Response): Promise<ApiError> {
         message ?? `The gateway responded with HTTP ${response.status}.`,
         response.status,
         fault.error_code,
+        fault.field,
     );
 }
 

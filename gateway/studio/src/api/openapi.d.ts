@@ -6,6 +6,8 @@
 // f4dbfe9df4a03482 create_key
 // 8d4febbe764e425e decide_approval
 // 0bfe854bc00073b3 dedup_candidates
+// 112671c33b1ead4b empty_trash
+// e331d4380cbd7ed8 end_grant
 // 62426016739897cc get_approval
 // 1f4de411b32d173c get_cluster
 // 3d15bc6345251e67 get_edge
@@ -21,12 +23,14 @@
 // 82b081c8a62db1c7 list_audit_events
 // 0b248e3071c5e1f9 list_conflicts
 // 414802a4fb65211d list_context_scopes
+// 3a5034e6905748e2 list_grants
 // f45fab06d003ad5d list_graph
 // c86bf6b515380c51 list_keys
 // 02dd7aa1396b5752 list_names
 // c0d66f2059a5026e list_people
 // 5106b5ce1dbcc857 list_sites
 // d3a89892610b75e4 list_tenants
+// 40a68449f92d308b list_trash
 // 5c8cbb7f5e3aacc4 list_turns
 // ea57bc28d5ba0c16 memory_capabilities
 // 238917442732ff13 memory_replay
@@ -37,6 +41,7 @@
 // d3884f7bbd15c112 recall_for_prompt
 // c1dd722a900dbf5b remove_person
 // 9694ac0dbbd3e02c resolve_conflict
+// 6df75b80bbb1370b restore_trash
 // b802c632faecc61f store_edge
 // 3bb3dfee9da5cf2a store_node
 // 733299c1d711e0e7 update_person
@@ -308,6 +313,38 @@ export interface paths {
         put?: never;
         post: operations["claim_key"];
         delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/me/grants": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get: operations["list_grants"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/me/grants/{id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        delete: operations["end_grant"];
         options?: never;
         head?: never;
         patch?: never;
@@ -611,6 +648,54 @@ export interface paths {
         get?: never;
         put?: never;
         post: operations["handoff"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/trash": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get: operations["list_trash"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/trash/empty": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post: operations["empty_trash"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/trash/restore": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post: operations["restore_trash"];
         delete?: never;
         options?: never;
         head?: never;
@@ -950,6 +1035,9 @@ export interface components {
             awaiting: number;
             model: string;
         };
+        EndedGrant: {
+            id: string;
+        };
         EntryError: {
             error: string;
             error_code: string;
@@ -1054,6 +1142,21 @@ export interface components {
             version?: number | null;
             written_as?: string;
             written_by?: string;
+        };
+        GrantInfo: {
+            client_id: string;
+            client_name: string;
+            created_at: string;
+            current: boolean;
+            expires_at: string;
+            id: string;
+            redirect_uri: string;
+            renewed_at: string;
+            resource: string;
+            scopes: string[];
+        };
+        GrantList: {
+            grants: components["schemas"]["GrantInfo"][];
         };
         GraphPage: {
             edges?: components["schemas"]["Edge"][] | null;
@@ -1673,6 +1776,29 @@ export interface components {
             total_compressed_bytes: number;
             total_count: number;
             total_original_bytes: number;
+        };
+        TrashCounts: {
+            kept: number;
+            links: number;
+            memories: number;
+            next: string | null;
+            turns: number;
+        };
+        TrashItem: {
+            batch: number;
+            cause: string;
+            deleted_at: string;
+            deleted_by: string;
+            expires_at: string;
+            id: string;
+            kind: string;
+            preview: string;
+            project: string;
+        };
+        TrashPage: {
+            days: number;
+            items: components["schemas"]["TrashItem"][];
+            next: string | null;
         };
         Turn: {
             agent_id?: string;
@@ -2363,6 +2489,62 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Me"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Error"];
+                };
+            };
+        };
+    };
+    list_grants: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["GrantList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Error"];
+                };
+            };
+        };
+    };
+    end_grant: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["EndedGrant"];
                 };
             };
             default: {
@@ -3134,6 +3316,112 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["HandoffReport"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Error"];
+                };
+            };
+        };
+    };
+    list_trash: {
+        parameters: {
+            query?: {
+                after?: string | null;
+                batch?: number | null;
+                id?: string | null;
+                limit?: number;
+                project?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TrashPage"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Error"];
+                };
+            };
+        };
+    };
+    empty_trash: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    after?: string | null;
+                    batch?: number | null;
+                    confirm?: boolean;
+                    id?: string | null;
+                    project?: string;
+                };
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TrashCounts"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Error"];
+                };
+            };
+        };
+    };
+    restore_trash: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    after?: string | null;
+                    batch?: number | null;
+                    id?: string | null;
+                    project?: string;
+                };
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TrashCounts"];
                 };
             };
             default: {

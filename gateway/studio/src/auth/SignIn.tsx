@@ -1,13 +1,11 @@
 import type { ComponentChildren } from "preact";
-import { useCallback, useEffect, useState } from "preact/hooks";
+import { useCallback, useEffect, useRef, useState } from "preact/hooks";
 import { hasStatus, setCredential } from "../api/client.ts";
 import { useAction, useLoad } from "../ui/async.ts";
 import { TextField } from "../ui/fields.tsx";
 import { ErrorNotice, Spinner } from "../ui/states.tsx";
-import { findProvider, finishSignIn, startSignIn } from "./oidc.ts";
-
-/** In session storage, so that the credential survives a reload but not the tab. */
-const STORAGE_KEY = "waggle-credential";
+import { findProvider, finishSignIn, isGateway, startSignIn } from "./oidc.ts";
+import { Session } from "./session.ts";
 
 interface Props<T> {
     purpose: string;
@@ -22,22 +20,26 @@ interface Props<T> {
 export function SignIn<T>({ purpose, hint, identify, singleSignOn, children }: Props<T>) {
     const [state, setState] = useState<{ identity?: T; error?: unknown; restoring?: boolean }>({ restoring: true });
 
+    const session = useRef<Session | undefined>(undefined);
+
     const signOut = useCallback((error?: Error) => {
-        sessionStorage.removeItem(STORAGE_KEY);
+        session.current?.forget();
         setCredential(undefined);
         setState({ error });
     }, []);
 
     const signIn = useCallback(
-        async (token: string) => {
+        async (next: Session) => {
+            session.current?.forget();
+            session.current = next;
             try {
-                if (!/^[!-~]+$/.test(token)) throw new Error("An API key has no spaces or special characters.");
-                setCredential({ token, onRejected: () => undefined });
+                if (!/^[!-~]+$/.test(await next.token()))
+                    throw new Error("An API key has no spaces or special characters.");
+                setCredential(next);
                 const identity = await identify();
-                const onRejected = () =>
+                next.onRejected = () =>
                     signOut(new Error("Your credential has expired or was revoked. Sign in again."));
-                setCredential({ token, onRejected });
-                sessionStorage.setItem(STORAGE_KEY, token);
+                next.keep();
                 setState({ identity });
             } catch (error) {
                 setCredential(undefined);
@@ -51,14 +53,21 @@ export function SignIn<T>({ purpose, hint, identify, singleSignOn, children }: P
     useEffect(() => {
         finishSignIn()
             .then(async (issued) => {
-                const token = issued ?? sessionStorage.getItem(STORAGE_KEY);
-                if (token) await signIn(token);
+                const stored = Session.restore();
+                if (issued) stored?.forget();
+                const next = issued ? new Session(issued) : stored;
+                if (next) await signIn(next);
                 else setState({});
             })
             .catch((error: unknown) => setState({ error }));
     }, [signIn]);
 
-    if (state.identity !== undefined) return <>{children(state.identity, () => signOut())}</>;
+    const leave = () => {
+        signOut();
+        session.current?.revoke().catch((error: unknown) => setState((now) => ({ ...now, error })));
+    };
+
+    if (state.identity !== undefined) return <>{children(state.identity, leave)}</>;
     return (
         <main class="sign-in">
             {state.restoring ? (
@@ -72,7 +81,7 @@ export function SignIn<T>({ purpose, hint, identify, singleSignOn, children }: P
                     </div>
                     <ErrorNotice error={state.error} />
                     {singleSignOn && <SingleSignOn />}
-                    <KeyForm hint={hint} signIn={signIn} />
+                    <KeyForm hint={hint} signIn={(access) => signIn(new Session({ access }))} />
                 </div>
             )}
         </main>
@@ -106,7 +115,7 @@ function SingleSignOn() {
     return (
         <>
             <button type="button" aria-disabled={action.busy} onClick={() => action.run(() => startSignIn(provider))}>
-                Continue with {new URL(provider.issuer).hostname}
+                Continue with {isGateway(provider) ? "Waggle sign-in" : new URL(provider.issuer).hostname}
             </button>
             <ErrorNotice error={action.error} />
             <hr />

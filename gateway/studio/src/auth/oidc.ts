@@ -1,6 +1,7 @@
 // Sign-in with the authorization code flow and PKCE, as a public client.
 import * as oauth from "oauth4webapi";
-import { hasStatus, request } from "../api/client.ts";
+import { BASE, hasStatus, reach, request } from "../api/client.ts";
+import { words } from "../ui/format.ts";
 
 export interface Provider {
     issuer: string;
@@ -9,7 +10,21 @@ export interface Provider {
     resource?: string | null;
 }
 
+export interface Tokens {
+    access: string;
+    /** Only the gateway's own tokens are renewed. */
+    renewal?: { token: string; dueAt: number };
+}
+
 const STORAGE_KEY = "waggle-oidc";
+const OWN_CLIENT = "waggle";
+/** The gateway grants only those that the person has. */
+const OWN_SCOPES = ["graph:read", "graph:write", "admin:read", "admin:write"];
+/** The part of its lifetime after which a token is renewed. */
+const RENEW_AFTER = 0.9;
+
+export const isGateway = ({ client_id, issuer, resource }: Provider) =>
+    client_id === OWN_CLIENT && resource === `${issuer}/mcp`;
 
 interface Attempt {
     state: string;
@@ -43,6 +58,9 @@ async function discover(provider: Provider) {
 }
 
 export async function startSignIn(provider: Provider): Promise<void> {
+    if (isGateway(provider) && redirectUri() !== `${provider.issuer}/studio/`) {
+        throw new Error(`This sign-in works only at ${provider.issuer}/studio/. Open Studio there, or use an API key.`);
+    }
     if (!isSecureContext) throw new Error("Single sign-on needs HTTPS.");
     const { server } = await discover(provider);
     if (!server.authorization_endpoint) throw new Error("The identity provider has no authorization endpoint.");
@@ -61,7 +79,7 @@ export async function startSignIn(provider: Provider): Promise<void> {
         response_type: "code",
         client_id: provider.client_id,
         redirect_uri: redirectUri(),
-        scope: provider.scopes.join(" "),
+        scope: (isGateway(provider) ? OWN_SCOPES : provider.scopes).join(" "),
         state: attempt.state,
         code_challenge: await oauth.calculatePKCECodeChallenge(attempt.verifier),
         code_challenge_method: "S256",
@@ -72,8 +90,8 @@ export async function startSignIn(provider: Provider): Promise<void> {
     location.assign(url);
 }
 
-/** Returns the access token if this page load is the provider's callback. */
-export async function finishSignIn(): Promise<string | undefined> {
+/** Returns the tokens if this page load is the provider's callback. */
+export async function finishSignIn(): Promise<Tokens | undefined> {
     const callback = new URLSearchParams(location.search);
     if (!callback.has("state")) return undefined;
     const attempt = JSON.parse(sessionStorage.getItem(STORAGE_KEY) ?? "null") as Attempt | null;
@@ -95,13 +113,42 @@ export async function finishSignIn(): Promise<string | undefined> {
             attempt.verifier,
             { ...options, additionalParameters: provider.resource ? { resource: provider.resource } : {} },
         );
-        return (await oauth.processAuthorizationCodeResponse(server, client, response)).access_token;
+        const issued = await oauth.processAuthorizationCodeResponse(server, client, response);
+        return isGateway(provider) ? renewable(issued) : { access: issued.access_token };
     } catch (error) {
         if (error instanceof oauth.AuthorizationResponseError || error instanceof oauth.ResponseBodyError) {
-            throw new Error(`The identity provider refused: ${error.error_description ?? error.error}`, {
+            const refused = isGateway(provider) ? "You are not signed in" : "The identity provider refused";
+            throw new Error(`${refused}: ${error.error_description ?? words(error.error)}`, {
                 cause: error,
             });
         }
         throw error;
     }
+}
+
+function renewable({ access_token, refresh_token, expires_in = 0 }: oauth.TokenEndpointResponse): Tokens {
+    const dueAt = Date.now() + expires_in * 1000 * RENEW_AFTER;
+    return { access: access_token, renewal: refresh_token ? { token: refresh_token, dueAt } : undefined };
+}
+
+function post(path: string, fields: Record<string, string>): Promise<Response> {
+    const body = new URLSearchParams({ client_id: OWN_CLIENT, ...fields });
+    return reach(new URL(path, BASE), { method: "POST", body, keepalive: true });
+}
+
+/** Returns nothing if the grant has ended, and throws if a later attempt may work. */
+export async function renewTokens(refresh_token: string): Promise<Tokens | undefined> {
+    const response = await post("oauth/token", { grant_type: "refresh_token", refresh_token });
+    if (response.status === 429 || response.status >= 500) {
+        throw new Error(`Your sign-in could not be renewed (HTTP ${response.status}). Try again.`);
+    }
+    return response.ok ? renewable((await response.json()) as oauth.TokenEndpointResponse) : undefined;
+}
+
+export async function revokeGrant(token: string): Promise<void> {
+    const response = await post("oauth/revoke", { token }).catch(() => undefined);
+    if (!response?.ok)
+        throw new Error(
+            "This tab is signed out, but the gateway did not confirm it. End the sign-in on the Sign-ins page.",
+        );
 }

@@ -2,6 +2,7 @@ import { useState } from "preact/hooks";
 import { ApiError, memoryPath, patiently, request } from "../api/client.ts";
 import type { FullMemory } from "../api/types.ts";
 import { deleteMemory, SourceChoice } from "../inspector/sources.tsx";
+import { UndoNote } from "../trash/UndoNote.tsx";
 import { FormDialog } from "../ui/Dialog.tsx";
 import { countMemories } from "../ui/format.ts";
 import { Spinner } from "../ui/states.tsx";
@@ -14,7 +15,7 @@ const WORDS = {
     delete: {
         verb: "Delete",
         done: "Deleted",
-        effect: "Their versions and links go too. This cannot be undone.",
+        effect: "Their versions and links go too.",
     },
 };
 
@@ -65,6 +66,7 @@ export function BulkDialog({ action, memories, onClose }: Props) {
             onClose={onClose}
         >
             <p>{effect}</p>
+            {action === "delete" && <UndoNote projects={memories.map(({ project }) => project)} />}
             {eligible.length < memories.length && (
                 <p>Those that are closed already, or not yet valid, stay as they are.</p>
             )}

@@ -1,6 +1,7 @@
 import { useCallback, useState } from "preact/hooks";
 import type { Turn } from "../api/types.ts";
 import { deleteConversation, deleteTurn, EFFECTS } from "../inspector/DeleteTurns.tsx";
+import { UndoNote } from "../trash/UndoNote.tsx";
 import { useLoad } from "../ui/async.ts";
 import { Author } from "../ui/Author.tsx";
 import { FormDialog } from "../ui/Dialog.tsx";
@@ -66,7 +67,7 @@ export function Reader({ project, session, title, onDeleted }: Props) {
                     {deleting && (
                         <FormDialog
                             title={`Delete this ${what}?`}
-                            submit="Delete permanently"
+                            submit="Delete it"
                             danger
                             onSubmit={() => remove(deleting)}
                             onClose={() => setDeleting(undefined)}
@@ -74,7 +75,8 @@ export function Reader({ project, session, title, onDeleted }: Props) {
                             <p class="turn text">
                                 {deleting === "conversation" ? title : shorten(deleting.text ?? "", 200)}
                             </p>
-                            <p>{EFFECTS[what]} This cannot be undone.</p>
+                            <p>{EFFECTS[what]}</p>
+                            <UndoNote projects={[project]} />
                         </FormDialog>
                     )}
                 </>

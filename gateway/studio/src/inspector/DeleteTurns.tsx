@@ -1,6 +1,7 @@
 import { useState } from "preact/hooks";
 import { request, turnPath } from "../api/client.ts";
 import type { Turn } from "../api/types.ts";
+import { UndoNote } from "../trash/UndoNote.tsx";
 import { ErrorNotice } from "../ui/states.tsx";
 import { useWrite } from "../ui/write.ts";
 import { useWorkspace } from "../workspace.ts";
@@ -57,7 +58,8 @@ export function DeleteTurns({ turn: { transcript_id, project, session_id }, onDo
     }
     return (
         <div class="stack">
-            <p role="alert">{EFFECTS[choice]} This cannot be undone.</p>
+            <p role="alert">{EFFECTS[choice]}</p>
+            <UndoNote projects={[project]} />
             <ErrorNotice error={action.error} />
             <div class="row end">
                 <button type="button" onClick={() => setChoice(undefined)}>
@@ -69,7 +71,7 @@ export function DeleteTurns({ turn: { transcript_id, project, session_id }, onDo
                     aria-disabled={action.busy}
                     onClick={() => action.run(remove)}
                 >
-                    Delete permanently
+                    Delete it
                 </button>
             </div>
         </div>

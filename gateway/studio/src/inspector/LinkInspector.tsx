@@ -2,6 +2,7 @@ import { useCallback, useState } from "preact/hooks";
 import { ApiError, linkPath, memoryPath, request, tool } from "../api/client.ts";
 import type { FullLink, FullMemory, Memory } from "../api/types.ts";
 import { isOpenConflict } from "../graph/model.ts";
+import { UndoNote } from "../trash/UndoNote.tsx";
 import { useLoad } from "../ui/async.ts";
 import { MemoryBadges } from "../ui/badges.tsx";
 import { Author } from "../ui/Author.tsx";
@@ -112,6 +113,7 @@ export function LinkInspector({ id }: { id: string }) {
                             onClose={() => setDeleting(false)}
                         >
                             <p>Both memories remain as they are.</p>
+                            <UndoNote projects={[source.project]} />
                         </FormDialog>
                     )}
                 </>

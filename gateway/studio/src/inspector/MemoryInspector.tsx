@@ -3,6 +3,7 @@ import { useCallback, useState } from "preact/hooks";
 import { ApiError, memoryPath, PAGE_BUDGET, request, tool } from "../api/client.ts";
 import type { FullMemory, Link, Memory, Version } from "../api/types.ts";
 import { hasOwnLabel, isOpenConflict, merge, titleOf } from "../graph/model.ts";
+import { UndoNote } from "../trash/UndoNote.tsx";
 import { fetchPages, useLoad } from "../ui/async.ts";
 import { Author } from "../ui/Author.tsx";
 import { MemoryBadges } from "../ui/badges.tsx";
@@ -161,18 +162,12 @@ function Actions({
                 <CreateLink source={memory} candidates={candidates} onLinked={onExpand} onClose={close} />
             )}
             {dialog === "delete" && (
-                <FormDialog
-                    title="Delete this memory?"
-                    submit="Delete permanently"
-                    danger
-                    onSubmit={remove}
-                    onClose={close}
-                >
+                <FormDialog title="Delete this memory?" submit="Delete it" danger onSubmit={remove} onClose={close}>
                     <p class="turn text">{memory.content}</p>
                     <p>
-                        Its versions and links are erased too. This cannot be undone. If it is only out of date, edit it
-                        and set “Valid until” instead.
+                        Its versions and links go too. If it is only out of date, edit it and set “Valid until” instead.
                     </p>
+                    <UndoNote projects={[memory.project]} />
                     {memory.evidence_records?.some((evidence) => evidence.turn_id) && (
                         <SourceChoice value={withSources} onChange={setWithSources} />
                     )}

@@ -1,11 +1,11 @@
-// A deleted memory's text can still be recalled from the turns that it came from.
+// A deleted memory's text stays in the turns that it came from.
 import { ApiError, hasStatus, memoryPath, PAGE_BUDGET, patiently, request, tool, turnPath } from "../api/client.ts";
 import type { FullMemory } from "../api/types.ts";
 import { fetchPages } from "../ui/async.ts";
 import { Checkbox } from "../ui/fields.tsx";
 
 export function SourceChoice(props: { value: boolean; onChange: (value: boolean) => void }) {
-    return <Checkbox {...props}>Also delete the source turns, which agents can otherwise still recall</Checkbox>;
+    return <Checkbox {...props}>Also delete the source turns, which otherwise stay in their conversation</Checkbox>;
 }
 
 /** Kept until all are deleted, because a retry can no longer read them from the memory. */

@@ -1,0 +1,175 @@
+import { useCallback, useState } from "preact/hooks";
+import { useAction, useLoad } from "../ui/async.ts";
+import { Author } from "../ui/Author.tsx";
+import { FormDialog } from "../ui/Dialog.tsx";
+import { capitalize, count, countMemories, formatDate, formatTime, projectName, words } from "../ui/format.ts";
+import { Pager } from "../ui/Pager.tsx";
+import { Await, Empty, ErrorNotice } from "../ui/states.tsx";
+import { Table } from "../ui/Table.tsx";
+import { useWorkspace } from "../workspace.ts";
+import { loadPage, takeOut, type Counts, type Item } from "./load.ts";
+
+function summarize(verb: string, { memories, links, turns, kept }: Counts): string {
+    const parts = [memories && countMemories(memories), links && count(links, "link"), turns && count(turns, "turn")];
+    const done = `${verb} ${new Intl.ListFormat("en").format(parts.filter((part) => part !== 0)) || "nothing"}.`;
+    return kept
+        ? `${done} ${count(kept, "link stays", "links stay")} in the trash, because an end is deleted or the link was drawn again.`
+        : done;
+}
+
+function describePeriod(days: number, project: string): string {
+    const rule = days
+        ? `Deleted items stay here for ${count(days, "day")}`
+        : "The trash is off and new deletions are final";
+    return project ? `${rule}.` : `${rule}, unless their project has its own period.`;
+}
+
+export function Trash({
+    isAdministrator,
+    personalProject,
+}: {
+    isAdministrator: boolean;
+    personalProject?: string | null;
+}) {
+    const { project, canWrite, revision, changed } = useWorkspace();
+    const [cursors, setCursors] = useState<string[]>([]);
+    const after = cursors.at(-1);
+    const loaded = useLoad(
+        useCallback(() => loadPage(project, after), [project, after]),
+        revision,
+    );
+    const [asking, setAsking] = useState<Item | "empty">();
+    const restoring = useAction();
+    const canEmpty = canWrite && (isAdministrator || project === personalProject);
+    const where = project ? `in “${projectName(project)}”` : "in all projects";
+    const close = () => setAsking(undefined);
+
+    const apply = async (...[action, selection]: Parameters<typeof takeOut>) => {
+        let total: Counts | undefined;
+        try {
+            for await (const soFar of takeOut(action, { ...selection, project })) total = soFar;
+            close();
+            if (!selection.id) setCursors([]);
+        } finally {
+            if (total) changed(summarize(action === "restore" ? "Restored" : "Permanently deleted", total));
+            else loaded.reload();
+        }
+    };
+
+    return (
+        <main class="page wide dense listing">
+            <div class="row between">
+                <div>
+                    <h1>Trash</h1>
+                    <p class="muted">
+                        {loaded.data && describePeriod(loaded.data.days, project)}
+                        {!isAdministrator && " You see what you wrote or deleted."}
+                    </p>
+                </div>
+                {canEmpty && (
+                    <button type="button" class="danger" onClick={() => setAsking("empty")}>
+                        Empty trash
+                    </button>
+                )}
+            </div>
+            <ErrorNotice error={restoring.error} />
+            <Await value={loaded}>
+                {({ items, next }) => (
+                    <>
+                        {(after ?? next) && (
+                            <Pager
+                                previous={after ? () => setCursors(cursors.slice(0, -1)) : undefined}
+                                next={
+                                    next && next !== after && !loaded.loading
+                                        ? () => setCursors([...cursors, next])
+                                        : undefined
+                                }
+                            >
+                                Page {cursors.length + 1}
+                            </Pager>
+                        )}
+                        {items.length ? (
+                            <Table
+                                label="Trash"
+                                columns={["Item", "Removed", "Kept until", "Batch", ...(canWrite ? ["Actions"] : [])]}
+                            >
+                                {items.map((item) => (
+                                    <tr key={item.id}>
+                                        <ItemCells item={item} />
+                                        {canWrite && (
+                                            <td>
+                                                <button
+                                                    type="button"
+                                                    aria-disabled={restoring.busy}
+                                                    onClick={() =>
+                                                        restoring.run(() => apply("restore", { id: item.id }))
+                                                    }
+                                                >
+                                                    Restore
+                                                </button>{" "}
+                                                <button type="button" class="quiet" onClick={() => setAsking(item)}>
+                                                    Restore batch
+                                                </button>
+                                            </td>
+                                        )}
+                                    </tr>
+                                ))}
+                            </Table>
+                        ) : (
+                            <Empty title={after ? "No more items" : "Nothing to restore"} />
+                        )}
+                    </>
+                )}
+            </Await>
+            {asking === "empty" && (
+                <FormDialog
+                    title="Empty the trash?"
+                    submit="Delete permanently"
+                    danger
+                    onSubmit={() => apply("empty", { confirm: true })}
+                    onClose={close}
+                >
+                    <p>Every deletion {where} becomes final. This cannot be undone.</p>
+                    {!project && <p>That includes other people’s personal items, which are not listed here.</p>}
+                </FormDialog>
+            )}
+            {typeof asking === "object" && (
+                <FormDialog
+                    title={`Restore batch ${asking.batch}?`}
+                    submit="Restore batch"
+                    onSubmit={() => apply("restore", { batch: asking.batch })}
+                    onClose={close}
+                >
+                    <p>
+                        The items {project && where} that were {words(asking.cause)} together on{" "}
+                        {formatTime(asking.deleted_at)} come back.
+                    </p>
+                </FormDialog>
+            )}
+        </main>
+    );
+}
+
+function ItemCells({ item }: { item: Item }) {
+    return (
+        <>
+            <th scope="row">
+                <span class="excerpt">{item.preview}</span>
+                <span class="badges">
+                    <span class="badge">{item.kind}</span>
+                    {item.project && <span class="project">{projectName(item.project)}</span>}
+                </span>
+            </th>
+            <td class="muted">
+                <div>
+                    {capitalize(words(item.cause))} by <Author id={item.deleted_by} />
+                </div>
+                <small>{formatTime(item.deleted_at)}</small>
+            </td>
+            <td class="muted" title={formatTime(item.expires_at)}>
+                {formatDate(item.expires_at)}
+            </td>
+            <td class="muted">{item.batch}</td>
+        </>
+    );
+}

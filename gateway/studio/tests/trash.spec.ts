@@ -1,0 +1,96 @@
+import type { Page } from "@playwright/test";
+import { Api, createKey } from "./dev-server.ts";
+import { button, expect, expectAccessible, inspector, openPage, signIn, test } from "./fixtures.ts";
+
+const ADMIN = ["graph:read", "graph:write", "admin:read", "admin:write"];
+const rows = (page: Page) => page.getByRole("table", { name: "Trash" }).locator("tbody tr");
+const remove = (api: Api, id: string) => api.call("DELETE", `/api/graph/nodes/${id}`);
+
+test("a memory and a link come back under their IDs", async ({ page, api }) => {
+    const id = await api.store("Billing deploys on <b>Fridays</b>", { project: "shop" });
+    const link = await api.link(id, "depends_on", await api.store("The office is in Berlin", { project: "shop" }));
+    await api.call("DELETE", `/api/graph/edges/${link}`);
+    await signIn(page, api, `#memory=${id}`);
+    await button(inspector(page), "Delete").click();
+    await expect(page.getByRole("dialog")).toContainText("can be undone on the Trash page for 14 days");
+    await button(page, "Delete it").click();
+    await openPage(page, "Trash");
+    await expect(rows(page)).toContainText(["<b>Fridays</b>", "depends_on"]);
+    await expect(button(page, "Empty trash")).toBeHidden();
+    await expectAccessible(page);
+
+    await button(rows(page).last(), "Restore").click();
+    await expect(page.getByText("Restored nothing. 1 link stays")).toBeVisible();
+    await button(rows(page).first(), "Restore").click();
+    await expect(rows(page)).toHaveCount(1);
+    await button(page, "Restore").click();
+    await expect(page.getByText("Nothing to restore")).toBeVisible();
+    expect((await api.graph()).edges).toContainEqual(expect.objectContaining({ id: link, source_id: id }));
+});
+
+test("a cleared project is paged, and restored as one batch in several steps", async ({ page, dev, tenant }) => {
+    test.slow();
+    const api = await createKey(dev, tenant, ADMIN);
+    for (let n = 0; n < 51; n++) {
+        await Promise.all(
+            Array.from({ length: 10 }, (_, m) => api.store(`Invoice ${n * 10 + m} is paid`, { project: "shop" })),
+        );
+    }
+    await api.tool("clear_project", { project: "shop", confirm: true });
+    await remove(api, await api.store("The office is in Berlin"));
+    await signIn(page, api, "#page=trash");
+    await expect(rows(page)).toHaveCount(50);
+    await button(page, "Next").click();
+    await expect(rows(page).first()).toContainText("Cleared by");
+    await button(page, "Previous").click();
+    await expect(rows(page).first()).toContainText("Berlin");
+    await button(rows(page).nth(1), "Restore batch").click();
+    await expectAccessible(page);
+    await button(page.getByRole("dialog"), "Restore batch").click();
+    await expect(page.getByText("Restored 510 memories.")).toBeVisible();
+    await expect(rows(page)).toHaveText([/Berlin/]);
+});
+
+test("emptying asks first, and keeps to the selected project", async ({ page, dev, tenant }) => {
+    const api = await createKey(dev, tenant, ADMIN);
+    for (const project of ["shop", "blog"]) await remove(api, await api.store(`About the ${project}`, { project }));
+    await signIn(page, api, "#page=trash&project=shop");
+    await button(page, "Empty trash").click();
+    await expect(page.getByRole("dialog")).toContainText("in “shop” becomes final");
+    await button(page, "Cancel").click();
+    expect((await api.call("GET", "/api/trash")).items).toHaveLength(2);
+    await button(page, "Empty trash").click();
+    await button(page, "Delete permanently").click();
+    await expect(page.getByText("Permanently deleted 1 memory.")).toBeVisible();
+    await page.getByLabel("Project").selectOption("");
+    await expect(rows(page)).toHaveText([/blog/]);
+});
+
+test("a person empties the trash of their personal project", async ({ page, api }) => {
+    await remove(api, await api.store("I like tea", { project: ".personal" }));
+    await signIn(page, api, "#page=trash");
+    await page.getByLabel("Project").selectOption("Personal");
+    await button(page, "Empty trash").click();
+    await button(page, "Delete permanently").click();
+    await expect(page.getByText("Permanently deleted 1 memory.")).toBeVisible();
+});
+
+test("a delete dialog promises only what the project's trash does", async ({ page, api, dev, tenant }) => {
+    const policy = '[trash.namespaces."scratch/*"]\ndays = 0\n';
+    await new Api(dev.adminUrl, dev.operatorKey).call("POST", `/api/admin/policy?tenant_id=${tenant}`, { policy });
+    await api.store("The office is in Berlin");
+    await signIn(page, api, `#memory=${await api.store("A draft", { project: "scratch/a" })}`);
+    const expectNote = async (note: string, opener = "Delete selected") => {
+        await button(page, opener).click();
+        await expect(page.getByRole("dialog")).toContainText(note);
+        await button(page, "Cancel").click();
+    };
+    await expectNote("This cannot be undone", "Delete");
+    await button(page, "Close inspector").click();
+    for (const row of [0, 1]) await page.getByRole("table").getByRole("checkbox").nth(row).check();
+    await expectNote("Part of this cannot be undone");
+    await page.route("**/api/trash?*", (route) => route.fulfill({ status: 502 }));
+    await expectNote("may be permanent");
+    await page.route("**/api/trash?*", (route) => route.fulfill({ status: 400, json: { field: "format_version" } }));
+    await expectNote("This cannot be undone");
+});
