@@ -70,6 +70,8 @@ struct Provider {
     registration_endpoint: Option<String>,
     revocation_endpoint: Option<String>,
     #[serde(default)]
+    authorization_response_iss_parameter_supported: bool,
+    #[serde(default)]
     scopes_supported: Vec<String>,
 }
 
@@ -258,7 +260,10 @@ async fn authorize(
         .extend_pairs(asks_consent.then_some(("prompt", "consent")));
     let code = callback.authorize(url, &sign_in.gateway, !args.no_open_browser).await?;
     anyhow::ensure!(
-        code.issuer.as_ref().is_none_or(|issuer| *issuer == provider.issuer),
+        code.issuer.as_ref().map_or(
+            !provider.authorization_response_iss_parameter_supported,
+            |issuer| *issuer == provider.issuer
+        ),
         "the sign-in came back from another issuer"
     );
     let response = sign_in.post(&sign_in.token_endpoint, &code.grant()).await?;

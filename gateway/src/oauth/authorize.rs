@@ -168,9 +168,15 @@ pub(super) async fn consent(exchange: &Exchange<'_>) -> Result<Response, Refusal
         note_refusal("access_denied");
         return match &pending.user_code {
             Some(code) => device::decide(exchange, code, None).await,
-            None => Ok(page::redirect(
-                &pending.back(&[("error", "access_denied")]).ok_or_else(expired)?,
-            )),
+            None => {
+                let back = pending.back(&[("error", "access_denied")]).ok_or_else(expired)?;
+                // Anybody can register an address, so a remote one gets a link and no redirect (RFC 9700, 4.11.2).
+                let is_local = Url::parse(back.as_str()).is_ok_and(|url| clients::is_loopback(&url));
+                if is_local || pending.terms.client_id == super::OWN_CLIENT {
+                    return Ok(page::redirect(&back));
+                }
+                Err(pending.refuse(Refusal::new("access_denied", "you have refused access")))
+            }
         };
     }
     if exchange.app.auth.oidc().is_some() {

@@ -17,20 +17,8 @@ pub(super) const URL_BYTES_MAX: usize = 512;
 /// A registration is kept this long until somebody signs in with it, and then this long after each sign-in.
 const UNUSED_KEPT: i64 = 7 * Millis::DAY;
 const USED_KEPT: i64 = 400 * Millis::DAY;
-/// Schemes that a browser runs or reads itself, or sends unencrypted.
-const BARRED_SCHEMES: [&str; 11] = [
-    "about",
-    "blob",
-    "data",
-    "file",
-    "filesystem",
-    "ftp",
-    "javascript",
-    "vbscript",
-    "view-source",
-    "ws",
-    "wss",
-];
+/// Editors that sign in through a scheme of their own. Others, such as those of browsers, could send the code anywhere.
+const EDITOR_SCHEMES: [&str; 3] = ["cursor", "vscode", "vscode-insiders"];
 
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Client {
@@ -61,7 +49,7 @@ pub(super) fn is_loopback(url: &Url) -> bool {
         }
 }
 
-/// HTTPS, HTTP on loopback, or an application's own scheme.
+/// HTTPS, HTTP on loopback, or an editor's own scheme.
 fn is_redirect_uri(text: &str) -> bool {
     let is_plain = text.len() <= URL_BYTES_MAX
         && text
@@ -71,7 +59,7 @@ fn is_redirect_uri(text: &str) -> bool {
         let is_safe = if url.scheme() == "http" {
             is_loopback(&url)
         } else {
-            !BARRED_SCHEMES.contains(&url.scheme())
+            url.scheme() == "https" || EDITOR_SCHEMES.contains(&url.scheme())
         };
         is_plain && is_safe && url.username().is_empty() && url.password().is_none()
     })
@@ -237,7 +225,7 @@ mod tests {
             "https://app.example/cb?a=1",
             "http://127.0.0.1:5/cb",
             "http://[::1]/cb",
-            "editor://auth/cb",
+            "vscode://auth/cb",
         ];
         let client = Client::read(&json!({"redirect_uris": uris})).expect("valid");
         for uri in uris
@@ -264,6 +252,7 @@ mod tests {
             "JavaScript:alert(1)",
             "data:text/html,a",
             "https://*.example/",
+            "microsoft-edge:https://other.example/",
             "https://a@b.example/",
             "/cb",
         ] {

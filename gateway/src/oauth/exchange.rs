@@ -96,12 +96,25 @@ impl Exchange<'_> {
 
     /// For a caller who has proved nothing yet.
     pub(super) fn limit_address(&self, step: &str, per_minute: u32) -> Result<(), Fault> {
-        let address = match self
+        let peer = self
             .parts
             .extensions
             .get::<SocketAddr>()
-            .map(|peer| peer.ip().to_canonical())
-        {
+            .map(|peer| peer.ip().to_canonical());
+        // Behind a load balancer, everybody would be one address. The total still bounds a forged header.
+        let is_internal = peer.is_some_and(|peer| match peer {
+            IpAddr::V4(peer) => peer.is_private() || peer.is_loopback(),
+            IpAddr::V6(peer) => peer.is_unique_local() || peer.is_loopback(),
+        });
+        let header = self
+            .parts
+            .headers
+            .get_all("x-forwarded-for")
+            .into_iter()
+            .next_back()
+            .filter(|_| is_internal);
+        let forwarded = header.and_then(|line| line.to_str().ok()?.rsplit(',').next()?.trim().parse::<IpAddr>().ok());
+        let address = match forwarded.map(|address| address.to_canonical()).or(peer) {
             // One subscriber has a whole /64.
             Some(IpAddr::V6(address)) => (address.to_bits() >> 64).to_string(),
             address => format!("{address:?}"),

@@ -103,7 +103,8 @@ pub(super) async fn create(
     let earlier = of(app, &caller.tenant, std::slice::from_ref(&caller.principal)).await?;
     if let Some(idle) = earlier
         .iter()
-        .min_by_key(|grant| grant.value.renewed_at)
+        // A browser never renews its grant, which may be the only credential of an invited person.
+        .min_by_key(|grant| (grant.value.terms.client_id.is_empty(), grant.value.renewed_at))
         .filter(|_| earlier.len() >= PER_PERSON_MAX)
     {
         idle.end(app, "system", "grant.ended").await?;

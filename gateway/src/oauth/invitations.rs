@@ -70,12 +70,12 @@ pub(super) async fn identify(exchange: &Exchange<'_>) -> Result<Subject, Fault> 
     let mut invitation = Stored::<Invitation>::get(app, &tokens::digest(secret))
         .await?
         .ok_or_else(spent)?;
-    if std::mem::replace(&mut invitation.value.is_used, true) || !invitation.save(app, None).await? {
+    if std::mem::replace(&mut invitation.value.is_used, true) {
         return Err(spent());
     }
     // The person has no other secret for their next client. As a grant, the browser can be seen and ended like any client.
     let (subject, lifetime) = (
-        Subject::Key(invitation.value.key_id),
+        Subject::Key(invitation.value.key_id.clone()),
         super::millis(exchange.server.config.grant_age_max),
     );
     let terms = Terms {
@@ -84,6 +84,10 @@ pub(super) async fn identify(exchange: &Exchange<'_>) -> Result<Subject, Fault> 
         ..Terms::default()
     };
     let name = grants::create(app, terms, subject.clone(), 1, lifetime).await?;
+    // Last, so that an outage does not use it up. Without the cookie, nobody can use the grant.
+    if !invitation.save(app, None).await? {
+        return Err(spent());
+    }
     exchange.set_cookie(
         SESSION_COOKIE,
         &exchange.server.keys.sign(tokens::SESSION, &name, 0),

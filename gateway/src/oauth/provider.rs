@@ -323,14 +323,25 @@ pub(super) async fn check_again(exchange: &Exchange<'_>, subject: &mut Subject) 
         let response = provider
             .tokens(&[("grant_type", "refresh_token"), ("refresh_token", &token)])
             .await?;
+        *renewal = provider.renewal(&response)?.or(renewal.take());
         match provider.claims(&response).await? {
             Some(new) if new["sub"] != claims["sub"] => {
                 return Err(denied("the identity provider now names another person"));
             }
-            Some(new) => *claims = new,
+            Some(mut new) => {
+                // A renewed ID token may leave out the profile (OpenID Connect Core, 12.2).
+                if new["email"].is_null() {
+                    for name in ["email", "email_verified", "xms_edov", "hd", "name"] {
+                        if let Some(earlier) = claims.get(name).filter(|_| new[name].is_null()) {
+                            new[name] = earlier.clone();
+                        }
+                    }
+                }
+                *claims = new;
+            }
             None => {}
         }
-        (*renewal, *checked_at) = (provider.renewal(&response)?.or(renewal.take()), exchange.now().0);
+        *checked_at = exchange.now().0;
     }
     check_domain(&config.allowed_domains, claims)
 }

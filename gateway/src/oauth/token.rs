@@ -18,10 +18,11 @@ pub(super) const GRANT_TYPES: [&str; 3] = ["authorization_code", "refresh_token"
 const UNCHECKED_AGE_MAX: i64 = Millis::DAY;
 const PER_GRANT_AND_MINUTE: u32 = 60;
 
-/// The grant of this name, if it is the calling client's.
-async fn load(exchange: &Exchange<'_>, name: &str) -> Result<Option<Stored<Grant>>, Refusal> {
+/// The grant of this name, if it is the calling client's. Each use has its own rate limit, so that a thief's renewals cannot
+/// keep the owner from ending the grant.
+async fn load(exchange: &Exchange<'_>, name: &str, usage: &str) -> Result<Option<Stored<Grant>>, Refusal> {
     let client_id = exchange.need("client_id")?;
-    exchange.limit(format!("grant {name}"), PER_GRANT_AND_MINUTE)?;
+    exchange.limit(format!("{usage} {name}"), PER_GRANT_AND_MINUTE)?;
     match Stored::<Grant>::get(exchange.app, name).await? {
         Some(grant) if grant.value.terms.client_id != client_id => {
             Err(Refusal::grant("it was issued to another client"))
@@ -50,7 +51,7 @@ pub(super) async fn issue(exchange: &Exchange<'_>) -> Result<Value, Refusal> {
             ));
         }
     };
-    let mut grant = load(exchange, &name)
+    let mut grant = load(exchange, &name, &generation.to_string())
         .await?
         .ok_or_else(|| Refusal::grant("this sign-in has ended; sign in again"))?;
     if generation == 0 {
@@ -59,10 +60,17 @@ pub(super) async fn issue(exchange: &Exchange<'_>) -> Result<Value, Refusal> {
     if generation != grant.value.generation {
         return Err(reused(app, &grant).await);
     }
+    exchange.limit(format!("grant {name}"), PER_GRANT_AND_MINUTE)?;
     let wanted = wanted_scopes(exchange, &grant.value)?;
     let scopes = match person(exchange, &mut grant.value).await {
         Ok(caller) => common(caller.scopes, wanted),
-        Err(refusal) if refusal.is_temporary() => return Err(refusal),
+        Err(refusal) if refusal.is_temporary() => {
+            // The provider may have rotated its refresh token before the failure.
+            if matches!(grant.value.subject, Subject::Provider { .. }) {
+                grant.save(app, None).await?;
+            }
+            return Err(refusal);
+        }
         Err(refusal) => {
             grant.end(app, &grant.value.author, "grant.refused").await?;
             return Err(Refusal::grant(refusal.description));
@@ -151,7 +159,7 @@ pub(super) async fn revoke(exchange: &Exchange<'_>) -> Result<Value, Refusal> {
     if let Some((name, _)) = [tokens::REFRESH, ACCESS_PREFIX]
         .into_iter()
         .find_map(|prefix| exchange.server.keys.verify(prefix, token))
-        && let Some(grant) = load(exchange, name).await?
+        && let Some(grant) = load(exchange, name, "revoke").await?
     {
         grant.end(exchange.app, &grant.value.author, "grant.ended").await?;
     }

@@ -106,6 +106,13 @@ impl Operation for EndGrant {
             .iter()
             .find(|grant| grant.id() == self.id.0)
             .ok_or_else(|| Fault::new("not_found", "you have no such sign-in"))?;
+        let own = cx.caller.scopes.words();
+        if !own.contains(&"graph:write") && !grant.value.terms.scope.split(' ').all(|scope| own.contains(&scope)) {
+            return Err(Fault::new(
+                "authorization_failed",
+                "a client that only reads cannot end a sign-in that may do more",
+            ));
+        }
         grant.end(cx.app, &cx.caller.principal, "grant.ended").await?;
         Ok(EndedGrant { id: self.id.0 }.into())
     }
