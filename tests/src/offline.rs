@@ -91,9 +91,14 @@ impl Offline {
             memories,
             links: Vec::new(),
         };
+        Self::apply(tables, at, "system", remember)
+    }
+
+    /// Applies a write of any author and scope.
+    pub fn apply(tables: &mut dyn Tables, at: Millis, author: &str, remember: Remember) -> Result<()> {
         let entry = Entry {
             stamp: Stamp { wall: at, logical: 0 },
-            principal: Principal("system".to_owned()),
+            principal: Principal(author.to_owned()),
             request: None,
             command: Command::Remember(Box::new(remember)),
         };

@@ -8,6 +8,10 @@
 //! Nothing here reads rows: whoever loads gives a [`Source`]. Dropping the cache loses nothing.
 
 mod entries;
+mod parts;
+
+pub use parts::Part;
+use parts::Place;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,7 +23,7 @@ use waggle_domain::base::id::{Item, TenantId};
 use waggle_domain::cluster::meta::ShardId;
 
 use crate::index::{Document, TenantIndex};
-use entries::{Entries, Entry, MISSED_MIN};
+use entries::{Entries, Entry};
 
 /// Where documents come from: the applied state of the replica.
 pub trait Source {
@@ -113,6 +117,12 @@ impl IndexCache {
 
     /// The index of a tenant if it is here, complete or loading. Never waits.
     pub fn lookup(&self, home: &Home) -> Option<Handle> {
+        self.lookup_part(home, &Part::Whole)
+    }
+
+    /// As [`Self::lookup`], for any index of the tenant.
+    pub fn lookup_part(&self, home: &Home, part: &Part) -> Option<Handle> {
+        let home = &(home.clone(), part.clone());
         let mut entries = self.entries.lock();
         entries.clock += 1;
         let clock = entries.clock;
@@ -125,11 +135,11 @@ impl IndexCache {
     pub fn last_used(&self, shard: ShardId, lately: Duration, most: usize) -> Vec<TenantId> {
         let tenant = TenantId::before_all();
         let entries = self.entries.lock();
-        let of_shard = entries.by_home.range(Home { shard, tenant }..);
+        let of_shard = entries.by_home.range((Home { shard, tenant }, Part::Whole)..);
         let mut used: Vec<(u64, &TenantId)> = of_shard
-            .take_while(|(home, _)| home.shard == shard)
-            .filter(|(_, entry)| entry.used_at.elapsed() < lately)
-            .map(|(home, entry)| (entry.used, &home.tenant))
+            .take_while(|((home, _), _)| home.shard == shard)
+            .filter(|((_, part), entry)| *part == Part::Whole && entry.used_at.elapsed() < lately)
+            .map(|((home, _), entry)| (entry.used, &home.tenant))
             .collect();
         used.sort_unstable_by_key(|(at, _)| std::cmp::Reverse(*at));
         used.into_iter().take(most).map(|(_, tenant)| tenant.clone()).collect()
@@ -139,7 +149,7 @@ impl IndexCache {
     /// does yet, else waits for whoever does. Blocks: call it from a thread made for that. A failed load leaves nothing
     /// behind, and the next caller tries again.
     pub fn load<S: Source>(&self, home: &Home, source: &S) -> Result<Handle, S::Error> {
-        self.load_with(home, source, TenantIndex::new)
+        self.load_with(&(home.clone(), Part::Whole), source, TenantIndex::new)
     }
 
     /// As [`Self::load`], for an index with or without vectors. A cached index of the other sort is replaced.
@@ -149,7 +159,7 @@ impl IndexCache {
             self.forget(home);
         }
         if external {
-            self.load_with(home, source, TenantIndex::without_vectors)
+            self.load_with(&(home.clone(), Part::Whole), source, TenantIndex::without_vectors)
         } else {
             self.load(home, source)
         }
@@ -162,7 +172,7 @@ impl IndexCache {
 
     fn load_with<S: Source>(
         &self,
-        home: &Home,
+        place: &Place,
         source: &S,
         empty: fn(&str, usize) -> TenantIndex,
     ) -> Result<Handle, S::Error> {
@@ -172,7 +182,7 @@ impl IndexCache {
                 let mut entries = self.entries.lock();
                 entries.clock += 1;
                 let (clock, noted) = (entries.clock, entries.noted);
-                match entries.by_home.get_mut(home) {
+                match entries.by_home.get_mut(place) {
                     // Also while somebody reads what changed later: else those who ask would all wait for each other.
                     Some(entry) if !entry.loading && entry.level_at >= wanted => {
                         entry.use_at(clock);
@@ -203,7 +213,8 @@ impl IndexCache {
                             taken_at: 0,
                             level_at: 0,
                         };
-                        entries.by_home.insert(home.clone(), entry);
+                        entries.make_room_for_part(&place.0);
+                        entries.by_home.insert(place.clone(), entry);
                         (index, None)
                     }
                 }
@@ -212,23 +223,23 @@ impl IndexCache {
             // index that lacks something for good.
             let mut guard = LoadGuard {
                 cache: self,
-                home,
+                place,
                 index: &index,
                 done: false,
             };
             let missed = if missed.is_none() {
                 self.loads.fetch_add(1, Ordering::Relaxed);
-                self.fill(home, source, &index)?;
+                self.fill(place, source, &index)?;
                 let mut entries = self.entries.lock();
                 let noted = entries.noted;
-                Self::own(&mut entries, home, &index).map(|entry| entry.take_missed(noted))
+                Self::own(&mut entries, place, &index).map(|entry| entry.take_missed(noted))
             } else {
                 missed
             };
-            let caught_up = self.catch_up(home, source, &index, missed.unwrap_or_default())?;
+            let caught_up = self.catch_up(place, source, &index, missed.unwrap_or_default())?;
             guard.done = true;
             drop(guard);
-            self.evict(home);
+            self.evict(place);
             // Else it was forgotten meanwhile, together with what changed since, or because other rows took the place of those
             // that it was read from.
             if let Some(handle) = caught_up {
@@ -238,16 +249,16 @@ impl IndexCache {
     }
 
     /// Reads all rows, with the lock of the index given back between pages.
-    fn fill<S: Source>(&self, home: &Home, source: &S, index: &Arc<RwLock<TenantIndex>>) -> Result<(), S::Error> {
+    fn fill<S: Source>(&self, place: &Place, source: &S, index: &Arc<RwLock<TenantIndex>>) -> Result<(), S::Error> {
         let mut last: Option<Document> = None;
         loop {
-            let page = source.page(&home.tenant, last.as_ref(), PAGE)?;
+            let page = source.page(&place.0.tenant, last.as_ref(), PAGE)?;
             if page.is_empty() {
                 return Ok(());
             }
             let mut writing = index.write();
             page.iter().for_each(|document| writing.upsert(document));
-            self.count(home, index, &writing);
+            self.count(place, index, &writing);
             last = page.into_iter().next_back();
         }
     }
@@ -256,14 +267,14 @@ impl IndexCache {
     /// None if the index was forgotten meanwhile.
     fn catch_up<S: Source>(
         &self,
-        home: &Home,
+        place: &Place,
         source: &S,
         index: &Arc<RwLock<TenantIndex>>,
         missed: BTreeSet<Item>,
     ) -> Result<Option<Handle>, S::Error> {
         let mut writing = index.write();
         for item in missed {
-            match source.document(&home.tenant, item)? {
+            match source.document(&place.0.tenant, item)? {
                 Some(document) => writing.upsert(&document),
                 None => {
                     writing.remove(item);
@@ -273,9 +284,9 @@ impl IndexCache {
         if writing.compact_if_needed() {
             self.compactions.fetch_add(1, Ordering::Relaxed);
         }
-        self.count(home, index, &writing);
+        self.count(place, index, &writing);
         let mut entries = self.entries.lock();
-        Ok(Self::own(&mut entries, home, index).map(|entry| {
+        Ok(Self::own(&mut entries, place, index).map(|entry| {
             entry.loading = false;
             entry.reading = 0;
             entry.level_at = entry.taken_at;
@@ -283,10 +294,10 @@ impl IndexCache {
         }))
     }
 
-    fn count(&self, home: &Home, index: &Arc<RwLock<TenantIndex>>, counted: &TenantIndex) {
+    fn count(&self, place: &Place, index: &Arc<RwLock<TenantIndex>>, counted: &TenantIndex) {
         let (items, bytes) = (counted.len(), counted.resident_bytes());
         let mut entries = self.entries.lock();
-        if let Some(entry) = Self::own(&mut entries, home, index) {
+        if let Some(entry) = Self::own(&mut entries, place, index) {
             entry.items = items;
             let before = std::mem::replace(&mut entry.bytes, bytes);
             entries.bytes = entries.bytes + bytes - before;
@@ -294,30 +305,25 @@ impl IndexCache {
     }
 
     /// The entry if it is still the one of this load: a tenant may have been forgotten and begun again meanwhile.
-    fn own<'a>(entries: &'a mut Entries, home: &Home, index: &Arc<RwLock<TenantIndex>>) -> Option<&'a mut Entry> {
+    fn own<'a>(entries: &'a mut Entries, place: &Place, index: &Arc<RwLock<TenantIndex>>) -> Option<&'a mut Entry> {
         entries
             .by_home
-            .get_mut(home)
+            .get_mut(place)
             .filter(|entry| Arc::ptr_eq(&entry.index, index))
     }
 
     /// Notes that items are new, different or gone; call it when the rows show it, and before anybody is told of the change.
     /// Does nothing for a tenant whose index is not here.
     pub fn changed(&self, home: &Home, items: &[Item]) {
-        let mut entries = self.entries.lock();
-        entries.noted += 1;
-        let Some(entry) = entries.by_home.get_mut(home) else {
-            return;
-        };
-        entry.missed.extend(items);
-        if !entry.is_busy() && entry.missed.len() > MISSED_MIN.max(entry.items / 2) {
-            entries.remove(home);
-        }
+        self.changed_in(home, items, |_| None);
     }
 
     /// Throws an index out: its tenant moved away, or its state was replaced by a snapshot.
     pub fn forget(&self, home: &Home) {
-        self.entries.lock().remove(home);
+        let mut entries = self.entries.lock();
+        for place in entries.places_of(home) {
+            entries.remove(&place);
+        }
         self.loaded.notify_all();
     }
 
@@ -325,7 +331,7 @@ impl IndexCache {
     pub fn forget_where(&self, which: impl Fn(&Home) -> bool) {
         let mut entries = self.entries.lock();
         let Entries { by_home, bytes, .. } = &mut *entries;
-        by_home.retain(|home, entry| {
+        by_home.retain(|(home, _), entry| {
             let stays = !which(home);
             *bytes -= if stays { 0 } else { entry.bytes };
             stays
@@ -336,14 +342,16 @@ impl IndexCache {
 
     /// Makes room, but never by `keep`, which is in use, nor by one that loads. So one tenant above the budget stays
     /// alone rather than being built again for each of its queries.
-    fn evict(&self, keep: &Home) {
+    fn evict(&self, keep: &Place) {
         let mut entries = self.entries.lock();
         if entries.bytes <= self.budget_bytes {
             return;
         }
         let others = entries.by_home.iter();
-        let mut others: Vec<(u64, usize, Home)> = others
-            .filter(|(home, entry)| *home != keep && !entry.is_busy())
+        let mut others: Vec<(u64, usize, Place)> = others
+            .filter(|(home, entry)| {
+                *home != keep && !entry.is_busy() && (home.0 != keep.0 || entry.used_at.elapsed() > parts::IDLE_MAX)
+            })
             .map(|(home, entry)| (entry.used, entry.bytes, home.clone()))
             .collect();
         others.sort_unstable_by_key(|(used, ..)| *used);
@@ -374,7 +382,7 @@ impl IndexCache {
 
 struct LoadGuard<'a> {
     cache: &'a IndexCache,
-    home: &'a Home,
+    place: &'a Place,
     index: &'a Arc<RwLock<TenantIndex>>,
     done: bool,
 }
@@ -384,8 +392,8 @@ impl Drop for LoadGuard<'_> {
         if !self.done {
             self.cache.load_failures.fetch_add(1, Ordering::Relaxed);
             let mut entries = self.cache.entries.lock();
-            if IndexCache::own(&mut entries, self.home, self.index).is_some() {
-                entries.remove(self.home);
+            if IndexCache::own(&mut entries, self.place, self.index).is_some() {
+                entries.remove(self.place);
             }
         }
         self.cache.loaded.notify_all();

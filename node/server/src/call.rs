@@ -13,6 +13,7 @@ use waggle_domain::state::command::{Command, Request};
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::CallContext;
+use waggle_recall::cache::Part;
 use waggle_shard::{Proposal, Unavailable};
 
 use crate::engine::embed::CacheScope;
@@ -223,15 +224,33 @@ impl Call {
         }
     }
 
+    /// The index that serves a project.
+    pub(crate) async fn part(&self, project_key: &str) -> Result<Part, CallError> {
+        let (tenant, key) = (self.tenant.clone(), project_key.to_owned());
+        self.engine
+            .few_rows(self.shard, move |engine, tables| {
+                engine.part(TenantRows::new(tables, &tenant), &key)
+            })
+            .await
+    }
+
+    /// Waits until that index is loaded.
+    pub(crate) async fn warm(&self, project_key: &str) -> Result<(), CallError> {
+        self.engine
+            .warm_part(self.shard, &self.tenant, &self.part(project_key).await?)
+            .await
+    }
+
     /// Whether this write can look for similar memories. Only the leader is to load an index for it; and a large one
     /// that is not in memory, as after a change of leader, takes seconds, which the write does not wait for: exact repetitions are found
     /// without it.
-    pub(crate) async fn is_warm_for_write(&self) -> Result<bool, CallError> {
+    pub(crate) async fn is_warm_for_write(&self, project_key: &str) -> Result<bool, CallError> {
         if !self.engine.shard(self.shard)?.leads() {
             // The proposal says why not.
             return Ok(false);
         }
-        let warm = self.engine.warm_or_partial(self.shard, &self.tenant);
+        let part = self.part(project_key).await?;
+        let warm = self.engine.warm_or_partial(self.shard, &self.tenant, &part);
         match tokio::time::timeout(INDEX_WAIT_MAX, warm).await {
             Ok(warmed) => warmed.map(|partial| partial.is_none()),
             Err(_) => Ok(false),

@@ -173,7 +173,7 @@ pub(crate) fn neighbours(
     if vector.model != engine.embedder.model() {
         return None;
     }
-    let index = engine.index(shard, rows.tenant()).ok()?;
+    let index = engine.project_index(shard, rows, project_key).ok()?;
     let filter = Filter {
         items: waggle_recall::index::Items::Memories,
         projects: Some(vec![project_key.to_owned()]),

@@ -3,6 +3,7 @@
 mod applications;
 mod directory;
 mod end_users;
+mod large;
 mod origin;
 mod privacy;
 mod reviews;

@@ -27,6 +27,11 @@ pub(super) fn own_preferences(source: Source<'_>, request: &Request) -> Vec<Memo
         return Vec::new();
     };
     let (rows, personal, here) = (source.rows, person.project(), request.scope.project_key());
+    // The index of one project lacks the turns around them.
+    let source = Source {
+        is_partial: source.is_partial || request.preferences.is_some(),
+        ..source
+    };
     let follows = |memory: &Memory| {
         let project = memory.scope.project_key();
         let is_elsewhere = project != here && !project.is_empty() && !here.is_empty() && !is_end_user(&project);
@@ -48,7 +53,10 @@ pub(super) fn own_preferences(source: Source<'_>, request: &Request) -> Vec<Memo
                 .editor_of(memory)
                 .is_none_or(|editor| reader.authors.contains(&editor))
     };
-    let items = source.index.read().preferences_of(&reader.authors, &personal);
+    let items = request
+        .preferences
+        .clone()
+        .unwrap_or_else(|| source.index.read().preferences_of(&reader.authors, &personal));
     let memories = items.into_iter().take(READ_MAX).filter_map(|item| match item {
         Item::Memory(id) => rows.memory(id),
         Item::Turn(_) => None,

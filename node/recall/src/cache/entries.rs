@@ -7,12 +7,12 @@ use std::time::Instant;
 use parking_lot::RwLock;
 use waggle_domain::base::id::Item;
 
-use super::{Handle, Home};
+use super::{Handle, Place};
 use crate::index::TenantIndex;
 
 #[derive(Default)]
 pub(super) struct Entries {
-    pub(super) by_home: BTreeMap<Home, Entry>,
+    pub(super) by_home: BTreeMap<Place, Entry>,
     /// Of all of them together. Kept, because it is asked for at every change, and there may be a hundred thousand.
     pub(super) bytes: usize,
     /// Counts uses; the entry with the lowest number was unused longest.
@@ -22,7 +22,7 @@ pub(super) struct Entries {
 }
 
 impl Entries {
-    pub(super) fn remove(&mut self, home: &Home) -> Option<Entry> {
+    pub(super) fn remove(&mut self, home: &Place) -> Option<Entry> {
         let entry = self.by_home.remove(home)?;
         self.bytes -= entry.bytes;
         Some(entry)

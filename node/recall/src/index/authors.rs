@@ -14,7 +14,7 @@ impl TenantIndex {
     }
 
     /// The preferences that these authors gave a coding client in any project, after all of one project. Newest first.
-    pub(crate) fn preferences_of(&self, authors: &[Principal], project_key: &str) -> Vec<Item> {
+    pub fn preferences_of(&self, authors: &[Principal], project_key: &str) -> Vec<Item> {
         let (columns, names) = (&self.columns, &self.names);
         let authors: Vec<u32> = authors
             .iter()

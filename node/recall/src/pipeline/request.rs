@@ -71,6 +71,8 @@ pub struct Request {
     pub first_prompt: Option<bool>,
     /// Set if a briefing is to have the reader's own preferences from other projects.
     pub reader: Option<Arc<Viewer>>,
+    /// The candidates for those preferences, if the index has only one project.
+    pub preferences: Option<Vec<Item>>,
     /// A turn stands for the memories that were extracted from it.
     pub compact: bool,
     /// A later statement on the best hit's subject goes first even without evidence of a change.
@@ -106,6 +108,7 @@ impl Request {
             shown: BTreeSet::new(),
             first_prompt: None,
             reader: None,
+            preferences: None,
             compact: false,
             later_first: false,
             shown_key: |_| 0,

@@ -31,12 +31,22 @@ enum Revision {
     Replaces,
 }
 
+impl Statement {
+    fn is_change(&self) -> bool {
+        *self.is_change.get_or_init(|| is_change(&self.text))
+    }
+}
+
 /// `names` are those of the earlier statement, if the later one was found by them and not by the query.
 fn judge(cx: &Context<'_>, new: &Statement, old: &Statement, names: Option<&BTreeSet<String>>) -> Option<Revision> {
-    if new.at <= old.at || new.origin == old.origin || new.retracted || is_hypothetical(&new.text) {
+    if new.at <= old.at
+        || new.origin == old.origin
+        || new.retracted
+        || *new.is_hypothetical.get_or_init(|| is_hypothetical(&new.text))
+    {
         return None;
     }
-    let (cosine, is_worded_as_change) = (new.cosine(old), is_change(&new.text));
+    let (cosine, is_worded_as_change) = (new.cosine(old), new.is_change());
     let is_near = cosine >= cx.tuning.follow_up_cosine;
     let may_end =
         || !(is_past_event(&old.claim) || is_one_of_several(&old.claim)) || shows_change(&new.text, &old.claim);
@@ -74,7 +84,7 @@ fn answers_anew(cx: &Context<'_>, new: &Statement, old: &Statement) -> bool {
         kinds.contains(&value.kind) && before.iter().any(|old| old.kind == value.kind) && !before.contains(value)
     });
     let words = &old.terms & &cx.terms;
-    let (shared, is_change) = (words.intersection(&new.terms).count(), is_change(&new.text));
+    let (shared, is_change) = (words.intersection(&new.terms).count(), new.is_change());
     if new.stored || old.stored {
         // Who stores two memories and closes neither usually means both.
         return is_change && shared == words.len() && has_new_value;

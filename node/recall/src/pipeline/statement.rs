@@ -1,5 +1,6 @@
 //! A hit as something that was said at one time, and that a later one may revise.
 
+use std::cell::OnceCell;
 use std::collections::BTreeSet;
 
 use waggle_domain::base::id::Item;
@@ -44,6 +45,9 @@ pub(super) struct Statement {
     pub(super) asserts: bool,
     /// Its memories have all ended.
     pub(super) retracted: bool,
+    /// Each statement is compared with many, and analysed once.
+    pub(super) is_hypothetical: OnceCell<bool>,
+    pub(super) is_change: OnceCell<bool>,
 }
 
 impl Statement {
@@ -94,6 +98,8 @@ impl Statement {
             stored: memory.is_some_and(|memory| memory.confidence == Confidence::Explicit),
             asserts,
             retracted: hit.superseded,
+            is_hypothetical: OnceCell::new(),
+            is_change: OnceCell::new(),
         })
     }
 

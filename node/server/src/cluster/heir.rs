@@ -15,6 +15,7 @@ use waggle_domain::base::id::TenantId;
 use waggle_domain::cluster::meta::{NodeId, ShardId};
 use waggle_proto::wire;
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
+use waggle_recall::cache::Part;
 use waggle_shard::{ShardHandle, Unavailable};
 
 use super::leading::answers;
@@ -100,7 +101,7 @@ async fn falls_silent(handle: &ShardHandle, follower: u64) {
 /// the new leader finds little to read, and all others wait for that.
 async fn catch_up(engine: &Arc<Engine>, shard: ShardId, tenant: &TenantId) -> Result<(), CallError> {
     for _ in 0..ROUNDS_MAX {
-        engine.warm_up_to(shard, tenant, BEHIND_MAX).await?;
+        engine.warm_up_to(shard, tenant, &Part::Whole, BEHIND_MAX).await?;
     }
     Ok(())
 }

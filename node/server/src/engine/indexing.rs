@@ -1,6 +1,8 @@
 //! Between the applied state and the recall indexes: tells them what each applied entry changed, and reads whole tenants
 //! and single items for who asks.
 
+mod parts;
+
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
@@ -246,7 +248,11 @@ impl ApplyObserver for IndexObserver {
                     shard,
                     tenant: tenant.clone(),
                 };
-                self.indexes.changed(&home, &effects.changed);
+                self.indexes.changed_in(&home, &effects.changed, |item| {
+                    self.database
+                        .read(shard, |tables| parts::parts_of(TenantRows::new(tables, tenant), item))
+                        .ok()?
+                });
             }
             if effects.awaiting_vectors {
                 self.announce(shard, tenant.clone());

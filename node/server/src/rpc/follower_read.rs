@@ -47,7 +47,7 @@ fn rerank_model(engine: &Engine) -> &str {
 
 /// Waits until this replica shows every write that was acknowledged before the call began (I-11). On a follower,
 /// returns the state of the tenant's copy in Qdrant, if it has one.
-pub(super) async fn prepare(call: &Call) -> Result<Option<Arc<Mutex<Mirror>>>, CallError> {
+pub(super) async fn prepare(call: &Call, project_key: &str) -> Result<Option<Arc<Mutex<Mirror>>>, CallError> {
     let shard = call.engine.shard(call.shard)?;
     if shard.leads() {
         // A deposed leader would keep the call until its deadline.
@@ -57,7 +57,7 @@ pub(super) async fn prepare(call: &Call) -> Result<Option<Arc<Mutex<Mirror>>>, C
     let status = shard.status();
     let leader = status.leader.filter(|_| status.is_led).map(|(_, member)| member.node);
     let outcome = match leader {
-        Some(leader) => tokio::time::timeout(WAIT_MAX, catch_up(call, NodeId(leader))).await,
+        Some(leader) => tokio::time::timeout(WAIT_MAX, catch_up(call, NodeId(leader), project_key)).await,
         None => Ok(Err("no_leader")),
     };
     let outcome = outcome.unwrap_or(Err("behind"));
@@ -67,7 +67,7 @@ pub(super) async fn prepare(call: &Call) -> Result<Option<Arc<Mutex<Mirror>>>, C
 }
 
 /// The error is the label of the metric.
-async fn catch_up(call: &Call, leader: NodeId) -> Result<Option<Arc<Mutex<Mirror>>>, &'static str> {
+async fn catch_up(call: &Call, leader: NodeId, project_key: &str) -> Result<Option<Arc<Mutex<Mirror>>>, &'static str> {
     let engine = &call.engine;
     let mut client = engine.peers.cluster(leader, "").map_err(|_| "no_leader")?;
     // Before the leader is asked: what this replica applies from now on may be missing from the leader's snapshot.
@@ -99,6 +99,6 @@ async fn catch_up(call: &Call, leader: NodeId) -> Result<Option<Arc<Mutex<Mirror
         mirror = Some(watch);
     }
     // A load that outlasts the wait goes on, for later calls.
-    engine.warm(call.shard, &call.tenant).await.map_err(|_| "behind")?;
+    call.warm(project_key).await.map_err(|_| "behind")?;
     Ok(mirror)
 }

@@ -1,11 +1,14 @@
 //! Finds the ids that short handles stand for.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use parking_lot::RwLock;
 use waggle_config::limits::IDS_PER_CALL_MAX;
 use waggle_domain::base::handle::Handle;
 use waggle_domain::base::id::Item;
 use waggle_proto::wire::{ResolveHandlesReply, ResolveHandlesRequest};
+use waggle_recall::index::TenantIndex;
 
 use crate::call::Call;
 use crate::engine::Engine;
@@ -24,11 +27,43 @@ pub(super) async fn handle(
     }
     call.linearize().await?;
     let shard = call.shard;
+    // A handle comes from a recent result, whose index is usually still loaded. That of a large tenant may not be.
+    let home = waggle_recall::cache::Home {
+        shard,
+        tenant: call.tenant.clone(),
+    };
+    if engine.indexes.lookup(&home).is_none_or(|whole| !whole.complete) {
+        let parts = engine
+            .indexes
+            .loaded(&home)
+            .into_iter()
+            .map(|part| part.index)
+            .collect();
+        if let Ok(reply) = resolve_in(&call, Some(parts), request.handles.clone()).await {
+            return Ok(reply);
+        }
+    }
     engine.warm(shard, &call.tenant).await?;
+    resolve_in(&call, None, request.handles).await
+}
+
+/// Looks in these indexes, or else in the tenant's.
+async fn resolve_in(
+    call: &Call,
+    parts: Option<Vec<Arc<RwLock<TenantIndex>>>>,
+    handles: Vec<u64>,
+) -> Result<ResolveHandlesReply, CallError> {
+    let shard = call.shard;
     call.read(move |engine, rows| {
-        let index = engine.index(shard, rows.tenant())?;
+        let indexes = match parts {
+            Some(parts) => parts,
+            None => vec![engine.index(shard, rows.tenant())?],
+        };
         let resolve = |handle: Handle| {
-            let items = index.read().with_handle(handle);
+            let items: BTreeSet<Item> = indexes
+                .iter()
+                .flat_map(|index| index.read().with_handle(handle))
+                .collect();
             // The rows hide what the caller may not read.
             let mut ids = items.into_iter().filter_map(|item| match item {
                 Item::Memory(id) => rows.memory(id).map(|_| id.bytes()),
@@ -43,7 +78,7 @@ pub(super) async fn handle(
                 )),
             }
         };
-        let ids = request.handles.into_iter().map(Handle).map(resolve);
+        let ids = handles.into_iter().map(Handle).map(resolve);
         Ok(ResolveHandlesReply {
             ids: ids.collect::<Result<_, _>>()?,
         })

@@ -215,7 +215,8 @@ impl Handoff {
         let mut open = sequence.open_pairs(found).peekable();
         if open.peek().is_some() {
             // Nobody looks at these turns a second time, so they wait for the index that finds similar memories.
-            let warm = self.call.engine.warm(self.call.shard, &self.call.tenant);
+            let project_key = self.scope.project_key();
+            let warm = self.call.warm(&project_key);
             let left = self.until.saturating_sub(self.call.engine.clock.monotonic());
             if let Ok(warmed) = tokio::time::timeout(left, warm).await {
                 warmed?;

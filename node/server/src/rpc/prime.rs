@@ -9,6 +9,7 @@ use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::passage::PassageFinder;
 use waggle_proto::wire::{self, NodeHit, PrimeItem, PrimeReply, PrimeRequest, PrimeSection, QueryRequest, ReadPoint};
 use waggle_recall::briefing::{self, Briefing, Line, Page, ProfileLine, Quote, Subject};
+use waggle_recall::cache::Part;
 use waggle_recall::pipeline::{Request, Source};
 use waggle_recall::rank::durability::MODEL;
 
@@ -36,6 +37,9 @@ pub(super) async fn handle(engine: &Arc<Engine>, message: PrimeRequest) -> Resul
     };
     let (mut request, fetched) = query::fetch(&call, question).await?;
     request.reader = message.personal.then(|| Arc::clone(&call.viewer));
+    if message.personal && fetched.part != Part::Whole {
+        request.preferences = Box::pin(preferences(&call)).await?;
+    }
     let quotes = if message.page || message.profile {
         Vec::new()
     } else {
@@ -65,6 +69,20 @@ pub(super) async fn handle(engine: &Arc<Engine>, message: PrimeRequest) -> Resul
             }),
             ..reply(rows, &request, briefing, warnings)
         })
+    })
+    .await
+}
+
+/// The caller's preferences in all projects.
+async fn preferences(call: &Call) -> Result<Option<Vec<waggle_domain::base::id::Item>>, CallError> {
+    let Some(person) = &call.viewer.person else {
+        return Ok(None);
+    };
+    let (shard, personal, reader) = (call.shard, person.project(), Arc::clone(&call.viewer));
+    call.engine.warm_part(shard, &call.tenant, &Part::Preferences).await?;
+    call.read(move |engine, rows| {
+        let index = engine.index_of(shard, rows.tenant(), &Part::Preferences)?;
+        Ok(Some(index.read().preferences_of(&reader.authors, &personal)))
     })
     .await
 }

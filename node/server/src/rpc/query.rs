@@ -11,6 +11,7 @@ use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::query_request::Mode;
 use waggle_proto::wire::{self, QueryReply, QueryRequest};
+use waggle_recall::cache::Part;
 use waggle_recall::index::{Candidates, Items, TenantIndex, metadata_tags};
 use waggle_recall::pipeline::{self, Recall, Request, Source};
 use waggle_recall::rank::Tuning;
@@ -87,6 +88,7 @@ async fn recall(engine: &Arc<Engine>, message: QueryRequest, rerank: bool) -> Re
 /// What recall needs from outside the tenant's rows.
 pub(super) struct Fetched {
     pub(super) shard: ShardId,
+    pub(super) part: Part,
     /// Set while the tenant's index loads.
     partial_index: Option<Arc<RwLock<TenantIndex>>>,
     candidates: Option<Candidates>,
@@ -99,11 +101,17 @@ pub(super) struct Fetched {
 pub(super) async fn fetch(call: &Call, message: QueryRequest) -> Result<(Request, Arc<Fetched>), CallError> {
     let (engine, shard) = (&call.engine, call.shard);
     let mut request = checked(&message, engine.clock.wall())?;
+    // An explanation counts what the scope leaves out.
+    let project_key = if request.explain {
+        String::new()
+    } else {
+        request.scope.project_key()
+    };
     let mut mirror = None;
     if message.bounded {
         call.at_least(message.read_after_index).await?;
     } else if call.any_replica {
-        mirror = Box::pin(super::follower_read::prepare(call)).await?;
+        mirror = Box::pin(super::follower_read::prepare(call, &project_key)).await?;
     } else {
         call.linearize().await?;
     }
@@ -122,10 +130,11 @@ pub(super) async fn fetch(call: &Call, message: QueryRequest) -> Result<(Request
         return Err(CallError::not_leader(0));
     }
     warnings.extend(failure.map(|cause| format!("embedding_failed: {cause}")));
+    let part = call.part(&project_key).await?;
     let partial_index = if message.shows_warnings {
-        engine.warm_or_partial(shard, &call.tenant).await?
+        engine.warm_or_partial(shard, &call.tenant, &part).await?
     } else {
-        engine.warm(shard, &call.tenant).await?;
+        engine.warm_part(shard, &call.tenant, &part).await?;
         None
     };
     let (candidates, fallback) = match partial_index {
@@ -142,6 +151,7 @@ pub(super) async fn fetch(call: &Call, message: QueryRequest) -> Result<(Request
     let fetched = Fetched {
         tuning,
         shard,
+        part,
         partial_index,
         candidates,
         warnings: fallback.into_iter().chain(warnings).collect(),
@@ -153,7 +163,7 @@ impl Fetched {
     pub(super) fn index(&self, engine: &Engine, rows: TenantRows<'_>) -> Result<Arc<RwLock<TenantIndex>>, CallError> {
         match &self.partial_index {
             Some(index) => Ok(Arc::clone(index)),
-            None => engine.index(self.shard, rows.tenant()),
+            None => engine.index_of(self.shard, rows.tenant(), &self.part),
         }
     }
 

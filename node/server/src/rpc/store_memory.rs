@@ -135,7 +135,7 @@ pub(super) async fn near_to(
         return Ok(Default::default());
     }
     let (project_key, text, shard) = (project_key.to_owned(), text.to_owned(), call.shard);
-    if !call.is_warm_for_write().await? {
+    if !call.is_warm_for_write(&project_key).await? {
         return Ok(Default::default());
     }
     call.read(move |engine, rows| {

@@ -5,6 +5,7 @@
 #![expect(clippy::print_stdout, reason = "the figures are the output")]
 
 mod corpus;
+pub(crate) mod year;
 
 use std::collections::BTreeSet;
 use std::ops::Range;

@@ -19,11 +19,12 @@ fn main() -> Result<()> {
         Some("cluster") => cluster::main(),
         Some("failover") => failover::main(),
         Some("federation") => federation::main(),
+        Some("year") => large::year::main(),
         Some("large") => large::main(),
         Some("replicas") => replicas::main(),
         Some("transcripts") => transcripts::main(),
         Some(other) => bail!(
-            "no benchmark '{other}'; use single, calls, cluster, failover, federation, large, replicas or transcripts"
+            "no benchmark '{other}'; use single, calls, cluster, failover, federation, large, replicas, transcripts or year"
         ),
     }
 }

@@ -57,7 +57,7 @@ pub(super) async fn apply(call: &Call, request: Apply) -> Result<CurationReply, 
     }
     let reader = call.for_deletion_check(&scope.project);
     let shard = call.shard;
-    call.engine.warm(shard, &call.tenant).await?;
+    call.warm(&scope.project_key()).await?;
     let (mut command, skipped) = reader
         .read(move |engine, rows| {
             if request.erasures.is_some_and(|read| read != rows.retention().erasures) {

@@ -99,7 +99,7 @@ pub(super) async fn next_turns(call: &Call, request: Read) -> Result<CurationRep
     if turns.is_empty() {
         return Ok(reply);
     }
-    call.engine.warm(call.shard, &call.tenant).await?;
+    call.warm(&scope.project_key()).await?;
     let mut probes = Vec::new();
     for (turn, shown) in turns.iter().zip(&reply.turns) {
         let item = Item::Turn(turn.id);
@@ -149,7 +149,7 @@ pub(super) async fn next_turns(call: &Call, request: Read) -> Result<CurationRep
 
 /// The project's page, without the lines that belong to the whole tenant.
 pub(super) fn page_of(engine: &Engine, rows: TenantRows<'_>, shard: ShardId, scope: &Scope) -> Result<Page, CallError> {
-    let index = engine.index(shard, rows.tenant())?;
+    let index = engine.project_index(shard, rows, &scope.project_key())?;
     let source = Source {
         rows,
         index: &index,
@@ -263,7 +263,10 @@ fn neighbours(
     scope: &Scope,
     probes: &[(String, Vector)],
 ) -> Result<Vec<MemoryId>, CallError> {
-    let (index, project_key) = (engine.index(shard, rows.tenant())?, scope.project_key());
+    let (index, project_key) = (
+        engine.project_index(shard, rows, &scope.project_key())?,
+        scope.project_key(),
+    );
     let mut ids = Vec::new();
     for (tags, limit) in NEIGHBOURS {
         let filter = Filter {

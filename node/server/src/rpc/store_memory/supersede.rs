@@ -134,7 +134,17 @@ pub(in crate::rpc) async fn possibly_outdated(
         .map(|stored| stored.id)
         .take(COMPARED_MAX)
         .collect();
-    if created.is_empty() || !call.engine.embedder.is_available() || !call.is_warm_for_write().await.unwrap_or(false) {
+    let Some(first) = created.first().copied().filter(|_| call.engine.embedder.is_available()) else {
+        return Vec::new();
+    };
+    let is_warm = async {
+        let key = call
+            .read_few(move |_, rows| Ok(rows.memory(first).map(|memory| memory.scope.project_key())))
+            .await
+            .ok()??;
+        call.is_warm_for_write(&key).await.ok()
+    };
+    if searched.is_none() && is_warm.await != Some(true) {
         return Vec::new();
     }
     let shard = call.shard;

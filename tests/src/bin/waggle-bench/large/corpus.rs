@@ -54,9 +54,14 @@ impl Corpus {
 
     /// The text and vector of memory `number`.
     pub(crate) fn memory(&self, number: u64) -> Result<(String, Vector)> {
+        self.text(number, 2..7)
+    }
+
+    /// As [`Self::memory`], with a number of phrases in this range.
+    pub(crate) fn text(&self, number: u64, phrases: std::ops::Range<u64>) -> Result<(String, Vector)> {
         let mut dice = Dice::new(Dice::new(number).roll());
         let (mut parts, mut sum) = (Vec::new(), [0.0_f32; DIMENSIONS]);
-        for _ in 0..2 + dice.below(5) {
+        for _ in 0..phrases.start + dice.below(phrases.end - phrases.start) {
             let (phrase, vector) = &self.phrases[dice.below(self.phrases.len() as u64) as usize];
             parts.push(phrase.as_str());
             for (sum, component) in sum.iter_mut().zip(&vector.components) {

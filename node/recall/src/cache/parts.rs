@@ -1,0 +1,130 @@
+//! Indexes of parts of a large tenant. A call that names a project then costs what that project holds, and does not wait for
+//! the others to load.
+
+use std::time::Duration;
+
+use waggle_domain::base::id::Item;
+use waggle_domain::graph::transcript::Counters;
+use waggle_domain::state::tables::typed::TenantRows;
+
+use super::entries::{Entries, Entry, MISSED_MIN};
+use super::{Handle, Home, IndexCache, Source};
+use crate::index::TenantIndex;
+
+/// A smaller tenant has one index, which loads in about half a second.
+const TENANT_ITEMS_MIN: u64 = 20_000;
+/// Each project's index repeats the items without a project. They may be as many as its own, or so many.
+const REPEATED_ITEMS_MAX: u64 = 2_000;
+/// Indexes of one tenant. An edit or a deletion is noted in each.
+const PARTS_MAX: usize = 256;
+/// A tenant's indexes evict each other only after so long without use. Otherwise two large ones would load in turns.
+pub(super) const IDLE_MAX: Duration = Duration::from_secs(3_600);
+
+/// What an index covers.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Part {
+    /// The tenant.
+    Whole,
+    /// The preferences of all projects, which follow their authors into any briefing.
+    Preferences,
+    /// The project with this key, and the items without a project.
+    Project(String),
+}
+
+pub(super) type Place = (Home, Part);
+
+impl Part {
+    /// The index that serves a project. It depends on the rows alone, so that replicas rank alike.
+    pub fn serving(rows: TenantRows<'_>, project_key: &str) -> Self {
+        let items = |counters: Counters| counters.memories() + counters.turns;
+        let total = items(rows.state().counters);
+        if project_key.is_empty() || total < TENANT_ITEMS_MIN {
+            return Self::Whole;
+        }
+        let [own, repeated] =
+            [project_key, ""].map(|key| rows.project(key).map_or(0, |project| items(project.counters)));
+        if repeated > own.max(REPEATED_ITEMS_MAX) || own + repeated > total / 2 {
+            return Self::Whole;
+        }
+        Self::Project(project_key.to_owned())
+    }
+}
+
+impl IndexCache {
+    /// As [`Self::load`], from a source that has only this part.
+    pub fn load_part<S: Source>(&self, home: &Home, part: &Part, source: &S) -> Result<Handle, S::Error> {
+        self.load_with(&(home.clone(), part.clone()), source, TenantIndex::new)
+    }
+
+    /// The indexes of a tenant that are loaded. They may lack the latest changes.
+    pub fn loaded(&self, home: &Home) -> Vec<Handle> {
+        self.entries
+            .lock()
+            .of(home)
+            .map(|(_, entry)| entry.handle())
+            .filter(|handle| handle.complete)
+            .collect()
+    }
+
+    /// As [`Self::changed`]. `parts_of` names the parts that an item is or was in, or `None` for any. It is called only if the
+    /// tenant has an index of a part.
+    pub fn changed_in(&self, home: &Home, items: &[Item], parts_of: impl Fn(Item) -> Option<Vec<Part>>) {
+        let has_parts = self.entries.lock().of(home).any(|((_, part), _)| *part != Part::Whole);
+        let routes: Vec<Option<Vec<Part>>> = items
+            .iter()
+            .map(|item| has_parts.then(|| parts_of(*item)).flatten())
+            .collect();
+        let mut entries = self.entries.lock();
+        entries.noted += 1;
+        let mut stale = Vec::new();
+        let of_tenant = entries.by_home.range_mut((home.clone(), Part::Whole)..);
+        for (place, entry) in of_tenant.take_while(|(place, _)| place.0 == *home) {
+            let concerns = |route: &Option<Vec<Part>>| {
+                place.1 == Part::Whole || route.as_ref().is_none_or(|parts| parts.contains(&place.1))
+            };
+            entry.missed.extend(
+                items
+                    .iter()
+                    .zip(&routes)
+                    .filter(|(_, route)| concerns(route))
+                    .map(|(item, _)| item),
+            );
+            // The preferences are few, but finding them again reads every memory.
+            let least = if place.1 == Part::Preferences {
+                TENANT_ITEMS_MIN as usize
+            } else {
+                MISSED_MIN
+            };
+            if !entry.is_busy() && entry.missed.len() > least.max(entry.items / 2) {
+                stale.push(place.clone());
+            }
+        }
+        for place in stale {
+            entries.remove(&place);
+        }
+    }
+}
+
+impl Entries {
+    fn of(&self, home: &Home) -> impl Iterator<Item = (&Place, &Entry)> {
+        self.by_home
+            .range((home.clone(), Part::Whole)..)
+            .take_while(move |(place, _)| place.0 == *home)
+    }
+
+    pub(super) fn places_of(&self, home: &Home) -> Vec<Place> {
+        self.of(home).map(|(place, _)| place.clone()).collect()
+    }
+
+    pub(super) fn make_room_for_part(&mut self, home: &Home) {
+        let projects = self
+            .of(home)
+            .filter(|(place, entry)| matches!(place.1, Part::Project(_)) && !entry.is_busy());
+        let oldest = projects
+            .min_by_key(|(_, entry)| entry.used)
+            .map(|(place, _)| place.clone());
+        if let Some(place) = oldest.filter(|_| self.of(home).count() >= PARTS_MAX) {
+            self.remove(&place);
+        }
+    }
+}

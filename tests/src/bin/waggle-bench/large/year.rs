@@ -1,0 +1,249 @@
+//! A year of fifty people's coding sessions in one tenant; `make bench-year` runs it. Texts and vectors are synthetic.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use serde_json::{Value, json};
+use waggle_domain::base::id::{PairId, TurnId};
+use waggle_domain::base::kind::{Kind, Origin, Role};
+use waggle_domain::base::scope::Scope;
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::memory::VectorDraft;
+use waggle_domain::state::command::{NewMemory, NewTurn, Remember};
+use waggle_domain::state::tables::typed;
+use waggle_tests::offline::{self, Offline};
+use waggle_tests::server::Dev;
+
+use super::{Corpus, WAIT_MAX, disk_bytes, millis, quantile, resident_bytes};
+
+const PEOPLE: u64 = 50;
+const PROJECTS: u64 = 100;
+const SESSION_EPISODES: u64 = 10;
+const YEAR_EPISODES: u64 = 500_000;
+/// The project `p0` has this many sessions at every size. Project `pN` gets a share of the rest that falls as 1/N.
+const FIXED_SESSIONS: u64 = 100;
+const CALLS: u64 = 100;
+
+type Figures = BTreeMap<String, Value>;
+
+#[tokio::main]
+pub(crate) async fn main() -> Result<()> {
+    let text = std::env::args_os().nth(2).map(PathBuf::from);
+    let corpus = Corpus::read(&text.context("usage: waggle-bench year TEXT_FILE")?)?;
+    let sizes = std::env::var("BENCH_SIZES").unwrap_or_else(|_| "10000 50000 500000".to_owned());
+    let folder = tempfile::tempdir()?;
+    let parent = std::env::var_os("BENCH_DATA").map_or(folder.path().to_owned(), PathBuf::from);
+    std::fs::create_dir_all(&parent)?;
+    let mut table: BTreeMap<String, String> = BTreeMap::new();
+    for size in sizes.split([' ', ',']) {
+        let episodes: u64 = size.parse().context("BENCH_SIZES is a list of numbers")?;
+        let data = parent.join(format!("year-{episodes}"));
+        if !data.with_extension("filled").exists() {
+            ensure!(!data.exists(), "{} is incomplete; delete it", data.display());
+            super::create(&data, &corpus).await?;
+            fill(&data, &corpus, episodes / SESSION_EPISODES)?;
+            std::fs::write(data.with_extension("filled"), "")?;
+        }
+        let mut figures = Box::pin(measure(&data, &corpus)).await?;
+        figures.insert("episodes".to_owned(), json!(episodes));
+        println!("{}", json!(figures));
+        for (name, value) in figures {
+            table
+                .entry(name)
+                .or_default()
+                .extend([format!("{:>12}", value.to_string())]);
+        }
+    }
+    for (name, cells) in table {
+        eprintln!("{name:32}{cells}");
+    }
+    Ok(())
+}
+
+fn project_of(session: u64, sessions: u64) -> u64 {
+    if session.is_multiple_of((sessions / FIXED_SESSIONS).max(1)) {
+        return 0;
+    }
+    // Multiples of the golden ratio spread evenly.
+    (PROJECTS as f64).powf((session as f64 * 0.618_033_988_75).fract()) as u64
+}
+
+/// Each episode has a prompt of about 30 words, an activity of 18 and an answer of 120. Each session leaves one memory.
+fn session(offline: &Offline, corpus: &Corpus, number: u64, project: String, at: Millis) -> Result<Remember> {
+    let shapes = [(Role::User, 2..9), (Role::Tool, 2..5), (Role::Assistant, 5..36)];
+    let first = number * SESSION_EPISODES * 3;
+    let turn = |(number, (role, phrases))| {
+        let (mut text, vector) = corpus.text(number, phrases)?;
+        // The server would embed each sentence of a prompt that has several.
+        text.retain(|c| role != Role::User || c.is_alphanumeric() || c == ' ');
+        let vector = if role == Role::Tool {
+            VectorDraft::None
+        } else {
+            VectorDraft::Ready(vector)
+        };
+        Ok(NewTurn {
+            id: TurnId::from_bytes(offline::id(number)),
+            role,
+            text,
+            observed_at: at,
+            vector,
+        })
+    };
+    let kind = [
+        Kind::Decision,
+        Kind::Fact,
+        Kind::Fact,
+        Kind::Note,
+        Kind::Decision,
+        Kind::Fact,
+        Kind::Preference,
+    ][number as usize % 7];
+    Ok(Remember {
+        tenant: offline.tenant.clone(),
+        namespace: project.clone(),
+        scope: Scope {
+            project,
+            agent_id: "claude-code".to_owned(),
+            session_id: format!("session-{number}"),
+        },
+        origin: Origin::Manual,
+        pair: PairId::from_bytes(offline::id(number)),
+        turns: (first..first + SESSION_EPISODES * 3)
+            .zip(shapes.into_iter().cycle())
+            .map(turn)
+            .collect::<Result<_>>()?,
+        memories: vec![NewMemory {
+            kind,
+            ..super::memory(corpus, (1 << 40) + number, at)?
+        }],
+        links: Vec::new(),
+    })
+}
+
+fn fill(data: &Path, corpus: &Corpus, sessions: u64) -> Result<()> {
+    let offline = Offline::open(data)?;
+    let apart = 365 * Millis::DAY / (YEAR_EPISODES / SESSION_EPISODES) as i64;
+    for first in (0..sessions).step_by(100) {
+        if first.is_multiple_of(5_000) {
+            eprintln!("storing session {first} of {sessions}");
+        }
+        offline.edit(|tables| {
+            let now = typed::last_stamp(&*tables).wall;
+            (first..sessions).take(100).try_for_each(|number| {
+                let at = Millis(now.0 - (sessions - number) as i64 * apart);
+                let write = session(
+                    &offline,
+                    corpus,
+                    number,
+                    format!("p{}", project_of(number, sessions)),
+                    at,
+                )?;
+                Offline::apply(
+                    tables,
+                    now,
+                    &format!("key:person{}", (number + number / PEOPLE) % PEOPLE),
+                    write,
+                )
+            })
+        })?;
+    }
+    Ok(())
+}
+
+struct Caller<'a> {
+    http: reqwest::Client,
+    dev: &'a Dev,
+    corpus: &'a Corpus,
+}
+
+impl Caller<'_> {
+    async fn call(&self, kind: &str, project: &str, number: u64) -> Result<String> {
+        let (base, text) = (self.dev.mcp_url.trim_end_matches("/mcp"), self.corpus.query(number));
+        let post = |path: &str, body: Value| self.http.post(format!("{base}/api/{path}")).body(body.to_string());
+        let request = match kind {
+            "briefing" => self
+                .http
+                .get(format!("{base}/api/page?personal=true&project={project}")),
+            "prompt" => post(
+                "prompt-context",
+                json!({"project": project, "prompt": text, "first": true}),
+            ),
+            "question" => post("tools/query_graph", json!({"project": project, "query": text})),
+            _ => {
+                let messages = json!([{"role": "user", "content": text}, {"role": "assistant", "content": self.corpus.text(number, 5..36)?.0}]);
+                let session = format!("new-{}", std::time::UNIX_EPOCH.elapsed()?.as_micros());
+                post(
+                    "transcripts/handoff?episodes=true",
+                    json!({"project": project, "agent_id": "claude-code", "session_id": session, "messages": messages}),
+                )
+            }
+        };
+        let response = request.bearer_auth(&self.dev.api_key).send().await?;
+        let (status, body) = (response.status(), response.text().await?);
+        ensure!(status.is_success(), "{kind}: {status} {body}");
+        Ok(body)
+    }
+
+    /// The time until a question gets a complete result.
+    async fn load(&self, project: &str) -> Result<Duration> {
+        let began = Instant::now();
+        while self.call("question", project, 0).await?.contains("index_warming") {
+            ensure!(began.elapsed() < WAIT_MAX, "the index is still loading");
+            tokio::time::sleep(Duration::from_millis(250)).await;
+        }
+        Ok(began.elapsed())
+    }
+
+    async fn time(&self, kind: &str, (name, project): (&str, &str), figures: &mut Figures) -> Result<()> {
+        self.call(kind, project, 0).await?;
+        // New texts each time, so that no query's vector is cached.
+        let (first, mut micros) = (figures.len() as u64 * CALLS, Vec::new());
+        for number in first..first + CALLS {
+            let sent = Instant::now();
+            self.call(kind, project, number).await?;
+            micros.push(sent.elapsed().as_micros() as u64);
+        }
+        micros.sort_unstable();
+        figures.extend([50, 99].map(|share| (format!("{name}_{kind}_p{share}_ms"), json!(quantile(&micros, share)))));
+        Ok(())
+    }
+}
+
+async fn measure(data: &Path, corpus: &Corpus) -> Result<Figures> {
+    eprintln!("measuring {}", data.display());
+    let (dev, mut figures) = (Dev::start(data)?, Figures::new());
+    waggle_tests::install_tls_provider();
+    let caller = Caller {
+        http: reqwest::Client::builder().no_proxy().build()?,
+        dev: &dev,
+        corpus,
+    };
+    for scope in [("fixed", "p0"), ("median", "p50"), ("largest", "p1")] {
+        figures.insert(
+            format!("{}_load_ms", scope.0),
+            json!(millis(caller.load(scope.1).await?)),
+        );
+        for kind in ["briefing", "prompt", "question"] {
+            caller.time(kind, scope, &mut figures).await?;
+        }
+    }
+    for project in 2..PROJECTS {
+        caller.load(&format!("p{project}")).await?;
+    }
+    figures.insert(
+        "resident_projects_mb".to_owned(),
+        json!(resident_bytes(dev.pid())? / 1_000_000),
+    );
+    figures.insert("tenant_load_ms".to_owned(), json!(millis(caller.load("").await?)));
+    caller.time("question", ("tenant", ""), &mut figures).await?;
+    caller.time("write", ("largest", "p1"), &mut figures).await?;
+    figures.insert(
+        "resident_with_tenant_mb".to_owned(),
+        json!(resident_bytes(dev.pid())? / 1_000_000),
+    );
+    dev.stop()?;
+    figures.insert("disk_mb".to_owned(), json!(disk_bytes(data)? / 1_000_000));
+    Ok(figures)
+}

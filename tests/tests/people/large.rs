@@ -1,0 +1,67 @@
+//! In a large tenant, a project has an index of its own.
+
+use anyhow::Result;
+use serde_json::json;
+use waggle_domain::state::tables::typed;
+use waggle_tests::offline::Offline;
+use waggle_tests::server::Dev;
+
+use super::{GRAPH, Member};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_project_is_served_whole_without_loading_the_others() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let dev = Dev::start(&folder.path().join("data"))?;
+    let ana = Member::operator(&dev)?.hire("Ana", &GRAPH).await?;
+    let ferry = ana.store("shop", "fact", "The ferry leaves at dawn").await?;
+    ana.store("", "fact", "Ferry tickets are refunded").await?;
+    ana.store("docs", "fact", "The ferry chapter is missing").await?;
+    ana.store(".personal", "preference", "I prefer short answers").await?;
+    ana.say("docs", "I always prefer tabs over spaces in my editor.")
+        .await?;
+    ana.say("shop", "Why was the ferry timetable blank yesterday?").await?;
+    let query = json!({"query": "ferry", "project": "shop", "format": "text"});
+    let briefings = ana.briefings("shop").await?;
+    assert!(briefings[0].contains("short answers"), "{briefings:?}");
+    dev.stop()?;
+
+    let offline = Offline::open(&folder.path().join("data"))?;
+    offline.edit(|tables| {
+        let at = typed::last_stamp(&*tables).wall;
+        offline.add_turns(tables, 0..20_000, at)
+    })?;
+    drop(offline);
+    let dev = Dev::start(&folder.path().join("data"))?;
+    let ana = Member::operator(&dev)?.with_key(ana.created);
+    let finds = async |words: [&str; 4]| {
+        let found = ana.tool("query_graph", query.clone()).await?.to_string();
+        anyhow::Ok(words.map(|word| found.contains(word)))
+    };
+    assert_eq!(
+        finds(["dawn", "refunded", "timetable", "chapter"]).await?,
+        [true, true, true, false]
+    );
+    assert_eq!(ana.briefings("shop").await?[0], briefings[0]);
+    ana.store("shop", "fact", "The ferry carries bicycles").await?;
+    ana.store(".personal", "preference", "I like metric units").await?;
+    ana.tool(
+        "update_node",
+        json!({"node_id": ferry["id"], "label": "Departure", "content": "The ferry leaves at dusk"}),
+    )
+    .await?;
+    assert_eq!(
+        finds(["dawn", "dusk", "bicycles", "metric"]).await?,
+        [false, true, true, false]
+    );
+    assert!(ana.briefings("shop").await?[0].contains("metric units"));
+    let stats = ana.tool("get_stats", json!({})).await?.to_string();
+    assert!(stats.contains("not_loaded"), "{stats}");
+
+    ana.store("", "fact", "Ferry captains wear hats").await?;
+    ana.tool("delete_node", json!({"node_id": ferry["id"]})).await?;
+    assert_eq!(
+        finds(["hats", "dusk", "bicycles", "chapter"]).await?,
+        [true, false, true, false]
+    );
+    dev.stop()
+}
