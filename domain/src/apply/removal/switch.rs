@@ -272,8 +272,14 @@ fn put_memory(tx: &mut Transaction<'_>, record: MemoryRecord, vector: Option<Vec
         // The merge moved its evidence to the survivor.
         erasure::take_evidence(tx, id, |one| ids.contains(&one.id));
     }
-    // What it said when it was deleted stays as a version.
-    untrash::memory_alone(tx, id);
+    // An edit since the backup stays as a version. Without one, the backup's copy counts, to which redaction was applied.
+    if tx
+        .rows()
+        .in_trash(|trash| trash.memory(id))
+        .is_some_and(|deleted| deleted.version != wanted.version)
+    {
+        untrash::memory_alone(tx, id);
+    }
     let mut present = BTreeSet::new();
     match tx.rows().memory(id) {
         None => reinstate::memory(tx, &wanted, usage, vector),
