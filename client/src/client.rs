@@ -235,8 +235,9 @@ impl ClientArgs {
                 })
             })
             .ok_or_else(|| {
-                Failure::new(failure::USAGE, "no cluster URL is configured")
-                    .next(format!("start one with `waggle dev`, pass --url, or set {variable}"))
+                Failure::new(failure::USAGE, "no cluster URL is configured").next(format!(
+                    "run `waggle connect URL`, start a cluster with `waggle dev`, pass --url, or set {variable}"
+                ))
             })?;
         check_scheme(&base)?;
         Ok(base)

@@ -7,7 +7,7 @@ use crate::failure;
 
 /// Where to get the program with all commands.
 pub const SERVER_SOURCE: &str =
-    "run it on a server of your cluster, or build the server for Linux with `make install` in Waggle Cluster's source";
+    "ask your administrator to run it, or build the server for Linux with `make install` in Waggle Cluster's source";
 /// The commands that only the server program has.
 pub const SERVER_COMMANDS: &str = "abhi approval audit backup cert cluster completions config debug demo dev erase explain \
     features gateway hooks key model node nodes person policy pull push quota redaction replay retention shard share site \

@@ -175,7 +175,7 @@ async fn authenticate(args: &Login, sign_in: &mut SignIn) -> Result<()> {
             sign_in.gateway
         );
         return Err(Failure::new(failure::CONFIGURATION, what)
-            .next("use an API key, or have sign_in.mode turned on")
+            .next("use an API key, as in `waggle connect URL --key-file FILE`, or have sign_in.mode turned on")
             .into());
     };
     // Otherwise a server could collect tokens for another one (RFC 9728).

@@ -11,8 +11,8 @@ use crate::connect::hooks::CURATOR_FLAG;
 pub(super) struct Choice {
     /// Let this client's model keep the project page from your conversations, in the background and on your own plan.
     /// Without this flag, `connect --hooks` keeps an earlier choice, or asks at a terminal.
-    #[arg(long, value_enum, value_name = "CLIENT", requires = "hooks")]
-    curator: Option<Preset>,
+    #[arg(long, value_enum, value_name = "CLIENT")]
+    pub(super) curator: Option<Preset>,
     /// Most tokens that the curator uses in a day. Default: 300000.
     #[arg(long, value_name = "TOKENS", requires = "curator")]
     curator_tokens: Option<u64>,

@@ -116,6 +116,9 @@ impl Which {
 
 pub fn connect(mut args: Connect) -> Result<()> {
     match &args.which.take_gateways()[..] {
+        [] if args.curator.curator.is_some() && !args.which.hooks => {
+            Err(Failure::new(failure::USAGE, "--curator needs --hooks").into())
+        }
         [] => run::connect(&args),
         [url] => onboard::run(args, url),
         _ => Err(Failure::new(failure::USAGE, "more than one gateway URL is given").into()),

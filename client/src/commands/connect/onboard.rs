@@ -12,12 +12,26 @@ use crate::context::{self, Context};
 use crate::failure::{self, Failure};
 use crate::output::print_error;
 
-const SHARED: &str = "\
-In a repository, your colleagues can read your prompts, the final answers, commands, errors, branches and file names.
-Outside a repository, conversations are personal. Tools' other output and the contents of files are not recorded.
-Text between <private> and </private> stays here, and `enabled = false` in a .waggle.toml turns a folder off.";
+/// Three lines. Only a credential that belongs to one person has personal memory.
+fn say_what_is_shared(is_personal: bool) {
+    let elsewhere = if is_personal {
+        "personal"
+    } else {
+        "shared too; `waggle whoami` says why"
+    };
+    print_error(
+        "In a repository, your colleagues can read your prompts, the final answers, commands, errors, branches and file names.",
+    );
+    print_error(&format!(
+        "Outside a repository, conversations are {elsewhere}. Notes that an agent saves with a tool are shared from anywhere."
+    ));
+    print_error(
+        "Recording skips text between <private> and </private>, and folders whose .waggle.toml has `enabled = false`.",
+    );
+}
 
 pub(super) fn run(mut args: Connect, url: &str) -> Result<()> {
+    let url = url.strip_suffix("/mcp/research").unwrap_or(url);
     let (endpoint, places) = (mcp_url(url)?, places()?);
     // People paste the URL for connectors, too. Agents get their own tools either way.
     let url = endpoint
@@ -27,6 +41,13 @@ pub(super) fn run(mut args: Connect, url: &str) -> Result<()> {
     args.client = args.client.at(url, None);
     (args.which.all, args.which.hooks, args.bridge) = (args.which.clients.is_empty(), true, !args.key_in_file);
     let names: Vec<&str> = args.which.clients(&places).iter().map(|client| client.name).collect();
+    if args.which.dry_run && args.client.known()?.key_file.is_none() {
+        print_error(&format!(
+            "Would sign in to {url}, and connect these clients: {}",
+            names.join(", ")
+        ));
+        return Ok(());
+    }
     if args.check || args.which.dry_run {
         return run::connect(&args);
     }
@@ -40,7 +61,12 @@ pub(super) fn run(mut args: Connect, url: &str) -> Result<()> {
             ))
             .into());
     }
-    SHARED.lines().for_each(print_error);
+    say_what_is_shared(
+        args.client
+            .public()?
+            .get("/api/me")
+            .is_ok_and(|me| me["personal_project"].is_string()),
+    );
     if !args.yes && !curator::agrees(&format!("Connect {}? [y/N] ", names.join(", "))) {
         return Err(
             Failure::new(failure::USAGE, "no client was connected, because you did not agree")
@@ -49,7 +75,10 @@ pub(super) fn run(mut args: Connect, url: &str) -> Result<()> {
         );
     }
     let (mut lines, _) = run::connect_clients(&args)?;
+    let mut offered = false;
     for line in &mut lines {
+        line.next
+            .retain(|next| !(next.starts_with("add `--curator") && std::mem::replace(&mut offered, true)));
         line.warnings
             .retain(|warning| !warning.starts_with(super::hooks::UNSUPPORTED));
         line.next.retain(|next| next != super::hooks::SHARED);
@@ -76,7 +105,11 @@ fn credential(args: &Connect, endpoint: &str) -> Result<PathBuf> {
             .and_then(|client| client.post("/api/tools/memory_capabilities", &json!({})))
         {
             Ok(user) => return keep(args, endpoint, user["tenant_id"].as_str().unwrap_or_default()),
-            Err(error) if args.client.names_key() => return Err(error),
+            Err(error) if args.client.names_key() => {
+                return Err(Failure::from_error(&error)
+                    .next("to sign in instead, unset WAGGLE_KEY and pass no --key-file")
+                    .into());
+            }
             Err(_) => {}
         }
     }
@@ -93,6 +126,12 @@ fn keep(args: &Connect, endpoint: &str, tenant: &str) -> Result<PathBuf> {
         (Some(Credential::Key(key)), _) => saved_key::save(endpoint, &key)?,
         (_, file) => std::path::absolute(file.ok_or_else(crate::client::no_credential)?)?,
     };
+    let key_in = |file: &PathBuf| std::fs::read_to_string(file).ok().map(|key| key.trim().to_owned());
+    if Context::load(context::DEV)?
+        .is_some_and(|dev| dev.is_exactly_at(endpoint) && key_in(&dev.key_file) == key_in(&file))
+    {
+        return Ok(file);
+    }
     let context = Context {
         mcp_url: endpoint.to_owned(),
         admin_url: without_mcp(endpoint).to_owned(),

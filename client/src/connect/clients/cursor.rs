@@ -13,5 +13,5 @@ pub(crate) const CLIENT: Client = Client {
     reference: Reference::EnvBraces,
     entry: |target, _| common(target, "url", Reference::EnvBraces),
     rules_file: "AGENTS.md",
-    afterwards: "restart Cursor from where the variable is set",
+    afterwards: "restart Cursor",
 };

@@ -18,7 +18,7 @@ pub(crate) const CLIENT: Client = Client {
     reference: Reference::EnvBraces,
     entry,
     rules_file: "AGENTS.md",
-    afterwards: "restart VS Code from where the variable is set; `MCP: List Servers` shows the server",
+    afterwards: "restart VS Code; `MCP: List Servers` shows the server",
 };
 
 fn entry(target: &Target, _text: &str) -> Entry {

@@ -13,5 +13,5 @@ pub(crate) const CLIENT: Client = Client {
     reference: Reference::EnvBraces,
     entry: |target, _| common(target, "serverUrl", Reference::EnvBraces),
     rules_file: "AGENTS.md",
-    afterwards: "restart Windsurf from where the variable is set",
+    afterwards: "restart Windsurf",
 };
