@@ -240,12 +240,19 @@ impl Run {
         all
     }
 
+    /// An erasure bars the return of what a site has deleted for good.
+    fn is_gone(&self, site: usize, id: MemoryId) -> bool {
+        let rows = self.sites.rows(site);
+        rows.tombstone(id).is_some() && rows.trash_entry(id).is_none()
+    }
+
     fn untrash(&mut self, site: usize, n: u8) {
         let is_settled = self.is_settled();
         for (id, entry) in self.batch(site, n) {
             // A removal that is still on its way may take it again.
             if let (TenantKey::Memory(id), true) = (entry.key, is_settled)
                 && self.sites.world.memories.contains(&id)
+                && (self.erased.is_empty() || !self.is_gone(1 - site, id))
             {
                 self.kept.insert(id);
             }
@@ -267,7 +274,8 @@ impl Run {
                 next =
                     Selector::Text(&|text| text.contains(word)).scan_page(self.sites.rows(site), cursor, &mut targets);
             }
-            self.kept.retain(|id| !targets.contains(&Target::Memory(*id)));
+            let stays = |id: &MemoryId| !targets.contains(&Target::Memory(*id)) && !self.is_gone(site, *id);
+            self.kept = self.kept.iter().copied().filter(stays).collect();
             targets.push(Target::EarlierDeletions);
             self.erasure(site, ErasureStep::Remove(targets));
         }

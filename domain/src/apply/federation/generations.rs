@@ -18,7 +18,7 @@ use crate::state::tables::{Row, TenantKey};
 
 /// Why a peer began a new generation of a memory.
 pub(super) enum Renewal {
-    /// It erased an edit. The memory had this version here, or 0 if it was not here.
+    /// It erased an edit, or may have. Backups must not bring back the versions up to this one.
     Edited(u32),
     /// It undid a deletion. These versions were in this site's trash, newest first.
     Restored(Vec<Version>),
@@ -128,7 +128,13 @@ impl Records<'_, '_> {
         if let Item::Memory(id) = item {
             // A generation that this site missed may have been an erasure.
             let renewal = if is_erasure || !is_next {
-                Renewal::Edited(self.tx.rows().memory(id).map_or(0, |memory| memory.version))
+                Renewal::Edited(
+                    self.tx
+                        .rows()
+                        .memory(id)
+                        .filter(|_| is_erasure)
+                        .map_or(0, |memory| memory.version),
+                )
             } else {
                 Renewal::Restored(self.tx.rows().in_trash(|trash| trash.versions(id, usize::MAX)))
             };
