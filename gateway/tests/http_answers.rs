@@ -263,7 +263,6 @@ async fn unknown_paths_are_real_404s() {
         "/.well-known/oauth-protected-resource",
         "/.well-known/oauth-authorization-server/mcp",
         "/.well-known/x",
-        "/",
         "/nope",
     ] {
         let reply = plain(&gateway, Method::GET, path, None, &[], "").await;

@@ -130,6 +130,12 @@ async fn round_trip(folder: &Path, location: &str, endpoint: Option<String>) -> 
     client.call("delete_node", json!({"node_id": doomed})).await?.ok()?;
     let clear = json!({"project": "trip", "confirm": true});
     client.call("clear_project", clear).await?.ok()?;
+    let url = old.dev.mcp_url.trim_end_matches("/mcp");
+    operator
+        .json(&format!(
+            "trash empty --project trip --confirm --url {url} --key-file old/dev-key"
+        ))
+        .await?;
     for _ in 0..2 {
         operator.json(&format!("{create} --erasures-only --keep 1")).await?;
     }

@@ -119,7 +119,7 @@ async fn a_request_that_is_no_post_of_one_message_is_told_so() -> Result<()> {
         ensure!(answer["error"]["code"] == code, "{body}: {answer}");
     }
     let (status, _, text) = client
-        .at("/.well-known/oauth-protected-resource")?
+        .at("/.well-known/oauth-protected-resource/k/mcp")?
         .send(Method::GET, &[], "")
         .await?;
     ensure!(

@@ -15,7 +15,7 @@ use waggle_tests::mcp::Client;
 use waggle_tests::site::eventually;
 use waggle_tests::workspace;
 
-/// With their metadata, so many memories need several pages and several commands to switch.
+/// With their prompts, so many memories need several pages and several commands to switch.
 const COUNT: usize = 250;
 
 /// Forwards to the admin listener. Each request is reported as it leaves, and its response waits until the report is dropped.
@@ -57,7 +57,7 @@ async fn proxy(admin_url: String) -> Result<(String, mpsc::Receiver<(String, one
 async fn fill(client: &Client, project: &str) -> Result<()> {
     let store = async |number| {
         let mut memory = Cluster::memory(1_000, number);
-        (memory["project"], memory["metadata"]) = (json!(project), json!({"padding": "word ".repeat(1_600)}));
+        (memory["project"], memory["source_prompt"]) = (json!(project), json!("word ".repeat(1_600)));
         client.call("store_node", memory).await?.ok().map(drop)
     };
     futures::stream::iter(0..COUNT)

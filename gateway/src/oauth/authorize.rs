@@ -165,14 +165,17 @@ pub(super) async fn consent(exchange: &Exchange<'_>) -> Result<Response, Refusal
         .ok_or_else(expired)?;
     let note_refusal = |code| super::routes::audit_refusal(exchange.app, "/oauth/consent", code);
     if exchange.get("deny").is_some() {
-        note_refusal("access_denied");
         return match &pending.user_code {
-            Some(code) => device::decide(exchange, code, None).await,
+            Some(code) => {
+                note_refusal("access_denied");
+                device::decide(exchange, code, None).await
+            }
             None => {
                 let back = pending.back(&[("error", "access_denied")]).ok_or_else(expired)?;
                 // Anybody can register an address, so a remote one gets a link and no redirect (RFC 9700, 4.11.2).
                 let is_local = Url::parse(back.as_str()).is_ok_and(|url| clients::is_loopback(&url));
                 if is_local || pending.terms.client_id == super::OWN_CLIENT {
+                    note_refusal("access_denied");
                     return Ok(page::redirect(&back));
                 }
                 Err(pending.refuse(Refusal::new("access_denied", "you have refused access")))

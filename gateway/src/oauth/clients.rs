@@ -121,9 +121,11 @@ impl Client {
 
     /// Character for character, except for the port on loopback (RFC 8252, section 7.3).
     pub(super) fn may_redirect_to(&self, uri: &str) -> bool {
-        let matches =
-            |known: &String| known == uri || around_port(known).is_some_and(|known| Some(known) == around_port(uri));
-        is_redirect_uri(uri) && self.redirect_uris.iter().any(matches)
+        let matches = |known: &String| {
+            known == uri
+                || (is_redirect_uri(uri) && around_port(known).is_some_and(|known| Some(known) == around_port(uri)))
+        };
+        self.redirect_uris.iter().any(matches)
     }
 }
 

@@ -47,7 +47,13 @@ fn names_are_unique_and_every_write_needs_a_write_scope() {
         } else {
             KeyScopes::GRAPH_WRITE
         };
-        assert_ne!(entry.is_read_only(), entry.scopes().contains(write), "{}", entry.name);
+        // Whoever can sign in can sign out.
+        assert_ne!(
+            entry.is_read_only() || entry.name == "end_grant",
+            entry.scopes().contains(write),
+            "{}",
+            entry.name
+        );
     }
 }
 

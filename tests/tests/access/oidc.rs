@@ -257,8 +257,8 @@ async fn keys_outlast_an_outage_and_a_removed_one_stops_working() -> Result<()> 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_a_provider_nothing_advertises_sign_in() -> Result<()> {
-    let world = World::start()?;
+async fn nothing_advertises_a_sign_in_that_is_off() -> Result<()> {
+    let world = World::start_in(&[("WAGGLE__SIGN_IN__MODE", "off")])?;
     let (_, config) = world.get("", "/api/auth/config").await?;
     ensure!(config == r#"{"oidc":null}"#, "{config}");
     let (status, _) = world.get("", &format!("{METADATA_PATH}/mcp")).await?;

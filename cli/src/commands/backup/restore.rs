@@ -92,7 +92,11 @@ pub(super) fn load<T>(
         keys.check(&needed.id, &needed.recipients)?;
     }
     let known_until = known_until(backup, &later);
-    print_error(&format!("restoring {}", summary(backup)));
+    print_error(&format!(
+        "{} {}",
+        if is_returning { "reading" } else { "restoring" },
+        summary(backup)
+    ));
     if !is_returning {
         print_error(&format!(
             "erasures are known up to {}; repeat any later ones",

@@ -161,7 +161,7 @@ pub(super) fn undo(args: &UndoArgs) -> Result<()> {
     remote.switch(number, false)?;
     args.output
         .show(&json!({"tenant_id": tenant.as_str(), "undone": true}), || {
-            format!("Undid the last restore of {tenant}. Running this again redoes it.\n")
+            format!("Took back the last restore or undo of {tenant}. Running this again reverses that.\n")
         })
 }
 
