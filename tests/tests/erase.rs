@@ -46,7 +46,7 @@ async fn erased_text_leaves_every_node_including_one_that_was_down() -> Result<(
     let (site, operator) = (Site::of(&cluster.dev.ready)?, Operator::of(&cluster.dev)?);
     say(&site, "first", CONTROL).await?;
     say(&site, "second", SECRET).await?;
-    // The secret is left only in an earlier version, and in a memory that was deleted the ordinary way.
+    // The secret is left only in an earlier version, and in a memory in the trash.
     let edited = site.store("p", &format!("The pager code is {SECRET}")).await?;
     let rotated = "The pager code was rotated";
     site.tool(
@@ -65,7 +65,7 @@ async fn erased_text_leaves_every_node_including_one_that_was_down() -> Result<(
     let (code, planned, errors) = operator.attempt("erase --stdin --dry-run", &as_saved).await?;
     assert_eq!(
         (code, &planned["memories"], &planned["turns"]),
-        (Some(0), &json!(2), &json!(1)),
+        (Some(0), &json!(3), &json!(1)),
         "{errors}"
     );
     assert!(site.export().await?.contains(SECRET));

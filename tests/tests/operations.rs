@@ -139,7 +139,9 @@ async fn each_operation_needs_its_scopes_and_stays_in_its_tenant() -> Result<()>
                 .filter_map(Value::as_str)
                 .collect();
             for (tenant, scopes, key) in &keys {
-                let has_scopes = needed.iter().all(|scope| scopes.contains(scope));
+                // The sample names no personal project, so it empties everybody's trash.
+                let has_scopes = needed.iter().all(|scope| scopes.contains(scope))
+                    && (template != "/api/trash/empty" || scopes.contains(&"admin:write"));
                 let is_allowed = has_scopes && (*tenant == "system" || operation["x-operator-only"] == false);
                 let mut results = vec![send(base, key).await?];
                 if let Some(tool) = template.strip_prefix("/api/tools/") {

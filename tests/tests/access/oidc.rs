@@ -257,12 +257,12 @@ async fn keys_outlast_an_outage_and_a_removed_one_stops_working() -> Result<()> 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nothing_advertises_a_sign_in_that_is_off() -> Result<()> {
-    let world = World::start_in(&[("WAGGLE__SIGN_IN__MODE", "off")])?;
-    let (_, config) = world.get("", "/api/auth/config").await?;
-    ensure!(config == r#"{"oidc":null}"#, "{config}");
+async fn without_a_provider_dev_advertises_its_own_sign_in() -> Result<()> {
+    let world = World::start()?;
+    let config: Value = serde_json::from_str(&world.get("", "/api/auth/config").await?.1)?;
+    ensure!(config["oidc"]["issuer"] == world.base, "{config}");
     let (status, _) = world.get("", &format!("{METADATA_PATH}/mcp")).await?;
-    ensure!(status.as_u16() == 404, "{status}");
+    ensure!(status.as_u16() == 200, "{status}");
     world.stop()
 }
 

@@ -175,3 +175,46 @@ async fn a_peer_keeps_its_own_work_and_undoes_no_erasure() -> Result<()> {
     is_gone(&peer, &secret).await?;
     here.holds("walnut", false).await
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_obeys_permissions_quotas_and_approvals_and_is_audited() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let dev = Dev::start_in(folder.path(), &[], &[])?;
+    let operator = Member::operator(&dev)?;
+    let (ana, bob) = (operator.hire("Ana", &ALL).await?, operator.hire("Bob", &GRAPH).await?);
+    let outsider = operator
+        .issue(json!({"name": "Cy", "scopes": ALL, "permissions": ["write=docs"]}))
+        .await?;
+    let mut deleted = Vec::new();
+    for (project, content) in [
+        ("shop", "Badges are blue"),
+        ("shop", "The ferry leaves at dawn"),
+        (".personal", "My locker is 7"),
+    ] {
+        let node = bob.store(project, "fact", content).await?;
+        bob.delete(&node).await?;
+        deleted.push(node);
+    }
+    assert_eq!(outsider.get("/api/trash").await?["items"], json!([]));
+    assert!(outsider.untrash(&deleted[0]).await.is_err());
+    assert!(!ana.get("/api/trash").await?.to_string().contains("locker"));
+
+    operator
+        .call("POST /api/admin/policy", json!({"policy": "[approvals]\nhold = true"}))
+        .await?;
+    assert!(bob.untrash(&deleted[0]).await.is_err());
+    ana.untrash(&deleted[0]).await?;
+    assert!(
+        ana.get("/api/admin/audit-events?tenant_id=dev")
+            .await?
+            .to_string()
+            .contains("trash.restored")
+    );
+
+    operator
+        .call("PUT /api/admin/quotas", json!({"tenant_id": "dev", "memories": "1"}))
+        .await?;
+    let refused = ana.untrash(&deleted[1]).await;
+    assert!(format!("{refused:?}").contains("quota"), "{refused:?}");
+    dev.stop()
+}
