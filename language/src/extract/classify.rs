@@ -293,9 +293,11 @@ impl View<'_> {
 
     /// "We agreed to review schemas in pairs" is a decision, although it picks no named option.
     fn resolution(&self, clause: &Clause) -> Option<Class> {
-        let is_decided = clause
-            .outer
-            .is_some_and(|verb| is_in(list!("decide choose agree opt"), verb));
+        // An action that the lexicon does not know as a verb stays outside the verb group.
+        let has_action =
+            matches!(self.rest(clause), [to, action, ..] if to.is_one_of(list!("to")) && is_content(&action.lower));
+        let verb = clause.outer.or(has_action.then_some(clause.verb));
+        let is_decided = verb.is_some_and(|verb| is_in(list!("decide choose agree opt"), verb));
         let is_ours = self.is_ours(clause) || is_our_group(self.subject(clause));
         let fact = self
             .fact(clause)

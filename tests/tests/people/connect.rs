@@ -1,4 +1,4 @@
-//! `waggle connect URL` from an empty home.
+//! `waggle connect URL` from an empty home, and the first decision that follows.
 
 use anyhow::Result;
 use serde_json::json;
@@ -47,6 +47,26 @@ async fn one_command_connects_and_says_what_this_credential_shares() -> Result<(
             "{said}"
         );
         assert!(waggle(&["whoami"], None).await?.0);
+    }
+    dev.stop()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_decision_to_do_something_is_a_decision_with_any_verb() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let dev = Dev::start(&folder.path().join("data"))?;
+    let ana = Member::operator(&dev)?.hire("Ana", &GRAPH).await?;
+    for said in [
+        "We agreed to review schemas in pairs.",
+        "We decided to watermark exported drawings.",
+    ] {
+        let stored = ana
+            .tool(
+                "observe_conversation",
+                json!({"user_message": said, "assistant_response": "Fine."}),
+            )
+            .await?;
+        assert_eq!(stored["stored_nodes"][0]["node_type"], "decision", "{stored}");
     }
     dev.stop()
 }

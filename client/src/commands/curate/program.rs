@@ -43,7 +43,7 @@ pub(super) fn working_directory() -> Result<PathBuf> {
 /// Ends a program with its children, such as the rest of a pipeline.
 #[cfg_attr(
     windows,
-    expect(dead_code, reason = "Windows has no such groups; the program itself ends on drop")
+    allow(dead_code, reason = "Windows has no such groups; the program itself ends on drop")
 )]
 struct ProcessGroup(Option<u32>);
 

@@ -364,7 +364,7 @@ fn is_sqlite(path: &Path) -> bool {
         && std::fs::OpenOptions::new()
             .read(true)
             .open(path)
-            .and_then(|mut file| std::io::Read::read_exact(&mut file, &mut header))
+            .and_then(|mut file| io::Read::read_exact(&mut file, &mut header))
             .is_ok()
         && header == *b"SQLite format 3\0"
 }
