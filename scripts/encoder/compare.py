@@ -47,13 +47,12 @@ class Onnx:
         vector /= np.linalg.norm(vector)
         return int(ids.shape[1])
 
-    def best_ms(self, text: str) -> float:
-        times = []
-        end = time.perf_counter() + SECONDS
-        while (start := time.perf_counter()) < end:
+    def cpu_ms(self, text: str) -> float:
+        count, before, end = 0, time.process_time(), time.perf_counter() + SECONDS
+        while time.perf_counter() < end:
             self.embed(text)
-            times.append(time.perf_counter() - start)
-        return 1000 * min(times)
+            count += 1
+        return 1000 * (time.process_time() - before) / count
 
 
 def main() -> None:
@@ -62,20 +61,20 @@ def main() -> None:
     parser.add_argument("--kernel", default="all", help="one of Waggle's kernels; default: all that this CPU runs")
     options = parser.parse_args()
     onnx = Onnx()
-    print(f"Fastest run, one thread. Speed above 1 means faster than ONNX Runtime {onnxruntime.__version__}.")
+    print(f"Mean CPU time in the best round, one thread. Speed above 1 means faster than ONNX Runtime {onnxruntime.__version__}.")
     print(f"{'tokens':>6}  {'kernel':<12}{'waggle ms':>10}{'onnx ms':>10}{'speed':>8}")
     for text in map(text_of, LENGTHS):
         tokens, theirs = onnx.embed(text), math.inf
         best: dict[str, float] = {}
         for _ in range(ROUNDS):
-            theirs = min(theirs, onnx.best_ms(text))
+            theirs = min(theirs, onnx.cpu_ms(text))
             lines = subprocess.check_output([options.binary, options.kernel, text], text=True).splitlines()
             if not lines:
                 sys.exit(f"the kernel {options.kernel} is unknown or does not run on this CPU")
             for result in map(json.loads, lines):
                 if result["tokens"] != tokens:
                     sys.exit(f"the tokenizers disagree: {result['tokens']} and {tokens} tokens")
-                best[result["kernel"]] = min(best.get(result["kernel"], math.inf), result["ms_best"])
+                best[result["kernel"]] = min(best.get(result["kernel"], math.inf), result["cpu_ms_per_text"] or result["ms_per_text"])
         for kernel, ours in best.items():
             print(f"{tokens:>6}  {kernel:<12}{ours:>10.2f}{theirs:>10.2f}{theirs / ours:>8.2f}", flush=True)
 

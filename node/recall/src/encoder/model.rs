@@ -146,7 +146,7 @@ impl Model {
         }
         let activations = K::buffer(&mut linear.quantised);
         let spread = (&*matrix.shares, &*matrix.sources);
-        float::quantise::<K>(input, spread, activations, &mut linear.row_scales);
+        let activations = float::quantise::<K>(input, spread, activations, &mut linear.row_scales);
         let view = MatrixView {
             weights: &self.bytes[matrix.weights.clone()],
             inputs: matrix.inputs + SPREAD,
@@ -223,7 +223,7 @@ impl Forward<'_> {
     #[inline(always)]
     pub(super) fn run<K: Kernels>(self, kernel: K) {
         let Forward { model, ids, scratch } = self;
-        scratch.prepare(ids.len(), model.inner);
+        scratch.prepare(ids.len());
         model.embed_tokens::<K>(ids, scratch);
         for layer in &model.layers {
             model.attend(kernel, layer, scratch);
@@ -259,15 +259,17 @@ impl Model {
     #[inline(always)]
     fn attend<K: Kernels>(&self, kernel: K, layer: &Layer, scratch: &mut Scratch) {
         let linear = &mut scratch.linear;
+        let projected = float::room(&mut scratch.attention, 3 * scratch.hidden.len());
+        let context = float::room(&mut scratch.context, scratch.hidden.len());
         let input_blocks = scratch.hidden.chunks(ROWS_MAX * DIMENSIONS);
-        let output_blocks = scratch.attention.chunks_mut(ROWS_MAX * ATTENTION_WIDTH);
+        let output_blocks = projected.chunks_mut(ROWS_MAX * ATTENTION_WIDTH);
         for (input, output) in input_blocks.zip(output_blocks) {
             let matrix = &layer.attention_in;
             self.multiply(kernel, matrix, input, linear);
             float::scale_sums::<K>(&linear.sums, &linear.row_scales, matrix.columns(), output);
         }
-        attention::<K>(&scratch.attention, &mut scratch.heads, &mut scratch.context);
-        let input_blocks = scratch.context.chunks(ROWS_MAX * DIMENSIONS);
+        attention::<K>(projected, &mut scratch.heads, context);
+        let input_blocks = context.chunks(ROWS_MAX * DIMENSIONS);
         let output_blocks = scratch.hidden.chunks_mut(ROWS_MAX * DIMENSIONS);
         for (input, output) in input_blocks.zip(output_blocks) {
             let matrix = &layer.attention_out;
@@ -281,7 +283,7 @@ impl Model {
     fn feed_forward<K: Kernels>(&self, kernel: K, layer: &Layer, scratch: &mut Scratch) {
         let linear = &mut scratch.linear;
         for block in scratch.hidden.chunks_mut(ROWS_MAX * DIMENSIONS) {
-            let inner = &mut scratch.inner[..block.len() / DIMENSIONS * self.inner];
+            let inner = float::room(&mut scratch.inner, block.len() / DIMENSIONS * self.inner);
             let matrix = &layer.inner_in;
             self.multiply(kernel, matrix, block, linear);
             float::scale_sums_gelu::<K>(&linear.sums, &linear.row_scales, matrix.columns(), inner);
@@ -295,12 +297,8 @@ impl Model {
 
 impl Scratch {
     #[inline(always)]
-    fn prepare(&mut self, tokens: usize, inner: usize) {
-        let rows = tokens.min(ROWS_MAX);
+    fn prepare(&mut self, tokens: usize) {
         self.hidden.resize(tokens * DIMENSIONS, 0.0);
-        self.attention.resize(tokens * ATTENTION_WIDTH, 0.0);
-        self.context.resize(tokens * DIMENSIONS, 0.0);
-        self.inner.resize(rows * inner, 0.0);
         self.pooled.resize(DIMENSIONS, 0.0);
         self.heads.prepare(tokens);
     }

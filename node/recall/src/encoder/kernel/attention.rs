@@ -1,7 +1,7 @@
 //! Self-attention in f32, inlined into the pass of a kernel like the steps of [`super::float`].
 
 use super::Kernels;
-use super::float::{LANES, exp, multiply_add};
+use super::float::{LANES, exp2, multiply_add};
 use crate::encoder::DIMENSIONS;
 use crate::encoder::model::{ATTENTION_WIDTH, HEAD_WIDTH, HEADS};
 
@@ -111,10 +111,10 @@ fn weighted_sums<K: Kernels>(mut factors: [&[f32]; ROWS], lines: &[Lanes]) -> [L
 /// Replaces scores by the numerators of their softmax, and returns its denominator.
 #[inline(always)]
 fn exponentiate<K: Kernels>(scores: &mut [Lanes]) -> f32 {
-    let scale = 1.0 / (HEAD_WIDTH as f32).sqrt();
+    let scale = std::f32::consts::LOG2_E / (HEAD_WIDTH as f32).sqrt();
     let largest = reduce(scores, f32::MIN, |a, b| if a > b { a } else { b });
     for x in scores.as_flattened_mut() {
-        *x = exp::<K>((*x - largest) * scale);
+        *x = exp2::<K>((*x - largest) * scale);
     }
     reduce(scores, 0.0, |a, b| a + b)
 }

@@ -23,35 +23,38 @@ pub(super) fn multiply_add<K: Kernels>(a: f32, b: f32, c: f32) -> f32 {
     if K::FUSED { a.mul_add(b, c) } else { a * b + c }
 }
 
-/// e to the x, relative error below 3e-7; for x below -87 the smallest normal numbers instead of less.
+/// 2 to the x for x up to 0, with a relative error below 3e-7. It is never less than 2^-100, because products with smaller
+/// numbers would be subnormal and slow.
 #[inline(always)]
-pub(super) fn exp<K: Kernels>(x: f32) -> f32 {
-    const LN2_HIGH: f32 = 0.693_359_4;
-    const LN2_LOW: f32 = -2.121_944_4e-4;
-    let x = if x < -87.0 { -87.0 } else { x };
-    let x = if x > 88.0 { 88.0 } else { x };
-    let shifted = multiply_add::<K>(x, std::f32::consts::LOG2_E, ROUNDING);
-    let power = shifted - ROUNDING;
-    let rest = multiply_add::<K>(power, -LN2_HIGH, x);
-    let rest = multiply_add::<K>(power, -LN2_LOW, rest);
-    let mut sum = 1.0 / 720.0;
-    for term in [1.0 / 120.0, 1.0 / 24.0, 1.0 / 6.0, 0.5, 1.0, 1.0] {
+pub(super) fn exp2<K: Kernels>(x: f32) -> f32 {
+    let x = if x < -100.0 { -100.0 } else { x };
+    let shifted = x + ROUNDING;
+    let rest = x - (shifted - ROUNDING);
+    let mut sum = 0.001_327_648_8;
+    for term in [0.009_675_547, 0.055_507_13, 0.240_221_2, 0.693_146_94, 1.000_000_1] {
         sum = multiply_add::<K>(sum, rest, term);
     }
-    sum * f32::from_bits((shifted.to_bits() << 23).wrapping_add(127 << 23))
+    f32::from_bits(sum.to_bits().wrapping_add(shifted.to_bits() << 23))
 }
 
-/// x times the share of a normal distribution below x, with the error function of Abramowitz and Stegun 7.1.26 (absolute
-/// error 1.5e-7): exact enough that int8 rounding hides it, and without branches.
+/// x times the share of a normal distribution below x, with an absolute error below 2e-6. A minimax polynomial gives the 16th
+/// root of the distribution's tail, so it needs no division and no exponential.
 #[inline(always)]
 pub(super) fn gelu<K: Kernels>(x: f32) -> f32 {
-    let size = x.abs();
-    let t = 1.0 / multiply_add::<K>(0.327_591_1 * std::f32::consts::FRAC_1_SQRT_2, size, 1.0);
-    let mut sum = 1.061_405_4;
-    for term in [-1.453_152, 1.421_413_7, -0.284_496_74, 0.254_829_6] {
-        sum = multiply_add::<K>(sum, t, term);
+    let size = if x.abs() < 5.5 { x.abs() } else { 5.5 };
+    let mut tail = -4.509_871e-5;
+    for term in [
+        0.000_689_069_04,
+        -0.001_387_686_9,
+        -0.017_777_324,
+        -0.047_774_702,
+        0.957_604_8,
+    ] {
+        tail = multiply_add::<K>(tail, size, term);
     }
-    let tail = 0.5 * sum * t * exp::<K>(-0.5 * x * x);
+    for _ in 0..4 {
+        tail *= tail;
+    }
     let positive = if x > 0.0 { x } else { 0.0 };
     multiply_add::<K>(-size, tail, positive)
 }
@@ -61,16 +64,16 @@ type Spread<'a> = (&'a [f32], &'a [u16]);
 
 /// Rounds each row to -127..=127 by its own largest value, outliers shared out among copies.
 #[inline(always)]
-pub(in crate::encoder) fn quantise<K: Kernels>(
+pub(in crate::encoder) fn quantise<'a, K: Kernels>(
     input: &[f32],
     (shares, sources): Spread<'_>,
-    output: &mut Vec<K::Activation>,
+    output: &'a mut Vec<K::Activation>,
     scales: &mut Vec<f32>,
-) {
+) -> &'a [K::Activation] {
     let width = shares.len();
     let spread_width = width + sources.len();
     let rows = input.len() / width;
-    output.resize(rows * spread_width, K::Activation::default());
+    let output = room(output, rows * spread_width);
     scales.resize(rows, 0.0);
     let (shares, _) = shares.as_chunks::<LANES>();
     let outputs = output.chunks_exact_mut(spread_width);
@@ -96,6 +99,14 @@ pub(in crate::encoder) fn quantise<K: Kernels>(
             *copy = output[usize::from(*source)];
         }
     }
+    output
+}
+
+/// The first `length` places of a buffer, with stale contents. It never shrinks, because growing it again would clear it.
+#[inline(always)]
+pub(in crate::encoder) fn room<T: Copy + Default>(buffer: &mut Vec<T>, length: usize) -> &mut [T] {
+    buffer.resize(buffer.len().max(length), T::default());
+    &mut buffer[..length]
 }
 
 /// Applies `finish(output, sum as f32, bias)` to every sum, scaled by its row and its column.

@@ -205,8 +205,7 @@ impl MatrixView<'_> {
         assert_eq!(self.offset_sums.len(), self.outputs);
         assert!(input_len.is_multiple_of(self.inputs));
         let rows = input_len / self.inputs;
-        // It never shrinks, because growing it again would fill it with zeros.
-        sums.resize(sums.len().max(rows * self.outputs), 0);
+        float::room(sums, rows * self.outputs);
         rows
     }
 }

@@ -1,6 +1,6 @@
 //! Equal sums on every kernel, whatever the numbers; and the f32 steps against plain arithmetic in f64.
 
-use super::float::{exp, gelu};
+use super::float::{exp2, gelu};
 use super::*;
 use crate::encoder::weights::blocked_index;
 
@@ -119,13 +119,13 @@ fn all_kernels_give_equal_whole_sums() {
 
 #[test]
 fn exp_is_exact_to_a_few_last_bits() {
-    for step in -8700..=8800 {
+    for step in -10_000..=0 {
         let x = step as f32 * 0.01;
-        let exact = f64::from(x).exp();
-        let error = (f64::from(exp::<Portable>(x)) - exact).abs() / exact;
-        assert!(error < 1e-6, "exp({x}) is off by {error:e}");
+        let exact = f64::from(x).exp2();
+        let error = (f64::from(exp2::<Portable>(x)) - exact).abs() / exact;
+        assert!(error < 3e-7, "exp2({x}) is off by {error:e}");
     }
-    assert!(exp::<Portable>(f32::MIN) < 1e-37);
+    assert!(exp2::<Portable>(f32::MIN) < 1e-30);
 }
 
 #[test]

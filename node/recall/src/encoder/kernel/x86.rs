@@ -2,7 +2,7 @@
 //!
 //! Two things are unsafe here. Calling code compiled for an instruction set: the values [`Avx2`] and [`Avx512Vnni`]
 //! exist only after the machine was asked (`detect`). Turning arrays into registers: same size, any bits are valid.
-//! There are no pointers; lengths are checked by slicing before the loops.
+//! No pointer is dereferenced; lengths are checked by slicing before the loops.
 #![expect(unsafe_code, reason = "vector instructions; safe Rust has no int8 dot product")]
 
 mod avx2;

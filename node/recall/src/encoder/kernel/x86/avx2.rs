@@ -26,6 +26,8 @@ struct Panel<'a> {
     signed: &'a [Block],
     /// Plus 128.
     unsigned: &'a [[__m256i; 2]],
+    /// Half of the next panel, to prefetch. The model is larger than a core's cache.
+    ahead: *const Block,
 }
 
 /// The activations, split by size.
@@ -57,12 +59,13 @@ pub(super) fn sums(input: &[u8], matrix: MatrixView<'_>, sums: &mut [i32]) {
                 _mm256_xor_si256(half_u8(&block[1]), offset),
             ];
         }
-        let panel = Panel {
-            signed,
-            unsigned: &unsigned,
-        };
         let mut row = 0;
         while row < split.rows.len() {
+            let panel = Panel {
+                signed,
+                unsigned: &unsigned,
+                ahead: signed.as_ptr_range().end.wrapping_add(row.min(1) * signed.len() / 2),
+            };
             let to = &mut sums[row * matrix.outputs + at..];
             row += match split.rows.len() - row {
                 1 => tile::<1>(&split, row, panel, to, matrix.outputs),
@@ -128,6 +131,7 @@ fn tile<const R: usize>(split: &Split, first: usize, panel: Panel<'_>, to: &mut 
     let mut sums = [[_mm256_setzero_si256(); 2]; R];
     for step in 0..pairs.len() {
         let weights = pairs[step];
+        _mm_prefetch::<_MM_HINT_T1>(panel.ahead.wrapping_add(step).cast());
         for r in 0..R {
             let (a, b) = (broadcast(rows[r][step][0]), broadcast(rows[r][step][1]));
             for half in 0..2 {
