@@ -4,6 +4,7 @@ mod budget;
 #[cfg(test)]
 mod tests;
 
+use std::cell::RefCell;
 use std::io::{self, BufRead, Read};
 
 pub use budget::{BUDGET_BYTES, Reservation};
@@ -144,7 +145,11 @@ fn checked_reader(frame: &[u8], caps: Caps, memory: &Reservation) -> Result<impl
 ///
 /// It allocates `size` bytes and no window, and does not wait for the budget: applying the log must never block on a reader.
 pub fn decompress_stored(frame: &[u8], size: usize) -> Result<Vec<u8>, Error> {
-    let output = zstd::bulk::decompress(frame, size)?;
+    thread_local! {
+        /// Creating one costs more than decompressing a turn.
+        static CONTEXT: RefCell<zstd::bulk::Decompressor<'static>> = RefCell::default();
+    }
+    let output = CONTEXT.with_borrow_mut(|context| context.decompress(frame, size))?;
     if output.len() != size {
         return Err(Error::Corrupt(io::ErrorKind::UnexpectedEof.into()));
     }

@@ -254,6 +254,7 @@ impl IndexCache {
         loop {
             let page = source.page(&place.0.tenant, last.as_ref(), PAGE)?;
             if page.is_empty() {
+                index.write().shrink();
                 return Ok(());
             }
             let mut writing = index.write();

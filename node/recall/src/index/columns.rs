@@ -40,6 +40,10 @@ macro_rules! columns {
                 Some(Row { $($name: self.$name.get(slot)?.clone()),* })
             }
 
+            pub(super) fn shrink(&mut self) {
+                $(self.$name.shrink_to(self.$name.len() + self.$name.len() / 16);)*
+            }
+
             pub(super) fn resident_bytes(&self) -> usize {
                 0 $(+ self.$name.capacity() * size_of::<$type>())*
             }
@@ -78,10 +82,16 @@ columns! {
     chain: u32,
     /// Row of the vector.
     vector_row: u32,
-    tags: Box<[u32]>,
-    from_turns: Box<[TurnId]>,
+    /// `None` if all are empty, as for every turn.
+    lists: Option<Box<Lists>>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Lists {
+    pub(super) tags: Box<[u32]>,
+    pub(super) from_turns: Box<[TurnId]>,
     /// Of the few memories that belong to more than one session or agent.
-    also: Option<Box<Also>>,
+    pub(super) also: Option<Box<Also>>,
 }
 
 /// Sessions and agents of the further evidence of a memory: it belongs to each of them.
@@ -91,18 +101,34 @@ pub(super) struct Also {
     pub(super) agents: Vec<u32>,
 }
 
-impl Row {
+impl Lists {
+    pub(super) fn boxed(self) -> Option<Box<Self>> {
+        (!self.tags.is_empty() || !self.from_turns.is_empty() || self.also.is_some()).then(|| Box::new(self))
+    }
+
     pub(super) fn boxed_bytes(&self) -> usize {
         let also = self.also.as_ref().map_or(0, |also| {
             size_of::<Also>() + (also.sessions.capacity() + also.agents.capacity()) * size_of::<u32>()
         });
-        size_of_val::<[u32]>(&self.tags) + size_of_val::<[TurnId]>(&self.from_turns) + also
+        size_of::<Self>() + size_of_val::<[u32]>(&self.tags) + size_of_val::<[TurnId]>(&self.from_turns) + also
     }
 }
 
 impl Columns {
     pub(super) fn len(&self) -> usize {
         self.item.len()
+    }
+
+    pub(super) fn tags(&self, slot: usize) -> &[u32] {
+        self.lists[slot].as_ref().map_or(&[], |lists| &lists.tags)
+    }
+
+    pub(super) fn source_turns(&self, slot: usize) -> &[TurnId] {
+        self.lists[slot].as_ref().map_or(&[], |lists| &lists.from_turns)
+    }
+
+    pub(super) fn also(&self, slot: usize) -> Option<&Also> {
+        self.lists[slot].as_ref()?.also.as_deref()
     }
 
     pub(super) fn is_turn(&self, slot: usize) -> bool {

@@ -32,17 +32,19 @@ impl TenantIndex {
             row.author = fresh.names.authors.number(self.names.authors.name(row.author));
             let speaker = self.names.speakers.name(row.speaker);
             row.speaker = fresh.names.speakers.number(speaker);
-            row.tags = row
-                .tags
-                .iter()
-                .map(|tag| fresh.names.tags.number(self.names.tags.name(*tag)))
-                .collect();
-            if let Some(also) = &mut row.also {
-                for session in &mut also.sessions {
-                    *session = fresh.names.sessions.number(self.names.sessions.name(*session));
-                }
-                for agent in &mut also.agents {
-                    *agent = fresh.names.agents.number(self.names.agents.name(*agent));
+            if let Some(lists) = &mut row.lists {
+                lists.tags = lists
+                    .tags
+                    .iter()
+                    .map(|tag| fresh.names.tags.number(self.names.tags.name(*tag)))
+                    .collect();
+                if let Some(also) = &mut lists.also {
+                    for session in &mut also.sessions {
+                        *session = fresh.names.sessions.number(self.names.sessions.name(*session));
+                    }
+                    for agent in &mut also.agents {
+                        *agent = fresh.names.agents.number(self.names.agents.name(*agent));
+                    }
                 }
             }
             row.vector_row = NO_ROW;

@@ -144,17 +144,12 @@ impl Compiled {
             && self.session.is_none_or(|session| {
                 session.is_some_and(|session| {
                     session == columns.session[slot]
-                        || columns.also[slot]
-                            .as_ref()
-                            .is_some_and(|also| also.sessions.contains(&session))
+                        || columns.also(slot).is_some_and(|also| also.sessions.contains(&session))
                 })
             })
             && self.agent.is_none_or(|agent| {
                 agent.is_some_and(|agent| {
-                    agent == columns.agent[slot]
-                        || columns.also[slot]
-                            .as_ref()
-                            .is_some_and(|also| also.agents.contains(&agent))
+                    agent == columns.agent[slot] || columns.also(slot).is_some_and(|also| also.agents.contains(&agent))
                 })
             })
     }
@@ -177,7 +172,7 @@ impl Compiled {
             && self
                 .tags
                 .iter()
-                .all(|tag| tag.is_some_and(|tag| columns.tags[slot].contains(&tag)))
+                .all(|tag| tag.is_some_and(|tag| columns.tags(slot).contains(&tag)))
     }
 
     fn state(&self, columns: &Columns, slot: usize) -> Verdict {
@@ -224,6 +219,14 @@ impl Compiled {
         let in_scope = count(bits);
         if self.known_at != NEVER || matches!(self.state, StateFilter::AsOf(_)) {
             keep(bits, |slot| self.recorded(columns, slot));
+        }
+        if self.items == Items::Memories {
+            // Most items are turns, and this pass is vectorised.
+            for (word, kinds) in bits.iter_mut().zip(columns.kind.chunks(64)) {
+                if kinds.iter().fold(0, |any, kind| any | kind) == 0 {
+                    *word = 0;
+                }
+            }
         }
         if self.items != Items::Both || self.kinds.is_some() || !self.tags.is_empty() {
             keep(bits, |slot| self.of_type(columns, slot));

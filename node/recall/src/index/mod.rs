@@ -35,10 +35,10 @@ use waggle_domain::base::kind::Confidence;
 use waggle_language::text;
 use waggle_language::text::calendar::Day;
 
-use crate::lexical::Lexicon;
+use crate::lexical::{Lexicon, each_bit};
 use crate::vectors::{NO_ROW, Vectors};
 use chains::{Chains, NO_CHAIN};
-use columns::{Also, Columns, NEVER, Row, flag};
+use columns::{Also, Columns, Lists, NEVER, Row, flag};
 use names::{Names, Speakers};
 
 pub use document::Document;
@@ -276,13 +276,16 @@ impl TenantIndex {
             turn_index: document.turn_index.unwrap_or(u32::MAX),
             chain: NO_CHAIN,
             vector_row: NO_ROW,
-            tags: document
-                .memory_tags()
-                .iter()
-                .map(|tag| self.names.tags.number(&tag.to_lowercase()))
-                .collect(),
-            from_turns: document.from_turns.clone().into_boxed_slice(),
-            also: also(document, &mut self.names),
+            lists: Lists {
+                tags: document
+                    .memory_tags()
+                    .iter()
+                    .map(|tag| self.names.tags.number(&tag.to_lowercase()))
+                    .collect(),
+                from_turns: document.from_turns.clone().into_boxed_slice(),
+                also: also(document, &mut self.names),
+            }
+            .boxed(),
         };
         self.speakers.add(row.speaker, speaker);
         self.link(slot, &mut row);
@@ -299,8 +302,9 @@ impl TenantIndex {
         if row.turn_index != u32::MAX {
             row.chain = self.chains.insert((row.project, row.session), row.turn_index, slot);
         }
-        self.boxed += row.boxed_bytes();
-        for turn in &row.from_turns {
+        let Some(lists) = &row.lists else { return };
+        self.boxed += lists.boxed_bytes();
+        for turn in &lists.from_turns {
             self.memories_of.entry(*turn).or_default().push(slot);
         }
     }
@@ -320,12 +324,15 @@ impl TenantIndex {
         if self.columns.flags[at] & flag::AWAITS_VECTOR != 0 {
             self.awaiting -= 1;
         }
-        self.boxed -= self.columns.row(at).map_or(0, |row| row.boxed_bytes());
         self.ended -= usize::from(self.columns.valid_to[at] != NEVER);
         self.speakers.remove(self.columns.speaker[at]);
         self.chains
             .remove(self.columns.chain[at], self.columns.turn_index[at], slot);
-        for turn in std::mem::take(&mut self.columns.from_turns[at]) {
+        let Some(lists) = self.columns.lists[at].take() else {
+            return true;
+        };
+        self.boxed -= lists.boxed_bytes();
+        for turn in lists.from_turns {
             if let Some(memories) = self.memories_of.get_mut(&turn) {
                 memories.retain(|memory| *memory != slot);
                 if memories.is_empty() {
@@ -333,8 +340,13 @@ impl TenantIndex {
                 }
             }
         }
-        self.columns.tags[at] = Box::default();
         true
+    }
+
+    /// For an index that has been loaded, and will grow slowly from now on.
+    pub(crate) fn shrink(&mut self) {
+        self.lexicon.shrink();
+        self.columns.shrink();
     }
 
     /// Bytes held, for the budget of the node: counted, not measured, and within some 10 % of the truth.
@@ -388,19 +400,4 @@ fn set_bit(bits: &mut Vec<u64>, slot: u32) {
         bits.resize(word + 1, 0);
     }
     bits[word] |= 1 << (slot % 64);
-}
-
-/// The numbers of the bits that are set, ascending.
-fn each_bit(bits: &[u64]) -> impl Iterator<Item = u32> + '_ {
-    (0_u32..).zip(bits).flat_map(|(word, bits)| {
-        let mut left = *bits;
-        std::iter::from_fn(move || {
-            if left == 0 {
-                return None;
-            }
-            let at = left.trailing_zeros();
-            left &= left - 1;
-            Some(word * 64 + at)
-        })
-    })
 }

@@ -107,7 +107,8 @@ impl Scorer<'_> {
     /// Whether it was extracted from a turn that passes the filter.
     fn is_part_of_a_turn(&self, slot: usize) -> bool {
         let (index, columns) = (self.index, &self.index.columns);
-        let mut turns = columns.from_turns[slot]
+        let mut turns = columns
+            .source_turns(slot)
             .iter()
             .filter_map(|turn| index.slots.get(&Item::Turn(*turn)));
         !self.is_stored(slot)
@@ -116,7 +117,7 @@ impl Scorer<'_> {
                 .names
                 .tags
                 .find("observed")
-                .is_some_and(|tag| columns.tags[slot].contains(&tag))
+                .is_some_and(|tag| columns.tags(slot).contains(&tag))
     }
 
     /// By similarity alone: the other terms of a score would outweigh it here.
@@ -238,7 +239,7 @@ impl Scorer<'_> {
     /// Whether a speaker said it: a turn of theirs, or a memory that came from one.
     fn is_by(&self, slot: usize, speaker: u32) -> bool {
         let columns = &self.index.columns;
-        let turns = columns.from_turns[slot].iter();
+        let turns = columns.source_turns(slot).iter();
         let mut turns = turns.filter_map(|turn| self.index.slots.get(&Item::Turn(*turn)));
         columns.speaker[slot] == speaker || turns.any(|turn| columns.speaker[*turn as usize] == speaker)
     }
@@ -275,7 +276,7 @@ impl Scorer<'_> {
         let mut is_taken = vec![false; scored.len()];
         let mut merged: Vec<(Scored, Vec<TurnId>)> = Vec::with_capacity(scored.len());
         for one in &scored {
-            let sources = columns.from_turns[one.slot as usize].iter();
+            let sources = columns.source_turns(one.slot as usize).iter();
             let mut sources: Vec<usize> = sources.filter_map(|turn| places.get(turn).copied()).collect();
             sources.retain(|at| !self.is_note_on(one.slot as usize, scored[*at].slot as usize));
             sources.sort_unstable();

@@ -6,7 +6,7 @@ use waggle_domain::base::id::{Item, TurnId};
 use waggle_domain::graph::episode::CODING_CLIENTS;
 
 use super::TenantIndex;
-use super::columns::flag;
+use super::columns::{NEVER, flag};
 
 /// What the index knows of a turn.
 #[derive(Clone, Copy)]
@@ -46,6 +46,30 @@ impl TenantIndex {
         };
         let slots = self.chains.within(self.columns.chain[slot], positions);
         slots.filter_map(|slot| self.turn_in(slot)).collect()
+    }
+
+    /// False for a memory that came from no turn, and for a reply that is long itself.
+    pub(crate) fn may_have_short_reply(&self, item: Item) -> bool {
+        self.slots
+            .get(&item)
+            .map(|slot| *slot as usize)
+            .is_none_or(|slot| match item {
+                Item::Memory(_) => !self.columns.source_turns(slot).is_empty(),
+                Item::Turn(_) => {
+                    self.columns.flags[slot] & (flag::SECONDARY | flag::LONG | flag::BY_TOOL)
+                        != flag::SECONDARY | flag::LONG
+                }
+            })
+    }
+
+    /// False if no memory that the item is, or is the source of, has an end.
+    pub(crate) fn may_be_replaced(&self, item: Item) -> bool {
+        let has_end = |slot: &u32| self.columns.valid_to[*slot as usize] != NEVER;
+        match item {
+            Item::Memory(_) => self.slots.get(&item).is_none_or(has_end),
+            // The index knows only the first turns of a memory.
+            Item::Turn(_) => self.ended > 0,
+        }
     }
 
     fn turn_in(&self, slot: u32) -> Option<IndexedTurn> {

@@ -8,13 +8,19 @@ use std::hash::{BuildHasher, BuildHasherDefault, Hasher, RandomState};
 
 use postings::Postings;
 
+/// Passages that are scored together.
+const WINDOW: usize = 4_096;
+
 /// Terms and where they stand. Slots are given in ascending order and never taken back; who owns the slots tells the
 /// living from the dead.
 pub(crate) struct Lexicon {
     terms: Terms,
-    /// The terms of long texts, by the number of the passage. Such a text scores as its best passage.
+    /// The terms of long texts, by the number of the passage. Such a text scores as its best passage. A term's counts
+    /// in the two tables add up to the number of its documents.
     passage_terms: Terms,
     passages: Vec<Passage>,
+    /// Of the document that is being added.
+    first_passage: u32,
     /// Keyed, so that nobody can choose words whose hashes collide.
     hasher: RandomState,
     posting_bytes: usize,
@@ -60,6 +66,7 @@ impl Lexicon {
             terms: HashMap::default(),
             passage_terms: HashMap::default(),
             passages: Vec::new(),
+            first_passage: 0,
             hasher: RandomState::new(),
             posting_bytes: 0,
             counting: Vec::new(),
@@ -74,13 +81,36 @@ impl Lexicon {
 
     /// Adds the noted terms to `slot`, which must be higher than all before.
     pub(crate) fn commit(&mut self, slot: u32) {
-        self.posting_bytes += post(&mut self.terms, &mut self.counting, slot);
+        let is_long = self.passages.last().is_some_and(|last| last.slot == slot);
+        let is_counted = |hash, _: &Postings| {
+            is_long
+                && self
+                    .passage_terms
+                    .get(&hash)
+                    .is_some_and(|long| long.reaches(self.first_passage))
+        };
+        self.posting_bytes += post(&mut self.terms, &mut self.counting, slot, is_counted);
+        self.first_passage = self.passages.len() as u32;
     }
 
-    /// Adds the noted terms as one more passage of `slot`, which must not be lower than any before.
+    /// Adds the noted terms as one more passage of the slot that [`Self::commit`] will name.
     pub(crate) fn commit_passage(&mut self, slot: u32, length: u16) {
-        self.posting_bytes += post(&mut self.passage_terms, &mut self.counting, self.passages.len() as u32);
+        let is_counted = |_, postings: &Postings| postings.reaches(self.first_passage);
+        self.posting_bytes += post(
+            &mut self.passage_terms,
+            &mut self.counting,
+            self.passages.len() as u32,
+            is_counted,
+        );
         self.passages.push(Passage { slot, length });
+    }
+
+    /// Gives back the spare room of the lists.
+    pub(crate) fn shrink(&mut self) {
+        self.terms
+            .values_mut()
+            .chain(self.passage_terms.values_mut())
+            .for_each(Postings::shrink);
     }
 
     /// Adds each slot's BM25 to `scores`, divided by the summed idf of all query words. A word that occurs nowhere counts in
@@ -108,7 +138,7 @@ impl Lexicon {
         let occurring = words.clone().filter(|(_, frequency)| **frequency > 0);
         let occurring: f32 = occurring.map(|(_, frequency)| rarity(*frequency)).sum();
         let full: f32 = words.map(|(_, frequency)| rarity(*frequency)).sum();
-        let mut passage_scores = vec![0.0_f32; self.passages.len()];
+        let mut in_passages = Vec::new();
         for ((term, hash), frequency) in terms.iter().zip(&hashes).zip(&frequencies) {
             // What holds the term outside is scored all the same: an empty answer tells that it exists.
             let gain = term.weight * rarity((*frequency).max(1)) * (collection.k1 + 1.0) / full.max(f32::EPSILON);
@@ -121,17 +151,9 @@ impl Lexicon {
                     *score += gain * count / (count + norm(*length));
                 }
             }
-            for (number, count) in self.passage_terms.get(hash).into_iter().flat_map(Postings::iter) {
-                let length = self.passages[number as usize].length;
-                passage_scores[number as usize] += gain * count / (count + norm(length));
-            }
+            in_passages.extend(self.passage_terms.get(hash).map(|postings| (gain, postings)));
         }
-        let mut rest = passage_scores.as_slice();
-        for of_slot in self.passages.chunk_by(|a, b| a.slot == b.slot) {
-            let (own, later) = rest.split_at(of_slot.len());
-            scores[of_slot[0].slot as usize] += own.iter().copied().fold(0.0, f32::max);
-            rest = later;
-        }
+        self.add_best_passages(&in_passages, norm, scores);
         (
             frequencies.iter().map(|frequency| *frequency > 0).collect(),
             occurring / full.max(f32::EPSILON),
@@ -149,25 +171,72 @@ impl Lexicon {
     }
 
     fn slots_with(&self, hash: u64, counted: Option<&[u64]>) -> usize {
-        if counted.is_none() && !self.passage_terms.contains_key(&hash) {
-            return self.terms.get(&hash).map_or(0, Postings::count);
-        }
+        let Some(counted) = counted else {
+            return [&self.terms, &self.passage_terms]
+                .into_iter()
+                .filter_map(|terms| terms.get(&hash))
+                .map(Postings::count)
+                .sum();
+        };
         let mut count = 0;
-        self.each_slot(hash, |slot| {
-            count += usize::from(counted.is_none_or(|bits| bit(bits, slot)))
-        });
+        self.each_slot(hash, |slot| count += usize::from(bit(counted, slot)));
         count
     }
 
     fn each_slot(&self, hash: u64, mut found: impl FnMut(u32)) {
-        let in_passages = self.passage_terms.get(&hash).into_iter().flat_map(Postings::iter);
-        let mut long: Vec<u32> = in_passages.map(|(at, _)| self.passages[at as usize].slot).collect();
-        long.dedup();
-        if let Some(postings) = self.terms.get(&hash) {
-            let short = postings.iter().filter(|(slot, _)| long.binary_search(slot).is_err());
-            short.for_each(|(slot, _)| found(slot));
+        let mut short = self
+            .terms
+            .get(&hash)
+            .into_iter()
+            .flat_map(Postings::iter)
+            .map(|(slot, _)| slot)
+            .peekable();
+        let mut last = None;
+        let mut once = |slot: u32| {
+            if last.replace(slot) != Some(slot) {
+                found(slot);
+            }
+        };
+        if let Some(postings) = self.passage_terms.get(&hash) {
+            for (number, _) in postings.iter() {
+                let long = self.passages[number as usize].slot;
+                while let Some(slot) = short.next_if(|slot| *slot < long) {
+                    once(slot);
+                }
+                once(long);
+            }
         }
-        long.into_iter().for_each(found);
+        short.for_each(once);
+    }
+
+    /// Sums the terms' gains in one window of passages at a time, which stays in the cache, and visits only those that match.
+    fn add_best_passages(&self, terms: &[(f32, &Postings)], norm: impl Fn(u16) -> f32, scores: &mut [f32]) {
+        let mut cursors: Vec<_> = terms
+            .iter()
+            .map(|(gain, postings)| (*gain, postings.iter().peekable()))
+            .collect();
+        let (mut sums, mut matches) = ([0.0_f32; WINDOW], [0_u64; WINDOW / 64]);
+        let (mut slot, mut best) = (0, 0.0_f32);
+        for (first, passages) in (0..).step_by(WINDOW).zip(self.passages.chunks(WINDOW)) {
+            for (gain, cursor) in &mut cursors {
+                while let Some((number, count)) = cursor.next_if(|(number, _)| (*number as usize) < first + WINDOW) {
+                    let at = number as usize % WINDOW;
+                    sums[at] += *gain * count / (count + norm(passages[at].length));
+                    matches[at / 64] |= 1 << (at % 64);
+                }
+            }
+            for at in each_bit(&matches).map(|at| at as usize) {
+                if passages[at].slot as usize != slot {
+                    scores[slot] += std::mem::take(&mut best);
+                    slot = passages[at].slot as usize;
+                }
+                best = best.max(std::mem::take(&mut sums[at]));
+            }
+            matches.fill(0);
+        }
+        if let Some(score) = scores.get_mut(slot) {
+            *score += best;
+        }
     }
 
     /// The same for the slots that `renumber` keeps, under their new numbers, which must keep their order.
@@ -182,14 +251,23 @@ impl Lexicon {
         let terms = renumbered(&self.terms, &renumber);
         let passage_terms = renumbered(&self.passage_terms, |number| numbers[number as usize]);
         let lists = terms.values().chain(passage_terms.values());
-        Self {
+        let mut kept = Self {
+            first_passage: passages.len() as u32,
             posting_bytes: lists.map(Postings::bytes_used).sum(),
             terms,
             passage_terms,
             passages,
             hasher: self.hasher.clone(),
             counting: Vec::new(),
+        };
+        for hash in self.passage_terms.keys() {
+            let mut repeats = kept.slots_with(*hash, None);
+            kept.each_slot(*hash, |_| repeats -= 1);
+            if let Some(postings) = kept.passage_terms.get_mut(hash) {
+                postings.discount(repeats);
+            }
         }
+        kept
     }
 
     /// Bytes held, slack of growing lists included.
@@ -202,13 +280,14 @@ impl Lexicon {
 }
 
 /// Empties `counted` into the postings of `number`, and returns the bytes that they grew by.
-fn post(terms: &mut Terms, counted: &mut Vec<u64>, number: u32) -> usize {
+fn post(terms: &mut Terms, counted: &mut Vec<u64>, number: u32, is_counted: impl Fn(u64, &Postings) -> bool) -> usize {
     counted.sort_unstable();
     let mut grown = 0;
     for same in counted.chunk_by(|a, b| a == b) {
         let postings = terms.entry(same[0]).or_default();
-        let before = postings.bytes_used();
+        let (before, is_counted) = (postings.bytes_used(), is_counted(same[0], postings));
         postings.push(number, same.len());
+        postings.discount(usize::from(is_counted));
         grown += postings.bytes_used() - before;
     }
     counted.clear();
@@ -243,6 +322,21 @@ pub(crate) fn bit(bits: &[u64], slot: u32) -> bool {
         .is_some_and(|word| word >> (slot % 64) & 1 == 1)
 }
 
+/// The numbers of the bits that are set, ascending.
+pub(crate) fn each_bit(bits: &[u64]) -> impl Iterator<Item = u32> + '_ {
+    (0_u32..).zip(bits).flat_map(|(word, bits)| {
+        let mut left = *bits;
+        std::iter::from_fn(move || {
+            if left == 0 {
+                return None;
+            }
+            let at = left.trailing_zeros();
+            left &= left - 1;
+            Some(word * 64 + at)
+        })
+    })
+}
+
 /// The keys are hashes already.
 #[derive(Default)]
 struct AlreadyHashed(u64);
@@ -266,6 +360,49 @@ impl Hasher for AlreadyHashed {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_text_scores_as_its_best_passage_across_windows() {
+        let mut lexicon = Lexicon::new();
+        for slot in 0..WINDOW as u32 {
+            for passage in 0..3 {
+                lexicon.count("fox");
+                lexicon.commit_passage(slot, if passage == slot / 2 % 3 { 1 } else { 9 });
+            }
+            lexicon.commit(slot);
+        }
+        let (postings, mut scores) = (lexicon.passage_terms.values().next().unwrap(), vec![1.0; WINDOW]);
+        lexicon.add_best_passages(&[(1.0, postings), (2.0, postings)], f32::from, &mut scores);
+        assert_eq!(scores, vec![2.5; WINDOW]);
+    }
+
+    #[test]
+    fn a_document_counts_once_in_however_many_passages_a_term_stands() {
+        let add = |lexicon: &mut Lexicon, slot, passages: &[&str], label| {
+            for passage in passages {
+                lexicon.count(passage);
+                lexicon.commit_passage(slot, 1);
+            }
+            lexicon.count(label);
+            lexicon.commit(slot);
+        };
+        let slots = |lexicon: &Lexicon| {
+            let mut slots = Vec::new();
+            lexicon.slots_of("fox", |slot| slots.push(slot));
+            assert_eq!(lexicon.frequency("fox"), slots.len());
+            slots
+        };
+        let mut lexicon = Lexicon::new();
+        add(&mut lexicon, 0, &["fox", "dog", "fox"], "dog");
+        add(&mut lexicon, 1, &[], "fox");
+        add(&mut lexicon, 2, &["fox", "fox"], "fox");
+        add(&mut lexicon, 3, &["dog"], "fox");
+        add(&mut lexicon, 4, &["dog"], "dog");
+        assert_eq!(slots(&lexicon), [0, 1, 2, 3]);
+        let mut kept = lexicon.compacted(|slot| slot.checked_sub(1));
+        add(&mut kept, 4, &["fox"], "fox");
+        assert_eq!(slots(&kept), [0, 1, 2, 4]);
+    }
 
     #[test]
     fn rare_words_and_short_texts_score_higher() {

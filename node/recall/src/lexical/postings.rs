@@ -32,6 +32,16 @@ impl Postings {
         self.count as usize
     }
 
+    /// Takes postings out of the count, because their documents are counted already.
+    pub(super) fn discount(&mut self, postings: usize) {
+        self.count -= postings as u32;
+    }
+
+    /// Whether it has `slot` or a higher one.
+    pub(super) fn reaches(&self, slot: u32) -> bool {
+        self.next > slot
+    }
+
     pub(super) fn bytes_used(&self) -> usize {
         self.bytes.len()
     }

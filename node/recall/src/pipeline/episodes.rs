@@ -64,15 +64,10 @@ pub(super) fn rank(cx: &Context<'_>, query: &str, hits: &mut [Hit]) {
     hits.sort_by(|a, b| b.score.total_cmp(&a.score));
 
     let floor = NOTE_SHARE * own.into_iter().fold(0.0, f32::max);
-    let is_note = |hit: &Hit| match hit.item {
-        Item::Memory(id) => {
-            similarity(cx, hit) >= floor && cx.rows.memory(id).is_some_and(|memory| !is_extracted(&memory))
-        }
-        Item::Turn(_) => false,
-    };
-    let mut notes: Vec<usize> = (0..count).filter(|at| is_note(&hits[*at])).collect();
-    notes.sort_by(|a, b| similarity(cx, &hits[*b]).total_cmp(&similarity(cx, &hits[*a])));
-    notes.truncate(NOTES_FIRST);
+    let is_note = |at: &usize| matches!(hits[*at].item, Item::Memory(id) if cx.memory(id).is_some_and(|memory| !is_extracted(&memory)));
+    let mut close: Vec<usize> = (0..count).filter(|at| similarity(cx, &hits[*at]) >= floor).collect();
+    close.sort_by(|a, b| similarity(cx, &hits[*b]).total_cmp(&similarity(cx, &hits[*a])));
+    let notes: Vec<usize> = close.into_iter().filter(is_note).take(NOTES_FIRST).collect();
     rearrange(
         hits,
         notes.iter().copied().chain((0..count).filter(|at| !notes.contains(at))),

@@ -91,8 +91,7 @@ fn cut_turn(cx: &Context<'_>, hit: &mut TurnHit, bytes_max: usize) {
     hit.truncated = true;
     // The ids of a long turn's memories would take more room than its excerpt.
     let is_quoted = |id: &MemoryId| {
-        cx.rows
-            .memory(*id)
+        cx.memory(*id)
             .is_some_and(|memory| hit.turn.text.contains(&memory.content))
     };
     if hit.memories.len() > MEMORIES_NAMED_MAX {

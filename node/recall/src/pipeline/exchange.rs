@@ -9,7 +9,6 @@ use waggle_domain::graph::episode::CODING_CLIENTS;
 use waggle_domain::graph::memory::{Memory, State};
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::curation::is_only_curated;
-use waggle_language::deleted::without_deleted;
 use waggle_language::extract::mask_own_output;
 use waggle_language::text::cues::informative_terms;
 use waggle_language::text::{speaker_of, word_terms};
@@ -25,7 +24,7 @@ const ANALYSED_BYTES_MAX: usize = 600;
 
 /// A turn, unless it was said after the time that is asked about. The index lets those pass for `known_at`.
 pub(super) fn read(cx: &Context<'_>, id: TurnId) -> Option<Turn> {
-    let turn = without_deleted(cx.rows, cx.rows.turn(id)?)?;
+    let turn = cx.turn(id)?;
     (cx.request.known_at.is_none() || turn.observed_at <= cx.request.at()).then_some(turn)
 }
 
@@ -89,7 +88,7 @@ pub(super) fn says_more(cx: &Context<'_>, turn: &Turn, is_hit: impl Fn(&Memory) 
 
 /// A turn as a result shows it.
 pub(super) fn hit(cx: &Context<'_>, turn: Turn, superseded: bool) -> TurnHit {
-    let memories = turn.memories.iter().filter_map(|id| cx.rows.memory(*id));
+    let memories = turn.memories.iter().filter_map(|id| cx.memory(*id));
     let memories: Vec<Memory> = memories.collect();
     let named = memories.iter().filter(|memory| cx.may_name(memory));
     TurnHit {
@@ -121,7 +120,7 @@ fn matching_part_ended(cx: &Context<'_>, turn: &Turn, memories: &[Memory]) -> bo
 
 fn memories(cx: &Context<'_>, turn: &Turn) -> Vec<Memory> {
     let ids = turn.memories.iter().take(PARTS_MAX);
-    ids.filter_map(|id| cx.rows.memory(*id)).collect()
+    ids.filter_map(|id| cx.memory(*id)).collect()
 }
 
 /// The terms of the part of a turn that a memory was extracted from.

@@ -21,10 +21,7 @@ const MENTIONS_MAX: usize = 8;
 /// A change of mind often names only the old choice: "drop celery, take huey" after "We use Celery for background jobs".
 pub(super) fn mentions(cx: &Context<'_>, earlier: &Statement, names: &BTreeSet<String>) -> BTreeSet<Item> {
     let mut mentions = BTreeSet::new();
-    for name in names
-        .iter()
-        .filter(|_| names.len() <= NAMES_MAX && earlier.asserts && !earlier.stored)
-    {
+    for name in names.iter().filter(|_| names.len() <= NAMES_MAX) {
         let within = (&cx.filter, cx.rows.permissions());
         let found = cx
             .source
@@ -47,9 +44,12 @@ pub(super) fn reply(cx: &Context<'_>, hit: &Hit) -> Option<Item> {
     if leaves_out_turns || filter.session.is_some() || filter.agent_key.is_some() || hit.superseded {
         return None;
     }
+    if !cx.source.index.read().may_have_short_reply(hit.item) {
+        return None;
+    }
     let turn = cx.rows.turn_row(match hit.item {
         Item::Turn(id) => id,
-        Item::Memory(id) => cx.rows.evidence_of(&cx.rows.memory(id)?, 1).pop()?.1.turn?.turn,
+        Item::Memory(id) => cx.rows.evidence_of(&cx.memory(id)?, 1).pop()?.1.turn?.turn,
     })?;
     let id = if turn.role == Role::Assistant {
         turn.id
@@ -79,6 +79,6 @@ pub(super) fn names(cx: &Context<'_>, text: &str) -> BTreeSet<String> {
 fn is_retracted(cx: &Context<'_>, item: Item) -> bool {
     let Item::Turn(id) = item else { return false };
     let ids = cx.rows.turn_row(id).map(|turn| turn.memories);
-    let mut memories = ids.into_iter().flatten().filter_map(|id| cx.rows.memory(id)).peekable();
+    let mut memories = ids.into_iter().flatten().filter_map(|id| cx.memory(id)).peekable();
     memories.peek().is_some() && memories.all(|memory| memory.state_at(cx.request.now) != State::Current)
 }

@@ -14,6 +14,7 @@ mod request;
 mod rerank;
 mod result;
 mod revisions;
+mod row_cache;
 mod select;
 mod statement;
 
@@ -65,6 +66,12 @@ pub fn recall(source: Source<'_>, request: &Request) -> Recall {
     let mut found = candidates::search(&cx);
     let weak = candidates::is_weak(&cx, &found);
     let mut hits = std::mem::take(&mut found.answer.hits);
+    let floor = request
+        .first_prompt
+        .and_then(|is_first| prompt::floor(&cx, is_first, &hits));
+    if request.first_prompt.is_some() && floor.is_none() {
+        hits.clear();
+    }
     episodes::rank(&cx, found.query, &mut hits);
     rerank::apply(&cx, found.query, &mut hits);
 
@@ -72,8 +79,8 @@ pub fn recall(source: Source<'_>, request: &Request) -> Recall {
     let outdated = order::in_time(&cx, &mut hits);
 
     // Select.
-    if let Some(is_first) = request.first_prompt {
-        prompt::keep_close(&cx, is_first, &mut hits, &outdated);
+    if let Some(floor) = floor {
+        prompt::keep_close(&cx, floor, &mut hits, &outdated);
     }
     let had_hits = !hits.is_empty();
     let (mut entries, more) = select::page(&cx, hits, &outdated);

@@ -106,7 +106,7 @@ fn same_topic(cx: &Context<'_>, hits: &[Hit]) -> Vec<usize> {
 pub(super) fn start_of(cx: &Context<'_>, hit: &Hit) -> Option<(Millis, bool)> {
     match hit.item {
         Item::Memory(id) => {
-            let memory = cx.rows.memory(id)?;
+            let memory = cx.memory(id)?;
             Some((memory.valid_from, memory.state_at(cx.request.now) == State::Closed))
         }
         Item::Turn(id) => Some((cx.rows.turn_row(id)?.observed_at, hit.superseded)),
@@ -120,6 +120,7 @@ fn add_successors(cx: &Context<'_>, hits: &mut Vec<Hit>) {
     let mut at = 0;
     while at < hits.len().min(SUCCESSORS_OF + added.len()) {
         let replaced = match hits[at].item {
+            item if !cx.source.index.read().may_be_replaced(item) => Vec::new(),
             Item::Memory(id) => vec![id],
             Item::Turn(id) => cx.rows.turn_row(id).map(|turn| turn.memories).unwrap_or_default(),
         };
@@ -145,7 +146,6 @@ fn replaced_by(cx: &Context<'_>, id: MemoryId, later: MemoryId) -> bool {
 /// What replaced a closed memory, what replaced that, and so on.
 fn successors(cx: &Context<'_>, id: MemoryId) -> impl Iterator<Item = Memory> {
     let closed = cx
-        .rows
         .memory(id)
         .filter(|memory| memory.state_at(cx.request.now) == State::Closed);
     let chain = std::iter::successors(closed, |memory| cx.rows.resolved(memory.superseded_by?));

@@ -32,8 +32,8 @@ fn closeness(hit: &Hit) -> f32 {
     hit.cosine.map_or(words, |cosine| cosine.midpoint(words))
 }
 
-/// Keeps the close hits, and those that were put before an outdated one because they replace it.
-pub(super) fn keep_close(cx: &Context<'_>, is_first: bool, hits: &mut Vec<Hit>, outdated: &[Item]) {
+/// The closeness that a hit needs. `None` if no hit has it, or the prompt says too little.
+pub(super) fn floor(cx: &Context<'_>, is_first: bool, hits: &[Hit]) -> Option<f32> {
     let prompt = &cx.request.query;
     let (subject_min, floor) = match (is_first, is_question(prompt)) {
         (true, true) => (1, FIRST_QUESTION),
@@ -41,9 +41,12 @@ pub(super) fn keep_close(cx: &Context<'_>, is_first: bool, hits: &mut Vec<Hit>, 
         (false, true) => (2, LATER_QUESTION),
         (false, false) => (3, LATER_ORDER),
     };
-    if subject_size(prompt) < subject_min {
-        return hits.clear();
-    }
+    (hits.iter().any(|hit| closeness(hit) >= floor) && subject_size(prompt) >= subject_min).then_some(floor)
+}
+
+/// Keeps the close hits, and those that were put before an outdated one because they replace it.
+pub(super) fn keep_close(cx: &Context<'_>, floor: f32, hits: &mut Vec<Hit>, outdated: &[Item]) {
+    let prompt = &cx.request.query;
     let session = &cx.request.scope.session_id;
     let is_own = |hit: &Hit| match hit.item {
         Item::Turn(id) => cx

@@ -3,19 +3,20 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use waggle_domain::base::id::Item;
+use waggle_domain::base::id::{Item, MemoryId, TurnId};
 use waggle_domain::base::kind::Kind;
 use waggle_domain::base::scope::Scope;
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::viewer::Viewer;
 use waggle_domain::graph::memory::{Memory, State, Vector};
-use waggle_domain::graph::transcript::Counters;
+use waggle_domain::graph::transcript::{Counters, Turn};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::passage::PassageFinder;
 use waggle_language::text::query_terms;
 use waggle_language::time_words::{TimeIntent, TimeOrder, interpret};
 
 use super::Source;
+use super::row_cache::RowCache;
 use crate::graph::{Projects, Wanted};
 use crate::index::{Filter, Items, StateFilter, metadata_tags};
 use crate::rank::Tuning;
@@ -181,6 +182,8 @@ pub(super) struct Context<'a> {
     /// The query's words, as terms.
     pub(super) terms: BTreeSet<String>,
     pub(super) passages: PassageFinder,
+    pub(super) memories: RowCache<MemoryId, Memory>,
+    pub(super) turns: RowCache<TurnId, Turn>,
     strict: Wanted,
 }
 
@@ -207,6 +210,8 @@ impl<'a> Context<'a> {
             filter,
             terms: terms.filter(|term| term.form.is_word()).map(|term| term.text).collect(),
             passages: PassageFinder::new(&request.query),
+            memories: RowCache::default(),
+            turns: RowCache::default(),
             strict: Wanted::new(if request.strict_scope { scope } else { &nowhere }),
         }
     }

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use waggle_domain::base::id::Item;
 use waggle_language::revision::{is_one_of_several, is_past_event, shows_change};
 use waggle_language::text::cues::{gives_up, is_about_sibling, is_change, is_hypothetical, values_asked};
-use waggle_language::values::values;
 
 use super::later;
 use super::order::rearrange;
@@ -31,36 +30,27 @@ enum Revision {
     Replaces,
 }
 
-impl Statement {
-    fn is_change(&self) -> bool {
-        *self.is_change.get_or_init(|| is_change(&self.text))
-    }
-}
-
 /// `names` are those of the earlier statement, if the later one was found by them and not by the query.
 fn judge(cx: &Context<'_>, new: &Statement, old: &Statement, names: Option<&BTreeSet<String>>) -> Option<Revision> {
-    if new.at <= old.at
-        || new.origin == old.origin
-        || new.retracted
-        || *new.is_hypothetical.get_or_init(|| is_hypothetical(&new.text))
-    {
+    if new.at <= old.at || new.origin == old.origin || new.retracted {
         return None;
     }
-    let (cosine, is_worded_as_change) = (new.cosine(old), new.is_change());
+    let cosine = new.cosine(old);
     let is_near = cosine >= cx.tuning.follow_up_cosine;
     let may_end =
         || !(is_past_event(&old.claim) || is_one_of_several(&old.claim)) || shows_change(&new.text, &old.claim);
     let revision = match names {
         _ if new.is_reply => {
             let first = new.text.split(". ").next().unwrap_or_default();
-            return (is_near && is_change(first) && !first.contains('?')).then_some(Revision::Follows);
+            return (is_near && is_change(first) && !first.contains('?') && !is_hypothetical(&new.text))
+                .then_some(Revision::Follows);
         }
         Some(_) if !new.asserts => return None,
         Some(names) => match (gives_up(&new.text, names), old.is_decision) {
             (true, is_decision) if (is_decision || is_near) && may_end() => Revision::Replaces,
             _ if cx.request.later_first && is_near => Revision::Precedes,
             (true, _) if is_near || names.len() <= 2 => Revision::Follows,
-            (_, true) if is_near || is_worded_as_change => Revision::Follows,
+            (_, true) if is_near || new.is_change() => Revision::Follows,
             _ => return None,
         },
         None if cosine >= cx.tuning.update_cosine && answers_anew(cx, new, old) => {
@@ -70,31 +60,45 @@ fn judge(cx: &Context<'_>, new: &Statement, old: &Statement, names: Option<&BTre
                 Revision::Precedes
             }
         }
-        None if cx.request.later_first && is_near && is_worded_as_change && new.asserts => Revision::Precedes,
+        None if cx.request.later_first && is_near && new.is_change() && new.asserts => Revision::Precedes,
         None => return None,
     };
-    (!is_about_sibling(&cx.request.query, &old.terms, &new.text)).then_some(revision)
+    (!is_hypothetical(&new.text) && !is_about_sibling(&cx.request.query, old.terms(), &new.text)).then_some(revision)
 }
 
 /// Whether the later hit answers the query about as well, with another value or as a lasting statement.
 fn answers_anew(cx: &Context<'_>, new: &Statement, old: &Statement) -> bool {
-    let (tuning, kinds) = (cx.tuning, values_asked(&cx.request.query));
-    let [before, after] = [old, new].map(|said| values(if kinds.is_empty() { "" } else { &said.text }, said.at));
-    let has_new_value = after.iter().any(|value| {
-        kinds.contains(&value.kind) && before.iter().any(|old| old.kind == value.kind) && !before.contains(value)
-    });
-    let words = &old.terms & &cx.terms;
-    let (shared, is_change) = (words.intersection(&new.terms).count(), new.is_change());
-    if new.stored || old.stored {
+    let tuning = cx.tuning;
+    let has_new_value = has_new_value(cx, new, old);
+    let is_stored = new.stored || old.stored;
+    let may_restate = !is_stored && new.asserts && new.score >= old.score * tuning.restatement_score_share;
+    if !has_new_value && !may_restate {
+        return false;
+    }
+    let words = old.terms() & &cx.terms;
+    let shared = words.intersection(new.terms()).count();
+    if is_stored {
         // Who stores two memories and closes neither usually means both.
-        return is_change && shared == words.len() && has_new_value;
+        return shared == words.len() && new.is_change();
     }
     let is_alike = shared as f32 >= tuning.update_word_share * words.len() as f32
         && new.score >= old.score - tuning.update_score_margin;
     let is_durable = |vector| durability(vector).is_some_and(|p| p >= tuning.restatement_durability);
-    let restates = new.asserts && shared == words.len() && new.score >= old.score * tuning.restatement_score_share;
-    has_new_value && (is_alike || is_change && new.score >= old.score * tuning.change_score_share)
-        || restates && new.vectors.iter().any(is_durable)
+    has_new_value && (is_alike || new.is_change() && new.score >= old.score * tuning.change_score_share)
+        || may_restate && shared == words.len() && new.vectors.iter().any(is_durable)
+}
+
+/// Whether the two differ in a value of the kind that the query asks for.
+fn has_new_value(cx: &Context<'_>, new: &Statement, old: &Statement) -> bool {
+    let kinds = values_asked(&cx.request.query);
+    if kinds.is_empty() {
+        return false;
+    }
+    let before = old.values();
+    !before.is_empty()
+        && new.values().iter().any(|value| {
+            kinds.contains(&value.kind) && before.iter().any(|old| old.kind == value.kind) && !before.contains(value)
+        })
 }
 
 /// Returns the hits that are replaced.
@@ -145,9 +149,11 @@ fn add_latest(cx: &Context<'_>, hits: &mut Vec<Hit>) -> Option<[Item; 2]> {
         .filter_map(said)
         .filter(|(_, reply)| reply.is_reply)
         .collect();
-    let revised = hits.iter().take(LEADING_MAX).enumerate().filter_map(|(at, hit)| {
+    // Without replies, only the best hit can be revised, by a mention.
+    let leading = if replies.is_empty() { 1 } else { LEADING_MAX };
+    let revised = hits.iter().take(leading).enumerate().filter_map(|(at, hit)| {
         let old = Statement::of(cx, hit)?;
-        let names = if at == 0 && !old.is_reply {
+        let names = if at == 0 && !old.is_reply && old.asserts && !old.stored {
             later::names(cx, &old.claim)
         } else {
             BTreeSet::new()

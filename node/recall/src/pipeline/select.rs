@@ -57,7 +57,7 @@ pub(super) fn closest(cx: &Context<'_>, hits: Vec<Hit>) -> Vec<Entry> {
     let entry = |mut hit: Hit| {
         let body = match hit.item {
             Item::Memory(id) => {
-                let memory = cx.as_known(cx.rows.memory(id)?);
+                let memory = cx.as_known(cx.memory(id)?);
                 cx.holds(&memory).then(|| Body::Memory(memory_hit(cx, memory, true)))?
             }
             Item::Turn(id) => {
@@ -144,7 +144,7 @@ impl<'a> Page<'a> {
                 && memory.open_conflict_count == 0
                 && memory.state_at(cx.request.at()) == State::Current
         };
-        let Some(memory) = cx.rows.memory(id).filter(|memory| wants_turns && is_plain(memory)) else {
+        let Some(memory) = cx.memory(id).filter(|memory| wants_turns && is_plain(memory)) else {
             return false;
         };
         let (mut is_shown, mut is_new) = (false, false);
@@ -190,7 +190,7 @@ impl<'a> Page<'a> {
         let is_plain = |memory: Memory| memory.text_version == 1 && memory.open_conflict_count == 0;
         let is_detailed = self.rank < self.cx.tuning.memory_hits;
         let rank = self.rank;
-        if sources.is_empty() || is_detailed || !self.cx.rows.memory(id).is_some_and(is_plain) {
+        if sources.is_empty() || is_detailed || !self.cx.memory(id).is_some_and(is_plain) {
             self.place(hit);
         } else {
             self.defer(hit);
@@ -249,7 +249,7 @@ impl<'a> Page<'a> {
     /// Beside a memory go the other sides of its open conflicts: a newer state before it, the rest behind.
     fn place_memory(&mut self, id: MemoryId, hit: Hit) {
         let cx = self.cx;
-        let memory = cx.rows.memory(id).map(|memory| cx.as_known(memory));
+        let memory = cx.memory(id).map(|memory| cx.as_known(memory));
         let Some(memory) = memory.filter(|memory| cx.holds(memory)) else {
             return;
         };
@@ -257,7 +257,7 @@ impl<'a> Page<'a> {
         let own = memory_hit(cx, memory, true);
         let (mut newer, mut others) = (Vec::new(), Vec::new());
         for link in &own.conflicts {
-            let other = cx.rows.memory(link.other_end(id)).map(|other| cx.as_known(other));
+            let other = cx.memory(link.other_end(id)).map(|other| cx.as_known(other));
             let Some(other) = other.filter(|other| cx.is_in_scope(other) && cx.may_name(other)) else {
                 continue;
             };

@@ -7,7 +7,9 @@ use waggle_domain::base::id::Item;
 use waggle_domain::base::kind::{Confidence, Kind, Role};
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::memory::{Memory, State, Vector};
+use waggle_language::text::cues::is_change;
 use waggle_language::text::word_terms;
+use waggle_language::values::{Value, values};
 
 use super::exchange;
 use super::request::Context;
@@ -35,7 +37,6 @@ pub(super) struct Statement {
     pub(super) text: String,
     /// The memory's content; for a turn, the same as `text`.
     pub(super) claim: String,
-    pub(super) terms: BTreeSet<String>,
     /// It is a turn, and not the user's.
     pub(super) is_reply: bool,
     pub(super) is_decision: bool,
@@ -45,9 +46,10 @@ pub(super) struct Statement {
     pub(super) asserts: bool,
     /// Its memories have all ended.
     pub(super) retracted: bool,
-    /// Each statement is compared with many, and analysed once.
-    pub(super) is_hypothetical: OnceCell<bool>,
-    pub(super) is_change: OnceCell<bool>,
+    /// The text is analysed at most once, and only if a comparison needs it.
+    terms: OnceCell<BTreeSet<String>>,
+    values: OnceCell<Vec<Value>>,
+    is_change: OnceCell<bool>,
 }
 
 impl Statement {
@@ -55,7 +57,7 @@ impl Statement {
         let (source, memory) = match hit.item {
             Item::Turn(id) => (Some(exchange::read(cx, id)?), None),
             Item::Memory(id) => {
-                let memory = cx.rows.memory(id)?;
+                let memory = cx.memory(id)?;
                 let is_current = memory.state_at(cx.request.now) == State::Current;
                 let source = hit.turns.first().and_then(|id| exchange::read(cx, *id));
                 // A turn that found a question or a name may still state something.
@@ -83,7 +85,8 @@ impl Statement {
         Some(Self {
             is_reply: !is_users && memory.is_none(),
             is_decision: memory.as_ref().is_some_and(|memory| memory.kind == Kind::Decision),
-            terms: word_terms(&text),
+            terms: OnceCell::new(),
+            values: OnceCell::new(),
             origin,
             at,
             score: hit.score,
@@ -98,9 +101,20 @@ impl Statement {
             stored: memory.is_some_and(|memory| memory.confidence == Confidence::Explicit),
             asserts,
             retracted: hit.superseded,
-            is_hypothetical: OnceCell::new(),
             is_change: OnceCell::new(),
         })
+    }
+
+    pub(super) fn terms(&self) -> &BTreeSet<String> {
+        self.terms.get_or_init(|| word_terms(&self.text))
+    }
+
+    pub(super) fn values(&self) -> &[Value] {
+        self.values.get_or_init(|| values(&self.text, self.at))
+    }
+
+    pub(super) fn is_change(&self) -> bool {
+        *self.is_change.get_or_init(|| is_change(&self.text))
     }
 
     /// The best cosine between the two; 0 without vectors.

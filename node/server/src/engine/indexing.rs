@@ -50,6 +50,18 @@ impl<'a> RowSource<'a> {
         }
     }
 
+    fn of_item(&self, rows: TenantRows<'_>, item: Item, is_load: bool) -> Option<Document> {
+        let turn = match item {
+            Item::Memory(id) => return Some(of_one_memory(rows, &rows.memory(id)?)),
+            Item::Turn(id) => rows.turn(id)?,
+        };
+        let document = with_vector(rows, self.of_turn(rows, &turn));
+        if is_load {
+            self.note_missing_sentences(&turn, &document);
+        }
+        Some(document)
+    }
+
     fn of_turn(&self, rows: TenantRows<'_>, turn: &Turn) -> Document {
         let key = turn.scope.project_key();
         let mut namespaces = self.namespaces.borrow_mut();
@@ -168,11 +180,7 @@ impl Source for RowSource<'_> {
 
     fn document(&self, tenant: &TenantId, item: Item) -> Result<Option<Document>, Fault> {
         self.database.read(self.shard, |tables| {
-            let rows = TenantRows::new(tables, tenant);
-            match item {
-                Item::Memory(id) => rows.memory(id).map(|memory| of_one_memory(rows, &memory)),
-                Item::Turn(id) => rows.turn(id).map(|turn| with_vector(rows, self.of_turn(rows, &turn))),
-            }
+            self.of_item(TenantRows::new(tables, tenant), item, false)
         })
     }
 }

@@ -44,7 +44,7 @@ impl Source for PartSource<'_> {
                 })?
                 .into_iter();
         }
-        let read = |item| match (item, self.document(tenant, item)) {
+        let read = |item| match (item, self.read(tenant, item, true)) {
             (Item::Turn(id), Err(fault @ Fault::MalformedRow { .. })) => {
                 tracing::error!(%fault, %tenant, transcript_id = %id, "a corrupt transcript is left out of the index");
                 None
@@ -55,7 +55,17 @@ impl Source for PartSource<'_> {
     }
 
     fn document(&self, tenant: &TenantId, item: Item) -> Result<Option<Document>, Fault> {
-        Ok(self.all.document(tenant, item)?.filter(|document| match self.part {
+        self.read(tenant, item, false)
+    }
+}
+
+impl PartSource<'_> {
+    fn read(&self, tenant: &TenantId, item: Item, is_load: bool) -> Result<Option<Document>, Fault> {
+        let all = self.all;
+        let document = all.database.read(all.shard, |tables| {
+            all.of_item(TenantRows::new(tables, tenant), item, is_load)
+        })?;
+        Ok(document.filter(|document| match self.part {
             Part::Whole => true,
             Part::Preferences => document.kind == Some(Kind::Preference),
             Part::Project(key) => document.project_key == *key || document.project_key.is_empty(),

@@ -1,0 +1,51 @@
+//! The rows that one recall has read. Several stages look at the same few hits.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+
+use waggle_domain::base::id::{MemoryId, TurnId};
+use waggle_domain::graph::memory::Memory;
+use waggle_domain::graph::transcript::Turn;
+use waggle_language::deleted::without_deleted;
+
+use super::request::Context;
+
+/// Further rows of a type, and longer texts, are read again each time.
+const ROWS_MAX: usize = 256;
+const TEXT_BYTES_MAX: usize = 16 * 1024;
+
+pub(super) type RowCache<K, V> = RefCell<BTreeMap<K, V>>;
+
+fn cached<K: Ord, V: Clone>(
+    cache: &RowCache<K, V>,
+    key: K,
+    read: impl FnOnce() -> Option<V>,
+    size: fn(&V) -> usize,
+) -> Option<V> {
+    let mut cache = cache.borrow_mut();
+    if let Some(row) = cache.get(&key) {
+        return Some(row.clone());
+    }
+    let row = read()?;
+    if cache.len() < ROWS_MAX && size(&row) <= TEXT_BYTES_MAX {
+        cache.insert(key, row.clone());
+    }
+    Some(row)
+}
+
+impl Context<'_> {
+    pub(super) fn memory(&self, id: MemoryId) -> Option<Memory> {
+        cached(
+            &self.memories,
+            id,
+            || self.rows.memory(id),
+            |memory| memory.content.len(),
+        )
+    }
+
+    /// Without the passages of deleted memories.
+    pub(super) fn turn(&self, id: TurnId) -> Option<Turn> {
+        let read = || without_deleted(self.rows, self.rows.turn(id)?);
+        cached(&self.turns, id, read, |turn| turn.text.len())
+    }
+}
