@@ -1,7 +1,7 @@
-//! Changing the tables of a stopped single-node `waggle dev` directly, to plant rows that no request could write in time.
+//! Changing the tables of a stopped `waggle dev` directly, to plant rows that no request could write in time.
 
 use std::ops::Range;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context, Result, bail, ensure};
@@ -15,8 +15,8 @@ use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::graph::memory::VectorDraft;
 use waggle_domain::state::command::{Command, Entry, NewMemory, NewTurn, Remember};
 use waggle_domain::state::outcome::Outcome;
-use waggle_domain::state::tables::{Key, Row, ShardKey, Tables};
-use waggle_store::{Database, Start, StoreOptions};
+use waggle_domain::state::tables::{Area, Key, ReadTables, Row, ShardKey, Tables};
+use waggle_store::{Database, ShardTransaction, Start, StoreOptions};
 
 /// The project of planted turns and memories.
 pub const PROJECT: &str = "bench";
@@ -30,23 +30,34 @@ pub fn id(number: u64) -> [u8; 16] {
 /// The shard of the tenant `dev`. Drop it before the server starts again.
 pub struct Offline {
     pub tenant: TenantId,
-    database: Arc<Database>,
+    replicas: Vec<Arc<Database>>,
     shard: ShardId,
 }
 
 impl Offline {
     pub fn open(data: &Path) -> Result<Self> {
-        let store = DataDir::new(data.to_owned()).store();
-        let database = Database::open(&store, &StoreOptions::development(Start::Any))?;
+        Self::open_replicas(&[data.to_owned()])
+    }
+
+    /// The data directories of nodes that have applied the same entries.
+    pub fn open_replicas(nodes: &[PathBuf]) -> Result<Self> {
+        let open = |data: &PathBuf| {
+            Database::open(
+                &DataDir::new(data.clone()).store(),
+                &StoreOptions::development(Start::Any),
+            )
+        };
+        let replicas = nodes.iter().map(open).collect::<Result<Vec<_>, _>>()?;
+        let database = replicas.first().context("a data directory")?;
         let tenant: TenantId = "dev".parse().ok().context("a tenant id")?;
         let row = database.read(ShardId::META, |meta| meta.get(&Key::Shard(ShardKey::Placement)))?;
         let Some(Row::Placement(placement)) = row else {
-            bail!("{} has no placement", store.display());
+            bail!("{} has no placement", nodes[0].display());
         };
         Ok(Self {
             shard: placement.shard_of(&tenant).context("the tenant's shard")?,
             tenant,
-            database,
+            replicas,
         })
     }
 
@@ -109,10 +120,50 @@ impl Offline {
 
     /// Commits one transaction, without a log entry.
     pub fn edit(&self, change: impl FnOnce(&mut dyn Tables) -> Result<()>) -> Result<()> {
-        let applied = self.database.applied_state(self.shard)?.context("the applied state")?;
-        let mut tables = self.database.transaction(self.shard);
+        let mut tables = Replicated(
+            self.replicas
+                .iter()
+                .map(|database| database.transaction(self.shard))
+                .collect(),
+        );
         change(&mut tables)?;
-        tables.commit(&applied)?;
-        Ok(self.database.sync("sync planted rows")?)
+        for (tables, database) in tables.0.into_iter().zip(&self.replicas) {
+            tables.commit(&database.applied_state(self.shard)?.context("the applied state")?)?;
+            database.sync("sync planted rows")?;
+        }
+        Ok(())
+    }
+}
+
+/// Reads the first replica and writes to all.
+struct Replicated<'a>(Vec<ShardTransaction<'a>>);
+
+impl ReadTables for Replicated<'_> {
+    fn get(&self, key: &Key) -> Option<Row> {
+        self.0[0].get(key)
+    }
+
+    fn scan(&self, from: &Key, to: &Key, limit: usize) -> Vec<(Key, Row)> {
+        self.0[0].scan(from, to, limit)
+    }
+
+    fn scan_back(&self, from: &Key, to: &Key, limit: usize) -> Vec<(Key, Row)> {
+        self.0[0].scan_back(from, to, limit)
+    }
+}
+
+impl Tables for Replicated<'_> {
+    fn put(&mut self, key: Key, row: Row) {
+        self.0
+            .iter_mut()
+            .for_each(|tables| tables.put(key.clone(), row.clone()));
+    }
+
+    fn delete(&mut self, key: Key) {
+        self.0.iter_mut().for_each(|tables| tables.delete(key.clone()));
+    }
+
+    fn delete_all(&mut self, area: Area) {
+        self.0.iter_mut().for_each(|tables| tables.delete_all(area.clone()));
     }
 }

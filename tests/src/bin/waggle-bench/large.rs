@@ -129,12 +129,18 @@ async fn load_index(dev: &Dev, corpus: &Corpus) -> Result<(Duration, Duration)> 
         response = recall(&client, corpus, CALLS).await?;
     }
     let loaded = began.elapsed();
+    idle(dev.pid()).await?;
+    Ok((first, loaded))
+}
+
+async fn idle(pid: u32) -> Result<()> {
+    let began = Instant::now();
     loop {
         ensure!(began.elapsed() < WAIT_MAX, "the server does not become idle");
-        let before = cpu_seconds(dev.pid())?;
+        let before = cpu_seconds(pid)?;
         tokio::time::sleep(Duration::from_secs(1)).await;
-        if cpu_seconds(dev.pid())? - before < 0.05 {
-            return Ok((first, loaded));
+        if cpu_seconds(pid)? - before < 0.05 {
+            return Ok(());
         }
     }
 }

@@ -13,8 +13,9 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::graph::memory::VectorDraft;
 use waggle_domain::state::command::{NewMemory, NewTurn, Remember};
 use waggle_domain::state::tables::typed;
+use waggle_tests::cluster::Cluster;
+use waggle_tests::mcp::Client;
 use waggle_tests::offline::{self, Offline};
-use waggle_tests::server::Dev;
 
 use super::{Corpus, WAIT_MAX, disk_bytes, millis, quantile, resident_bytes};
 
@@ -25,6 +26,15 @@ const YEAR_EPISODES: u64 = 500_000;
 /// The project `p0` has this many sessions at every size. Project `pN` gets a share of the rest that falls as 1/N.
 const FIXED_SESSIONS: u64 = 100;
 const CALLS: u64 = 100;
+const SCOPES: [(&str, &str); 3] = [("fixed", "p0"), ("median", "p50"), ("largest", "p1")];
+/// Only the leader reads, so its successor starts without any index. The database has the budget of a production node.
+const SETTINGS: [(&str, &str); 2] = [
+    ("WAGGLE__GATEWAY__FOLLOWER_READS", "never"),
+    ("WAGGLE__NODE__STORE_BYTES_MAX", "256MiB"),
+];
+/// Leadership returns to the preferred node about 10 s after a start.
+const REBALANCED_AFTER: Duration = Duration::from_secs(15);
+const POLL: Duration = Duration::from_millis(50);
 
 type Figures = BTreeMap<String, Value>;
 
@@ -42,8 +52,9 @@ pub(crate) async fn main() -> Result<()> {
         let data = parent.join(format!("year-{episodes}"));
         if !data.with_extension("filled").exists() {
             ensure!(!data.exists(), "{} is incomplete; delete it", data.display());
-            super::create(&data, &corpus).await?;
-            fill(&data, &corpus, episodes / SESSION_EPISODES)?;
+            let nodes = create(&data, &corpus).await?;
+            fill(&nodes, &corpus, episodes / SESSION_EPISODES)?;
+            compress(&data).await?;
             std::fs::write(data.with_extension("filled"), "")?;
         }
         let mut figures = Box::pin(measure(&data, &corpus)).await?;
@@ -57,7 +68,7 @@ pub(crate) async fn main() -> Result<()> {
         }
     }
     for (name, cells) in table {
-        eprintln!("{name:32}{cells}");
+        eprintln!("{name:36}{cells}");
     }
     Ok(())
 }
@@ -122,8 +133,24 @@ fn session(offline: &Offline, corpus: &Corpus, number: u64, project: String, at:
     })
 }
 
-fn fill(data: &Path, corpus: &Corpus, sessions: u64) -> Result<()> {
-    let offline = Offline::open(data)?;
+async fn start(data: &Path) -> Result<Cluster> {
+    let cluster = Cluster::start_in(data, 3, 1, &SETTINGS)?;
+    cluster.whole().await?;
+    Ok(cluster)
+}
+
+/// Returns the data directories of a stopped cluster with one memory.
+async fn create(data: &Path, corpus: &Corpus) -> Result<Vec<PathBuf>> {
+    let cluster = start(data).await?;
+    super::store(&Client::of(&cluster.dev)?, corpus, u64::MAX).await?;
+    cluster.replicas_are_equal().await?;
+    let nodes = (1..=3).map(|id| Ok(cluster.node(id)?.data_dir.clone())).collect();
+    cluster.stop()?;
+    nodes
+}
+
+fn fill(nodes: &[PathBuf], corpus: &Corpus, sessions: u64) -> Result<()> {
+    let offline = Offline::open_replicas(nodes)?;
     let apart = 365 * Millis::DAY / (YEAR_EPISODES / SESSION_EPISODES) as i64;
     for first in (0..sessions).step_by(100) {
         if first.is_multiple_of(5_000) {
@@ -152,15 +179,36 @@ fn fill(data: &Path, corpus: &Corpus, sessions: u64) -> Result<()> {
     Ok(())
 }
 
+/// A cluster compresses turns within a minute, so a year's backlog would distort the measurement.
+async fn compress(data: &Path) -> Result<()> {
+    eprintln!("compressing the turns");
+    let cluster = start(data).await?;
+    tokio::time::sleep(REBALANCED_AFTER).await;
+    let url = format!("{}/api/transcripts/sweep", cluster.dev.mcp_url.trim_end_matches("/mcp"));
+    let http = reqwest::Client::builder().no_proxy().build()?;
+    loop {
+        let response = http
+            .post(&url)
+            .bearer_auth(&cluster.dev.api_key)
+            .json(&json!({}))
+            .send()
+            .await?;
+        if response.error_for_status()?.json::<Value>().await?["more"] != true {
+            return cluster.stop();
+        }
+    }
+}
+
 struct Caller<'a> {
     http: reqwest::Client,
-    dev: &'a Dev,
+    mcp_url: String,
+    api_key: String,
     corpus: &'a Corpus,
 }
 
 impl Caller<'_> {
     async fn call(&self, kind: &str, project: &str, number: u64) -> Result<String> {
-        let (base, text) = (self.dev.mcp_url.trim_end_matches("/mcp"), self.corpus.query(number));
+        let (base, text) = (self.mcp_url.trim_end_matches("/mcp"), self.corpus.query(number));
         let post = |path: &str, body: Value| self.http.post(format!("{base}/api/{path}")).body(body.to_string());
         let request = match kind {
             "briefing" => self
@@ -180,7 +228,7 @@ impl Caller<'_> {
                 )
             }
         };
-        let response = request.bearer_auth(&self.dev.api_key).send().await?;
+        let response = request.bearer_auth(&self.api_key).send().await?;
         let (status, body) = (response.status(), response.text().await?);
         ensure!(status.is_success(), "{kind}: {status} {body}");
         Ok(body)
@@ -209,41 +257,74 @@ impl Caller<'_> {
         figures.extend([50, 99].map(|share| (format!("{name}_{kind}_p{share}_ms"), json!(quantile(&micros, share)))));
         Ok(())
     }
+
+    async fn time_projects(&self, prefix: &str, figures: &mut Figures) -> Result<()> {
+        for (name, project) in SCOPES {
+            let name = format!("{prefix}{name}");
+            figures.insert(format!("{name}_load_ms"), json!(millis(self.load(project).await?)));
+            for kind in ["briefing", "prompt", "question"] {
+                self.time(kind, (&name, project), figures).await?;
+            }
+        }
+        self.time("write", (&format!("{prefix}largest"), "p1"), figures).await
+    }
+}
+
+/// Waits for a leader other than `killed`.
+async fn leader(cluster: &Cluster, killed: Option<u64>) -> Result<u64> {
+    let began = Instant::now();
+    loop {
+        match cluster.busiest_leader().await {
+            Ok(leader) if Some(leader) != killed => return Ok(leader),
+            found => ensure!(began.elapsed() < WAIT_MAX, "no leader was elected: {found:?}"),
+        }
+        tokio::time::sleep(POLL).await;
+    }
 }
 
 async fn measure(data: &Path, corpus: &Corpus) -> Result<Figures> {
     eprintln!("measuring {}", data.display());
-    let (dev, mut figures) = (Dev::start(data)?, Figures::new());
-    waggle_tests::install_tls_provider();
+    let (mut cluster, mut figures) = (start(data).await?, Figures::new());
+    tokio::time::sleep(REBALANCED_AFTER).await;
+    for id in 1..=3 {
+        super::idle(cluster.node(id)?.pid).await?;
+    }
     let caller = Caller {
         http: reqwest::Client::builder().no_proxy().build()?,
-        dev: &dev,
+        mcp_url: cluster.dev.mcp_url.clone(),
+        api_key: cluster.dev.api_key.clone(),
         corpus,
     };
-    for scope in [("fixed", "p0"), ("median", "p50"), ("largest", "p1")] {
-        figures.insert(
-            format!("{}_load_ms", scope.0),
-            json!(millis(caller.load(scope.1).await?)),
-        );
-        for kind in ["briefing", "prompt", "question"] {
-            caller.time(kind, scope, &mut figures).await?;
-        }
-    }
+    let node = cluster.node(leader(&cluster, None).await?)?.clone();
+    caller.time_projects("", &mut figures).await?;
+    eprintln!("loading all projects");
     for project in 2..PROJECTS {
         caller.load(&format!("p{project}")).await?;
     }
-    figures.insert(
-        "resident_projects_mb".to_owned(),
-        json!(resident_bytes(dev.pid())? / 1_000_000),
-    );
+    let megabytes = |bytes: u64| json!(bytes / 1_000_000);
+    figures.insert("resident_projects_mb".to_owned(), megabytes(resident_bytes(node.pid)?));
+    eprintln!("loading the whole tenant");
     figures.insert("tenant_load_ms".to_owned(), json!(millis(caller.load("").await?)));
     caller.time("question", ("tenant", ""), &mut figures).await?;
-    caller.time("write", ("largest", "p1"), &mut figures).await?;
     figures.insert(
         "resident_with_tenant_mb".to_owned(),
-        json!(resident_bytes(dev.pid())? / 1_000_000),
+        megabytes(resident_bytes(node.pid)?),
     );
-    dev.stop()?;
-    figures.insert("disk_mb".to_owned(), json!(disk_bytes(data)? / 1_000_000));
+    figures.insert(
+        "disk_mb".to_owned(),
+        megabytes(disk_bytes(&node.data_dir.join("store/db"))?),
+    );
+    ensure!(
+        leader(&cluster, None).await? == node.id,
+        "the leader changed during the measurement"
+    );
+
+    eprintln!("killing the leader");
+    let killed_at = Instant::now();
+    cluster.kill_nine(node.id)?;
+    leader(&cluster, Some(node.id)).await?;
+    figures.insert("failover_election_ms".to_owned(), json!(millis(killed_at.elapsed())));
+    caller.time_projects("failover_", &mut figures).await?;
+    cluster.stop()?;
     Ok(figures)
 }
