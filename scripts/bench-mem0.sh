@@ -13,7 +13,9 @@ if ! cmp -s scripts/compare-mem0/requirements.txt "$tools/installed.txt"; then
     micromamba create -y -q -p "$tools/postgres" --override-channels -c conda-forge postgresql pgvector > /dev/null
     python3 -m venv "$tools/python"
     "$tools/python/bin/pip" install --quiet --disable-pip-version-check -r scripts/compare-mem0/requirements.txt
+    # spaCy's model is not on PyPI.
+    micromamba create -y -q -p "$tools/model" --override-channels -c conda-forge --no-deps spacy-model-en_core_web_sm=3.8.0 > /dev/null
     cp scripts/compare-mem0/requirements.txt "$tools/installed.txt"
 fi
 waggle=${WAGGLE_BIN:-$(scripts/dist.sh)/waggle}
-PATH=$tools/postgres/bin:$PATH exec "$tools/python/bin/python" scripts/compare-mem0/side_by_side.py "$waggle" "$texts"
+PYTHONPATH=$tools/model PATH=$tools/postgres/bin:$PATH exec "$tools/python/bin/python" scripts/compare-mem0/side_by_side.py "$waggle" "$texts"

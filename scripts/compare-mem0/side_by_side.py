@@ -1,4 +1,4 @@
-"""Stores and searches the same texts in Waggle Cluster and in mem0 on pgvector: same model, no LLM, one client."""
+"""Stores and searches the same texts in Waggle Cluster and in mem0 with pgvector and spaCy: same model, no LLM, one client."""
 
 # mypy: disable-error-code="import-not-found, import-untyped"
 
@@ -61,6 +61,9 @@ class Embedder:
         vector = self.session.run(None, inputs)[0][0].mean(axis=0)
         return list((vector / np.linalg.norm(vector)).tolist())
 
+    def embed_batch(self, texts: list[str], _action: str | None = None) -> list[list[float]]:
+        return [self.embed(text) for text in texts]
+
 
 class Mem0:
     """The library in this process, and PostgreSQL with its default, synchronous commits."""
@@ -77,6 +80,9 @@ class Mem0:
         subprocess.run([*control, "-o", f"-h 127.0.0.1 -p {port} -k ''", "start"], check=True)
         stack.callback(subprocess.run, [*control, "-m", "fast", "stop"], check=True)
 
+        # mem0 would download a missing model, or go on without it.
+        if not importlib.import_module("spacy.util").is_package("en_core_web_sm"):
+            sys.exit("spaCy's model en_core_web_sm is not installed")
         os.environ.update(MEM0_TELEMETRY="False", MEM0_DIR=str(folder))
         # It reads these at its import.
         library = importlib.import_module("mem0")
