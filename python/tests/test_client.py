@@ -34,6 +34,13 @@ class ClientTest(unittest.TestCase):
         self.assertRaises(waggle_agent.InvalidRequestError, self.client.add, "x", kind="rumour")
         self.assertRaises(waggle_agent.AuthenticationError, Client(URL, "wg_dev_wrong").search, "ferry")
 
+    def test_a_project_whose_users_share_a_namespace_is_reported_once(self):
+        with self.assertLogs("waggle_agent") as logs:
+            for name in ("acme/Café", "Help Desk", "Help Desk"):
+                self.assertEqual(Client(URL, "unused", project=name).for_user("ana").project, f"{name}/users/ana")
+        self.assertEqual(len(logs.output), 1)
+        self.assertIn("'Help Desk' share the namespace", logs.output[0])
+
     def test_a_user_reaches_nothing_of_another(self):
         alice = self.client.for_user("alice")
         for reply in ("Noted.", "A regenerated reply."):

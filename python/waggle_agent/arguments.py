@@ -1,8 +1,10 @@
 """Turns a caller's values into those of a request."""
 
 import enum
+import functools
 import hashlib
 import json
+import logging
 import numbers
 import re
 import uuid
@@ -37,7 +39,20 @@ def project_of(project: str, user_id: Id | Default) -> str:
         raise ValueError("user_id must be a non-empty string, an integer or a UUID, and needs a project")
     if not re.fullmatch(r"[a-z0-9_-]{1,48}", user_id):
         user_id = f"h.{digest(user_id)}"
+    _warn_of_shared_namespace(project.strip())
     return f"{project.strip()}/users/{user_id}"
+
+
+@functools.lru_cache(maxsize=256)
+def _warn_of_shared_namespace(project: str) -> None:
+    """Once for each name. It is no error, because programs for release 0.1 use such names."""
+    segments = project.split("/")
+    if len(segments) > 6 or not all(re.fullmatch(r"(?!\.\.?$)[\w.-]+", segment) for segment in segments):
+        logging.getLogger("waggle_agent").warning(
+            "the users of the project %r share the namespace 'default', so they cannot have separate permissions or quotas; "
+            "name a new project with letters, digits, '-', '_' and '.'",
+            project,
+        )
 
 
 def id_of(value: object, name: str) -> str:

@@ -13,7 +13,22 @@ export function userProject(project: string | undefined, userId: unknown): strin
     const id = idOf(userId, "userId");
     if (!id || !project?.trim())
         throw new TypeError("userId must be a non-empty string or an integer, and needs a project");
+    warnOfSharedNamespace(project.trim());
     return `${project.trim()}/users/${/^[a-z0-9_-]{1,48}$/.test(id) ? id : `h.${digest(id)}`}`;
+}
+
+let hasWarned = false;
+
+/** It is no error, because programs for release 0.1 use such names. */
+function warnOfSharedNamespace(project: string): void {
+    const segments = project.split("/");
+    const isPath = segments.length <= 6 && segments.every((segment) => /^(?!\.\.?$)[\p{L}\p{N}_.-]+$/u.test(segment));
+    if (isPath || hasWarned) return;
+    hasWarned = true;
+    console.warn(
+        `waggle-agent: the users of the project ${JSON.stringify(project)} share the namespace "default", so they ` +
+            `cannot have separate permissions or quotas; name a new project with letters, digits, "-", "_" and "."`,
+    );
 }
 
 /** An ID as text; "" if there is none. An unsafe integer may have been rounded to another user's. */
