@@ -225,7 +225,8 @@ def restore_tenant(cluster: Cluster, mode: str, tenant: str, count: int, baselin
         for number in changed:
             if not cluster.call(key, f"graph/nodes/{memory_id(number)}")["content"].startswith("Sample"):
                 raise RuntimeError(f"--{mode} did not restore {memory_id(number)}")
-        cluster.settle(key)
+        if mode == "replace":
+            cluster.settle(key)
     return {
         f"{mode}_s": result.seconds,
         f"{mode}_time_ratio": result.seconds / baseline.seconds,

@@ -284,6 +284,69 @@ async fn a_restore_brings_back_neither_a_deleted_tenant_nor_erased_tags() -> Res
     new.stop()
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_keeps_a_memory_without_its_erased_edit_or_metadata() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let operator = Operator {
+        folder: folder.path().to_owned(),
+        endpoint: None,
+    };
+    let options = ["--gateways", "2", "--shards", "2"];
+    let old = Dev::start_with(&folder.path().join("old"), &options)?;
+    let admin = waggle_tests::operator::Operator::of_cluster(&old)?;
+    let key = admin.run("key create --tenant-id dev --name editor").await?;
+    let (owner, editor) = (
+        Client::of(&old)?,
+        Client::new(&old.mcp_url, key["raw_api_key"].as_str().context("the key")?)?,
+    );
+    let fact = |content: &str, note: &str| json!({"label": "Fact", "content": content, "node_type": "fact", "metadata": {"note": note}});
+    let edited = owner
+        .call("store_node", fact("The ferry leaves at dawn", "none"))
+        .await?
+        .ok()?;
+    let annotated = owner
+        .call("store_node", fact("Badges are blue", "hazelnut"))
+        .await?
+        .ok()?;
+    let own = editor.call("store_node", fact("Lunch is at one", "none")).await?.ok()?;
+    editor
+        .call(
+            "update_node",
+            json!({"node_id": edited.str("id")?, "content": "The ferry leaves for Zanzibar"}),
+        )
+        .await?
+        .ok()?;
+    let create = "backup create --config old/config/gateway-1.toml --to backups";
+    operator.json(create).await?;
+    owner
+        .call(
+            "update_node",
+            json!({"node_id": annotated.str("id")?, "metadata": {"note": "none"}}),
+        )
+        .await?
+        .ok()?;
+    admin.run("erase --tenant-id dev --pattern hazelnut").await?;
+    admin
+        .run(&format!("erase --tenant-id dev --author {}", own.str("author")?))
+        .await?;
+    operator.json(&format!("{create} --erasures-only")).await?;
+    old.stop()?;
+
+    operator.prepare_new_node().await?;
+    operator
+        .json(&format!(
+            "backup restore --from backups --config new/config/node-1.toml {SECRETS}"
+        ))
+        .await?;
+    let new = Dev::start_with(&folder.path().join("new"), &options)?;
+    let all = export(&operator, &new.mcp_url, "new.json").await?;
+    assert_eq!(
+        ["at dawn", "Badges", "Zanzibar", "hazelnut"].map(|text| all.contains(text)),
+        [true, true, false, false]
+    );
+    new.stop()
+}
+
 /// `backup restore-tenant` reads a backup through such a server.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_on_restored_data_runs_no_retention_or_ageing() -> Result<()> {

@@ -164,6 +164,29 @@ async fn a_peer_keeps_its_own_work_and_undoes_no_erasure() -> Result<()> {
     here.holds("terrace", true).await?;
     is_gone(&ana, &deleted).await?;
 
+    // A link's note that was erased in this site's trash does not return from the peer's.
+    let one = ana.store("shared", "fact", "The kiosk opens at six").await?;
+    let other = ana.store("shared", "fact", "Lockers are on the roof").await?;
+    let link = ana
+        .tool(
+            "store_edge",
+            json!({"source_id": one["id"], "target_id": other["id"], "relationship": "contradicts"}),
+        )
+        .await?;
+    ana.tool(
+        "resolve_conflict",
+        json!({"edge_id": link["id"], "resolution_note": "see hazelnut"}),
+    )
+    .await?;
+    there.holds("hazelnut", true).await?;
+    ana.delete(&one).await?;
+    is_gone(&peer, &one).await?;
+    operator.erase_by("text", "hazelnut").await?;
+    peer.untrash(&one).await?;
+    here.holds("kiosk", true).await?;
+    there.delivered_to("site-1").await?;
+    here.holds("hazelnut", false).await?;
+
     // What left this site's trash before an erasure does not return from the peer's.
     let secret = ana.store("shared", "fact", "The pager code is walnut").await?;
     there.holds("walnut", true).await?;

@@ -15,6 +15,7 @@ use waggle_client::output::OutputArgs;
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::state::recovery::RestorePage;
+use waggle_domain::state::tables::typed::TenantRows;
 
 use self::report::Report;
 use super::selection::Selection;
@@ -106,12 +107,7 @@ pub(super) fn run(args: &Args) -> Result<()> {
         if !args.dry_run {
             target.begin(&number, exists)?;
         }
-        let (mut progress, mut count) = (Progress::new(), 0);
-        waggle_domain::query::tenant_restore::pages(rows, &mut |page| {
-            count += page.contents.len();
-            progress.show(|| format!("compared {count} records"));
-            target.send(&page, &query, dir.path(), &mut report)
-        })
+        target.send_all(rows, &query, dir.path(), &mut report)
     })?;
     let again = format!("run this again with --replace {}", target.tenant);
     staged.map_err(|error| {
@@ -218,6 +214,29 @@ impl Remote<'_> {
             )?;
         }
         self.step(&json!({"action": "begin", "restore": number})).map(drop)
+    }
+
+    /// Reads the next page while the cluster compares the last one.
+    fn send_all(&self, rows: TenantRows<'_>, query: &[(&str, String)], dir: &Path, report: &mut Report) -> Result<()> {
+        std::thread::scope(|scope| {
+            let (sender, pages) = std::sync::mpsc::sync_channel::<RestorePage>(0);
+            let sending = scope.spawn(move || {
+                let (mut progress, mut count) = (Progress::new(), 0);
+                pages.into_iter().try_for_each(|page| {
+                    count += page.contents.len();
+                    progress.show(|| format!("compared {count} records"));
+                    self.send(&page, query, dir, report)
+                })
+            });
+            let read = waggle_domain::query::tenant_restore::pages(rows, &mut |page| {
+                sender.send(page).ok().context("the upload has ended")
+            });
+            drop(sender);
+            sending
+                .join()
+                .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+                .and(read)
+        })
     }
 
     fn send(&self, page: &RestorePage, query: &[(&str, String)], dir: &Path, report: &mut Report) -> Result<()> {
