@@ -339,6 +339,9 @@ fn http_trusting(base: &str, ca_file: Option<&Path>) -> Result<reqwest::Client> 
             roots.push(reqwest::Certificate::from_der(&der).context("read the CA file")?);
         }
         builder = builder.tls_certs_only(roots);
+    } else if base.starts_with("http://") && is_loopback(base) {
+        // On Linux, reading the system's certificates would be much of a hook's work.
+        builder = builder.tls_certs_only([]);
     }
     builder.build().context("set up HTTP")
 }

@@ -39,7 +39,7 @@ pub enum Verb {
     Show(Show),
     /// Change a memory or retire it. Earlier versions are kept.
     Edit(change::Edit),
-    /// Delete a memory with its history. Its source turns stay; see `waggle erase`.
+    /// Delete a memory with its history, into the trash if that is on. Its source turns stay; see `waggle erase`.
     Delete(change::Delete),
     /// List stored merges and closures that the current rules would reject, and optionally undo them.
     Recheck(recheck::Args),

@@ -118,13 +118,13 @@ impl Report {
         }
         let _ = writeln!(
             text,
-            "{} {} conversations: {} memories added, {} links, {} retired, {} operations skipped. Tokens: {} in, {} out.",
+            "{} {}: {} added, {}, {} retired, {} skipped. Tokens: {} in, {} out.",
             if self.dry_run { "Dry run of" } else { "Curated" },
-            self.conversations_curated,
-            self.memories_added,
-            self.links_added,
+            counted(self.conversations_curated, "conversation", "conversations"),
+            counted(self.memories_added, "memory", "memories"),
+            counted(self.links_added, "link", "links"),
             self.memories_retired,
-            self.operations_skipped,
+            counted(self.operations_skipped, "operation", "operations"),
             self.input_tokens,
             self.output_tokens
         );
@@ -190,4 +190,8 @@ impl Totals {
             .and_then(|()| std::fs::rename(&part, path))
             .with_context(|| format!("write {}", path.display()))
     }
+}
+
+fn counted(count: u64, one: &str, many: &str) -> String {
+    format!("{count} {}", if count == 1 { one } else { many })
 }
