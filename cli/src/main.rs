@@ -1,5 +1,6 @@
 //! The `waggle` binary: every role and every command. Arguments and output only; the work is done by the crates below.
 
+mod allocator;
 mod commands;
 mod config_file;
 #[cfg(test)]
@@ -17,18 +18,6 @@ use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use waggle_client::{commands as client, failure};
 
 use commands::retention::run_as_json;
-
-// A server's resident bytes are what its users see: freed pages go back to the system within a second, by a thread of
-// the allocator, and few arenas keep few half-used pages.
-#[global_allocator]
-static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
-
-#[expect(
-    unsafe_code,
-    reason = "jemalloc reads its settings from a symbol of this name before main runs"
-)]
-#[unsafe(export_name = "_rjem_malloc_conf")]
-static ALLOCATOR_SETTINGS: &[u8] = b"background_thread:true,dirty_decay_ms:1000,muzzy_decay_ms:0,narenas:4\0";
 
 /// Shared long-term memory for AI agents.
 ///
@@ -172,6 +161,9 @@ fn main() -> ExitCode {
         Ok(cli) => cli,
         Err(error) => return waggle_client::command::wrong_arguments(&error),
     };
+    if matches!(cli.command, Command::Dev(_) | Command::Node(_)) {
+        allocator::limit_arenas();
+    }
     let outcome = match cli.command {
         Command::Dev(args) => roles::dev::run(args),
         Command::Client(command) => return command.run(),
