@@ -1,8 +1,10 @@
 //! A year of fifty people's coding sessions in one tenant; `make bench-year` runs it. Texts and vectors are synthetic.
 
+mod measure;
+
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
@@ -17,7 +19,7 @@ use waggle_tests::cluster::Cluster;
 use waggle_tests::mcp::Client;
 use waggle_tests::offline::{self, Offline};
 
-use super::{Corpus, WAIT_MAX, disk_bytes, millis, quantile, resident_bytes};
+use super::Corpus;
 
 const PEOPLE: u64 = 50;
 const PROJECTS: u64 = 100;
@@ -25,8 +27,6 @@ const SESSION_EPISODES: u64 = 10;
 const YEAR_EPISODES: u64 = 500_000;
 /// The project `p0` has this many sessions at every size. Project `pN` gets a share of the rest that falls as 1/N.
 const FIXED_SESSIONS: u64 = 100;
-const CALLS: u64 = 100;
-const SCOPES: [(&str, &str); 3] = [("fixed", "p0"), ("median", "p50"), ("largest", "p1")];
 /// Only the leader reads, so its successor starts without any index. The database has the budget of a production node.
 const SETTINGS: [(&str, &str); 2] = [
     ("WAGGLE__GATEWAY__FOLLOWER_READS", "never"),
@@ -34,9 +34,6 @@ const SETTINGS: [(&str, &str); 2] = [
 ];
 /// Leadership returns to the preferred node about 10 s after a start.
 const REBALANCED_AFTER: Duration = Duration::from_secs(15);
-const POLL: Duration = Duration::from_millis(50);
-
-type Figures = BTreeMap<String, Value>;
 
 #[tokio::main]
 pub(crate) async fn main() -> Result<()> {
@@ -47,6 +44,7 @@ pub(crate) async fn main() -> Result<()> {
     let parent = std::env::var_os("BENCH_DATA").map_or(folder.path().to_owned(), PathBuf::from);
     std::fs::create_dir_all(&parent)?;
     let mut table: BTreeMap<String, String> = BTreeMap::new();
+    let mut filled = Vec::new();
     for size in sizes.split([' ', ',']) {
         let episodes: u64 = size.parse().context("BENCH_SIZES is a list of numbers")?;
         let data = parent.join(format!("year-{episodes}"));
@@ -57,8 +55,9 @@ pub(crate) async fn main() -> Result<()> {
             compress(&data).await?;
             std::fs::write(data.with_extension("filled"), "")?;
         }
-        let mut figures = Box::pin(measure(&data, &corpus)).await?;
-        figures.insert("episodes".to_owned(), json!(episodes));
+        filled.push((episodes, data));
+    }
+    for figures in Box::pin(measure::all(&filled, &corpus)).await? {
         println!("{}", json!(figures));
         for (name, value) in figures {
             table
@@ -197,134 +196,4 @@ async fn compress(data: &Path) -> Result<()> {
             return cluster.stop();
         }
     }
-}
-
-struct Caller<'a> {
-    http: reqwest::Client,
-    mcp_url: String,
-    api_key: String,
-    corpus: &'a Corpus,
-}
-
-impl Caller<'_> {
-    async fn call(&self, kind: &str, project: &str, number: u64) -> Result<String> {
-        let (base, text) = (self.mcp_url.trim_end_matches("/mcp"), self.corpus.query(number));
-        let post = |path: &str, body: Value| self.http.post(format!("{base}/api/{path}")).body(body.to_string());
-        let request = match kind {
-            "briefing" => self
-                .http
-                .get(format!("{base}/api/page?personal=true&project={project}")),
-            "prompt" => post(
-                "prompt-context",
-                json!({"project": project, "prompt": text, "first": true}),
-            ),
-            "question" => post("tools/query_graph", json!({"project": project, "query": text})),
-            _ => {
-                let messages = json!([{"role": "user", "content": text}, {"role": "assistant", "content": self.corpus.text(number, 5..36)?.0}]);
-                let session = format!("new-{}", std::time::UNIX_EPOCH.elapsed()?.as_micros());
-                post(
-                    "transcripts/handoff?episodes=true",
-                    json!({"project": project, "agent_id": "claude-code", "session_id": session, "messages": messages}),
-                )
-            }
-        };
-        let response = request.bearer_auth(&self.api_key).send().await?;
-        let (status, body) = (response.status(), response.text().await?);
-        ensure!(status.is_success(), "{kind}: {status} {body}");
-        Ok(body)
-    }
-
-    /// The time until a question gets a complete result.
-    async fn load(&self, project: &str) -> Result<Duration> {
-        let began = Instant::now();
-        while self.call("question", project, 0).await?.contains("index_warming") {
-            ensure!(began.elapsed() < WAIT_MAX, "the index is still loading");
-            tokio::time::sleep(Duration::from_millis(250)).await;
-        }
-        Ok(began.elapsed())
-    }
-
-    async fn time(&self, kind: &str, (name, project): (&str, &str), figures: &mut Figures) -> Result<()> {
-        self.call(kind, project, 0).await?;
-        // New texts each time, so that no query's vector is cached.
-        let (first, mut micros) = (figures.len() as u64 * CALLS, Vec::new());
-        for number in first..first + CALLS {
-            let sent = Instant::now();
-            self.call(kind, project, number).await?;
-            micros.push(sent.elapsed().as_micros() as u64);
-        }
-        micros.sort_unstable();
-        figures.extend([50, 99].map(|share| (format!("{name}_{kind}_p{share}_ms"), json!(quantile(&micros, share)))));
-        Ok(())
-    }
-
-    async fn time_projects(&self, prefix: &str, figures: &mut Figures) -> Result<()> {
-        for (name, project) in SCOPES {
-            let name = format!("{prefix}{name}");
-            figures.insert(format!("{name}_load_ms"), json!(millis(self.load(project).await?)));
-            for kind in ["briefing", "prompt", "question"] {
-                self.time(kind, (&name, project), figures).await?;
-            }
-        }
-        self.time("write", (&format!("{prefix}largest"), "p1"), figures).await
-    }
-}
-
-/// Waits for a leader other than `killed`.
-async fn leader(cluster: &Cluster, killed: Option<u64>) -> Result<u64> {
-    let began = Instant::now();
-    loop {
-        match cluster.busiest_leader().await {
-            Ok(leader) if Some(leader) != killed => return Ok(leader),
-            found => ensure!(began.elapsed() < WAIT_MAX, "no leader was elected: {found:?}"),
-        }
-        tokio::time::sleep(POLL).await;
-    }
-}
-
-async fn measure(data: &Path, corpus: &Corpus) -> Result<Figures> {
-    eprintln!("measuring {}", data.display());
-    let (mut cluster, mut figures) = (start(data).await?, Figures::new());
-    tokio::time::sleep(REBALANCED_AFTER).await;
-    for id in 1..=3 {
-        super::idle(cluster.node(id)?.pid).await?;
-    }
-    let caller = Caller {
-        http: reqwest::Client::builder().no_proxy().build()?,
-        mcp_url: cluster.dev.mcp_url.clone(),
-        api_key: cluster.dev.api_key.clone(),
-        corpus,
-    };
-    let node = cluster.node(leader(&cluster, None).await?)?.clone();
-    caller.time_projects("", &mut figures).await?;
-    eprintln!("loading all projects");
-    for project in 2..PROJECTS {
-        caller.load(&format!("p{project}")).await?;
-    }
-    let megabytes = |bytes: u64| json!(bytes / 1_000_000);
-    figures.insert("resident_projects_mb".to_owned(), megabytes(resident_bytes(node.pid)?));
-    eprintln!("loading the whole tenant");
-    figures.insert("tenant_load_ms".to_owned(), json!(millis(caller.load("").await?)));
-    caller.time("question", ("tenant", ""), &mut figures).await?;
-    figures.insert(
-        "resident_with_tenant_mb".to_owned(),
-        megabytes(resident_bytes(node.pid)?),
-    );
-    figures.insert(
-        "disk_mb".to_owned(),
-        megabytes(disk_bytes(&node.data_dir.join("store/db"))?),
-    );
-    ensure!(
-        leader(&cluster, None).await? == node.id,
-        "the leader changed during the measurement"
-    );
-
-    eprintln!("killing the leader");
-    let killed_at = Instant::now();
-    cluster.kill_nine(node.id)?;
-    leader(&cluster, Some(node.id)).await?;
-    figures.insert("failover_election_ms".to_owned(), json!(millis(killed_at.elapsed())));
-    caller.time_projects("failover_", &mut figures).await?;
-    cluster.stop()?;
-    Ok(figures)
 }

@@ -1,0 +1,175 @@
+//! Measures the filled clusters side by side. They take turns call by call, because a shared machine's speed drifts.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
+use serde_json::{Value, json};
+use waggle_tests::cluster::Cluster;
+use waggle_tests::machine::{disk_bytes, millis, quantile, resident_bytes};
+
+use super::{PROJECTS, REBALANCED_AFTER, start};
+use crate::large::{Corpus, WAIT_MAX, idle};
+
+const CALLS: u64 = 100;
+const SCOPES: [(&str, &str); 3] = [("fixed", "p0"), ("median", "p50"), ("largest", "p1")];
+const POLL: Duration = Duration::from_millis(50);
+
+type Figures = BTreeMap<String, Value>;
+
+struct Size<'a> {
+    cluster: Cluster,
+    http: reqwest::Client,
+    corpus: &'a Corpus,
+    figures: Figures,
+}
+
+impl Size<'_> {
+    async fn call(&self, kind: &str, project: &str, number: u64) -> Result<String> {
+        let (base, text) = (
+            self.cluster.dev.mcp_url.trim_end_matches("/mcp"),
+            self.corpus.query(number),
+        );
+        let post = |path: &str, body: Value| self.http.post(format!("{base}/api/{path}")).body(body.to_string());
+        let request = match kind {
+            "briefing" => self
+                .http
+                .get(format!("{base}/api/page?personal=true&project={project}")),
+            "prompt" => post(
+                "prompt-context",
+                json!({"project": project, "prompt": text, "first": true}),
+            ),
+            "question" => post("tools/query_graph", json!({"project": project, "query": text})),
+            _ => {
+                let messages = json!([{"role": "user", "content": text}, {"role": "assistant", "content": self.corpus.text(number, 5..36)?.0}]);
+                let session = format!("new-{}", std::time::UNIX_EPOCH.elapsed()?.as_micros());
+                post(
+                    "transcripts/handoff?episodes=true",
+                    json!({"project": project, "agent_id": "claude-code", "session_id": session, "messages": messages}),
+                )
+            }
+        };
+        let response = request.bearer_auth(&self.cluster.dev.api_key).send().await?;
+        let (status, body) = (response.status(), response.text().await?);
+        ensure!(status.is_success(), "{kind}: {status} {body}");
+        Ok(body)
+    }
+
+    /// The time until a question gets a complete result.
+    async fn load(&self, project: &str) -> Result<Duration> {
+        let began = Instant::now();
+        while self.call("question", project, 0).await?.contains("index_warming") {
+            ensure!(began.elapsed() < WAIT_MAX, "the index is still loading");
+            tokio::time::sleep(Duration::from_millis(250)).await;
+        }
+        Ok(began.elapsed())
+    }
+
+    async fn time_loads(&mut self, prefix: &str, scopes: &[(&str, &str)]) -> Result<()> {
+        for (name, project) in scopes {
+            let time = millis(self.load(project).await?);
+            self.figures.insert(format!("{prefix}{name}_load_ms"), json!(time));
+        }
+        Ok(())
+    }
+
+    fn note_bytes(&mut self, name: &str, bytes: u64) {
+        self.figures.insert(format!("{name}_mb"), json!(bytes / 1_000_000));
+    }
+}
+
+async fn time(sizes: &mut [Size<'_>], kind: &str, name: &str, project: &str) -> Result<()> {
+    // New texts each time, so that no query's vector is cached.
+    let first = sizes[0].figures.len() as u64 * CALLS;
+    let mut times = vec![Vec::new(); sizes.len()];
+    for number in first..=first + CALLS {
+        for (size, micros) in sizes.iter().zip(&mut times) {
+            let sent = Instant::now();
+            size.call(kind, project, number).await?;
+            micros.extend((number > first).then(|| sent.elapsed().as_micros() as u64));
+        }
+    }
+    for (size, mut micros) in sizes.iter_mut().zip(times) {
+        micros.sort_unstable();
+        size.figures
+            .extend([50, 99].map(|share| (format!("{name}_{kind}_p{share}_ms"), json!(quantile(&micros, share)))));
+    }
+    Ok(())
+}
+
+async fn time_projects(sizes: &mut [Size<'_>], prefix: &str) -> Result<()> {
+    for (name, project) in SCOPES {
+        for kind in ["briefing", "prompt", "question"] {
+            time(sizes, kind, &format!("{prefix}{name}"), project).await?;
+        }
+    }
+    time(sizes, "write", &format!("{prefix}largest"), "p1").await
+}
+
+/// Waits for a leader other than `killed`.
+async fn leader(cluster: &Cluster, killed: Option<u64>) -> Result<u64> {
+    let began = Instant::now();
+    loop {
+        match cluster.busiest_leader().await {
+            Ok(leader) if Some(leader) != killed => return Ok(leader),
+            found => ensure!(began.elapsed() < WAIT_MAX, "no leader was elected: {found:?}"),
+        }
+        tokio::time::sleep(POLL).await;
+    }
+}
+
+pub(super) async fn all(filled: &[(u64, PathBuf)], corpus: &Corpus) -> Result<Vec<Figures>> {
+    let (mut sizes, mut leaders) = (Vec::new(), Vec::new());
+    for (episodes, data) in filled {
+        sizes.push(Size {
+            cluster: start(data).await?,
+            http: reqwest::Client::builder().no_proxy().build()?,
+            corpus,
+            figures: Figures::from([("episodes".to_owned(), json!(episodes))]),
+        });
+    }
+    tokio::time::sleep(REBALANCED_AFTER).await;
+    for Size { cluster, .. } in &sizes {
+        for id in 1..=3 {
+            idle(cluster.node(id)?.pid).await?;
+        }
+        leaders.push(cluster.node(leader(cluster, None).await?)?.clone());
+    }
+    eprintln!("measuring three projects");
+    for size in &mut sizes {
+        size.time_loads("", &SCOPES).await?;
+    }
+    time_projects(&mut sizes, "").await?;
+
+    for (size, node) in sizes.iter_mut().zip(&leaders) {
+        eprintln!("loading all indexes of {} episodes", size.figures["episodes"]);
+        for project in 2..PROJECTS {
+            size.load(&format!("p{project}")).await?;
+        }
+        size.note_bytes("resident_projects", resident_bytes(node.pid)?);
+        size.time_loads("", &[("tenant", "")]).await?;
+    }
+    time(&mut sizes, "question", "tenant", "").await?;
+
+    eprintln!("killing the leaders");
+    for (size, node) in sizes.iter_mut().zip(&leaders) {
+        ensure!(
+            leader(&size.cluster, None).await? == node.id,
+            "the leader changed during the measurement"
+        );
+        size.note_bytes("resident_with_tenant", resident_bytes(node.pid)?);
+        size.note_bytes("disk", disk_bytes(&node.data_dir.join("store/db"))?);
+        let killed_at = Instant::now();
+        size.cluster.kill_nine(node.id)?;
+        leader(&size.cluster, Some(node.id)).await?;
+        size.figures
+            .insert("failover_election_ms".to_owned(), json!(millis(killed_at.elapsed())));
+        size.time_loads("failover_", &SCOPES).await?;
+    }
+    time_projects(&mut sizes, "failover_").await?;
+    sizes
+        .into_iter()
+        .map(|size| size.cluster.stop().map(|()| size.figures))
+        .collect()
+}
