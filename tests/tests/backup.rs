@@ -299,35 +299,32 @@ async fn a_restore_keeps_a_memory_without_its_erased_edit_or_metadata() -> Resul
         Client::of(&old)?,
         Client::new(&old.mcp_url, key["raw_api_key"].as_str().context("the key")?)?,
     );
-    let fact = |content: &str, note: &str| json!({"label": "Fact", "content": content, "node_type": "fact", "metadata": {"note": note}});
-    let edited = owner
-        .call("store_node", fact("The ferry leaves at dawn", "none"))
-        .await?
-        .ok()?;
-    let annotated = owner
-        .call("store_node", fact("Badges are blue", "hazelnut"))
-        .await?
-        .ok()?;
-    let own = editor.call("store_node", fact("Lunch is at one", "none")).await?.ok()?;
-    editor
-        .call(
-            "update_node",
-            json!({"node_id": edited.str("id")?, "content": "The ferry leaves for Zanzibar"}),
-        )
-        .await?
-        .ok()?;
+    // Only REST takes metadata.
+    let call = async |client: &Client, tool: &str, arguments: Value| {
+        let (status, _, body) = client
+            .at(&format!("/api/tools/{tool}"))?
+            .send(reqwest::Method::POST, &[], &arguments.to_string())
+            .await?;
+        ensure!(status.is_success(), "{body}");
+        Ok(serde_json::from_str::<Value>(&body)?)
+    };
+    let fact = |content: &str| json!({"label": "Fact", "content": content, "node_type": "fact"});
+    let edited = call(&owner, "store_node", fact("The ferry leaves at dawn")).await?;
+    let annotated = call(&owner, "store_node", fact("Badges are blue")).await?;
+    let own = call(&editor, "store_node", fact("Lunch is at one")).await?;
+    let note = |note: &str| json!({"node_id": annotated["id"], "metadata": {"note": note}});
+    call(&owner, "update_node", note("hazelnut")).await?;
+    let edit = json!({"node_id": edited["id"], "content": "The ferry leaves for Zanzibar"});
+    call(&editor, "update_node", edit).await?;
     let create = "backup create --config old/config/gateway-1.toml --to backups";
     operator.json(create).await?;
-    owner
-        .call(
-            "update_node",
-            json!({"node_id": annotated.str("id")?, "metadata": {"note": "none"}}),
-        )
-        .await?
-        .ok()?;
+    call(&owner, "update_node", note("none")).await?;
     admin.run("erase --tenant-id dev --pattern hazelnut").await?;
     admin
-        .run(&format!("erase --tenant-id dev --author {}", own.str("author")?))
+        .run(&format!(
+            "erase --tenant-id dev --author {}",
+            own["author"].as_str().context("the author")?
+        ))
         .await?;
     operator.json(&format!("{create} --erasures-only")).await?;
     old.stop()?;
