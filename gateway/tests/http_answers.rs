@@ -283,6 +283,7 @@ async fn unknown_paths_are_real_404s() {
     for path in ["/healthz", "/status", "/metrics"] {
         let reply = plain(&gateway, Method::GET, path, None, &[], "").await;
         assert_eq!(reply.status, StatusCode::NOT_FOUND, "{path} is for the admin listener");
+        assert!(reply.body["error"].to_string().contains("admin listener"), "{path}");
     }
 }
 

@@ -310,12 +310,16 @@ fn status_label(status: StatusCode) -> &'static str {
     }
 }
 
+fn is_admin_path(path: &str) -> bool {
+    path.starts_with("/api/admin/") || matches!(path, "/status" | "/metrics" | "/healthz")
+}
+
 /// A path that does not exist on the public listener.
 pub(crate) fn no_such_path(app: &App, request: &Request<Body>) -> Response<Body> {
     let request_id = Uuid::now_v7().to_string();
     match app.public_guard.check(request.uri(), request.headers()) {
         Err(fault) => rest_fault(&fault, &request_id),
-        Ok(_) if request.uri().path().starts_with("/api/admin/") => {
+        Ok(_) if is_admin_path(request.uri().path()) => {
             let what =
                 "this is the public listener; admin commands need the URL of the admin listener (gateway.admin_listen)";
             rest_fault(&Fault::new("not_found", what), &request_id)
