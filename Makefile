@@ -1,6 +1,6 @@
 # The few things that people do with this repository. Each is a script in scripts/, which works without make, too.
 
-.PHONY: help run dist dist-client install test test-api test-clients test-client-platforms test-installers test-deploy test-runtimes test-curator test-sdks test-upgrade test-models test-model-servers test-qdrant test-s3 fuzz check bench bench-calls bench-replicas bench-mem0 bench-cluster bench-encoder bench-large bench-year bench-tenants bench-idle bench-failover bench-access bench-sign-in bench-federation bench-transcripts bench-backup eval kills chaos model-pack
+.PHONY: help run dist dist-client install test test-api test-clients test-client-platforms test-installers test-deploy test-runtimes test-curator test-sdks test-upgrade test-models test-model-servers test-qdrant test-s3 fuzz check bench bench-calls bench-replicas bench-mem0 bench-cluster bench-encoder bench-large bench-year bench-tenants bench-idle bench-failover bench-access bench-sign-in bench-hook bench-federation bench-transcripts bench-backup eval kills chaos model-pack
 
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z0-9 -]+:.*## / { printf "  make %-21s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -100,6 +100,9 @@ bench-access: ## cost of permissions and audit, and one tenant's overload; BIN=w
 
 bench-sign-in: ## a call with an access token over one with a key; BIN=waggle skips the build
 	@bash scripts/with-dev.sh "$(or $(BIN),$$(bash scripts/dist.sh)/waggle)" -- python3 scripts/bench-sign-in.py $(ARGS)
+
+bench-hook: ## CPU time of a prompt hook, over HTTP and HTTPS; CLIENTS="BASELINE PROGRAM..."; BIN=waggle skips the build
+	@python3 scripts/bench-hook.py "$(or $(BIN),$$(bash scripts/dist.sh)/waggle)" $(CLIENTS) $(ARGS)
 
 bench-federation: ## catch-up rate, lag and memory of two sites; BENCH_SIZES chooses
 	@bash scripts/bench-federation.sh $(ARGS)
