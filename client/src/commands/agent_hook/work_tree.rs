@@ -3,6 +3,7 @@
 
 use std::collections::HashMap;
 use std::fs;
+use std::io::Write as _;
 use std::path::{Component, Path};
 use std::process::Stdio;
 use std::time::{Duration, Instant};
@@ -85,9 +86,18 @@ impl<'a> WorkTree<'a> {
     /// Says once that this work tree used to be another project, as after a repository was renamed.
     pub(super) fn renaming(&self, spool: &Spool, name: &str) -> Option<String> {
         let file = spool.session_file(&format!("project of {}", self.root.display()));
-        let earlier = fs::read_to_string(&file)
-            .ok()
-            .or_else(|| project::earlier_project(self.root));
+        let saved = fs::read_to_string(&file).ok();
+        if saved.as_deref() == Some(name) {
+            // Writing the same bytes keeps the file from being pruned, and needs no flush.
+            drop(
+                fs::File::options()
+                    .write(true)
+                    .open(&file)
+                    .and_then(|mut file| file.write_all(name.as_bytes())),
+            );
+            return None;
+        }
+        let earlier = saved.or_else(|| project::earlier_project(self.root));
         identity::write(&file, name.as_bytes(), Access::Owner).ok()?;
         let earlier = earlier.filter(|earlier| earlier != name)?;
         Some(format!(
