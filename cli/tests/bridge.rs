@@ -165,6 +165,7 @@ fn doctor_finds_everything_well(home: &Path) {
         .filter(|check| check["status"] == "fail" && check["id"] != "disk")
         .collect();
     assert!(failed.is_empty(), "{failed:?}{}", stderr(&output));
+    assert!(stdout(&output).contains("/mcp/agent "), "the agents' tools are counted");
     let exit = if data["status"] == "fail" { 9 } else { 0 };
     assert_eq!(
         output.status.code(),

@@ -17,6 +17,9 @@ pub const DEV_TENANT: &str = "dev";
 /// The context that `waggle login` writes. It comes before [`DEV`].
 pub(crate) const LOGIN: &str = "login";
 
+const KEYS: &str = "keys";
+const SIGN_INS: &str = "sign-ins";
+
 /// Loopback answers at once or not at all.
 const CONNECT_TIME_MAX: std::time::Duration = std::time::Duration::from_millis(300);
 
@@ -39,9 +42,13 @@ impl Context {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
             Err(error) => return Err(error).with_context(|| format!("read {}", path.display())),
         };
-        serde_json::from_str(&text)
-            .map(Some)
-            .with_context(|| format!("read {}; remove it, and `waggle dev` recreates it", path.display()))
+        let command = if name == LOGIN { "connect URL" } else { "dev" };
+        serde_json::from_str(&text).map(Some).with_context(|| {
+            format!(
+                "read {}; remove it, and `waggle {command}` recreates it",
+                path.display()
+            )
+        })
     }
 
     /// Saves the context of a server that starts, and gives the name it got. The first one keeps the name that commands
@@ -110,7 +117,22 @@ pub(crate) fn config_home() -> Option<PathBuf> {
 /// Where `waggle connect` keeps the API key for exactly this gateway.
 pub(crate) fn saved_key(url: &str) -> Option<PathBuf> {
     let digest = <sha2::Sha256 as sha2::Digest>::digest(crate::client::without_mcp(url));
-    Some(config_home()?.join("keys").join(hex::encode(&digest[..8])))
+    Some(config_home()?.join(KEYS).join(hex::encode(&digest[..8])))
+}
+
+/// Where `waggle login` keeps its tokens for this gateway.
+pub(crate) fn saved_sign_in(gateway: &str) -> Option<PathBuf> {
+    let digest = <sha2::Sha256 as sha2::Digest>::digest(gateway);
+    Some(config_home()?.join(format!("{SIGN_INS}/{}.json", hex::encode(&digest[..8]))))
+}
+
+/// Whether this is a saved credential that `waggle logout` has removed. Installed hooks still name it.
+pub(crate) fn is_signed_out(key_file: &Path) -> bool {
+    config_home().is_some_and(|home| {
+        [KEYS, SIGN_INS]
+            .iter()
+            .any(|folder| key_file.starts_with(home.join(folder)))
+    }) && key_file.try_exists().is_ok_and(|exists| !exists)
 }
 
 /// The contexts that exist here, by name.

@@ -9,6 +9,7 @@ use waggle_config::identity::{IdentityError, SecretError};
 use waggle_config::problem;
 
 use crate::output::print_error;
+use crate::program;
 
 pub const GENERAL: u8 = 1;
 pub const USAGE: u8 = 2;
@@ -117,7 +118,8 @@ pub fn report(error: &anyhow::Error) -> ExitCode {
         print_error(&format!("  next: {next}"));
     }
     if let Some(code) = &failure.code {
-        print_error(&format!("  code: {code} (waggle explain {code})"));
+        let manual = format!(" (waggle explain {code})");
+        print_error(&format!("  code: {code}{}", program::advice(&manual, "")));
     }
     if let Some(request_id) = &failure.request_id {
         print_error(&format!("  request: {request_id}"));

@@ -12,5 +12,6 @@ pub mod oauth;
 pub mod output;
 pub mod peers;
 mod platform;
+pub mod program;
 mod project;
 mod responses;

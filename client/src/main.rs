@@ -4,8 +4,13 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser};
 use waggle_client::command::{Command, SERVER_COMMANDS, SERVER_SOURCE, wrong_arguments};
-use waggle_client::commands::serve;
+use waggle_client::commands::{agent_hook, serve};
 use waggle_client::failure::{self, Failure};
+
+/// musl's allocator maps and unmaps memory about 150 times in one hook.
+#[cfg(target_env = "musl")]
+#[global_allocator]
+static ALLOCATOR: dlmalloc::GlobalDlmalloc = dlmalloc::GlobalDlmalloc;
 
 /// Windows gives the main thread an eighth of this.
 const STACK_BYTES: usize = 8 << 20;
@@ -27,6 +32,13 @@ struct Cli {
     command: Command,
 }
 
+/// A hook runs at every prompt, so it does not build the parsers of the other commands.
+#[derive(Parser)]
+struct Hook {
+    #[command(flatten)]
+    args: agent_hook::Args,
+}
+
 fn main() -> ExitCode {
     if !cfg!(windows) {
         return run();
@@ -40,6 +52,7 @@ fn main() -> ExitCode {
 
 fn run() -> ExitCode {
     waggle_config::certificates::install_provider();
+    waggle_client::program::set_client();
     let mut arguments = serve::arguments();
     match arguments.get(1).and_then(|name| name.to_str()) {
         // A coding client that ignores a hook's `args` runs the bare program, and takes exit code 2 as a veto.
@@ -47,12 +60,21 @@ fn run() -> ExitCode {
             waggle_client::output::print_error("Start with `waggle connect URL`; `waggle --help` lists the commands.");
             return ExitCode::FAILURE;
         }
-        Some("version") => arguments[1] = "--version".into(),
-        Some(name) if SERVER_COMMANDS.split(' ').any(|known| known == name) => {
-            let what = format!("`waggle {name}` is a command of the server program, and this is the client");
-            return failure::report(&Failure::new(failure::USAGE, what).next(SERVER_SOURCE).into());
+        Some("agent-hook") => {
+            if let Ok(hook) = Hook::try_parse_from(&arguments[1..]) {
+                return Command::AgentHook(hook.args).run();
+            }
         }
+        Some("version") => arguments[1] = "--version".into(),
         _ => {}
+    }
+    let asked = arguments.iter().skip(1).find(|word| *word != "help");
+    if let Some(name) = SERVER_COMMANDS
+        .split(' ')
+        .find(|name| asked.is_some_and(|asked| asked == name))
+    {
+        let what = format!("`waggle {name}` is a command of the server program, and this is the client");
+        return failure::report(&Failure::new(failure::USAGE, what).next(SERVER_SOURCE).into());
     }
     let program = UNLISTED.into_iter().fold(Cli::command(), |program, name| {
         program.mut_subcommand(name, |command| command.hide(true))

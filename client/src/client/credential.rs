@@ -35,7 +35,7 @@ impl std::fmt::Debug for Credential {
 
 impl Credential {
     pub(crate) fn read(path: &Path) -> Result<Self> {
-        let text = identity::read_key(path)?;
+        let text = read_saved(path)?;
         Ok(if text.starts_with('{') {
             Self::SignIn(path.to_owned())
         } else {
@@ -63,6 +63,18 @@ impl Credential {
         }
         Ok(saved.access_token)
     }
+}
+
+fn read_saved(path: &Path) -> Result<String> {
+    identity::read_key(path).map_err(|error| {
+        let error = anyhow::Error::from(error);
+        if !crate::context::is_signed_out(path) {
+            return error;
+        }
+        // A hook shows only the message, so the advice is part of it.
+        let what = "you are signed out; run `waggle connect URL`, or `waggle disconnect --all` to stop using Waggle";
+        Failure::new(Failure::from_error(&error).exit, what).into()
+    })
 }
 
 /// Held from the start of a refresh until it is saved.
@@ -104,7 +116,7 @@ fn now() -> i64 {
 impl SignIn {
     pub(crate) fn load(path: &Path) -> Result<Self> {
         // The parser's message could quote a token.
-        serde_json::from_str(&identity::read_key(path)?).map_err(|_| {
+        serde_json::from_str(&read_saved(path)?).map_err(|_| {
             let what = format!("{} is neither an API key nor a sign-in", path.display());
             Failure::new(failure::CONFIGURATION, what)
                 .next("run `waggle login`")

@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use crate::failure::{Failure, exit_of_status};
+use crate::program;
 
 /// An answer of the gateway that says no, in problem form or in the form of a tool error.
 pub(super) fn refused(body: &Value, status: u16, fallback: &str) -> Failure {
@@ -58,7 +59,8 @@ fn next_of_status(status: u16, wait: Option<u64>) -> Option<String> {
         401 => "is it the right key? Use --key-file or WAGGLE_KEY to select another",
         429 | 502..=504 => {
             let wait = wait.map_or_else(|| "in a few seconds".to_owned(), |seconds| format!("in {seconds} s"));
-            return Some(format!("try again {wait}; `waggle status` shows what is degraded"));
+            let cause = program::advice("; `waggle status` shows what is degraded", "");
+            return Some(format!("try again {wait}{cause}"));
         }
         _ => return None,
     };

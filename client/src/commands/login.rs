@@ -6,7 +6,6 @@ use std::time::Duration;
 use anyhow::{Context as _, Result};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use sha2::{Digest as _, Sha256};
 
 use crate::client::{Client, ClientArgs, SignIn, block_on, variable_text, without_mcp};
 use crate::commands::connect::mcp_url;
@@ -127,8 +126,8 @@ pub(crate) fn sign_in(args: &Login) -> Result<(Context, Capabilities)> {
     block_on(authenticate(args, &mut sign_in))?;
 
     // One file for each gateway: installed hooks name it together with their URL.
-    let home = context::config_home().context("find a home directory for the sign-in; set WAGGLE_CONFIG_HOME")?;
-    let file = home.join(format!("sign-ins/{}.json", hex::encode(&Sha256::digest(&gateway)[..8])));
+    let file =
+        context::saved_sign_in(&gateway).context("find a home directory for the sign-in; set WAGGLE_CONFIG_HOME")?;
     let client = ClientArgs::with_token(&gateway, &sign_in.access_token, sign_in.ca_file.as_deref())?;
     let user: Capabilities = decode(&who(&client)?)?;
     sign_in.user = json!([user.tenant_id, user.author]).to_string();
@@ -161,8 +160,17 @@ async fn get(sign_in: &SignIn, url: &str) -> Result<Value> {
     let target = endpoint(url)?;
     match send(sign_in.http(&target)?.get(target)).await {
         Ok((status, body)) if status.is_success() => Ok(body),
-        Ok((status, _)) => Err(Failure::new(failure::UNAVAILABLE, format!("{url} returned {status}")).into()),
-        Err(error) => Err(Failure::new(failure::UNAVAILABLE, format!("reach {url}: {error:#}")).into()),
+        Ok((status, _)) => {
+            let next = if status.is_server_error() {
+                "try again in a few seconds"
+            } else {
+                "check the address; the gateway's root page shows the command to run"
+            };
+            Err(Failure::new(failure::UNAVAILABLE, format!("{url} returned {status}"))
+                .next(next)
+                .into())
+        }
+        Err(error) => Err(crate::client::unreachable(url, error.root_cause()).into()),
     }
 }
 
@@ -365,5 +373,10 @@ pub fn logout() -> Result<()> {
         std::fs::remove_file(&copy).with_context(|| format!("remove {}", copy.display()))?;
     }
     Context::remove(context::LOGIN).context("remove the context")?;
-    print(&format!("Signed out of {}.\n", context.mcp_url))
+    print(&format!("Signed out of {}.\n", context.mcp_url))?;
+    print_error(&format!(
+        "To return, run `waggle connect {}`. An invitation works only once, so use the same browser or ask for a new one.",
+        without_mcp(&context.mcp_url)
+    ));
+    Ok(())
 }

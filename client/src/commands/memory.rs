@@ -10,7 +10,7 @@ use anyhow::Result;
 use serde_json::{Map, Value, json};
 
 use crate::client::ClientArgs;
-use crate::output::{Format, OutputArgs, decode, print, table};
+use crate::output::{Format, OutputArgs, decode, print, print_error, table};
 use crate::responses::{Memory, Recall};
 
 /// A label of ours is a line of the content; the gateway's bound is in bytes.
@@ -137,6 +137,9 @@ pub fn run(verb: Verb) -> Result<()> {
             let memory = decode(&data)?;
             // Scripts read the tool's text from a pipe.
             let is_terminal = std::io::stdout().is_terminal();
+            if is_terminal && data["project"].as_str().is_none_or(str::is_empty) {
+                print_error("note: without --project, this memory is recalled in every project");
+            }
             args.output.show(&data, || {
                 if is_terminal {
                     stored(&memory)

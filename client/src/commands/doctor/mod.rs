@@ -14,6 +14,7 @@ use crate::client::ClientArgs;
 use crate::failure::{self, Failure};
 use crate::output::{OutputArgs, table};
 use crate::peers as health;
+use crate::program;
 
 #[derive(clap::Args)]
 pub struct Args {
@@ -113,7 +114,10 @@ pub fn run(args: Args) -> Result<()> {
     if failed > 0 {
         let what = format!("{failed} of {} checks failed", checks.len());
         return Err(Failure::new(failure::CHECK_FAILED, what)
-            .next("`waggle explain doctor` describes each check")
+            .next(program::advice(
+                "`waggle explain doctor` describes each check",
+                "follow the advice above, or send this output to your administrator",
+            ))
             .into());
     }
     Ok(())
@@ -126,7 +130,8 @@ fn hooks() -> Option<Check> {
     let project = crate::project::Project::of(&std::env::current_dir().unwrap_or_default());
     problems.extend(project.as_ref().err().map(|error| format!("{error:#}")));
     if !problems.is_empty() {
-        let next = "fix the cause; send a rejected file again with `waggle import FILE`, then delete it";
+        let next = "fix the cause, and the next hook delivers what is pending; only a rejected file needs \
+                    `waggle import FILE`, after which you delete it";
         return Some(Check::warn("hooks", problems.join("; "), next));
     }
     let here = project

@@ -5,8 +5,14 @@ use serde::Deserialize;
 use super::{Check, Status};
 use crate::client::Client;
 use crate::failure::{self, Failure};
+use crate::program;
 
-const NEXT: &str = "start the nodes that are down: `waggle status` lists them; see `waggle explain failures`";
+fn advice() -> &'static str {
+    program::advice(
+        "start the nodes that are down: `waggle status` lists them; see `waggle explain failures`",
+        "tell your administrator that nodes are down",
+    )
+}
 
 #[derive(Deserialize)]
 struct Shards {
@@ -39,7 +45,7 @@ fn judge(shards: &Shards) -> Check {
     };
     Check {
         status: Status::Fail,
-        ..Check::warn("quorum", detail, NEXT)
+        ..Check::warn("quorum", detail, advice())
     }
 }
 

@@ -10,6 +10,7 @@ use waggle_formats::mcp::ToolSet;
 use super::{Check, Status, quorum};
 use crate::client::{Client, ClientArgs, is_loopback};
 use crate::output::decode;
+use crate::program;
 use crate::responses::{Capabilities, Memory, Recall};
 
 const PROJECT: &str = "waggle-doctor";
@@ -47,7 +48,10 @@ pub(super) fn checks(client: &ClientArgs, write: bool) -> Vec<Check> {
                 other => Check::warn(
                     "reachable",
                     format!("{} returned {other}: it is not ready", client.base()),
-                    "wait for it to start; `waggle status` shows the cause",
+                    program::advice(
+                        "wait for it to start; `waggle status` shows the cause",
+                        "wait for it to start, or tell your administrator",
+                    ),
                 ),
             };
             (reachable, date)
@@ -77,7 +81,10 @@ pub(super) fn checks(client: &ClientArgs, write: bool) -> Vec<Check> {
             Err(error) => Check::fail(
                 "write",
                 &error,
-                "does the key have graph:write? `waggle status` shows the nodes",
+                program::advice(
+                    "does the key have graph:write? `waggle status` shows the nodes",
+                    "ask your administrator whether you have graph:write",
+                ),
             ),
         });
     }
@@ -144,7 +151,16 @@ fn key_and_version(client: &Client) -> Vec<Check> {
     let response = client.tool("memory_capabilities", &json!({}));
     let capabilities: Capabilities = match response.and_then(|(response, _)| decode(&response)) {
         Ok(capabilities) => capabilities,
-        Err(error) => return vec![Check::fail("key", &error, "create a key with `waggle key create`")],
+        Err(error) => {
+            return vec![Check::fail(
+                "key",
+                &error,
+                program::advice(
+                    "create a key with `waggle key create`",
+                    "sign in again with `waggle connect URL`",
+                ),
+            )];
+        }
     };
     let scopes: Vec<&str> = capabilities.scopes.iter().map(String::as_str).collect();
     let tenant = &capabilities.tenant_id;
@@ -198,17 +214,18 @@ fn key_and_version(client: &Client) -> Vec<Check> {
 }
 
 fn tools(client: &Client) -> Check {
-    let counted: Result<Vec<String>> = ToolSet::ALL
-        .into_iter()
-        .map(|set| {
-            let list = client.rpc(set.path(), "tools/list", &json!({}))?;
-            let ToolList { tools } = decode(&list).context("the tool list is malformed")?;
-            let tokens = json!(tools).to_string().len().div_ceil(4);
-            Ok(format!("{} {} tools, {tokens} tokens", set.path(), tools.len()))
-        })
-        .collect();
-    match counted {
-        Ok(sets) => Check::ok("tools", sets.join("; ")),
+    let count = |set: ToolSet| -> Result<String> {
+        let list = client.rpc(set.path(), "tools/list", &json!({}))?;
+        let ToolList { tools } = decode(&list).context("the tool list is malformed")?;
+        let tokens = json!(tools).to_string().len().div_ceil(4);
+        Ok(format!("{} {} tools, {tokens} tokens", set.path(), tools.len()))
+    };
+    match ToolSet::ALL.into_iter().map(count).collect::<Result<Vec<_>>>() {
+        Ok(mut sets) => {
+            // A gateway of release 0.1 lacks this endpoint.
+            sets.extend(count(ToolSet::Agent));
+            Check::ok("tools", sets.join("; "))
+        }
         Err(error) => Check::fail("tools", &error, "is it the address of a Waggle gateway?"),
     }
 }

@@ -101,7 +101,7 @@ impl Destination {
         });
         readers
             + if has_strays {
-                "; but the records under conflicts stay where an earlier import put them"
+                "; but the records under conflicts already exist, and stay where they are"
             } else {
                 ""
             }
