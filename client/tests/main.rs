@@ -101,6 +101,24 @@ fn a_sign_in_that_has_ended_is_not_called_a_wrong_key() -> Result<()> {
 }
 
 #[test]
+fn after_a_key_is_signed_out_the_way_back_is_a_key() -> Result<()> {
+    let home = tempfile::tempdir()?;
+    let contexts = home.path().join(".config/waggle/contexts");
+    let context = json!({
+        "mcp_url": format!("{UNREACHABLE}/mcp"), "admin_url": UNREACHABLE, "tenant": "acme",
+        "key_file": "key", "operator_key_file": "key", "data_dir": "",
+    });
+    std::fs::create_dir_all(&contexts)?;
+    std::fs::write(contexts.join("login.json"), context.to_string())?;
+    let (code, text) = run(home.path(), &["logout"], "")?;
+    assert!(
+        code == Some(0) && text.contains(&format!("connect {UNREACHABLE} --key-file")),
+        "{text}"
+    );
+    Ok(())
+}
+
+#[test]
 fn a_server_command_says_where_to_get_the_server() -> Result<()> {
     for arguments in [&["status"][..], &["help", "key", "create"]] {
         let (code, text) = run(tempfile::tempdir()?.path(), arguments, "")?;

@@ -72,7 +72,7 @@ fn read_saved(path: &Path) -> Result<String> {
             return error;
         }
         // A hook shows only the message, so the advice is part of it.
-        let what = "you are signed out; run `waggle connect URL`, or `waggle disconnect --all` to stop using Waggle";
+        let what = "you are signed out; run `waggle connect URL`";
         Failure::new(Failure::from_error(&error).exit, what).into()
     })
 }

@@ -361,7 +361,8 @@ pub fn logout() -> Result<()> {
     let Some(context) = Context::load(context::LOGIN)? else {
         return print("No user is signed in.\n");
     };
-    if let Ok(sign_in) = SignIn::load(&context.key_file) {
+    let saved = SignIn::load(&context.key_file).ok();
+    if let Some(sign_in) = &saved {
         if let Some((url, token)) = sign_in.revocation_endpoint.as_ref().zip(sign_in.refresh_token.as_ref())
             && let Err(error) = block_on(sign_in.post(url, &[("token", token), ("token_type_hint", "refresh_token")]))
         {
@@ -374,9 +375,12 @@ pub fn logout() -> Result<()> {
     }
     Context::remove(context::LOGIN).context("remove the context")?;
     print(&format!("Signed out of {}.\n", context.mcp_url))?;
-    print_error(&format!(
-        "To return, run `waggle connect {}`. An invitation works only once, so use the same browser or ask for a new one.",
-        without_mcp(&context.mcp_url)
-    ));
+    let url = without_mcp(&context.mcp_url);
+    print_error(&match saved {
+        Some(_) => format!(
+            "To return, run `waggle connect {url}`. If you used an invitation, use the same browser or be invited again."
+        ),
+        None => format!("To return, run `waggle connect {url} --key-file FILE`."),
+    });
     Ok(())
 }
