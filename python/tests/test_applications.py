@@ -217,3 +217,9 @@ class Outages(unittest.IsolatedAsyncioTestCase):
             memory = Memory(f"http://127.0.0.1:{silent.getsockname()[1]}", "dummy")
             self.assertIsNone(await memory.wrap(mock.AsyncMock(return_value=None), deadline=0.05)(""))
         self.assertIn("within 0.05 s", logs.output[0])
+
+    async def test_a_chat_without_a_deadline_waits_for_slow_memory(self):
+        memory, model = Memory("http://127.0.0.1:9", "dummy"), mock.AsyncMock(return_value=None)
+        with mock.patch.object(memory, "build_context", lambda *_, **__: asyncio.sleep(3.2, "late")):
+            await memory.wrap(model)("")
+        model.assert_awaited_once_with("", "late")

@@ -1,7 +1,8 @@
 """Nodes and tools for LangGraph. Needs the extra `langgraph`.
 
 They act for the `user_id` of `configurable` or of the runtime context, which is required unless `per_user` is False.
-Each waits for `deadline` seconds at most. A failed request is raised, or passed to `on_error` if the graph is to go on.
+A failed request is raised, or passed to `on_error` if the graph is to go on. Each waits for `deadline` seconds at most:
+by default 3 with `on_error`, and otherwise as long as the client's timeout and retries allow.
 """
 
 import collections
@@ -34,7 +35,7 @@ def recall_node(
     *,
     per_user: bool = True,
     token_budget: int = 1000,
-    deadline: float = DEADLINE_SECONDS,
+    deadline: float | None = None,
     on_error: OnError | None = None,
 ) -> Runnable[Any, State]:
     """Sets the state's `memory` to the user's profile and what relates to their last messages."""
@@ -54,7 +55,7 @@ def record_node(
     client: Client | AsyncClient,
     *,
     per_user: bool = True,
-    deadline: float = DEADLINE_SECONDS,
+    deadline: float | None = None,
     on_error: OnError | None = None,
 ) -> Runnable[Any, State]:
     """Stores the user's last messages and the replies, in the session `thread_id`. It may run any number of times."""
@@ -80,7 +81,7 @@ def memory_tools(
     client: Client | AsyncClient,
     *,
     per_user: bool = True,
-    deadline: float = DEADLINE_SECONDS,
+    deadline: float | None = None,
     on_error: OnError | None = None,
 ) -> list[BaseTool]:
     """The model cannot choose the user."""
@@ -123,12 +124,15 @@ class _Caller:
         self,
         client: Client | AsyncClient,
         per_user: bool,
-        deadline: float,
+        deadline: float | None,
         on_error: OnError | None,
         *,
         finish: bool = False,
     ) -> None:
-        check_timeout(deadline, "deadline")
+        if deadline is not None:
+            check_timeout(deadline, "deadline")
+        elif on_error:
+            deadline = DEADLINE_SECONDS
         self._client = client.blocking if isinstance(client, AsyncClient) else client
         self._per_user, self._deadline, self._on_error, self._finish = per_user, deadline, on_error, finish
 

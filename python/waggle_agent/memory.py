@@ -18,7 +18,7 @@ from .arguments import (
 from .client import Client
 from .delivery import Delivery
 from .errors import WaggleError
-from .workers import DEADLINE_SECONDS, Workers
+from .workers import Workers
 
 # A cancelled `flush` keeps a thread for this long.
 WAIT_SECONDS = 0.5
@@ -91,11 +91,12 @@ class Memory:
         model: Callable[[Asked, str], Awaitable[Reply]],
         *,
         token_budget: int = 1000,
-        deadline: float = DEADLINE_SECONDS,
+        deadline: float | None = None,
     ) -> Callable[[Asked], Coroutine[Any, Any, Reply]]:
         """Turns `model(user_message, context)` into `chat(user_message)`, which works even if the gateway does not."""
         check_budget(token_budget)
-        check_timeout(deadline, "deadline")
+        if deadline is not None:
+            check_timeout(deadline, "deadline")
 
         async def chat(user_message: Asked) -> Reply:
             try:

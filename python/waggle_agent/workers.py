@@ -30,7 +30,7 @@ class Workers:
     def __init__(self) -> None:
         self._reset()
 
-    def run(self, call: Callable[[], T], timeout: float, *, finish: bool = False) -> T:
+    def run(self, call: Callable[[], T], timeout: float | None, *, finish: bool = False) -> T:
         future, abandon = self._submit(call, finish)
         try:
             return future.result(timeout)

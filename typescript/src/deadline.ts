@@ -5,7 +5,7 @@ const DEADLINE_MS = 3000;
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
 export interface DeadlineOptions {
-    /** The longest wait for one recall or one write, with its retries. Default: 3,000. */
+    /** The longest wait for one recall or one write, with its retries. Default: 3,000 with `onError`, else none. */
     deadlineMs?: number;
     /** Gets a failure to recall or record, and the call goes on. Without it, the call fails. */
     onError?: (error: unknown) => void;
@@ -15,7 +15,7 @@ export interface DeadlineOptions {
 type Wait = <T>(cancel: AbortSignal | undefined, work: (signal: AbortSignal) => Promise<T>) => Promise<T | undefined>;
 
 /** Work that ignores its signal goes on in the background. */
-export function withDeadline({ deadlineMs = DEADLINE_MS, onError }: DeadlineOptions): Wait {
+export function withDeadline({ onError, deadlineMs = onError ? DEADLINE_MS : Infinity }: DeadlineOptions): Wait {
     if (!(deadlineMs > 0)) throw new TypeError("deadlineMs must be a positive number");
     return async (cancel, work) => {
         cancel?.throwIfAborted();

@@ -84,3 +84,17 @@ await test("a silent gateway ends at the deadline or on cancellation", async (t)
     assert.equal(await streamText({ model: model({ deadlineMs: 50, onError }), prompt: ADDRESS }).text, "Done.");
     assert.deepEqual(codes, ["deadline_exceeded", "deadline_exceeded"]);
 });
+
+await test("only onError brings a default deadline", async (t) => {
+    const url = await peer(t, () => undefined);
+    const { model } = await chat(t, [], project({ url, key: "dummy", retries: 0, timeoutMs: 3500 }));
+    const failure = (options: Partial<MiddlewareOptions>) =>
+        generateText({ model: model({ deadlineMs: undefined, ...options }), prompt: ADDRESS }).then(
+            () => assert.fail("the call succeeded"),
+            (error: WaggleError) => error.message,
+        );
+    const onError = (error: unknown) => assert.fail(error as Error);
+    const [plain, handled] = await Promise.all([failure({}), failure({ onError })]);
+    assert.doesNotMatch(plain, /3000 ms/);
+    assert.match(handled, /3000 ms/);
+});

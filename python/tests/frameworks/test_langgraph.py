@@ -8,6 +8,7 @@ import unittest
 import uuid
 from dataclasses import dataclass
 from typing import Annotated, TypedDict
+from unittest import mock
 
 from langchain.agents import create_agent
 from langchain.agents.middleware import SummarizationMiddleware
@@ -119,3 +120,14 @@ class LangGraph(unittest.TestCase):
             for state in (graph.invoke(INPUT, CONFIG), asyncio.run(graph.ainvoke(INPUT, CONFIG))):
                 self.assertEqual((state["memory"], state["messages"][-1].text), ("", "Noted."))
         self.assertEqual([error.code for error in errors], ["deadline_exceeded"] * 4)
+
+    @mock.patch("waggle_agent.langgraph.DEADLINE_SECONDS", 0.01)
+    def test_only_on_error_brings_a_default_deadline(self):
+        with socket.create_server(("127.0.0.1", 0)) as silent:
+            client = Client(f"http://127.0.0.1:{silent.getsockname()[1]}", "dummy", project="p", retries=0, timeout=2)
+            errors = []
+            recall_node(client, on_error=errors.append).invoke(INPUT, CONFIG)
+            with self.assertRaises(UnavailableError) as raised:
+                recall_node(client).invoke(INPUT, CONFIG)
+        self.assertEqual([error.code for error in errors], ["deadline_exceeded"])
+        self.assertNotEqual(raised.exception.code, "deadline_exceeded")
