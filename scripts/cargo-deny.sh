@@ -6,11 +6,5 @@ cd "$(dirname "$0")/.."
 # shellcheck source=scripts/env.sh
 source scripts/env.sh
 
-prefix=$WAGGLE_CACHE/cargo-deny
-PATH=$PATH:$prefix/bin
-if ! command -v cargo-deny > /dev/null; then
-    installer=$(command -v micromamba || command -v mamba || command -v conda || echo false)
-    "$installer" create -y -q -p "$prefix" --override-channels -c conda-forge cargo-deny >&2 ||
-        cargo install --locked --root "$prefix" cargo-deny
-fi
+scripts/cargo-tool.sh cargo-deny
 exec cargo-deny "$@"

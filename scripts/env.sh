@@ -81,7 +81,7 @@ if [ -z "${LIBCLANG_PATH:-}" ]; then
     unset waggle_lib
 fi
 
-# The linker runs once for each test binary: mold makes that a second instead of ten.
+# The linker runs once for each test binary: mold makes that a second, where GNU ld takes ten.
 if [ "$(uname -s)" = Linux ] && command -v mold > /dev/null; then
     waggle_flags="$waggle_flags -Clink-arg=-fuse-ld=mold"
 fi
@@ -92,6 +92,12 @@ elif command -v rustc > /dev/null; then
     export "CARGO_TARGET_$(rustc -vV | sed -n 's/^host: //p' | tr 'a-z-' 'A-Z_')_RUSTFLAGS=$waggle_flags"
 fi
 unset waggle_flags
+
+# What cargo-tool.sh has installed.
+case ":$PATH:" in
+    *":$WAGGLE_CACHE/tools/bin:"*) ;;
+    *) export PATH="$PATH:$WAGGLE_CACHE/tools/bin" ;;
+esac
 
 # A Node that node22.sh fetched goes before an older one of the system.
 if [ -x "$WAGGLE_CACHE/node22/node_modules/node/bin/node" ]; then

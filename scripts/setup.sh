@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # usage: scripts/setup.sh [--tests | --deploy | --only COMMAND:PACKAGE...]
-# Finds out what a build needs and is missing, and installs it where it may (Debian and Ubuntu, as root or with a sudo
-# that asks no password). Elsewhere it prints what to install and ends with 1. With --tests: what the tests need, too.
+# Finds out what a build needs and is missing. On Debian and Ubuntu it installs that, as root or through sudo, which may ask
+# for a password at a terminal. Otherwise it prints what to install and ends with 1. With --tests: what the tests need, too.
 # With --only: those commands instead of what the server's build needs.
 set -euo pipefail
 source "$(dirname "$0")/env.sh"
@@ -26,12 +26,21 @@ if [ "$(printf '%s\n%s\n' "$wanted" "$found" | sort -V | head -n 1)" != "$wanted
     exit 1
 fi
 
-# A C++ compiler for RocksDB, libclang for its bindings.
-need g++ g++
-need make make
-need pkg-config pkg-config
-[ -n "${LIBCLANG_PATH:-}" ] || [ "$(uname -s)" = Darwin ] || packages+=(libclang-dev)
-[ "$(uname -s)" = Linux ] && need mold mold
+has_libclang() {
+    [ -n "${LIBCLANG_PATH:-}" ] && return
+    # Distributions other than Debian put it where bindgen looks anyway.
+    grep -q 'libclang[-.0-9]*\.so' <<< "$(PATH=$PATH:/sbin ldconfig -p 2> /dev/null)"
+}
+
+# A C++ compiler for RocksDB, libclang for its bindings, and make for jemalloc. Apple's command line tools have all three.
+lacks_apple_tools=
+if [ "$(uname -s)" = Darwin ]; then
+    xcode-select -p > /dev/null 2>&1 || lacks_apple_tools=1
+else
+    need c++ g++
+    need make make
+    has_libclang || packages+=(libclang-dev)
+fi
 if [ -n "$with_tests" ]; then
     need python3 python3
     python3 -c 'import venv, ensurepip' 2> /dev/null || packages+=(python3-venv)
@@ -53,27 +62,47 @@ if [ "${1:-}" = --only ]; then
     for pair in "${@:2}"; do need "${pair%:*}" "${pair#*:}"; done
 fi
 
-may_install() { [ "$(id -u)" = 0 ] || sudo -n true 2> /dev/null; }
-as_root() { if [ "$(id -u)" = 0 ]; then "$@"; else sudo -n "$@"; fi; }
+may_install() {
+    [ "$(id -u)" = 0 ] && return
+    command -v sudo > /dev/null || return 1
+    sudo -n true 2> /dev/null && return
+    [ -t 0 ] || return 1
+    say "sudo needs your password to install: ${packages[*]}"
+    sudo -v
+}
 
+apt_get() {
+    local command=(env DEBIAN_FRONTEND=noninteractive apt-get -qq "$@")
+    if [ "$(id -u)" = 0 ]; then "${command[@]}"; else sudo "${command[@]}"; fi
+}
+
+install_packages() {
+    say "installing with apt: ${packages[*]}"
+    # One unreachable repository fails the update, although the others may have the packages.
+    apt_get update || true
+    apt_get install -y --no-install-recommends "${packages[@]}" > /dev/null
+}
+
+homebrew_formulae() {
+    printf '%s\n' "${packages[@]}" | sed -E 's/^python3.*/python/; s/^npm$/node/; s/^nginx-light$/nginx/' | sort -u | xargs
+}
+
+if [ -n "$lacks_apple_tools" ]; then
+    say "Apple's command line tools are missing. Install them, then run this again:  xcode-select --install"
+fi
 if [ ${#packages[@]} -gt 0 ]; then
-    if command -v apt-get > /dev/null && may_install; then
-        say "installing with apt: ${packages[*]}"
-        export DEBIAN_FRONTEND=noninteractive
-        as_root apt-get update -qq
-        as_root apt-get install -y -qq --no-install-recommends "${packages[@]}" > /dev/null
-    else
-        say "These are missing: ${packages[*]}"
-        if command -v apt-get > /dev/null; then
-            say "Install them, then run this again:  sudo apt-get install ${packages[*]}"
-        elif [ "$(uname -s)" = Darwin ]; then
-            say "Install them, then run this again:  xcode-select --install; brew install llvm pkg-config node python shellcheck"
-        else
-            say "Those are the names that Debian uses. Install their counterparts, then run this again."
-        fi
+    if [ "$(uname -s)" = Darwin ]; then
+        say "Install what is missing, then run this again:  brew install $(homebrew_formulae)"
+        exit 1
+    elif ! command -v apt-get > /dev/null; then
+        say "These are missing, by their Debian names: ${packages[*]}. Install their counterparts, then run this again."
+        exit 1
+    elif ! { may_install && install_packages; }; then
+        say "Install what is missing, or ask an administrator to, then run this again:  sudo apt-get install ${packages[*]}"
         exit 1
     fi
 fi
+[ -z "$lacks_apple_tools" ] || exit 1
 
 if [ -n "$with_tests" ]; then
     for part in rustfmt clippy; do
@@ -85,8 +114,7 @@ if [ -n "$with_tests" ]; then
         }
     done
     if ! cargo nextest --version > /dev/null 2>&1; then
-        say "cargo-nextest is missing; building it takes some minutes, once (WAGGLE_NEXTEST=0 leaves it out)"
-        if [ "${WAGGLE_NEXTEST:-1}" = 0 ] || ! timeout 1200 cargo install --locked --quiet cargo-nextest; then
+        if [ "${WAGGLE_NEXTEST:-1}" = 0 ] || ! bounded 1200 "$WAGGLE_ROOT/scripts/cargo-tool.sh" cargo-nextest; then
             say "no cargo-nextest: the tests run under cargo test instead"
         fi
     fi

@@ -32,14 +32,9 @@ if [ "${1:-}" = --update ]; then
     exit
 fi
 
-if [ -z "${CHROMIUM:-}" ] && ! command -v chromium > /dev/null; then
-    apt=(apt-get)
-    [ "$(id -u)" = 0 ] || apt=(sudo -n apt-get)
-    say "installing chromium with apt"
-    if ! { "${apt[@]}" update -qq && "${apt[@]}" install -y -qq --no-install-recommends chromium > /dev/null; }; then
-        say "could not install chromium: install it, or set CHROMIUM to a Chromium executable"
-        exit 1
-    fi
+if [ -z "${CHROMIUM:-}" ] && ! ../../scripts/setup.sh --only chromium:chromium; then
+    say "install chromium, or set CHROMIUM to a Chromium executable"
+    exit 1
 fi
 
 set +e
