@@ -1,22 +1,26 @@
 # Publishes the tarball, the .deb and the image, for x86-64 and ARM, and the client's archives,
-# when a tag such as v1.2.3 is pushed.
+# when a tag such as v1.2.3 is pushed. Started by hand or by the schedule, it is a trial that builds all and publishes nothing.
 name: release
 on:
   push:
     tags: ["v*"]
+  workflow_dispatch:
+  schedule:
+    - cron: "23 3 1 * *"
 permissions: {}
 
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 180
     permissions: { contents: read }
     steps:
-      - uses: actions/checkout@v4
-        with: { persist-credentials: false }
+      - uses: actions/checkout@v7
+        with: { persist-credentials: false, fetch-depth: 0 }
       - name: Install the toolchain that Cargo.toml names
         run: rustup default "$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)"
-      - run: .ci/run
+      - run: CHROMIUM=$(command -v google-chrome) .ci/run
+      - run: make semver
 
   build:
     needs: test
@@ -28,23 +32,28 @@ jobs:
     runs-on: ${{ matrix.runner }}
     permissions: { contents: read, packages: write }
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with: { persist-credentials: false }
       - name: Build the packages in Debian, whose glibc is the oldest that they support
         run: |
           docker build -f deploy/Containerfile --build-arg WAGGLE_COMMIT="$GITHUB_SHA" --target build -t build .
           docker run --rm -v "$RUNNER_TEMP/packages:/packages" build /src/scripts/package.sh /waggle /packages
-      - name: Build and push the image
+      - name: Build and start the image
+        run: |
+          docker build -f deploy/Containerfile --build-arg WAGGLE_COMMIT="$GITHUB_SHA" -t waggle .
+          docker run --rm waggle --version
+      - name: Push the image
+        if: github.event_name == 'push'
         env:
           ARCH: ${{ matrix.arch }}
           TOKEN: ${{ github.token }}
         run: |
           TAG=ghcr.io/${GITHUB_REPOSITORY,,}:$GITHUB_REF_NAME-$ARCH
-          docker build -f deploy/Containerfile --build-arg WAGGLE_COMMIT="$GITHUB_SHA" -t "$TAG" .
+          docker tag waggle "$TAG"
           test "$(docker run --rm "$TAG" --version | cut -d ' ' -f 2)" = "${GITHUB_REF_NAME#v}"
           docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$TOKEN"
           docker push "$TAG"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.arch }}
           path: ${{ runner.temp }}/packages/waggle*
@@ -70,9 +79,9 @@ jobs:
       PYTHON: python
       PYTHONUTF8: "1"
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with: { persist-credentials: false }
-      - uses: actions/setup-python@v5
+      - uses: actions/setup-python@v6
         with: { python-version: "3.12" }
       - name: Install the toolchain that Cargo.toml names
         run: |
@@ -81,7 +90,7 @@ jobs:
       - run: OUT=archives scripts/dist-client.sh
       - name: Install the client as the root page says, update it while it runs, and run its hooks
         run: python scripts/client_platforms.py archives "$TARGETS"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.target }}
           path: archives/waggle-client-*
@@ -94,17 +103,21 @@ jobs:
     env:
       GH_TOKEN: ${{ github.token }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with: { persist-credentials: false }
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with: { path: packages, merge-multiple: true }
+      - name: Write the checksums and the notes
+        run: |
+          (cd packages && sha256sum waggle* > SHA256SUMS)
+          awk '/^## / { section++; next } section == 1' CHANGELOG.md > notes.md
+          cat packages/SHA256SUMS notes.md
       - name: Join the images under the version, and create the release
+        if: github.event_name == 'push'
         run: |
           docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$GH_TOKEN"
           IMAGE=ghcr.io/${GITHUB_REPOSITORY,,}
           docker buildx imagetools create --tag "$IMAGE:${GITHUB_REF_NAME#v}" "$IMAGE:$GITHUB_REF_NAME"-{amd64,arm64}
-          (cd packages && sha256sum waggle* > SHA256SUMS)
-          awk '/^## / { section++; next } section == 1' CHANGELOG.md > notes.md
           prerelease=false
           if [[ $GITHUB_REF_NAME == *-* ]]; then prerelease=true; fi
           gh release create "$GITHUB_REF_NAME" --verify-tag --prerelease="$prerelease" --notes-file notes.md \
