@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # usage: [WAGGLE_PROFILE=release] scripts/dist.sh [cargo build options...]
 # Builds `waggle` for packages and benchmarks (LTO, static RocksDB) and prints the directory of the binaries.
-# WAGGLE_PROFILE=release uses the quicker build of `make run` instead.
+# WAGGLE_PROFILE=release leaves out LTO, and WAGGLE_PROFILE=quick is the build of `make run`.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 profile=${WAGGLE_PROFILE:-dist}

@@ -12,6 +12,10 @@ say "step 2 of 3: RocksDB"
 scripts/rocksdb.sh > /dev/null
 source scripts/env.sh # now with RocksDB's directory
 say "step 3 of 3: waggle"
-cargo build --release -p waggle
+cargo build --profile quick -p waggle
+# People have this path in PATH and in their hooks.
+mkdir -p "$CARGO_TARGET_DIR/release"
+rm -f "$CARGO_TARGET_DIR/release/waggle"
+ln "$CARGO_TARGET_DIR/quick/waggle" "$CARGO_TARGET_DIR/release" 2> /dev/null || cp "$CARGO_TARGET_DIR/quick/waggle" "$CARGO_TARGET_DIR/release"
 say "ready to start"
 exec "$CARGO_TARGET_DIR/release/waggle" dev "$@"

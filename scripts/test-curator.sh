@@ -13,5 +13,5 @@ if [ ! -s "$tools/model.gguf" ]; then
     "$tools/python/bin/python" -B tests/curator/convert.py "$tools/partial.gguf"
     mv "$tools/partial.gguf" "$tools/model.gguf"
 fi
-binary=${WAGGLE_BIN:-$(WAGGLE_PROFILE=release scripts/dist.sh)/waggle}
+binary=${WAGGLE_BIN:-$(WAGGLE_PROFILE=quick scripts/dist.sh)/waggle}
 python3 -B tests/curator/check.py "$binary" "$tools/conda/bin/llama-server" "$tools/model.gguf"

@@ -9,7 +9,7 @@ source scripts/env.sh
 [ "$(id -u)" = 0 ] || { echo "run this as root" >&2; exit 1; }
 cache=$WAGGLE_CACHE/runtimes
 deploy/tests/runtimes/prepare.sh "$cache"
-binary=${WAGGLE_BIN:-$(WAGGLE_PROFILE=release scripts/dist.sh)/waggle}
+binary=${WAGGLE_BIN:-$(WAGGLE_PROFILE=quick scripts/dist.sh)/waggle}
 
 work=$(mktemp -d "$cache/run.XXXXXX")
 root=$work/root

@@ -4,7 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source scripts/env.sh
-binary=${WAGGLE_BIN:-$(WAGGLE_PROFILE=release scripts/dist.sh)/waggle}
+binary=${WAGGLE_BIN:-$(WAGGLE_PROFILE=quick scripts/dist.sh)/waggle}
 PATH=$(scripts/node22.sh):$PATH
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT

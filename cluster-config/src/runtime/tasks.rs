@@ -102,7 +102,11 @@ impl Tasks {
     where
         F: Future<Output = ()> + Send + 'static,
     {
-        let name = name.into();
+        self.spawn_boxed(kind, name.into(), Box::pin(future));
+    }
+
+    /// Not generic, so that Tokio's task machinery is compiled once instead of twice for each caller.
+    fn spawn_boxed(&self, kind: Kind, name: String, future: std::pin::Pin<Box<dyn Future<Output = ()> + Send>>) {
         let tasks = self.clone();
         let stop = self.stop.clone();
         self.tracker.spawn(async move {

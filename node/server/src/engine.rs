@@ -14,6 +14,7 @@ mod propose;
 pub(crate) mod qdrant;
 pub(crate) mod reranker;
 
+use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64};
@@ -147,6 +148,8 @@ pub(crate) struct Engine {
     pub(crate) switch_waited_for: tokio::sync::Notify,
 }
 
+type AnyRead = Box<dyn FnOnce(&Engine) -> Result<Box<dyn Any + Send>, CallError> + Send>;
+
 impl Engine {
     /// Whether a shard takes nothing but deletions: the disks of so many voters have reached their reserve that the rest is no
     /// majority. Else they would run full, and then not even a deletion could be committed. While the others have room, a leader
@@ -217,6 +220,17 @@ impl Engine {
         T: Send + 'static,
         F: FnOnce(&Engine) -> Result<T, CallError> + Send + 'static,
     {
+        let value = self
+            .blocking_any(Box::new(move |engine| Ok(Box::new(read(engine)?))))
+            .await?;
+        value
+            .downcast()
+            .map(|value| *value)
+            .map_err(|_| CallError::halted("run a read", &"its result has another type"))
+    }
+
+    /// Tokio's task machinery is compiled again for each type of closure and result, so all reads share one.
+    async fn blocking_any(self: &Arc<Self>, read: AnyRead) -> Result<Box<dyn Any + Send>, CallError> {
         let permit = Arc::clone(&self.reads).acquire_owned().await;
         let engine = Arc::clone(self);
         let done = tokio::task::spawn_blocking(move || {
