@@ -1,9 +1,17 @@
 # The few things that people do with this repository. Each is a script in scripts/, which works without make, too.
 
-.PHONY: help run dist dist-client install test test-api test-clients test-client-platforms test-installers test-deploy test-runtimes test-curator test-sdks test-upgrade test-models test-model-servers test-qdrant test-s3 fuzz check bench bench-calls bench-replicas bench-mem0 bench-cluster bench-encoder bench-large bench-year bench-tenants bench-idle bench-failover bench-access bench-sign-in bench-hook bench-federation bench-transcripts bench-backup eval kills chaos model-pack
+.PHONY: help help-all semver run dist dist-client install test test-api test-clients test-client-platforms test-installers test-deploy test-runtimes test-curator test-sdks test-upgrade test-models test-model-servers test-qdrant test-s3 fuzz check bench bench-calls bench-replicas bench-mem0 bench-cluster bench-encoder bench-large bench-year bench-tenants bench-idle bench-failover bench-access bench-sign-in bench-hook bench-federation bench-transcripts bench-backup eval kills chaos model-pack
 
-help: ## this list
-	@awk -F ':.*## ' '/^[a-z0-9 -]+:.*## / { printf "  make %-21s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+COMMON = run test check semver install dist dist-client bench
+LIST = awk -F ':.*\#\# ' -v common=' $(COMMON) ' -v wanted=$(1) \
+	'/^[a-z0-9 -]+:.*\#\# / && (index(common, " " $$1 " ") > 0) == wanted { printf "  make %-26s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+
+help:
+	@$(call LIST,1)
+	@printf '\n`make help-all` lists the long suites, the benchmarks and the other targets.\n'
+
+help-all:
+	@$(call LIST,0)
 
 run: ## build and start a server on this machine; ARGS="--listen 127.0.0.1:7700 --data DIR" and the like go to `waggle dev`
 	@bash scripts/run.sh $(ARGS)
@@ -19,6 +27,12 @@ install: ## build it and install it with man pages and completions; PREFIX choos
 
 test: ## all that must be green before a change lands
 	@bash scripts/test.sh
+
+check: ## the quick part of the tests: format, lint, clippy and tidy rules
+	@bash scripts/check.sh
+
+semver: ## compare the Rust API with the last release; run it before submitting
+	@bash scripts/semver.sh
 
 test-api: ## send generated requests to every REST operation; API_SEED, API_EXAMPLES choose
 	@bash scripts/test-api.sh
@@ -61,9 +75,6 @@ test-s3: ## back up to and restore from a local SeaweedFS; needs weed or microma
 
 fuzz: ## fuzz text analysers, file readers and decoders; FUZZ_SECONDS, FUZZ_TARGETS choose
 	@bash scripts/fuzz.sh
-
-check: ## its quick part: format, clippy, tidy rules
-	@bash scripts/check.sh
 
 bench: ## load on a release build; BENCH_SIZES, BENCH_CLIENTS, BENCH_SECONDS choose
 	@bash scripts/bench.sh $(ARGS)

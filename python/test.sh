@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # usage: python/test.sh BINARY
-# Builds and installs the package, and runs its tests against a server of their own. The frameworks are installed once.
+# Builds and installs the package, and runs its tests and those of earlier releases against a server of their own.
+# The frameworks are installed once.
 set -euo pipefail
 binary=$(realpath "${1:?usage: test.sh BINARY}")
 cd "$(dirname "$0")/.."
@@ -17,8 +18,25 @@ trap 'rm -rf "$work"' EXIT
 cp -R python "$work/source"
 pip wheel --no-index --no-build-isolation --wheel-dir "$work" "$work/source"
 pip install --no-index --target "$work/site" "$work"/*.whl
-for suite in tests tests/frameworks; do
-    # The empty environment keeps tracing off, and keys of model providers out.
-    env -i PATH="$tools/bin:$PATH" HOME="$work" PYTHONPATH="$work/site" PYTHONPYCACHEPREFIX="$tools/bytecode" \
-        scripts/with-dev.sh "$binary" -- python -m unittest discover -s "python/$suite"
+
+# usage: run_suites FOLDER [EXCLUDED_TEST]
+run_suites() {
+    for suite in tests tests/frameworks; do
+        # The empty environment keeps tracing off, and keys of model providers out.
+        env -i PATH="$tools/bin:$PATH" HOME="$work" PYTHONPATH="$work/site" PYTHONPYCACHEPREFIX="$tools/bytecode" \
+            scripts/with-dev.sh "$binary" -- python tests/compatibility/run_unittest.py "$1/python/$suite" "${@:2}"
+    done
+}
+run_suites .
+for archive in tests/compatibility/packages/*.tar.gz; do
+    release=$(basename "$archive" .tar.gz)
+    echo "the tests of release $release"
+    mkdir "$work/$release"
+    tar -xzf "$archive" -C "$work/$release"
+    if [ "$release" = 3ee1ef6b ]; then
+        # Its input assumes the longer context of that release.
+        run_suites "$work/$release" test_context_fits_its_budget
+    else
+        run_suites "$work/$release"
+    fi
 done

@@ -8,7 +8,7 @@ scripts/rocksdb.sh > /dev/null
 source scripts/env.sh
 
 if [ -z "${WAGGLE_OLD_BIN:-}" ]; then
-    release=${RELEASE:-3ee1ef6b}
+    release=${RELEASE:-$(tail -n 1 tests/compatibility/releases.txt)}
     tree=$WAGGLE_CACHE/releases/$release
     export WAGGLE_OLD_BIN=$tree/target/debug/waggle
     if [ ! -x "$WAGGLE_OLD_BIN" ]; then

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# usage: [TEST_STEPS="format lint clippy deny tests docs mcp studio"] scripts/test.sh
+# usage: [TEST_STEPS="format lint clippy deny tests docs compatibility mcp studio"] scripts/test.sh
 # Everything that must be green before a change lands, from set-up to real MCP clients against a real server. Goes on
 # after a failure, so that one run shows all of them; only what cannot work without the failed step is left out.
 # docs/develop/testing.md says what each step is for.
@@ -9,7 +9,7 @@ source "$(dirname "$0")/steps.sh"
 cd "$WAGGLE_ROOT"
 export RUST_LIB_BACKTRACE=0 # an error says where it comes from in words; panics keep their traces
 
-all="format lint clippy deny tests docs mcp studio"
+all="format lint clippy deny tests docs compatibility mcp studio"
 wanted=${TEST_STEPS:-$all}
 wants() { [[ " $wanted " == *" $1 "* ]]; }
 # A change of dependencies belongs into Cargo.lock; where nobody looks, it must not happen by itself.
@@ -33,7 +33,7 @@ finish() {
         wants "$name" || skip_step "$name" "TEST_STEPS leaves it out"
     done
     wants tests && list_tests_not_run
-    skip_step "long suites" "each has its make target: $(sed -nE 's/^(test-[a-z0-9]+|fuzz|kills|chaos):.*/\1/p' Makefile | xargs)"
+    skip_step "long suites" "each has its make target: $(sed -nE 's/^(test-[a-z0-9-]+|semver|fuzz|kills|chaos):.*/\1/p' Makefile | xargs)"
     steps_summary
     exit $?
 }
@@ -61,7 +61,7 @@ if wants clippy; then
     step "clippy, with fuzz targets and planted bugs" 2400 cargo clippy ${locked[@]+"${locked[@]}"} --workspace --all-targets --features "$WAGGLE_CHECKED_FEATURES" -- -D warnings
 fi
 built=
-if wants tests || wants mcp || wants studio; then
+if wants tests || wants compatibility || wants mcp || wants studio; then
     # The tests of processes need the binary. With the tests in one go, because cargo chooses features of dependencies by
     # what it builds, and would build them twice.
     what=(-p waggle)
@@ -84,7 +84,17 @@ if wants tests; then
     fi
 fi
 if wants docs; then
-    step "documentation" 1200 env RUSTDOCFLAGS="-D warnings" cargo doc ${locked[@]+"${locked[@]}"} --workspace --no-deps
+    step "documentation" 1200 env RUSTDOC="$PWD/scripts/rustdoc-json.sh" RUSTDOCFLAGS="-D warnings" \
+        cargo doc ${locked[@]+"${locked[@]}"} --workspace --no-deps &&
+        step "compatibility: Rust API" 120 python3 -B scripts/compatibility/rust_api.py "$CARGO_TARGET_DIR/doc"
+fi
+if wants compatibility; then
+    step "scripts" 300 python3 -B -m unittest discover -s scripts/tests
+    if [ -z "$built" ]; then
+        skip_step "compatibility" "the build failed"
+    else
+        step "compatibility: server" 300 scripts/with-dev.sh "$WAGGLE_BIN" -- python3 -B scripts/compatibility/server.py
+    fi
 fi
 if wants mcp; then
     if [ -z "$built" ]; then
@@ -95,7 +105,7 @@ if wants mcp; then
         step "MCP: clients" 600 scripts/with-dev.sh "$WAGGLE_BIN" -- \
             bash -c 'tests/mcp/clients.sh "$WAGGLE_MCP_URL" "$WAGGLE_MCP_KEY"'
         step "MCP: sign-in" 300 tests/mcp/oauth.sh "$WAGGLE_BIN"
-        step "Python package" 300 python/test.sh "$WAGGLE_BIN"
+        step "Python package" 900 python/test.sh "$WAGGLE_BIN"
         step "MCP: inspector" 600 scripts/with-dev.sh "$WAGGLE_BIN" -- \
             bash -c 'tests/mcp/inspector.sh "$WAGGLE_MCP_URL" "$WAGGLE_MCP_KEY"'
         step "MCP: conformance" 900 scripts/with-dev.sh "$WAGGLE_BIN" --conformance-fixtures -- \
@@ -109,7 +119,7 @@ if wants studio; then
         skip_step "Studio" "the build failed"
     else
         step "Studio" 1200 scripts/test-studio.sh
-        step "TypeScript package" 300 typescript/test.sh "$WAGGLE_BIN"
+        step "TypeScript package" 900 typescript/test.sh "$WAGGLE_BIN"
     fi
 fi
 finish

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # usage: scripts/with-dev.sh BINARY [waggle dev options...] -- COMMAND...
 # Starts `waggle dev` on a free loopback port with data of its own, runs COMMAND with WAGGLE_MCP_URL, WAGGLE_MCP_KEY,
-# WAGGLE_ADMIN_URL and WAGGLE_PID set, and ends the server with SIGTERM.
+# WAGGLE_ADMIN_URL, WAGGLE_OPERATOR_KEY_FILE and WAGGLE_PID set, and ends the server with SIGTERM.
 # Fails when the command fails, and when the server does not come up,
 # dies on the way, or does not end with 0. WAGGLE_DATA keeps the data: it names the directory to use.
 set -euo pipefail
@@ -50,6 +50,7 @@ field() { printf '%s' "$ready" | python3 -c "import json, sys; print(json.load(s
 WAGGLE_MCP_URL=$(field mcp_url)
 WAGGLE_MCP_KEY=$(field api_key)
 WAGGLE_ADMIN_URL=$(field admin_url)
+export WAGGLE_OPERATOR_KEY_FILE=${WAGGLE_DATA:-$work/data}/secrets/operator-key
 export WAGGLE_ADMIN_URL WAGGLE_MCP_URL WAGGLE_MCP_KEY WAGGLE_PID=$server
 
 code=0

@@ -13,4 +13,17 @@ npm run --silent build
 studio=../gateway/studio
 "$studio/node_modules/.bin/eslint" --config "$studio/eslint.config.js" --ignore-pattern src/openapi.ts src tests
 "$studio/node_modules/.bin/prettier" --check --print-width 120 '{src,tests}/*.ts' '!src/openapi.ts' ../examples/*.mts
-../scripts/with-dev.sh "$binary" -- node --test --test-concurrency=1 --test-reporter=spec tests/*.test.ts
+run_tests() { ../scripts/with-dev.sh "$binary" -- node --test --test-concurrency=1 --test-reporter=spec "$1"/tests/*.test.ts; }
+run_tests .
+
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+for archive in ../tests/compatibility/packages/*.tar.gz; do
+    release=$(basename "$archive" .tar.gz)
+    echo "the tests of release $release"
+    mkdir "$work/$release"
+    tar -xzf "$archive" -C "$work/$release"
+    cp -R package.json tsconfig.json src dist "$work/$release/typescript"
+    ln -s "$PWD/node_modules" "$work/$release/typescript"
+    run_tests "$work/$release/typescript"
+done

@@ -1,0 +1,55 @@
+"""The check of the Rust API fails on planted breaks, in a repository with one small crate."""
+
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+SCRIPTS = Path(__file__).resolve().parents[1]
+RELEASED = "mod inner { pub fn run() {} } pub use inner::*; pub struct Options { pub a: u8 } pub enum Step { One }"
+
+
+class RustApi(unittest.TestCase):
+    def setUp(self):
+        self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        shutil.copytree(SCRIPTS / "compatibility", self.root / "scripts/compatibility")
+        self.lists = self.root / "tests/compatibility"
+        self.lists.mkdir(parents=True)
+        for name in ("releases", "rust-paths", "rust-exhaustive-types", "rust-additions"):
+            (self.lists / f"{name}.txt").touch()
+        self.assertEqual(self.problems(RELEASED), "")
+        git = ["git", "-c", "user.name=test", "-c", "user.email=test@example.org", "-c", "commit.gpgsign=false"]
+        for words in (["init"], ["add", "."], ["commit", "-m", "Release"]):
+            subprocess.run([*git, *words], cwd=self.root, check=True, capture_output=True)
+
+    def problems(self, source, update="1"):
+        (self.root / "waggle_x.rs").write_text(source)
+        subprocess.run([SCRIPTS / "rustdoc-json.sh", "--edition=2024", "waggle_x.rs"], cwd=self.root, check=True)
+        command, env = [sys.executable, "scripts/compatibility/rust_api.py", "doc"], os.environ | {"UPDATE": update}
+        done = subprocess.run(command, cwd=self.root, env=env, capture_output=True, text=True, check=False)
+        self.assertEqual(bool(done.returncode), bool(done.stderr))
+        return done.stderr
+
+    def test_a_path_cannot_go_even_with_its_line(self):
+        (self.lists / "rust-paths.txt").write_text("")
+        self.assertIn("`waggle_x::run` is gone", self.problems(RELEASED.replace("run", "start")))
+
+    def test_a_struct_cannot_grow_even_if_that_is_listed(self):
+        (self.lists / "rust-additions.txt").write_text("waggle_x::Options::b\n")
+        for field in ("pub b: u8", "b: u8"):
+            self.assertIn("waggle_x::Options", self.problems(RELEASED.replace("a: u8", f"a: u8, {field}")))
+
+    def test_an_enum_grows_only_by_a_listed_variant(self):
+        grown = RELEASED.replace("One", "One, Two(u8)")
+        self.assertIn("waggle_x::Step", self.problems(grown, update=""))
+        (self.lists / "rust-additions.txt").write_text("waggle_x::Step::Two\n")
+        self.assertEqual(self.problems(grown), "")
+
+    def test_a_new_type_must_be_listed_and_non_exhaustive(self):
+        added = RELEASED + " #[non_exhaustive] pub enum New { A }"
+        self.assertIn("UPDATE=1", self.problems(added, update=""))
+        self.assertEqual(self.problems(added), "")
+        self.assertIn("must be #[non_exhaustive]", self.problems(RELEASED + " pub enum New { A }"))
