@@ -9,6 +9,8 @@ mod help;
 mod progress;
 #[cfg(test)]
 mod reference_page;
+#[cfg(test)]
+mod released_flags;
 mod roles;
 mod start_failure;
 
