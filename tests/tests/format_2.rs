@@ -8,8 +8,7 @@ use waggle_tests::server::Dev;
 use waggle_tests::site::{Site, eventually};
 use waggle_tests::workspace;
 
-/// Starts a server on a fixture, and checks that it lists what the release listed.
-pub(crate) async fn open_unchanged(name: &str) -> Result<(tempfile::TempDir, Dev, Site)> {
+pub(crate) fn unpack(name: &str) -> Result<tempfile::TempDir> {
     let folder = tempfile::tempdir()?;
     let mut unpack = Command::new("tar");
     unpack.args(["--no-same-owner", "-xzf"]).current_dir(&folder);
@@ -19,6 +18,12 @@ pub(crate) async fn open_unchanged(name: &str) -> Result<(tempfile::TempDir, Dev
             .status()?
             .success()
     );
+    Ok(folder)
+}
+
+/// Starts a server on a fixture, and checks that it lists what the release listed.
+pub(crate) async fn open_unchanged(name: &str) -> Result<(tempfile::TempDir, Dev, Site)> {
+    let folder = unpack(name)?;
     let dev = Dev::start(&folder.path().join("data"))?;
     let site = Site::of(&dev.ready)?;
     for list in ["nodes", "edges", "transcripts"] {

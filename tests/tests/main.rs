@@ -22,6 +22,7 @@ mod follower_reads;
 mod format_1;
 mod format_2;
 mod format_3;
+mod format_4;
 mod growth;
 mod guards;
 mod heavy_calls;

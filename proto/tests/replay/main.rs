@@ -44,3 +44,8 @@ fn format_2() {
 fn format_3_with_clears_and_erasures_after_curation() {
     assert!(replay(include_bytes!("format-3.bin")) > 1_000);
 }
+
+#[test]
+fn format_4_with_people_grants_notes_the_trash_restores_and_erased_authors() {
+    assert!(replay(include_bytes!("format-4.bin")) > 1_000);
+}

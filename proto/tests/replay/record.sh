@@ -4,14 +4,22 @@
 set -euo pipefail
 here=$(realpath "$(dirname "$0")")
 cd "$2"
-random=node/memory/tests/random_commands
 mkdir -p proto/tests/record
-cp $random/world.rs proto/tests/record
-{
-    grep -hv '^mod ' $random/m*.rs
-    echo 'mod world;'
-    cat "$here/digest.rs" "$here/record.rs"
-} > proto/tests/record/main.rs
+if [ "$1" -lt 4 ]; then
+    random=node/memory/tests/random_commands
+    cp $random/world.rs proto/tests/record
+    {
+        grep -hv '^mod ' $random/m*.rs
+        echo 'mod world;'
+        cat "$here/digest.rs" "$here/record.rs"
+    } > proto/tests/record/main.rs
+else
+    random=domain/tests/random_commands
+    cp $random/world.rs proto/tests/record
+    { grep -v '^mod ' $random/mod.rs && echo 'mod removals; mod sites; mod world;'; } > proto/tests/record/main.rs
+    sed 's/^use waggle_domain::apply::apply;/use crate::removals::recording as apply;/' $random/sites.rs > proto/tests/record/sites.rs
+    cat $random/removals.rs "$here/digest.rs" "$here/record_sites.rs" > proto/tests/record/removals.rs
+fi
 program=$(cargo rustc -p waggle-proto --test record --message-format json-render-diagnostics -- --cfg "format=\"$1\"" -A warnings |
     sed -n 's/.*"executable":"\([^"]*\)".*/\1/p')
 LOG=$here/format-$1.bin "$program" record_log
