@@ -10,6 +10,7 @@ source "$(dirname "$0")/steps.sh"
 
 prebuilt=$(waggle_rocksdb_prebuilt)
 # Linker flags cannot carry a path with spaces.
+[[ $prebuilt != *" "* ]] || say "RocksDB: the prebuilt library needs a WAGGLE_CACHE without spaces"
 if [ "${WAGGLE_ROCKSDB:-}" != source ] && [[ $prebuilt != *" "* ]]; then
     installer=$(command -v micromamba || command -v mamba || command -v conda || true)
     if [ ! -f "$prebuilt/.installed" ] && [ -n "$installer" ]; then

@@ -83,16 +83,19 @@ install_packages() {
     apt_get install -y --no-install-recommends "${packages[@]}" > /dev/null
 }
 
-homebrew_formulae() {
-    printf '%s\n' "${packages[@]}" | sed -E 's/^python3.*/python/; s/^npm$/node/; s/^nginx-light$/nginx/' | sort -u | xargs
-}
+# usage: renamed SED_SCRIPT    the missing packages under another system's names
+renamed() { printf '%s\n' "${packages[@]}" | sed -E "$1; s/^nginx-light\$/nginx/" | sort -u | xargs; }
 
 if [ -n "$lacks_apple_tools" ]; then
     say "Apple's command line tools are missing. Install them, then run this again:  xcode-select --install"
 fi
 if [ ${#packages[@]} -gt 0 ]; then
     if [ "$(uname -s)" = Darwin ]; then
-        say "Install what is missing, then run this again:  brew install $(homebrew_formulae)"
+        say "Install what is missing, then run this again:  brew install $(renamed 's/^python3.*/python/; s/^npm$/node/')"
+        exit 1
+    elif ! command -v apt-get > /dev/null && command -v dnf > /dev/null; then
+        names=$(renamed 's/^g\+\+$/gcc-c++/; s/^libclang-dev$/clang-devel/; s/^python3.*/python3/; s/^shellcheck$/ShellCheck/')
+        say "Install what is missing, then run this again:  sudo dnf install $names"
         exit 1
     elif ! command -v apt-get > /dev/null; then
         say "These are missing, by their Debian names: ${packages[*]}. Install their counterparts, then run this again."
@@ -105,6 +108,10 @@ fi
 [ -z "$lacks_apple_tools" ] || exit 1
 
 if [ -n "$with_tests" ]; then
+    if ! python3 -c 'import sys; sys.exit(sys.version_info < (3, 11))'; then
+        say "The tests need Python 3.11 or newer as python3. Put one first in PATH, then run this again."
+        exit 1
+    fi
     for part in rustfmt clippy; do
         cargo "${part/rustfmt/fmt}" --version > /dev/null 2>&1 && continue
         say "installing $part"

@@ -32,7 +32,8 @@ def released(name: str) -> set[str]:
 def compare(name: str, current: set[str], advice: str = "is gone; keep it, if only as an alias") -> list[str]:
     """Returns the problems. UPDATE=1 adds new entries to the list, and never removes one."""
     listed = read(name)
-    problems = [f"{name}: `{line}` {advice}" for line in (listed | released(name)) - current]
+    gone = (listed | released(name)) - current
+    problems = [f"{name}: `{line}` {'must stay optional' if line.endswith('?') else advice}" for line in gone]
     if problems:
         return problems
     if os.environ.get("UPDATE"):

@@ -62,6 +62,9 @@ def tools() -> Iterator[str]:
 def rest_routes() -> Iterator[str]:
     document = json.loads(request("public", "GET", "/api/openapi.json")[1])
     for path, methods in document["paths"].items():
+        # A path that is served refuses this method, and runs nothing.
+        if all(request(listener, "TRACE", re.sub(r"{\w+}", "x", path))[0] == 404 for listener in LISTENERS):
+            continue
         for method, operation in methods.items():
             name = f"{method.upper()} {path}"
             given = [one for one in operation.get("parameters", []) if one.get("in") == "query"]
@@ -98,7 +101,7 @@ def configuration() -> Iterator[str]:
     # A test of waggle-config keeps this table equal to the registry of keys.
     table = (lists.ROOT / "docs/reference/configuration.md").read_text().split("<!-- keys: generated -->")[1]
     yield from re.findall(r"(?m)^\| `([a-z_]+\.[a-z_0-9.]+)` \|", table)
-    yield from in_source(r'"(WAGGLE_[A-Z][A-Z_0-9]*)"', "cli", "client", "cluster-config")
+    yield from in_source(r'(?<!\.env\()(?<!env_remove\()"(WAGGLE_[A-Z][A-Z_0-9]*)"', "cli", "client", "cluster-config")
 
 
 def policy() -> Iterator[str]:
@@ -129,10 +132,8 @@ def main() -> None:
         # A test of the program compares this list with its parser.
         "flags": lists.read("flags"),
     }
-    problems = [problem for name, current in found.items() for problem in lists.compare(name, current)]
-    for name in ("tools", "rest-routes"):
-        problems += newly_required(lists.released(name), found[name])
-    lists.finish(problems)
+    required = [line for name in ("tools", "rest-routes") for line in newly_required(lists.released(name), found[name])]
+    lists.finish(required or [problem for name, current in found.items() for problem in lists.compare(name, current)])
 
 
 if __name__ == "__main__":

@@ -61,3 +61,10 @@ class SetUp(unittest.TestCase):
         code, said, calls = set_up("--tests", missing=["npm", "python3"], uname="echo Darwin")
         self.assertEqual((code, calls, said.count("\n")), (1, "", 1), said)
         self.assertIn("brew install node python\n", said)
+
+    def test_fedora_gets_its_own_names(self):
+        self.assertIn("sudo dnf install gcc-c++\n", set_up(missing=["c++", "apt-get"], dnf="")[1])
+
+    def test_an_old_python_is_named(self):
+        code, said, _ = set_up("--tests", python3='case "$2" in *version_info*) exit 1;; esac')
+        self.assertEqual((code, "Python 3.11" in said), (1, True), said)
