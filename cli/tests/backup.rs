@@ -160,9 +160,11 @@ fn a_tenant_is_restored_beside_the_present_one_or_in_its_place() {
     );
     assert_eq!(texts(""), before);
 
-    // The erased memory cannot return, so nothing is deleted until that is accepted.
-    fails(" --replace dev", 8, "1 records");
-    json(home, &format!("{restore} --replace dev --accept-missing --keep-later"));
+    // Leaving out the erased memory is a success.
+    assert_eq!(
+        json(home, &format!("{restore} --replace dev --keep-later"))["erased"],
+        1
+    );
     assert_eq!(
         texts(""),
         "Apples ripen late, Barges carry gravel, Dull output, Eels migrate, Fresh output"

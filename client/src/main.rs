@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser};
 use waggle_client::command::{Command, SERVER_COMMANDS, SERVER_SOURCE, wrong_arguments};
-use waggle_client::commands::{agent_hook, serve};
+use waggle_client::commands::{agent_hook, erase, serve};
 use waggle_client::failure::{self, Failure};
 
 /// musl's allocator maps and unmaps memory about 150 times in one hook.
@@ -29,7 +29,15 @@ const UNLISTED: [&str; 6] = [
 #[command(name = "waggle", bin_name = "waggle", version, max_term_width = 100)]
 struct Cli {
     #[command(subcommand)]
-    command: Command,
+    command: LaptopCommand,
+}
+
+#[derive(clap::Subcommand)]
+enum LaptopCommand {
+    #[command(flatten)]
+    Shared(Box<Command>),
+    // The server program has an `erase` with every selector.
+    Erase(Box<erase::Args>),
 }
 
 /// A hook runs at every prompt, so it does not build the parsers of the other commands.
@@ -69,6 +77,11 @@ fn run() -> ExitCode {
         _ => {}
     }
     let asked = arguments.iter().skip(1).find(|word| *word != "help");
+    let is_about_a_session = arguments
+        .iter()
+        .filter_map(|word| word.to_str()?.split('=').next())
+        .any(|word| matches!(word, "--session" | "--help" | "-h" | "help"));
+    let asked = asked.filter(|asked| *asked != "erase" || !is_about_a_session);
     if let Some(name) = SERVER_COMMANDS
         .split(' ')
         .find(|name| asked.is_some_and(|asked| asked == name))
@@ -83,7 +96,12 @@ fn run() -> ExitCode {
         .try_get_matches_from(arguments)
         .and_then(|matches| Cli::from_arg_matches(&matches))
     {
-        Ok(cli) => cli.command.run(),
+        Ok(cli) => match cli.command {
+            LaptopCommand::Shared(command) => command.run(),
+            LaptopCommand::Erase(args) => {
+                erase::run(&args).map_or_else(|error| failure::report(&error), |()| ExitCode::SUCCESS)
+            }
+        },
         Err(error) => wrong_arguments(&error),
     }
 }

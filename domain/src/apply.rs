@@ -8,6 +8,7 @@ mod canonicalize;
 mod changes;
 mod clear;
 mod conflicts;
+mod contribution;
 mod curation;
 mod delete;
 mod duplicates;

@@ -57,6 +57,10 @@ pub enum Action {
     Evict(Vec<RecordKey>),
     /// Limits deletions from before format 3 to the peers that receive them now.
     Withhold(Vec<RecordKey>),
+    /// Notes when, by its own clock, the peer last erased a text. From format 5, like the following.
+    NoteSearch(crate::base::time::Millis),
+    /// Hides the passages of memories that the peer has deleted.
+    Hide(Vec<crate::graph::removal::HiddenPassages>),
 }
 
 /// Records from a peer.

@@ -8,6 +8,7 @@ pub mod erasure;
 pub mod export;
 pub mod federation;
 pub mod invariant;
+pub mod ownership;
 pub mod people;
 pub mod tenant_restore;
 pub mod trash;

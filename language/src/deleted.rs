@@ -1,10 +1,11 @@
 //! Recognises what a user deleted, so that it does not return by way of a note or of the assistant quoting it. Clearing a
 //! project and retention leave no such record. Written from format 3 on.
 
-use waggle_domain::base::id::{ErasedId, MemoryId, derived_uuid};
+use waggle_domain::base::id::{ErasedId, MemoryId, TurnId, derived_uuid};
 use waggle_domain::base::kind::Role;
-use waggle_domain::base::statement::Statement;
+use waggle_domain::base::statement::{Fingerprint, Statement};
 use waggle_domain::base::time::Millis;
+use waggle_domain::graph::removal::HiddenPassages;
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::tables::typed::TenantRows;
 
@@ -21,6 +22,25 @@ pub fn is_deleted(rows: TenantRows<'_>, project_key: &str, statement: &Statement
 
 /// The byte ranges of a turn from which deleted memories were extracted.
 pub fn deleted_spans(rows: TenantRows<'_>, turn: &Turn) -> Vec<(usize, usize)> {
+    deleted_passages(rows, turn).into_iter().map(|(span, _)| span).collect()
+}
+
+/// What another tenant or site needs to hide the same passages of a turn.
+pub fn hidden_passages(rows: TenantRows<'_>, turn: TurnId) -> Option<HiddenPassages> {
+    let turn = rows
+        .is_erased(ErasedId::of_deleted_source(turn))
+        .then(|| rows.turn(turn))??;
+    let statements = deleted_passages(rows, &turn)
+        .into_iter()
+        .map(|(_, statement)| statement);
+    Some(HiddenPassages::new(
+        turn.scope.project_key(),
+        turn.id,
+        statements.collect(),
+    ))
+}
+
+fn deleted_passages(rows: TenantRows<'_>, turn: &Turn) -> Vec<((usize, usize), Fingerprint)> {
     let said_by = |role: Role| if turn.role == role { turn.text.as_str() } else { "" };
     let extraction = extract(&ExtractInput {
         user_message: said_by(Role::User),
@@ -31,7 +51,7 @@ pub fn deleted_spans(rows: TenantRows<'_>, turn: &Turn) -> Vec<(usize, usize)> {
     let project_key = turn.scope.project_key();
     let drafts = extraction.drafts.iter();
     let deleted = drafts.filter(|draft| is_deleted(rows, &project_key, &draft.statement));
-    deleted.map(|draft| draft.span).collect()
+    deleted.map(|draft| (draft.span, draft.statement.exact)).collect()
 }
 
 /// A turn with blanks for the passages of deleted memories, so that offsets still hold. `None` if nothing else is left, or

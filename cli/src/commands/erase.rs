@@ -1,30 +1,31 @@
 //! `waggle erase`: removes data from a tenant, then waits until it has left every node's files.
 
-use std::io::Read as _;
+use std::io::Read;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
 use waggle_client::client::{Client, ClientArgs, block_on};
+use waggle_client::commands::erase::{findings, own, scan};
 use waggle_client::failure::{self, Failure};
-use waggle_client::output::{OutputArgs, cell, print_error, table};
+use waggle_client::output::{OutputArgs, cell, print_error};
 use waggle_config::limits::KEY_CACHE_AGE_MAX;
+use waggle_domain::base::encoding::{LineEndings, decode};
 use waggle_domain::base::id::{MemoryId, TenantId};
 use waggle_domain::base::owner::PERSONAL;
 use waggle_gateway::api::Person;
 
 const PATH: &str = "/api/admin/erasures";
-const COUNTS: [&str; 5] = ["memories", "evidence", "turns", "links", "sessions"];
 const STDIN_BYTES_MAX: u64 = 4_096;
 const WAIT_SECONDS: u32 = 300;
 const POLL_EVERY: Duration = Duration::from_millis(300);
 
 #[derive(clap::Args)]
 pub(crate) struct Args {
-    /// A memory, and the turns that it is derived from.
+    /// A memory, and the episodes that it is derived from.
     #[arg(long, group = "what", value_name = "ID")]
     memory: Option<MemoryId>,
-    /// The turns of a session, and the memories first stored in it.
+    /// A session, and the memories that only it supports. Without admin:write, only what you wrote in it.
     #[arg(long, group = "what", value_name = "ID")]
     session: Option<String>,
     /// Everything that an author wrote, such as key:Q1xVlMAHLO73, and the same person under any other credential.
@@ -58,16 +59,40 @@ pub(crate) struct Args {
 }
 
 pub(crate) fn run(args: &Args) -> Result<()> {
+    if let Some(session) = &args.session
+        && let Some(author) = as_author(args)
+    {
+        return own(&author, session, args.project.as_deref(), args.dry_run, args.output);
+    }
     let client = args.client.admin()?;
     let (mut report, tenant) = (json!({}), args.tenant_id.as_ref().map_or("", TenantId::as_str));
     if !args.status {
-        remove(&client, selector(args)?, &mut report)?;
+        scan(&client, PATH, selector(args)?, &mut report)?;
     }
     if !args.dry_run {
         add_status(&client, tenant, args.wait, &mut report)?;
     }
     args.output.show(&report, || summary(&report))?;
     check(&report)
+}
+
+/// The public listener, for a caller who is no administrator. An administrator never gets less than the whole session.
+fn as_author(args: &Args) -> Option<Client> {
+    let tenant = args.tenant_id.as_ref().map_or("", TenantId::as_str);
+    let refusal = args
+        .client
+        .admin()
+        .and_then(|admin| admin.post(PATH, &json!({"tenant_id": tenant})))
+        .err()?;
+    let refusal = Failure::from_error(&refusal);
+    // Only an administrator is told that the request has no selector.
+    if refusal.code.as_deref() == Some("validation_failed") {
+        return None;
+    }
+    let client = args.client.public().ok()?;
+    let (me, _) = client.tool("memory_capabilities", &json!({})).ok()?;
+    let is_administrator = me["scopes"].as_array()?.contains(&json!("admin:write"));
+    (!is_administrator && (tenant.is_empty() || me["tenant_id"] == tenant)).then_some(client)
 }
 
 /// Erases the personal project of a removed person, and what they wrote elsewhere.
@@ -81,7 +106,7 @@ pub(super) fn person(client: &Client, tenant: &str, person: &Person) -> Result<V
         .first()
         .map(|first| json!({"tenant_id": tenant, "author": first.author}));
     for body in std::iter::once(project).chain(written) {
-        remove(client, body, &mut report)?;
+        scan(client, PATH, body, &mut report)?;
     }
     add_status(client, tenant, WAIT_SECONDS, &mut report)?;
     Ok(report)
@@ -127,7 +152,7 @@ fn selector(args: &Args) -> Result<Value> {
         "project": args.project,
         "author": args.author,
         "pattern": args.pattern,
-        "text": args.stdin.then(read_text).transpose()?,
+        "text": args.stdin.then(|| read_text(std::io::stdin(), "standard input")).transpose()?,
         "dry_run": args.dry_run,
     });
     if args.session.is_none() && args.project.is_some() {
@@ -136,40 +161,17 @@ fn selector(args: &Args) -> Result<Value> {
     Ok(body)
 }
 
-/// Scans the tenant call by call, and adds up the counts.
-fn remove(client: &Client, mut body: Value, report: &mut Value) -> Result<()> {
-    report["dry_run"] = json!(body["dry_run"] == true);
-    loop {
-        let mut page = client.post(PATH, &body)?;
-        report["tenant_id"] = page["tenant_id"].take();
-        for name in COUNTS {
-            report[name] = json!(report[name].as_u64().unwrap_or(0) + page[name].as_u64().unwrap_or(0));
-        }
-        for (kind, count) in page["residue"].as_object().into_iter().flatten() {
-            let sum = report["residue"][kind].as_u64().unwrap_or(0) + count.as_u64().unwrap_or(0);
-            report["residue"][kind] = json!(sum);
-        }
-        if page["next"].is_null() {
-            return Ok(());
-        }
-        eprintln!(
-            "scanning: {} memories and {} turns so far",
-            report["memories"], report["turns"]
-        );
-        body["after"] = page["next"].take();
-    }
-}
-
-fn read_text() -> Result<String> {
+pub(super) fn read_text(input: impl Read, name: &str) -> Result<String> {
     let mut bytes = Vec::new();
-    let read = std::io::stdin().take(STDIN_BYTES_MAX + 1).read_to_end(&mut bytes);
-    if read.context("read standard input")? as u64 > STDIN_BYTES_MAX {
-        let what = format!("standard input has more than {STDIN_BYTES_MAX} bytes");
+    let read = input.take(STDIN_BYTES_MAX + 1).read_to_end(&mut bytes);
+    if read.with_context(|| format!("read {name}"))? as u64 > STDIN_BYTES_MAX {
+        let what = format!("{name} has more than {STDIN_BYTES_MAX} bytes");
         return Err(Failure::new(failure::USAGE, what)
             .next("give a distinctive part of the text")
             .into());
     }
-    let text = String::from_utf8(bytes).map_err(|_| Failure::new(failure::USAGE, "standard input is not UTF-8"))?;
+    let text = decode(&bytes, LineEndings::Keep)
+        .map_err(|why| Failure::new(failure::USAGE, format!("{name} is not UTF-8: {why}")))?;
     Ok(text.trim_start_matches('\u{feff}').trim().to_owned())
 }
 
@@ -209,9 +211,7 @@ fn pending_nodes(status: &Value) -> Vec<String> {
 pub(super) fn summary(report: &Value) -> String {
     let mut lines = Vec::new();
     if !report["memories"].is_null() {
-        let head = ["MEMORIES", "EVIDENCE", "TURNS", "LINKS", "SESSIONS"];
-        let counts = table(&head, &[COUNTS.map(|name| cell(&report[name])).to_vec()]);
-        lines.push(counts.trim_end().to_owned());
+        lines.push(findings(report).trim_end().to_owned());
     }
     if report["dry_run"] == true {
         lines.push("Dry run: nothing was erased.".to_owned());

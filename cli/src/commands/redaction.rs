@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use serde_json::{Value, json};
-use waggle_client::client::ClientArgs;
+use waggle_client::client::{Client, ClientArgs};
 use waggle_client::failure::{self, Failure};
 use waggle_client::output::{OutputArgs, cell, print_error, table};
 use waggle_config::policy_file::{self, FILE_BYTES_MAX, Owner};
@@ -27,7 +27,7 @@ const PROGRESS_EVERY: u64 = 100_000;
 pub(crate) enum Verb {
     /// Show what a policy file would do to a sample text, without a server.
     Test(Test),
-    /// Count the matches in the tenant's stored data. Exits with 9 if there is text to mask or refuse.
+    /// Count the matches in the tenant's stored data and its trash. Exits with 9 if there is text to mask or refuse.
     Scan(Scan),
 }
 
@@ -106,6 +106,19 @@ struct Findings<'a> {
     listed: Vec<String>,
 }
 
+impl<'a> Findings<'a> {
+    fn add(&mut self, pass: &Pass<'a>, name: impl FnOnce() -> String) {
+        self.scanned += 1;
+        for (rule, count) in pass.counts() {
+            *self.counts.entry(*rule).or_default() += *count;
+        }
+        if !pass.counts().is_empty() {
+            self.matching += 1;
+            self.listed.extend((self.listed.len() < LISTED_MAX).then(name));
+        }
+    }
+}
+
 fn scan(args: &Scan) -> Result<()> {
     let policies = match &args.policy {
         Some(path) => policies_of(path)?,
@@ -121,10 +134,11 @@ fn scan(args: &Scan) -> Result<()> {
     let searched = search(reader, &policies, &args.namespace);
     let downloaded = download.join().map_err(|_| anyhow!("the download panicked"))?;
     // When either side fails, the other sees only a closed pipe. A `Failure` comes from the server.
-    let found = match downloaded {
+    let mut found = match downloaded {
         Err(error) if error.is::<Failure>() => return Err(error),
         _ => searched?,
     };
+    search_trash(&args.client.public()?, &policies, &args.namespace, &mut found)?;
     let rules = rules_json(&found.counts);
     let report = json!({
         "records_scanned": found.scanned,
@@ -161,26 +175,62 @@ fn search<'a>(export: impl Read, policies: &'a Policies, wanted: &Pattern) -> Re
         if read.is_multiple_of(PROGRESS_EVERY) {
             print_error(&format!("{read} records read"));
         }
-        let is_wanted = |namespace: &String| {
-            covers(policies, namespace) && Pattern::covering(namespace).any(|pattern| pattern == *wanted)
-        };
-        if !redactor.namespaces_of(&record, &|_| None).iter().any(is_wanted) {
+        if !redactor
+            .namespaces_of(&record, &|_| None)
+            .iter()
+            .any(|namespace| is_wanted(policies, wanted, namespace))
+        {
             continue;
         }
         let mut pass = Pass::for_report(policies);
         redactor.redact(&mut pass, &mut record, &|_| None)?;
-        found.scanned += 1;
-        for (rule, count) in pass.counts() {
-            *found.counts.entry(*rule).or_default() += *count;
-        }
-        if !pass.counts().is_empty() {
-            found.matching += 1;
-            if found.listed.len() < LISTED_MAX {
-                found.listed.push(check::name(&record));
-            }
-        }
+        found.add(&pass, || check::name(&record));
     }
     Ok(found)
+}
+
+fn is_wanted(policies: &Policies, wanted: &Pattern, namespace: &str) -> bool {
+    covers(policies, namespace) && Pattern::covering(namespace).any(|pattern| pattern == *wanted)
+}
+
+fn search_trash<'a>(client: &Client, policies: &'a Policies, wanted: &Pattern, found: &mut Findings<'a>) -> Result<()> {
+    let mut after = String::new();
+    loop {
+        let page = match client.get(&format!("/api/trash?with_texts=true&limit=200{after}")) {
+            // A gateway of an earlier release, or a cluster that has no trash yet.
+            Err(error)
+                if matches!(
+                    Failure::from_error(&error).code.as_deref(),
+                    Some("validation_failed" | "not_found")
+                ) =>
+            {
+                print_error("warning: the trash was not searched, because the cluster's upgrade is not complete");
+                return Ok(());
+            }
+            page => page?,
+        };
+        for item in page["items"].as_array().into_iter().flatten() {
+            let (namespace, mut pass) = (
+                namespace_of(item["project"].as_str().unwrap_or_default()),
+                Pass::for_report(policies),
+            );
+            if is_wanted(policies, wanted, &namespace) {
+                for text in item["texts"].as_array().into_iter().flatten().filter_map(Value::as_str) {
+                    match serde_json::from_str::<Value>(text) {
+                        Ok(Value::Object(_)) => pass.json_text(&namespace, "metadata", &mut text.to_owned())?,
+                        _ => drop(pass.text(&namespace, "text", &mut text.to_owned())?),
+                    }
+                }
+                found.add(&pass, || {
+                    format!("{} {} in the trash", cell(&item["kind"]), cell(&item["id"]))
+                });
+            }
+        }
+        let Some(next) = page["next"].as_str() else {
+            return Ok(());
+        };
+        after = format!("&after={next}");
+    }
 }
 
 fn rules_json(counts: &BTreeMap<(&str, Action), u64>) -> Vec<Value> {

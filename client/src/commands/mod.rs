@@ -4,6 +4,7 @@ pub mod agent_hook;
 pub mod connect;
 pub mod curate;
 pub mod doctor;
+pub mod erase;
 pub mod handoff;
 pub mod login;
 pub mod mcp;

@@ -65,6 +65,9 @@ pub struct How {
     /// Bring deleted memories back, under new IDs. Erased ones never return. Needs admin:write.
     #[arg(long)]
     undelete: bool,
+    /// Also take records of an evicted peer that an erasure by text could not search. Needs admin:write.
+    #[arg(long)]
+    accept_unsearched: bool,
 }
 
 impl How {
@@ -75,6 +78,7 @@ impl How {
             ("allow_dangling", self.allow_dangling),
             ("dry_run", self.dry_run),
             ("undelete", self.undelete),
+            ("accept_unsearched", self.accept_unsearched),
         ] {
             if on {
                 query.push((name, "true".to_owned()));

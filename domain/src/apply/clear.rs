@@ -6,11 +6,13 @@ use std::collections::BTreeSet;
 use super::delete::{erase, unname};
 use super::removal;
 use super::transaction::Transaction;
-use crate::base::id::{ErasedId, Item, MemoryId, TurnId};
-use crate::base::scope::name_key;
+use crate::base::format::FormatVersion;
+use crate::base::id::{ErasedId, Item, MemoryId, Principal, TurnId};
+use crate::base::scope::{Scope, name_key};
 use crate::base::statement::Fingerprint;
 use crate::graph::memory::Memory;
 use crate::graph::transcript::Session;
+use crate::query::ownership::Sources;
 use crate::state::clear::{Clear, ClearPhase, ClearPoint, ClearTarget, Cleared};
 use crate::state::outcome::Outcome;
 use crate::state::tables::{Row, TenantKey};
@@ -60,7 +62,12 @@ fn first_point(tx: &Transaction<'_>, target: &ClearTarget) -> Option<ClearPoint>
 
 /// Erases the turn at a position of a session.
 pub(super) fn erase_turn(tx: &mut Transaction<'_>, project: &str, session: &str, index: u32, id: TurnId) {
+    super::notes::reopen_retired(tx, id);
     removal::turn(tx, project, id);
+    // A peer may have brought the turn back without its session.
+    if tx.format >= FormatVersion::FIFTH && tx.rows().was_erased(id) {
+        removal::erase_title(tx, project, session);
+    }
     let bytes = tx
         .rows()
         .turn_without_body(id)
@@ -140,6 +147,9 @@ impl Step<'_> {
     fn memory(&mut self, tx: &mut Transaction<'_>, memory: &Memory) {
         match self.target {
             ClearTarget::All | ClearTarget::Project(_) => self.erase(tx, memory),
+            ClearTarget::Session { session, .. } if tx.format >= FormatVersion::FIFTH => {
+                self.withdraw(tx, memory, session)
+            }
             ClearTarget::Session { session, .. } => self.memory_of_session(tx, memory, session),
         }
     }
@@ -161,14 +171,61 @@ impl Step<'_> {
         self.left -= rows.into_iter().map(i64::from).sum::<i64>();
     }
 
-    /// A memory that rests on the session alone goes; another one loses only that evidence, and its name if it bore it.
+    /// Takes the session's support from a memory, which goes if it has no other.
+    fn withdraw(&mut self, tx: &mut Transaction<'_>, memory: &Memory, session: &str) {
+        let leaves = &|scope: &Scope, _: &Principal| scope.session_id == session;
+        let Some(sources) = Sources::read(tx.rows(), memory.id) else {
+            return;
+        };
+        self.left -= i64::try_from(sources.all.len() + sources.versions.len() + 1).unwrap_or(0);
+        let lost = sources
+            .all
+            .iter()
+            .filter(|source| !source.is_withdrawn && source.leaves(leaves))
+            .count();
+        if lost == 0 && memory.scope.session_id != session {
+            return;
+        }
+        if !sources.outlives(leaves) {
+            // The newest replacement goes first, so that each reopens the one before it.
+            let mut chain = vec![memory.id];
+            while let Some(next) = chain
+                .last()
+                .and_then(|id| Sources::read(tx.rows(), tx.rows().memory(*id)?.superseded_by?))
+                && next.memory.scope.project_key() == memory.scope.project_key()
+                && !next.outlives(leaves)
+                && !chain.contains(&next.memory.id)
+            {
+                chain.push(next.memory.id);
+            }
+            for id in chain.into_iter().rev() {
+                tx.rows().memory(id).iter().for_each(|memory| self.erase(tx, memory));
+            }
+            return;
+        }
+        super::contribution::detach_edits(tx, &sources);
+        if let Some(heir) = sources.heir(leaves).filter(|_| memory.scope.session_id == session) {
+            let scope = Scope {
+                project: memory.scope.project.clone(),
+                ..heir.evidence.scope.clone()
+            };
+            tx.rewrite_memory(Memory {
+                scope,
+                ..memory.clone()
+            });
+        }
+        super::erasure::take_evidence(tx, memory.id, |one| one.scope.session_id == session);
+        self.done.evidence += lost as u64;
+    }
+
+    /// Until format 4: a memory that rests on the session alone goes; another one loses only that evidence and its name.
     fn memory_of_session(&mut self, tx: &mut Transaction<'_>, memory: &Memory, session: &str) {
         let most = usize::try_from(Memory::EVIDENCE_KEPT_MAX)
             .unwrap_or(usize::MAX)
             .saturating_add(1);
         let evidence = tx.rows().evidence(memory.id, most);
         self.left -= i64::try_from(evidence.len()).unwrap_or(i64::MAX).saturating_add(1);
-        let of_session = |scope: &crate::base::scope::Scope| scope.session_id == session;
+        let of_session = |scope: &Scope| scope.session_id == session;
         // Newest first: the last one is the oldest that stays.
         let stays = evidence
             .iter()

@@ -208,8 +208,11 @@ fn add_link(
     Some(link.id)
 }
 
-/// Before a curated memory is erased with its source, reopens those that it only reworded. An outdated one stays closed.
+/// Before a curated memory is erased with its source, reopens those that it replaced: until format 4, only if it reworded them.
 pub(super) fn reopen_reworded(tx: &mut Transaction<'_>, memory: &Memory) {
+    if tx.format >= FormatVersion::FIFTH {
+        return delete::reopen_replaced(tx, memory);
+    }
     if tx.format < FormatVersion::THIRD || !is_only_curated(memory) {
         return;
     }

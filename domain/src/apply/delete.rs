@@ -11,7 +11,7 @@ use crate::base::id::{ErasedId, Item, MemoryId, TurnId};
 use crate::base::kind::Kind;
 use crate::graph::change::ChangeKind;
 use crate::graph::memory::{Erased, Memory, Tombstone};
-use crate::graph::removal::RemovalKey;
+use crate::graph::removal::{HiddenPassages, RemovalKey};
 use crate::state::outcome::{Outcome, Rejection};
 use crate::state::recovery::RemovalRow;
 use crate::state::tables::{Row, TenantKey};
@@ -195,7 +195,7 @@ pub(super) fn unname(tx: &mut Transaction<'_>, turns: &BTreeSet<TurnId>, id: Mem
 }
 
 /// Lets recall show a whole turn again once all the memories that were deleted from it are back.
-pub(super) fn unmark_source(tx: &mut Transaction<'_>, memory: MemoryId, turn: TurnId) {
+pub(super) fn unmark_source(tx: &mut Transaction<'_>, memory: impl Into<ErasedId>, turn: TurnId) {
     let source = ErasedId::of_deleted_source(turn);
     let key = RemovalKey::Dependent(source, memory.into());
     if tx.rows().removal_row(key).is_some() {
@@ -203,5 +203,26 @@ pub(super) fn unmark_source(tx: &mut Transaction<'_>, memory: MemoryId, turn: Tu
         if tx.rows().trash_dependents(source).is_empty() {
             tx.delete(TenantKey::Erased(source));
         }
+    }
+}
+
+/// Hides passages whose memories were deleted in another tenant or site. Their statements stand for those memories.
+pub(super) fn hide(tx: &mut Transaction<'_>, passages: &HiddenPassages) {
+    let source = ErasedId::of_deleted_source(passages.turn);
+    mark(tx, source);
+    for statement in &passages.statements {
+        let statement = ErasedId::of_statement(&passages.project_key, *statement);
+        mark(tx, statement);
+        removal::put(tx, RemovalKey::Dependent(source, statement), RemovalRow::Index);
+    }
+}
+
+/// Takes [`hide`] back for a memory that rests on the turn again.
+pub(super) fn unhide(tx: &mut Transaction<'_>, memory: &Memory, turn: TurnId) {
+    let source = ErasedId::of_deleted_source(turn);
+    if tx.format >= FormatVersion::FIFTH && tx.rows().is_erased(source) {
+        let statement = ErasedId::of_statement(&memory.scope.project_key(), memory.statement.exact);
+        tx.delete(TenantKey::Erased(statement));
+        unmark_source(tx, statement, turn);
     }
 }

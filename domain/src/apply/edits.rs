@@ -1,14 +1,15 @@
-//! Erases what some authors changed in another person's memory, which stays.
+//! Erases what some authors changed in another person's memory, which stays. Format 5 has `contribution` instead.
 
 use std::collections::BTreeSet;
 
 use super::clear::mark;
 use super::remember::prefix;
 use super::transaction::Transaction;
+use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, Item, Principal};
 use crate::base::statement::{Fingerprint, Statement};
 use crate::federation::RecordKey;
-use crate::governance::erasure::ErasedEdits;
+use crate::governance::erasure::{Contribution, ErasedEdits};
 use crate::graph::change::ChangeKind;
 use crate::graph::memory::{ChangeReason, Evidence, Memory, VectorDraft};
 use crate::query::erasure::edits::{Unedited, without};
@@ -16,6 +17,9 @@ use crate::state::tables::typed::TenantRows;
 use crate::state::tables::{Row, TenantKey};
 
 pub(super) fn erase(tx: &mut Transaction<'_>, edits: &ErasedEdits) {
+    if tx.format >= FormatVersion::FIFTH {
+        return super::contribution::erase(tx, &Contribution::new(edits.clone(), Vec::new(), false));
+    }
     let id = edits.memory;
     for author in &edits.authors {
         mark(tx, ErasedId::of_editor(id, &author.0));

@@ -10,6 +10,7 @@ use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, Item, MemoryId, TurnId};
 use crate::base::time::Millis;
 use crate::federation::RecordKey;
+use crate::governance::erasure::record::{ErasureRecord, SelectorKind};
 use crate::governance::erasure::retention::{Retention, Run, RunStatus};
 use crate::governance::erasure::{Step, Target};
 use crate::graph::memory::Evidence;
@@ -24,14 +25,23 @@ pub(super) fn apply_step(tx: &mut Transaction<'_>, step: &Step) -> Result<Outcom
     let mut row = tx.rows().retention();
     match step {
         Step::Remove(targets) => {
-            // They hold text that no search reaches.
-            removal::switch::discard(tx, Millis(i64::MAX));
+            removal::undo::before_erasure(tx);
             for target in targets {
                 remove(tx, target);
             }
             super::approvals::withdraw(tx, &|_, approval| targets.contains(&Target::Approval(approval.id)));
             if tx.format >= FormatVersion::THIRD {
-                let covers_deletions = targets.contains(&Target::EarlierDeletions);
+                let is_search = |target: &Target| {
+                    matches!(
+                        target,
+                        Target::EarlierDeletions
+                            | Target::Record(ErasureRecord {
+                                kind: SelectorKind::Text,
+                                ..
+                            })
+                    )
+                };
+                let covers_deletions = targets.iter().any(is_search);
                 row.unmarked_until = Some(if covers_deletions { tx.now } else { row.unmarked_until() });
             }
             (row.erasures, row.erased_at) = (row.erasures.saturating_add(1), Some(tx.now));
@@ -134,22 +144,18 @@ fn prune(tx: &mut Transaction<'_>, run: &mut Run, item: Item) {
     }
 }
 
-fn remove(tx: &mut Transaction<'_>, target: &Target) {
+pub(super) fn remove(tx: &mut Transaction<'_>, target: &Target) {
     match target {
-        // If it was merged since it was selected, its text is now in the memory that it was merged into.
-        Target::Memory(id) => {
-            mark_as_requested(tx, tx.rows().follow(*id));
-            if let Some(memory) = tx.rows().resolved(*id) {
-                super::delete::reopen_replaced(tx, &memory);
-                erase(tx, &memory);
-            } else if tx.format >= FormatVersion::THIRD {
-                tx.erased_late.push(RecordKey::Memory(tx.rows().follow(*id)));
-                removal::erase(tx, tx.rows().follow(*id));
-            }
+        Target::Memory(id) => erase_memory(tx, *id),
+        Target::Contribution(erased) => super::contribution::erase(tx, erased),
+        Target::Curation(turn) => super::notes::curate_again(tx, *turn),
+        Target::Record(record) => {
+            removal::put_erasure(tx, ErasureRecord { at: tx.now, ..*record });
+            tx.removing.screens_undo.insert(record.kind);
         }
         Target::ProjectName(name) => super::project_name::erase(tx, name),
         // Noted in the retention row.
-        Target::EarlierDeletions => {}
+        Target::EarlierDeletions => _ = tx.removing.screens_undo.insert(SelectorKind::Text),
         Target::Evidence(memory, ids) => {
             remove_evidence(tx, *memory, |evidence| ids.contains(&evidence.id));
             ids.iter().for_each(|id| removal::erase(tx, *id));
@@ -201,6 +207,18 @@ fn remove(tx: &mut Transaction<'_>, target: &Target) {
     }
 }
 
+/// If it was merged since it was selected, its text is now in the memory that it was merged into.
+pub(super) fn erase_memory(tx: &mut Transaction<'_>, id: MemoryId) {
+    mark_as_requested(tx, tx.rows().follow(id));
+    if let Some(memory) = tx.rows().resolved(id) {
+        super::delete::reopen_replaced(tx, &memory);
+        erase(tx, &memory);
+    } else if tx.format >= FormatVersion::THIRD {
+        tx.erased_late.push(RecordKey::Memory(tx.rows().follow(id)));
+        removal::erase(tx, tx.rows().follow(id));
+    }
+}
+
 /// Tells an erasure from a deletion, which an import can undo.
 fn mark_as_requested(tx: &mut Transaction<'_>, id: impl Into<ErasedId>) {
     if tx.format >= FormatVersion::THIRD {
@@ -248,7 +266,7 @@ fn remove_turn(tx: &mut Transaction<'_>, turn: &Turn) {
 }
 
 /// A title quotes a turn without naming it. The tombstone keeps an import from restoring it.
-fn remove_title(tx: &mut Transaction<'_>, project: &str, name: &str) {
+pub(super) fn remove_title(tx: &mut Transaction<'_>, project: &str, name: &str) {
     let Some(mut session) = tx.rows().session(project, name) else {
         return;
     };

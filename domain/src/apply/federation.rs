@@ -14,6 +14,7 @@ mod memories;
 mod peers;
 mod reach;
 mod records;
+mod removals;
 mod rename;
 mod turns;
 
@@ -65,6 +66,7 @@ pub(super) fn capturing(
     records.capture_revivals();
     records.capture(before);
     records.send_late_erasures();
+    records.announce_search();
     records.finish();
     Ok(outcome)
 }
@@ -96,6 +98,9 @@ pub(super) fn apply(
         }
         Action::NoteRules(rules) => records.note_rules(site, rules.clone()),
         Action::NotePull(pull) => records.note_pull(site, pull),
+        Action::NoteSearch(at) => records.note_search(site, *at),
+        Action::Hide(passages) => records.hide(site, passages),
+        Action::Evict(keys) if records.tx.format >= FormatVersion::FIFTH => records.evict_unsupported(site, keys),
         Action::Evict(keys) => records.evict(site, keys),
         Action::Withhold(keys) => records.withhold(keys),
         Action::Drop(keys) => keys

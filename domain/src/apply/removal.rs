@@ -1,8 +1,13 @@
 //! Removal records and the trash. Whatever removes an item calls this module first, while its rows are still there.
 
+mod mask;
+mod order;
 mod reinstate;
 pub(super) mod switch;
+pub(super) mod undo;
 pub(super) mod untrash;
+
+use std::collections::BTreeSet;
 
 use super::clear::mark;
 use super::transaction::Transaction;
@@ -11,14 +16,16 @@ use crate::base::id::{ErasedId, Item, MemoryId, TurnId};
 use crate::base::time::Millis;
 use crate::federation::{RecordKey, site_of};
 use crate::governance::erasure::Step;
+use crate::governance::erasure::record::{ErasureRecord, SelectorKind};
 use crate::graph::link::Link;
 use crate::graph::memory::{Evidence, Memory};
 use crate::graph::removal::{Removal, RemovalCause, RemovalKey, RemovedKind, TRASH_DAYS_DEFAULT};
 use crate::graph::transcript::Session;
 use crate::graph::transcript::storage::{TranscriptKey, TurnChange};
+use crate::query::ownership::has_tag;
 use crate::state::clear::{Clear, ClearTarget};
 use crate::state::command::Command;
-use crate::state::curation::is_only_curated;
+use crate::state::curation::{TAG, is_only_curated};
 use crate::state::outcome::{Outcome, Rejection};
 use crate::state::recovery::{RecoveryStep, RemovalRow, RemovalState, TrashEntry};
 use crate::state::tables::typed::TenantRows;
@@ -32,6 +39,8 @@ pub(super) struct Removing {
     /// `None` while a recovery replays removals, whose records are already there.
     pub(super) cause: Option<RemovalCause>,
     batch: Option<u64>,
+    /// The kinds of erasure that the undo has to follow when the command ends.
+    pub(super) screens_undo: BTreeSet<SelectorKind>,
 }
 
 pub(super) fn cause_of(command: &Command) -> RemovalCause {
@@ -65,17 +74,14 @@ pub(super) fn apply_step(tx: &mut Transaction<'_>, step: &RecoveryStep) -> Resul
                     .trash_entry(*id)
                     .is_some_and(|entry| entry.batch <= *last_batch)
                 {
-                    tx.rows()
-                        .trash_dependents(*id)
-                        .into_iter()
-                        .chain([*id])
-                        .for_each(|id| purge(tx, id));
+                    purge_with_dependents(tx, *id);
                 }
             }
         }
         RecoveryStep::Begin(list) => switch::begin(tx, *list),
         RecoveryStep::Stage(list, differences) => switch::stage(tx, *list, differences)?,
         RecoveryStep::Switch { list, keeps_later } => switch::start(tx, *list, *keeps_later)?,
+        RecoveryStep::Mask { erasures, items } => mask::apply(tx, *erasures, items)?,
         RecoveryStep::Continue => switch::advance(tx),
         RecoveryStep::Discard(until) => switch::discard(tx, *until),
     }
@@ -84,6 +90,18 @@ pub(super) fn apply_step(tx: &mut Transaction<'_>, step: &RecoveryStep) -> Resul
 
 pub(super) fn put(tx: &mut Transaction<'_>, key: RemovalKey, row: RemovalRow) {
     tx.put(TenantKey::Removal(key), Row::Removal(Box::new(row)));
+}
+
+/// Keeps the later time of an erasure that is repeated.
+pub(super) fn put_erasure(tx: &mut Transaction<'_>, record: ErasureRecord) {
+    let earlier = (record.kind == SelectorKind::Text)
+        .then(|| tx.rows().unrecorded_search())
+        .flatten();
+    for record in earlier.into_iter().chain([record]) {
+        if tx.rows().erasure_time(record.row_key()) < Some(record.at) {
+            put(tx, record.row_key(), RemovalRow::Erasure(record));
+        }
+    }
 }
 
 pub(super) fn change_state(tx: &mut Transaction<'_>, change: impl FnOnce(&mut RemovalState)) {
@@ -194,6 +212,10 @@ fn note(tx: &mut Transaction<'_>, item: Removed) -> bool {
         }
     };
     let is_erased = is_erased || removal.cause == RemovalCause::Erased;
+    // Nobody chose to delete it, and the undo lasts only until the next restore.
+    if given == Some(RemovalCause::RolledBack) && tx.format >= FormatVersion::FIFTH {
+        days = days.max(TRASH_DAYS_DEFAULT.into());
+    }
     let is_kept = days > 0 && removal.cause.uses_trash() && !is_erased;
     if is_kept {
         let entry = TrashEntry {
@@ -207,13 +229,20 @@ fn note(tx: &mut Transaction<'_>, item: Removed) -> bool {
         index_keys(item.id, &entry).for_each(|key| put(tx, key, RemovalRow::Index));
         put(tx, RemovalKey::Entry(item.id), RemovalRow::Entry(entry));
     } else {
-        removal.gone_at = removal.gone_at.or(Some(tx.now));
+        note_gone(tx, item.id, &mut removal);
     }
     put(tx, RemovalKey::Record(item.id), RemovalRow::Record(removal));
     if is_erased {
         erase(tx, item.id);
     }
     is_kept
+}
+
+fn note_gone(tx: &mut Transaction<'_>, id: ErasedId, removal: &mut Removal) {
+    removal.gone_at = removal.gone_at.or(Some(tx.now));
+    if removal.kind == RemovedKind::Memory {
+        super::contribution::forget_former(tx, id, &|_| true);
+    }
 }
 
 fn index_keys(id: ErasedId, entry: &TrashEntry) -> impl Iterator<Item = RemovalKey> {
@@ -348,6 +377,8 @@ pub(super) fn evidence(tx: &mut Transaction<'_>, memory: MemoryId, number: u32, 
         },
     ) {
         put_trashed(tx, key, Row::Evidence(Box::new(evidence.clone())));
+    } else {
+        super::contribution::note_former(tx, memory, number, evidence);
     }
 }
 
@@ -368,10 +399,15 @@ fn drop_entry(tx: &mut Transaction<'_>, id: ErasedId) -> Option<TrashEntry> {
 
 /// Ends an item's time in the trash.
 pub(super) fn purge(tx: &mut Transaction<'_>, id: ErasedId) {
+    if let Some(key @ TenantKey::Evidence(memory, number)) = tx.rows().trash_entry(id).map(|entry| entry.key)
+        && let Some(Row::Evidence(evidence)) = tx.rows().trashed(&key)
+    {
+        super::contribution::note_former(tx, memory, number, &evidence);
+    }
     if drop_entry(tx, id).is_some()
         && let Some(mut removal) = tx.rows().removal(id)
     {
-        removal.gone_at = removal.gone_at.or(Some(tx.now));
+        note_gone(tx, id, &mut removal);
         put(tx, RemovalKey::Record(id), RemovalRow::Record(removal));
     }
 }
@@ -382,7 +418,7 @@ pub(super) fn erase(tx: &mut Transaction<'_>, id: impl Into<ErasedId>) {
     if tx.format < FormatVersion::FOURTH {
         return;
     }
-    switch::discard(tx, Millis(i64::MAX));
+    undo::before_erasure(tx);
     mark(tx, ErasedId::on_request(id));
     let key = tx.rows().trash_entry(id).map(|entry| entry.key);
     let row = key.as_ref().and_then(|key| tx.rows().trashed(key));
@@ -406,6 +442,10 @@ pub(super) fn erase(tx: &mut Transaction<'_>, id: impl Into<ErasedId>) {
         (_, Some(Row::Turn(turn))) => {
             tx.erased_late.push(RecordKey::Turn(turn.id));
             erase_title(tx, &turn.scope.project_key(), &turn.scope.session_id);
+            // The session may have returned without this turn.
+            if tx.format >= FormatVersion::FIFTH {
+                super::erasure::remove_title(tx, &turn.scope.project_key(), &turn.scope.session_id);
+            }
         }
         (Some(TenantKey::Evidence(of, _)), Some(Row::Evidence(evidence))) => {
             tx.erased_late.push(RecordKey::Evidence(evidence.id));
@@ -414,6 +454,8 @@ pub(super) fn erase(tx: &mut Transaction<'_>, id: impl Into<ErasedId>) {
                 trash.memory(of).is_some_and(|memory| is_only_curated(&memory)) && trash.evidence(of, 1).is_empty()
             }) {
                 erase(tx, of);
+            } else if tx.format >= FormatVersion::FIFTH && site_of(tx.principal).is_some() {
+                drop_copy(tx, of, &evidence);
             }
         }
         _ => {}
@@ -422,6 +464,48 @@ pub(super) fn erase(tx: &mut Transaction<'_>, id: impl Into<ErasedId>) {
         .trash_dependents(id)
         .into_iter()
         .for_each(|dependent| erase(tx, dependent));
+}
+
+/// A peer has erased a contribution to a memory in the trash, and keeps the rest of it in its own. A deleted record carries no
+/// text, so this site's copy cannot follow and goes.
+pub(super) fn drop_copy(tx: &mut Transaction<'_>, id: MemoryId, erased: &Evidence) {
+    let has_their_text = |memory: &Memory| {
+        memory.author == erased.author || erased.turn.is_none() || !memory.aliases.is_empty() || has_tag(memory, TAG)
+    };
+    if let Some(memory) = tx.rows().in_trash(|trash| trash.memory(id)).filter(has_their_text) {
+        drop_unclean(tx, &memory);
+    }
+}
+
+/// Takes this site's copy of a memory out of the trash, and keeps its backups from bringing it back.
+pub(super) fn drop_unclean(tx: &mut Transaction<'_>, memory: &Memory) {
+    for version in memory.version.saturating_sub(Memory::VERSIONS_KEPT_MAX)..=memory.version {
+        mark(tx, ErasedId::of_edited_version(memory.id, version));
+    }
+    purge_with_dependents(tx, memory.id.into());
+}
+
+fn purge_with_dependents(tx: &mut Transaction<'_>, id: ErasedId) {
+    tx.rows()
+        .trash_dependents(id)
+        .into_iter()
+        .chain([id])
+        .for_each(|id| purge(tx, id));
+}
+
+/// Takes an evicted peer's item out of the trash.
+pub(super) fn evict(tx: &mut Transaction<'_>, id: ErasedId) {
+    purge_with_dependents(tx, id);
+    if let Some(removal) = tx.rows().removal(id).filter(|removal| removal.cause.uses_trash()) {
+        put(
+            tx,
+            RemovalKey::Record(id),
+            RemovalRow::Record(Removal {
+                cause: RemovalCause::Evicted,
+                ..removal
+            }),
+        );
+    }
 }
 
 /// Removes the title of a session in the trash.

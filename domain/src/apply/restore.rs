@@ -2,6 +2,8 @@
 //!
 //! These functions run on the tables of a cluster that has not started yet, so they are not commands of any log.
 
+mod repeat;
+
 use std::collections::BTreeSet;
 
 use super::clear::erase_turn;
@@ -23,6 +25,8 @@ use crate::state::outcome::{Effects, Outcome};
 use crate::state::recovery::RemovalRow;
 use crate::state::tables::typed::{self, TenantRows};
 use crate::state::tables::{Key, ReadTables, Row, ShardKey, Tables, TenantKey};
+
+pub use repeat::{adopt_records, erase_page, erased_names};
 
 /// Erasure records or memories read at once.
 const PAGE: usize = 256;
@@ -83,6 +87,12 @@ pub fn erasures<E>(
     visit: &mut dyn FnMut(Key, Row) -> Result<(), E>,
 ) -> Result<(), E> {
     let rows = TenantRows::new(tables, tenant);
+    if rows.format() >= FormatVersion::FIFTH {
+        for record in rows.erasure_records(None, usize::MAX).0 {
+            let key = Key::Tenant(tenant.clone(), TenantKey::Removal(record.row_key()));
+            visit(key, Row::Removal(Box::new(RemovalRow::Erasure(record))))?;
+        }
+    }
     let kinds: [fn([u8; 16]) -> TenantKey; 4] = [
         // First, because they decide what the others do.
         |id| TenantKey::Removal(RemovalKey::Record(ErasedId::from_bytes(id))),
@@ -380,12 +390,22 @@ pub fn sweep(tables: &mut dyn Tables, now: Stamp, tenant: &TenantId, at: &Sweep)
 
 /// Changes a tenant as a command would, so that federation records lose their copies of the text, too.
 fn change(tables: &mut dyn Tables, tenant: &TenantId, now: Stamp, body: &dyn Fn(&mut Transaction<'_>)) {
+    change_for(federation::Cause::Projection, tables, tenant, now, body);
+}
+
+fn change_for(
+    cause: federation::Cause,
+    tables: &mut dyn Tables,
+    tenant: &TenantId,
+    now: Stamp,
+    body: &dyn Fn(&mut Transaction<'_>),
+) {
     let stamp = next_stamp(typed::last_stamp(&*tables), now);
     tables.put(Key::Shard(ShardKey::LastStamp), Row::Stamp(stamp));
     let (principal, mut effects) = (Principal("system".to_owned()), Effects::default());
     let mut tx = Transaction::begin(tables, tenant, stamp.wall, &principal, &mut effects);
     // Only the body could reject, and this one does not.
-    let _ = federation::capturing(&mut tx, stamp, federation::Cause::Projection, &|tx| {
+    let _ = federation::capturing(&mut tx, stamp, cause, &|tx| {
         body(tx);
         Ok(Outcome::Done)
     });

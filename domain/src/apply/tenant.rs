@@ -1,6 +1,7 @@
 //! Deleting a tenant. The meta shard replaces its policy by a tombstone, which reaches the data shard as any policy does and
 //! removes the tenant's rows there. Both tombstones stay, so the ID is never used again.
 
+use crate::base::format::FormatVersion;
 use crate::base::id::TenantId;
 use crate::base::time::Millis;
 use crate::cluster::meta::KeyId;
@@ -12,6 +13,7 @@ use crate::graph::transcript::TenantState;
 use crate::state::command::Command;
 use crate::state::moving::Access;
 use crate::state::outcome::{Effects, Outcome, Rejection};
+use crate::state::recovery::RemovalRow;
 use crate::state::tables::typed::{self, TenantRows};
 use crate::state::tables::{Area, Key, ReadTables, Row, ShardKey, Tables, TenantKey};
 
@@ -60,11 +62,20 @@ pub(super) fn purge(
     if typed::access(&*tables, tenant) != Access::Open {
         return Err(Rejection::ShardMoving);
     }
-    let before = TenantRows::new(&*tables, tenant).retention();
+    let rows = TenantRows::new(&*tables, tenant);
+    let (before, mut records) = (rows.retention(), Vec::new());
+    // A restore under another ID repeats these on its backup.
+    let keeps_records = rows.format() >= FormatVersion::FIFTH;
+    if keeps_records {
+        (records, _) = rows.erasure_records(None, usize::MAX);
+        records.extend(rows.unnamed_erasure());
+        records.sort_by_key(|record| record.at);
+    }
     let retention = Retention {
         erasures: before.erasures.saturating_add(1),
         erased_at: Some(now),
         scrubbed: before.scrubbed,
+        unmarked_until: keeps_records.then(|| before.unmarked_until()),
         ..Retention::default()
     };
     let unit = Unit::Tenant(tenant.clone());
@@ -75,6 +86,10 @@ pub(super) fn purge(
         (TenantKey::Retention, Row::Retention(Box::new(retention))),
     ] {
         tables.put(Key::Tenant(tenant.clone(), key), row);
+    }
+    for record in records {
+        let key = Key::Tenant(tenant.clone(), TenantKey::Removal(record.row_key()));
+        tables.put(key, Row::Removal(Box::new(RemovalRow::Erasure(record))));
     }
     effects.moved = Some(unit);
     Ok(Outcome::Done)

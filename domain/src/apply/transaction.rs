@@ -76,6 +76,7 @@ impl<'a> Transaction<'a> {
 
     /// Writes the counters. A command that was rejected is never finished, and wrote nothing before.
     pub(super) fn finish(mut self) {
+        super::removal::undo::screen(&mut self);
         if self.is_new && self.format >= FormatVersion::FOURTH {
             super::removal::change_state(&mut self, |state| {
                 state.default_days = crate::graph::removal::TRASH_DAYS_DEFAULT

@@ -6,6 +6,7 @@ use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, Item};
 use crate::base::kind::Confidence;
 use crate::graph::memory::{Alias, ChangeReason, Evidence, Memory, PASTED, Version};
+use crate::query::ownership::Act;
 use crate::state::command::UpdateMemory;
 use crate::state::curation::TAG;
 use crate::state::outcome::{Outcome, Rejection};
@@ -65,7 +66,8 @@ pub(super) fn apply_update(tx: &mut Transaction<'_>, command: &UpdateMemory) -> 
     if new.metadata != old.metadata && !old.metadata.is_empty() {
         super::duplicates::forget_merged_metadata(tx, old.id);
     }
-    if tx.format >= FormatVersion::FOURTH && !old.metadata.is_empty() {
+    let gains_metadata = tx.format >= FormatVersion::FIFTH && !new.metadata.is_empty();
+    if gains_metadata || (tx.format >= FormatVersion::FOURTH && !old.metadata.is_empty()) {
         let of = if new.metadata == old.metadata {
             ErasedId::of_kept_metadata
         } else {
@@ -74,8 +76,16 @@ pub(super) fn apply_update(tx: &mut Transaction<'_>, command: &UpdateMemory) -> 
         super::clear::mark(tx, of(old.id, old.version));
     }
     new.confidence = Confidence::Explicit;
+    let mut id = tx.evidence_id(old.id, old.evidence_count.saturating_add(1));
+    if tx.format >= FormatVersion::FIFTH {
+        id = id.with_act(if new.content == old.content {
+            Act::Annotation
+        } else {
+            Act::Edit
+        });
+    }
     let evidence = Evidence {
-        id: tx.evidence_id(old.id, old.evidence_count.saturating_add(1)),
+        id,
         turn: None,
         scope: old.scope.clone(),
         text: super::remember::prefix(&new.content, Evidence::TEXT_BYTES_MAX).to_owned(),

@@ -18,6 +18,8 @@ impl FormatVersion {
     pub const THIRD: Self = Self(3);
     /// A curator keeps notes, the leader decides what counts as a rewording, and one statement opens few conflicts.
     pub const FOURTH: Self = Self(4);
+    /// A memory lives while somebody supports it, an erasure leaves a record of its selector, and apply compares no words.
+    pub const FIFTH: Self = Self(5);
 }
 
 impl fmt::Display for FormatVersion {
@@ -40,7 +42,7 @@ impl FormatRange {
     /// earliest, so that neighbouring releases work together.
     pub const SUPPORTED: Self = Self {
         lowest: FormatVersion::FIRST,
-        highest: FormatVersion::FOURTH,
+        highest: FormatVersion::FIFTH,
     };
     /// Of a node from before ranges were told.
     pub const FIRST: Self = Self {

@@ -2,8 +2,10 @@
 //! reaches the log.
 
 pub mod literal;
+pub mod record;
 pub mod retention;
 
+use record::ErasureRecord;
 use retention::Spared;
 
 use crate::base::id::{EvidenceId, Item, LinkId, MemoryId, Principal, TenantId, TurnId};
@@ -64,6 +66,32 @@ pub enum Target {
     Edits(Box<ErasedEdits>),
     /// The resolution of this link is about to go, so the memory that it closed is current again. Needs format 4.
     Closure(LinkId),
+    /// What an author or a session gave to a memory that somebody else supports. Needs format 5, like the following.
+    Contribution(Box<Contribution>),
+    /// A note that this turn supported is erased for another reason, so a curator reads the turn again.
+    Curation(TurnId),
+    /// Ends an erasure by recording its selector.
+    Record(ErasureRecord),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Contribution {
+    /// Its `authors` are empty for a session.
+    pub edits: ErasedEdits,
+    pub evidence: Vec<EvidenceId>,
+    /// The memory's first wording is part of it.
+    pub is_origin: bool,
+}
+
+impl Contribution {
+    pub const fn new(edits: ErasedEdits, evidence: Vec<EvidenceId>, is_origin: bool) -> Self {
+        Self {
+            edits,
+            evidence,
+            is_origin,
+        }
+    }
 }
 
 /// Rows that still name a project whose contents are gone. The name of an end user's project is their ID.

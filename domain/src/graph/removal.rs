@@ -1,6 +1,7 @@
 //! Why something was removed, and the keys of the rows that keep track of removals. From format 4.
 
-use crate::base::id::{ErasedId, Principal};
+use crate::base::id::{ErasedId, Principal, TurnId};
+use crate::base::statement::Fingerprint;
 use crate::base::time::Millis;
 
 /// The policy setting for the number of days that a deletion stays in the trash.
@@ -92,6 +93,26 @@ pub struct Removal {
     pub gone_at: Option<Millis>,
 }
 
+/// The source of a deleted memory, on its way to a copy or a peer, whose recall must leave it out too. From format 5.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct HiddenPassages {
+    pub project_key: String,
+    pub turn: TurnId,
+    /// Empty if the memory was in other words, which hides the whole turn.
+    pub statements: Vec<Fingerprint>,
+}
+
+impl HiddenPassages {
+    pub const fn new(project_key: String, turn: TurnId, statements: Vec<Fingerprint>) -> Self {
+        Self {
+            project_key,
+            turn,
+            statements,
+        }
+    }
+}
+
 /// The bytes are persisted, and sort as the keys do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RemovalKey {
@@ -110,6 +131,13 @@ pub enum RemovalKey {
     Clearing(u64),
     /// One difference of a restore: list, phase, item and version.
     Difference(u64, u8, ErasedId, u32),
+    /// The record of an erasure, by its selector's kind and digest. From format 5, like the following.
+    Erasure(u8, ErasedId),
+    /// Index: a turn, and a note that a curator retired because of it.
+    Retired(ErasedId, ErasedId),
+    /// Who gave a memory evidence that it no longer has, and where, because it may still have their wording. By memory, number
+    /// and evidence.
+    Former(ErasedId, u32, ErasedId),
 }
 
 impl RemovalKey {
@@ -121,6 +149,11 @@ impl RemovalKey {
             Self::Batch(batch, kind, id) => [&[4][..], &batch.to_be_bytes(), &[kind as u8], &id.bytes()].concat(),
             Self::Expiry(at, id) => [&[5][..], &at.to_be_bytes(), &id.bytes()].concat(),
             Self::Dependent(parent, id) => [&[6][..], &parent.bytes(), &id.bytes()].concat(),
+            Self::Erasure(kind, digest) => [&[9, kind][..], &digest.bytes()].concat(),
+            Self::Retired(turn, note) => [&[10][..], &turn.bytes(), &note.bytes()].concat(),
+            Self::Former(memory, number, id) => {
+                [&[11][..], &memory.bytes(), &number.to_be_bytes(), &id.bytes()].concat()
+            }
             Self::Clearing(hash) => [&[7][..], &hash.to_be_bytes()].concat(),
             Self::Difference(list, phase, id, version) => [
                 &[8][..],
@@ -150,6 +183,9 @@ impl RemovalKey {
                 id(10)?,
                 u32::from_be_bytes(*bytes.last_chunk()?),
             ),
+            (9, 18) => Self::Erasure(*bytes.get(1)?, id(2)?),
+            (10, 33) => Self::Retired(id(1)?, id(17)?),
+            (11, 37) => Self::Former(id(1)?, u32::from_be_bytes(*bytes.get(17..)?.first_chunk()?), id(21)?),
             _ => return None,
         })
     }

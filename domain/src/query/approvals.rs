@@ -96,7 +96,7 @@ pub fn contents(command: &Command) -> Vec<(&'static str, String)> {
                         all.extend([("confirm", id.to_string()), ("evidence", evidence.text.clone())])
                     }
                     NoteChange::Demote => all.push(("demote", id.to_string())),
-                    NoteChange::Retire => all.push(("retire", id.to_string())),
+                    NoteChange::Retire | NoteChange::RetireBy(_) => all.push(("retire", id.to_string())),
                 }
             }
         }

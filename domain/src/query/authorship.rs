@@ -2,6 +2,7 @@
 
 use crate::base::id::Principal;
 use crate::graph::memory::Memory;
+use crate::state::curation::TAG;
 use crate::state::tables::typed::TenantRows;
 
 impl TenantRows<'_> {
@@ -19,6 +20,16 @@ impl TenantRows<'_> {
             .last()
             .filter(|oldest| oldest.version > 1 && memory.text_version > 1);
         edited.or(oldest).map(|version| version.replaced_by.clone())
+    }
+
+    /// Whose words a curator made a note from. The note's `author` is only who submitted it.
+    pub fn speaker_of(&self, memory: &Memory) -> Option<Principal> {
+        let evidence = super::ownership::has_tag(memory, TAG)
+            .then(|| self.evidence_of(memory, Memory::EVIDENCE_KEPT_MAX as usize))?;
+        evidence
+            .into_iter()
+            .rfind(|(_, one)| one.turn.is_some())
+            .map(|(_, one)| one.author)
     }
 
     /// Who wrote an earlier wording of a memory, unless that was the author whom its alias names.

@@ -1,8 +1,14 @@
 //! Finds what an erasure or a retention run removes, and what it left behind.
 
+pub(crate) mod contribution;
 pub mod derived;
 pub mod edits;
+pub(crate) mod episode;
 pub mod expiry;
+mod notes;
+pub mod records;
 pub mod residue;
 pub mod retention;
+pub mod search;
 pub mod select;
+mod until_format_4;

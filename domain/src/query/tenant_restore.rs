@@ -19,7 +19,9 @@ use crate::state::tables::typed::TenantRows;
 use crate::state::tables::{Row, TenantKey};
 
 pub use pages::pages;
-pub use screen::{Screened, screen};
+pub(crate) use pages::walk;
+pub(crate) use screen::keeps_in_undo;
+pub use screen::{Screened, screen, screen_since};
 
 impl Memory {
     /// This state in the place of `present`, with the fields that only count or date changes.
@@ -161,6 +163,9 @@ pub fn effective(rows: TenantRows<'_>, mut difference: Difference, keeps_later: 
     let as_memory = MemoryId::from_bytes(id.bytes());
     let changes = match &mut difference {
         Difference::Remove(kind, _) => !keeps_later && is_only_ours(rows, *kind, id)?,
+        Difference::Hide(passages) => {
+            !rows.was_erased(id) && !rows.is_erased(ErasedId::of_deleted_source(passages.turn))
+        }
         Difference::Version(memory, version) => rows.get(TenantKey::Version(*memory, version.version)).is_none(),
         Difference::Put(Record::Session(session), _) => {
             match rows.session(&name_key(&session.project), &session.session_id) {

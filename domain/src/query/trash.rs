@@ -1,13 +1,18 @@
 //! Reads removal records and the trash.
 
+use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
-use crate::base::id::{ErasedId, EvidenceId};
+use super::erasure::residue;
+use crate::base::id::{ErasedId, EvidenceId, LinkId, MemoryId};
 use crate::base::scope::namespace_of;
 use crate::base::time::Millis;
+use crate::graph::link::Link;
+use crate::graph::memory::{Memory, Usage};
+use crate::graph::record::{MemoryRecord, Record};
 use crate::graph::removal::{Removal, RemovalKey, RemovedKind, TRASH_DAYS};
 use crate::graph::transcript::storage::TranscriptKey;
-use crate::state::recovery::{RemovalRow, RemovalState, TrashEntry};
+use crate::state::recovery::{Difference, RemovalRow, RemovalState, TrashEntry};
 use crate::state::tables::typed::TenantRows;
 use crate::state::tables::{Key, ReadTables, Row, ShardKey, TenantKey};
 
@@ -182,9 +187,21 @@ impl TenantRows<'_> {
         )
     }
 
+    pub(crate) fn trashed_links(&self, end: MemoryId) -> Vec<Link> {
+        let dependents = self.trash_dependents(end.into()).into_iter();
+        self.in_trash(|trash| {
+            dependents
+                .filter_map(|id| trash.link(LinkId::from_bytes(id.bytes())))
+                .collect()
+        })
+    }
+
     pub(crate) fn indexed(&self, from: RemovalKey, to: RemovalKey, limit: usize) -> Vec<ErasedId> {
         let id = |(key, _)| match key {
-            RemovalKey::Expiry(_, id) | RemovalKey::Dependent(_, id) | RemovalKey::Entry(id) => Some(id),
+            RemovalKey::Expiry(_, id)
+            | RemovalKey::Dependent(_, id)
+            | RemovalKey::Retired(_, id)
+            | RemovalKey::Entry(id) => Some(id),
             _ => None,
         };
         self.removal_range(from, to, limit).into_iter().filter_map(id).collect()
@@ -194,8 +211,77 @@ impl TenantRows<'_> {
     /// removal of evidence as final, so each return needs a new ID.
     pub(crate) fn evidence_lineage(self, id: EvidenceId) -> impl Iterator<Item = EvidenceId> {
         std::iter::successors(Some(id), move |id| {
-            self.is_erased(*id)
-                .then(|| EvidenceId::from_bytes(super::undelete::successor(id.bytes(), b"restored")))
+            let next = self
+                .is_erased(*id)
+                .then(|| EvidenceId::from_bytes(super::undelete::successor(id.bytes(), b"restored")))?;
+            Some(id.act().map_or(next, |act| next.with_act(act)))
         })
     }
+}
+
+/// An item in the trash, and what would return with it, as the records that redaction reads.
+pub fn contents(rows: TenantRows<'_>, id: ErasedId) -> Vec<Difference> {
+    let record = |key: TenantKey| {
+        Some(match rows.trashed(&key)? {
+            Row::Turn(turn) => Record::Turn(Box::new(rows.in_trash(|trash| trash.turn(turn.id))?), None),
+            Row::Link(link) => Record::Link(link),
+            Row::Session(session) => Record::Session(session),
+            _ => return None,
+        })
+    };
+    let (mut all, mut pending, mut seen) = (Vec::new(), vec![id], BTreeSet::new());
+    while let Some(id) = pending.pop() {
+        pending.extend(seen.insert(id).then(|| rows.trash_dependents(id)).into_iter().flatten());
+        match rows.trash_entry(id).map(|entry| entry.key) {
+            Some(TenantKey::Memory(of) | TenantKey::Evidence(of, _))
+                if !all.iter().any(|one: &Difference| one.id() == of.into()) =>
+            {
+                let Some(memory) = rows.in_trash(|trash| trash.memory(of)).or_else(|| rows.resolved(of)) else {
+                    continue;
+                };
+                let (evidence, versions) =
+                    rows.in_trash(|trash| (trash.evidence(of, usize::MAX), trash.versions(of, usize::MAX)));
+                let record = MemoryRecord {
+                    memory: Memory { id: of, ..memory },
+                    evidence: evidence.into_iter().rev().collect(),
+                    versions: Vec::new(),
+                    usage: Usage::default(),
+                };
+                all.push(Difference::Put(Record::Memory(Box::new(record)), None));
+                all.extend(
+                    versions
+                        .into_iter()
+                        .map(|version| Difference::Version(of, Box::new(version))),
+                );
+                pending.push(of.into());
+            }
+            key => all.extend(key.and_then(record).map(|record| Difference::Put(record, None))),
+        }
+    }
+    all
+}
+
+/// The texts of an item in the trash. Evidence that quotes a turn is left out, because reading that takes another permission.
+pub fn texts(rows: TenantRows<'_>, entry: &TrashEntry) -> Vec<String> {
+    let texts = rows.in_trash(|trash| match entry.key {
+        TenantKey::Memory(id) => {
+            let (memory, versions, evidence) = (
+                trash.memory(id)?,
+                trash.versions(id, usize::MAX),
+                trash.evidence(id, usize::MAX),
+            );
+            let mut all = residue::texts(&memory, &versions);
+            all.extend(
+                evidence
+                    .iter()
+                    .filter(|(_, one)| one.turn.is_none())
+                    .map(|(_, one)| one.text.as_str()),
+            );
+            Some(all.into_iter().map(str::to_owned).collect())
+        }
+        TenantKey::Turn(id) => Some(vec![trash.turn(id)?.text]),
+        TenantKey::Link(id) => Some(residue::of_link(&trash.link(id)?).map(str::to_owned).collect()),
+        _ => None,
+    });
+    texts.into_iter().flatten().filter(|text| !text.is_empty()).collect()
 }

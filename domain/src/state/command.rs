@@ -232,7 +232,7 @@ impl Command {
     }
 
     /// Where a write that can be held stores its turns.
-    pub(crate) fn scope(&self) -> Option<&Scope> {
+    pub fn scope(&self) -> Option<&Scope> {
         match self {
             Self::StoreMessages(store) => Some(&store.scope),
             other => Some(&other.as_remember()?.scope),

@@ -72,6 +72,8 @@ pub enum NoteChange {
     Confirm(NewEvidence),
     Demote,
     Retire,
+    /// The note is current again if this turn is removed. Needs format 5.
+    RetireBy(TurnId),
 }
 
 /// Whether the note of a resolution says that a curator made it.

@@ -153,7 +153,7 @@ impl Command {
             },
             Self::Recovery(c) => match &c.step {
                 RecoveryStep::Untrash { project, .. } => row(Project(project), NoText, Refused, Limited, Recorded),
-                RecoveryStep::Stage(..) => row(Unrestricted, Records, Immediate, Free, Silent),
+                RecoveryStep::Stage(..) | RecoveryStep::Mask { .. } => row(Unrestricted, Records, Immediate, Free, Silent),
                 RecoveryStep::Purge { .. } | RecoveryStep::Switch { .. } | RecoveryStep::Continue => {
                     row(Unrestricted, NoText, Immediate, Free, Recorded)
                 }

@@ -6,8 +6,10 @@ use crate::governance::erasure;
 use crate::graph::removal::RemovalKey;
 use crate::graph::transcript::storage::TurnChange;
 use crate::state::command::{Command, UpdateMemory};
+use crate::state::curation::NoteChange;
 use crate::state::moving::Step;
 use crate::state::outcome::Rejection;
+use crate::state::recovery::{Difference, RecoveryStep};
 use crate::state::tables::TenantKey;
 
 impl Command {
@@ -16,6 +18,7 @@ impl Command {
     /// A command that gains a field must return the new format whenever that field is set: an older replica would drop it.
     pub fn min_format(&self) -> FormatVersion {
         match self {
+            _ if is_of_format_5(self) => FormatVersion::FIFTH,
             Self::CreateKey(key) if key.permissions.is_some() => FormatVersion::SECOND,
             Self::UpdateMemory(update) if update.valid_to == Some(UpdateMemory::NO_END) => FormatVersion::THIRD,
             Self::Remember(_)
@@ -81,6 +84,38 @@ impl Command {
     }
 }
 
+fn is_of_format_5(command: &Command) -> bool {
+    use erasure::Target::{Contribution, Curation, Record};
+    match command {
+        Command::Reviewed(_, command) => is_of_format_5(command),
+        Command::Erasure(erasure) => match &erasure.step {
+            erasure::Step::Remove(targets) => targets
+                .iter()
+                .any(|target| matches!(target, Contribution(_) | Curation(_) | Record(_))),
+            _ => false,
+        },
+        Command::CurateNotes(notes) => notes
+            .changes
+            .iter()
+            .any(|(_, change)| matches!(change, NoteChange::RetireBy(_))),
+        Command::Federate(federate) => matches!(federate.action, Action::NoteSearch(_) | Action::Hide(_)),
+        Command::Recovery(recovery) => match &recovery.step {
+            RecoveryStep::Stage(_, all) => all.iter().any(|one| matches!(one, Difference::Hide(_))),
+            step => matches!(step, RecoveryStep::Mask { .. }),
+        },
+        Command::MoveStep(step) => match &step.step {
+            Step::Import(chunk) => chunk.rows.iter().any(|row| {
+                matches!(
+                    row.key,
+                    TenantKey::Removal(RemovalKey::Erasure(..) | RemovalKey::Retired(..) | RemovalKey::Former(..))
+                )
+            }),
+            _ => false,
+        },
+        _ => false,
+    }
+}
+
 fn has_target_of_format_4(step: &erasure::Step) -> bool {
     let is_new = |target: &erasure::Target| {
         matches!(
@@ -105,7 +140,12 @@ fn is_of_format_3(action: &Action) -> bool {
     match action {
         Action::Merge(batch) => batch.records.iter().any(|shipped| shipped.erased),
         Action::Scan | Action::Acknowledge(_) | Action::Drop(_) => false,
-        Action::NoteRules(_) | Action::NotePull(_) | Action::Evict(_) | Action::Withhold(_) => true,
+        Action::NoteRules(_)
+        | Action::NotePull(_)
+        | Action::Evict(_)
+        | Action::Withhold(_)
+        | Action::NoteSearch(_)
+        | Action::Hide(_) => true,
     }
 }
 

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use crate::base::id::{ErasedId, MemoryId, TenantId};
 use crate::base::time::Millis;
+use crate::governance::erasure::record::ErasureRecord;
 use crate::graph::memory::{Vector, Version};
 use crate::graph::record::Record;
-use crate::graph::removal::{Removal, RemovalKey, RemovedKind};
+use crate::graph::removal::{HiddenPassages, Removal, RemovalKey, RemovedKind};
 use crate::graph::transcript::Session;
 use crate::state::tables::{Row, TenantKey};
 
@@ -41,16 +42,23 @@ pub enum RecoveryStep {
     Continue,
     /// Drops the lists that were made by this time.
     Discard(Millis),
+    /// Replaces rows in the trash by their masked forms. Rejected if the tenant's number of erasures has changed, because
+    /// they may then have erased text. Needs format 5.
+    Mask {
+        erasures: u64,
+        items: Vec<Difference>,
+    },
 }
 
 /// One thing that a restore changes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[expect(clippy::large_enum_variant, reason = "most differences are of the large kind")]
 pub enum Difference {
     /// A memory comes without its versions.
     Put(Record, Option<Vector>),
     Version(MemoryId, Box<Version>),
     Remove(RemovedKind, ErasedId),
+    /// Needs format 5.
+    Hide(HiddenPassages),
 }
 
 impl Difference {
@@ -71,6 +79,7 @@ impl Difference {
             Self::Remove(_, id) => (8, *id, 0),
             Self::Put(Record::Tombstone(id, _), _) => (9, (*id).into(), 0),
             Self::Put(Record::Redirect(redirect), _) => (10, redirect.from.into(), 0),
+            Self::Hide(passages) => (11, passages.turn.into(), 0),
         }
     }
 
@@ -89,7 +98,7 @@ impl Difference {
                     link.reason.len() + link.resolution.as_ref().map_or(0, |settled| settled.note.len())
                 }
                 Self::Version(_, version) => version.content.len() + version.note.len(),
-                Self::Put(..) | Self::Remove(..) => 0,
+                Self::Put(..) | Self::Remove(..) | Self::Hide(_) => 0,
             }
     }
 }
@@ -120,8 +129,9 @@ pub enum RemovalRow {
     Index,
     Clearing(u64),
     Difference(Difference),
-    /// Under `TenantKey::Trash`: a row as it was.
+    /// Under `TenantKey::Trash`: a row as it was. Under `RemovalKey::Former`: evidence without its text.
     Trashed(Box<Row>),
+    Erasure(ErasureRecord),
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -1,12 +1,16 @@
-//! Deletions, the trash, erasures and restores at two sites, against a model that only knows who removed what.
+//! Deletions, the trash, erasures and restores by three authors and a curator at two sites, against a model that only knows who
+//! wrote and removed what. Nothing erased returns, and nothing goes that somebody else supports.
 
-use std::collections::BTreeSet;
+mod authors;
+mod leader;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngAlgorithm, TestCaseError, TestRng, TestRunner};
 use waggle_domain::apply::restore::{self, Sweep};
-use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::format::{FormatRange, FormatVersion};
 use waggle_domain::base::id::{ErasedId, Item, LinkId, MemoryId};
 use waggle_domain::base::kind::Relationship;
 use waggle_domain::base::statement::{Fingerprint, Statement};
@@ -14,11 +18,11 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::federation::{Action, site_of};
 use waggle_domain::governance::erasure::{Erasure, Step as ErasureStep, Target};
 use waggle_domain::graph::memory::Memory;
-use waggle_domain::query::erasure::select::{Cursor, Selector};
+use waggle_domain::query::erasure::select::Selector;
 use waggle_domain::query::invariant;
-use waggle_domain::query::tenant_restore::{effective, later, pages, screen};
+use waggle_domain::query::tenant_restore::{effective, later, pages};
 use waggle_domain::state::clear::{Clear, ClearTarget};
-use waggle_domain::state::command::{Command, ResolveConflict, StoreLink};
+use waggle_domain::state::command::{Command, Remember, ResolveConflict, StoreLink};
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::recovery::{Recovery, RecoveryStep, TrashEntry};
 use waggle_domain::state::tables::TenantKey;
@@ -49,6 +53,11 @@ enum Op {
     Recover,
     Pull,
     Settle,
+    Repeat,
+    Curate,
+    ClearSession,
+    EraseAuthor,
+    Evict,
 }
 
 /// Each stands for a mistake in the code between a backup or a peer and the log.
@@ -58,6 +67,8 @@ enum Fault {
     RestoreIgnoresErasures,
     RetentionRunsOnTheBackup,
     PeerDropsGenerations,
+    /// The cluster keeps to the rules of format 4.
+    NoUpgrade,
 }
 
 struct Run {
@@ -65,7 +76,18 @@ struct Run {
     fault: Fault,
     /// Every text has a word of its own.
     words: usize,
+    /// Who has said or written each word, and has not been erased since.
+    writers: BTreeMap<String, BTreeSet<usize>>,
+    /// The author of the present step.
+    author: usize,
     erased: Vec<String>,
+    /// There was an erasure by text, which leaves items unsearched.
+    has_searched: bool,
+    /// Pulls are then whole, because a peer that got a text without its evidence cannot know whose it is.
+    erases_authors: bool,
+    /// The memories to which an erased author had given anything.
+    named: BTreeSet<MemoryId>,
+    contributors: BTreeSet<(usize, MemoryId)>,
     /// Memories that nobody has removed, or that somebody has brought back.
     kept: BTreeSet<MemoryId>,
     backups: [Option<Model>; 2],
@@ -82,14 +104,29 @@ fn ids(model: &Model) -> BTreeSet<MemoryId> {
 }
 
 impl Run {
-    fn new(fault: Fault) -> Self {
+    fn new(fault: Fault, has_trash: [bool; 2]) -> Self {
         let mut sites = Sites::new(2);
-        sites.formats = vec![FormatVersion::FOURTH; 2];
+        let format = if fault == Fault::NoUpgrade {
+            FormatVersion::FOURTH
+        } else {
+            FormatRange::SUPPORTED.highest
+        };
+        // A tenant from before format 4 has no trash.
+        sites.formats = has_trash
+            .map(|has_trash| if has_trash { format } else { FormatVersion::THIRD })
+            .to_vec();
         sites.join(0, 1, "*", ALL);
+        (0..2).for_each(|site| drop(sites.apply(site, Command::ActivateFormat(format))));
         Self {
             sites,
             fault,
             words: 0,
+            writers: BTreeMap::new(),
+            author: 0,
+            has_searched: false,
+            erases_authors: false,
+            named: BTreeSet::new(),
+            contributors: BTreeSet::new(),
             erased: Vec::new(),
             kept: BTreeSet::new(),
             backups: [None, None],
@@ -99,7 +136,9 @@ impl Run {
 
     fn word(&mut self) -> String {
         self.words += 1;
-        format!("word{}end", self.words)
+        let word = format!("word{}end", self.words);
+        self.writers.insert(word.clone(), [self.author].into());
+        word
     }
 
     fn recovery(&mut self, site: usize, step: RecoveryStep) {
@@ -140,7 +179,7 @@ impl Run {
         (0..2).all(|to| self.sites.read(1 - to, to, 1).is_none())
     }
 
-    fn store(&mut self, site: usize, n: u8, with_turn: bool) -> MemoryId {
+    fn statement(&mut self, n: u8, with_turn: bool) -> Box<Remember> {
         let step = Step::Say {
             project: n % 2,
             session: n % 3,
@@ -161,7 +200,13 @@ impl Run {
         if !with_turn {
             (new.evidence.span, command.turns) = (None, Vec::new());
         }
-        let id = new.id;
+        self.contributors.insert((self.author, new.id));
+        command
+    }
+
+    fn store(&mut self, site: usize, n: u8, with_turn: bool) -> MemoryId {
+        let command = self.statement(n, with_turn);
+        let id = command.memories[0].id;
         self.sites.apply(site, Command::Remember(command));
         self.kept.insert(id);
         id
@@ -176,6 +221,7 @@ impl Run {
             return;
         };
         (update.id, update.content, update.statement) = (memory.id, Some(self.word()), None);
+        self.contributors.insert((self.author, memory.id));
         self.sites.apply(site, Command::UpdateMemory(update));
     }
 
@@ -214,9 +260,13 @@ impl Run {
         {
             self.kept.remove(&memory.id);
         }
+        self.clear_in_steps(site, ClearTarget::Project(project.to_owned()));
+    }
+
+    fn clear_in_steps(&mut self, site: usize, target: ClearTarget) {
         let mut command = Clear {
             tenant: tenant(),
-            target: ClearTarget::Project(project.to_owned()),
+            target,
             from: None,
             rows_max: 10,
         };
@@ -246,13 +296,19 @@ impl Run {
         rows.tombstone(id).is_some() && rows.trash_entry(id).is_none()
     }
 
+    /// A peer that no longer has a memory cannot tell whether its erasures meant it.
+    fn peer_takes_back(&self, site: usize, id: MemoryId) -> bool {
+        !self.named.contains(&id)
+            && (self.sites.rows(1 - site).retention().erasures == 0 || !self.is_gone(1 - site, id))
+    }
+
     fn untrash(&mut self, site: usize, n: u8) {
         let is_settled = self.is_settled();
         for (id, entry) in self.batch(site, n) {
             // A removal that is still on its way may take it again.
             if let (TenantKey::Memory(id), true) = (entry.key, is_settled)
                 && self.sites.world.memories.contains(&id)
-                && (self.erased.is_empty() || !self.is_gone(1 - site, id))
+                && self.peer_takes_back(site, id)
             {
                 self.kept.insert(id);
             }
@@ -269,16 +325,12 @@ impl Run {
     /// At each site, as the manual says: an erasure searches only the rows of its own.
     fn erase(&mut self, word: &str) {
         for site in 0..2 {
-            let (mut targets, mut next) = (Vec::new(), Cursor::parse(""));
-            while let Some(cursor) = next {
-                next =
-                    Selector::Text(&|text| text.contains(word)).scan_page(self.sites.rows(site), cursor, &mut targets);
-            }
+            let targets = leader::select(self.sites.rows(site), Selector::Text(&|text| text.contains(word)));
             let stays = |id: &MemoryId| !targets.contains(&Target::Memory(*id)) && !self.is_gone(site, *id);
             self.kept = self.kept.iter().copied().filter(stays).collect();
-            targets.push(Target::EarlierDeletions);
             self.erasure(site, ErasureStep::Remove(targets));
         }
+        self.has_searched = true;
         self.erased.push(word.to_owned());
     }
 
@@ -319,14 +371,22 @@ impl Run {
         {
             self.kept.remove(&memory.id);
         }
-        if is_settled && self.erased.is_empty() {
+        // Without the erased author, the backup may lack them.
+        self.kept = &self.kept - &self.named;
+        let mut due = BTreeSet::new();
+        if is_settled && !self.has_searched {
             let own = memories(&backup)
                 .into_iter()
                 .filter(|memory| site_of(&memory.author).is_none());
-            self.kept.extend(
+            due.extend(
                 own.map(|memory| memory.id)
-                    .filter(|id| self.sites.world.memories.contains(id)),
+                    .filter(|id| self.sites.world.memories.contains(id) && !self.named.contains(id)),
             );
+            let shared = Vec::from_iter(due.iter().filter(|id| self.peer_takes_back(site, **id)));
+            self.kept.extend(shared);
+        }
+        if self.fault != Fault::RestoreIgnoresErasures {
+            leader::repeat_erasures(self.sites.rows(site), &mut backup);
         }
         if self.fault == Fault::RetentionRunsOnTheBackup {
             std::mem::swap(&mut self.sites.models[site], &mut backup);
@@ -340,7 +400,7 @@ impl Run {
             let rows = self.sites.rows(site);
             let (removals, _) = later(rows, &page, None, rows.last_stamp().wall, 10_000);
             if self.fault != Fault::RestoreIgnoresErasures {
-                screen(rows, &mut page);
+                leader::screen(rows, &mut page);
             }
             let differences = removals
                 .into_iter()
@@ -351,6 +411,10 @@ impl Run {
             Ok(())
         });
         self.switch(site, list);
+        assert!(
+            due.is_subset(&ids(&self.sites.models[site])),
+            "lost in a restore: some of {due:?}"
+        );
     }
 
     fn switch(&mut self, site: usize, list: u64) {
@@ -362,6 +426,9 @@ impl Run {
                 keeps_later: false,
             },
         );
+        for id in &before {
+            assert!(!self.is_gone(site, *id), "lost: a rollback has destroyed {id}");
+        }
         self.returned[site].extend(&ids(&self.sites.models[site]) - &before);
     }
 
@@ -371,6 +438,7 @@ impl Run {
             return Ok(());
         };
         let (mut new, tenant, live) = (backup.clone(), tenant(), self.sites.rows(site));
+        leader::repeat_erasures(live, &mut new);
         let Ok(()) = restore::erasures::<Infallible>(&self.sites.models[site], &tenant, &mut |key, row| {
             restore::replay(&mut new, live.last_stamp(), key, row);
             Ok(())
@@ -381,7 +449,10 @@ impl Run {
         }
         prop_assert_eq!(invariant::check(new.rows()), []);
         let place = |rows: TenantRows<'_>, id| (rows.memory(id).is_some(), rows.trash_entry(id).is_some());
-        for id in ids(backup) {
+        if !self.has_searched {
+            self.assert_erased(&new)?;
+        }
+        for id in &ids(backup) - &self.named {
             prop_assert_eq!(
                 place(TenantRows::new(&new, &tenant), id),
                 place(live, id),
@@ -394,6 +465,7 @@ impl Run {
 
     fn step(&mut self, op: Op, site: usize, n: u8) -> Result<(), TestCaseError> {
         let live = memories(&self.sites.models[site]);
+        self.act_as(op, site, n);
         match (op, World::pick(&Vec::from_iter(&live), n)) {
             (Op::Store | Op::Say, _) => drop(self.store(site, n, matches!(op, Op::Say))),
             (Op::Edit, Some(memory)) => self.edit(site, memory),
@@ -440,7 +512,13 @@ impl Run {
                     self.switch(site, list);
                 }
             }
+            (Op::Repeat, Some(memory)) => self.repeat(site, memory, n),
+            (Op::Curate, _) => self.curate(site, n),
+            (Op::ClearSession, _) => self.clear_session(site, &format!("s{}", n % 3)),
+            (Op::EraseAuthor, _) => self.erase_author(usize::from(n % 4)),
+            (Op::Evict, _) => self.evict(site),
             (Op::Recover, _) => self.recover(site)?,
+            (Op::Pull, _) if self.erases_authors => drop(self.pull(site, usize::MAX)),
             (Op::Pull, _) => drop(self.pull(site, 1 + usize::from(n % 6))),
             (Op::Settle, _) => self.settle(),
             _ => {}
@@ -453,7 +531,7 @@ impl Run {
         self.settle();
         let [one, other] = [0, 1].map(|site| {
             // Earlier wordings, and the evidence that quotes them, stay at their site.
-            let shared = |line: &String| !line.starts_with("(EvidenceId") && !line.contains("label");
+            let shared = |line: &String| !line.starts_with("(EvidenceId") && !line.contains("Scope {");
             let states = memories(&self.sites.models[site])
                 .into_iter()
                 .map(|one| format!("{} {} {:?}", one.id, one.content, one.valid_to));
@@ -472,44 +550,79 @@ impl Run {
         );
         for model in &self.sites.models {
             prop_assert!(self.kept.is_subset(&ids(model)), "lost: {:?}", &self.kept - &ids(model));
-            for row in model
-                .rows()
-                .filter(|_| !self.erased.is_empty())
-                .map(|row| format!("{row:?}"))
-            {
-                prop_assert!(
-                    !self.erased.iter().any(|word| row.contains(word)),
-                    "erased text: {}",
-                    row
-                );
-            }
+            self.assert_erased(model)?;
+        }
+        Ok(())
+    }
+
+    fn assert_erased(&self, model: &Model) -> Result<(), TestCaseError> {
+        for row in model
+            .rows()
+            .filter(|_| !self.erased.is_empty())
+            .map(|row| format!("{row:?}"))
+        {
+            let word = self.erased.iter().find(|word| row.contains(*word));
+            prop_assert!(word.is_none(), "erased text {:?}: {}", word, row);
         }
         Ok(())
     }
 }
 
-/// `PROPTEST_CASES` raises the number of histories.
+/// `PROPTEST_CASES` raises the number of histories, and `WAGGLE_SEED` chooses others.
 fn search(fault: Fault) -> Result<(), String> {
     use Op::*;
     let ops = vec![
-        Store, Say, Say, Edit, Supersede, Delete, Delete, Clear, Untrash, Untrash, Empty, Erase, Retention, Backup,
-        Restore, Restore, Undo, Recover, Pull, Pull, Settle, Settle,
+        Store,
+        Say,
+        Say,
+        Edit,
+        Supersede,
+        Delete,
+        Delete,
+        Clear,
+        Untrash,
+        Untrash,
+        Empty,
+        Erase,
+        Retention,
+        Backup,
+        Restore,
+        Restore,
+        Undo,
+        Recover,
+        Pull,
+        Pull,
+        Settle,
+        Settle,
+        Edit,
+        Backup,
+        Repeat,
+        Repeat,
+        Curate,
+        ClearSession,
+        EraseAuthor,
+        Evict,
     ];
     let history = proptest::collection::vec((proptest::sample::select(ops), 0..2usize, any::<u8>()), 1..70);
+    #[expect(clippy::disallowed_methods, reason = "a test, and not the domain, reads it")]
+    let seed = std::env::var("WAGGLE_SEED").map_or(0, |seed| seed.parse::<u64>().expect("a number") as u8);
     let config = Config {
         cases: Config::default().cases.max(600),
         failure_persistence: None,
         max_shrink_iters: if fault == Fault::None { 4_000 } else { 0 },
         ..Config::default()
     };
-    let found =
-        TestRunner::new_with_rng(config, TestRng::deterministic_rng(RngAlgorithm::ChaCha)).run(&history, |history| {
-            let mut run = Run::new(fault);
+    let found = TestRunner::new_with_rng(config, TestRng::from_seed(RngAlgorithm::ChaCha, &[seed; 32])).run(
+        &(any::<[bool; 2]>(), history),
+        |(has_trash, history)| {
+            let mut run = Run::new(fault, has_trash);
+            run.erases_authors = history.iter().any(|(op, ..)| matches!(op, EraseAuthor));
             history
                 .into_iter()
                 .try_for_each(|(op, site, n)| run.step(op, site, n))?;
             run.finish()
-        });
+        },
+    );
     found.map_err(|error| format!("{error:?}"))
 }
 
@@ -524,6 +637,7 @@ fn each_planted_fault_is_found() {
         (Fault::RestoreIgnoresErasures, "erased text"),
         (Fault::RetentionRunsOnTheBackup, "lost"),
         (Fault::PeerDropsGenerations, "the sites differ"),
+        (Fault::NoUpgrade, "lost"),
     ] {
         let found = search(fault);
         assert!(

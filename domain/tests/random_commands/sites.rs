@@ -32,6 +32,8 @@ pub(super) struct Sites {
     now: i64,
     /// The format that each site activates.
     pub(super) formats: Vec<FormatVersion>,
+    /// Who sends the next commands.
+    pub(super) author: Principal,
 }
 
 pub(super) fn name(site: usize) -> String {
@@ -46,6 +48,7 @@ impl Sites {
             tenant: tenant(),
             now: 1_000_000,
             formats: vec![FormatVersion::SECOND; count],
+            author: Principal("key:k".to_owned()),
         }
     }
 
@@ -61,7 +64,7 @@ impl Sites {
         };
         let entry = Entry {
             stamp,
-            principal: Principal("key:k".to_owned()),
+            principal: self.author.clone(),
             request: None,
             command,
         };

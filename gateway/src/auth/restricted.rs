@@ -23,6 +23,8 @@ const OPERATIONS: &[&str] = &[
     "delete_user",
     "download_export",
     "download_link",
+    "erase_conversation",
+    "erase_user",
     "export_context_bundle",
     "export_graph_backup",
     "export_graph_html",
@@ -83,6 +85,7 @@ const ABOUT_THE_TEAM: &[&str] = &[
     "claim_key",
     "create_key",
     "end_grant",
+    "erase_conversation",
     "get_me",
     "list_grants",
     "list_keys",
@@ -95,8 +98,7 @@ const ABOUT_THE_TEAM: &[&str] = &[
 impl Caller {
     /// Whether the caller's namespace permissions leave it this operation. Scopes are checked separately.
     pub(crate) fn may_call(&self, operation: &str) -> bool {
-        let is_for_user =
-            || (OPERATIONS.contains(&operation) || operation == "erase_user") && !ABOUT_THE_TEAM.contains(&operation);
+        let is_for_user = || OPERATIONS.contains(&operation) && !ABOUT_THE_TEAM.contains(&operation);
         (self.permissions.is_none() || OPERATIONS.contains(&operation))
             && (self.identity.end_user.is_none() || is_for_user())
     }

@@ -29,7 +29,7 @@ impl Lines<'_> {
         let quotes_assistant = wording.written_as == TAG && has_tag("speaker:assistant") && !has_tag("speaker:user");
         marks.extend(quotes_assistant.then(|| "assistant".to_owned()));
         // A curator writes "the user" for whoever it quotes.
-        if memory.speaker != wording.written_by && is_about_the_user(memory) {
+        if memory.speaker != memory.author && is_about_the_user(memory) {
             marks.extend(
                 self.names
                     .other(&memory.speaker)
@@ -117,12 +117,14 @@ impl Lines<'_> {
                 .map(|name| format!("by {}", as_mark(&name))),
             _ => Some(format!("by {} at {site}", as_mark(&wording.written_by))),
         };
+        let submitter = self.names.submitter(&wording.submitted_by, &wording.written_by);
         let manner = (!wording.written_as.is_empty()).then(|| wording.written_as.to_owned());
         self.weak
             .then(|| "weak".to_owned())
             .into_iter()
             .chain(by)
             .chain(manner)
+            .chain(submitter.map(|name| format!("submitted by {}", as_mark(&name))))
             .collect()
     }
 }

@@ -22,6 +22,8 @@ output! {
         written_by?: String,
         /// `assistant`, `curated` or `pasted`.
         written_as?: &'static str,
+        /// Who submitted a curated note, if that is not who said it.
+        submitted_by?: String,
     }
 }
 
@@ -42,6 +44,7 @@ impl Wording {
             return Self {
                 written_by: memory.editor.clone(),
                 written_as: "",
+                submitted_by: String::new(),
             };
         }
         let has = |tag: &str| memory.tags.iter().any(|own| own == tag);
@@ -54,8 +57,14 @@ impl Wording {
             () if has("speaker:assistant") && !has("speaker:user") => "assistant",
             () => "",
         };
+        let is_relayed = written_as == TAG && !memory.speaker.is_empty() && memory.speaker != memory.author;
         Self {
-            written_by: memory.author.clone(),
+            written_by: if is_relayed { &memory.speaker } else { &memory.author }.clone(),
+            submitted_by: if is_relayed {
+                memory.author.clone()
+            } else {
+                String::new()
+            },
             written_as,
         }
     }
@@ -63,6 +72,7 @@ impl Wording {
     pub(crate) fn of_turn(turn: &wire::TurnHit) -> Self {
         Self {
             written_by: turn.author.clone(),
+            submitted_by: String::new(),
             written_as: if turn.pasted { "pasted" } else { "" },
         }
     }
@@ -86,6 +96,18 @@ impl<'a> Names<'a> {
             own.or_else(|| self.owners.get(author))
                 .filter(|_| identity.end_user.is_none())?,
         )
+    }
+
+    /// Who submitted a note in somebody else's name. `None` if both credentials are one person's.
+    pub(crate) fn submitter(&self, submitter: &str, speaker: &str) -> Option<String> {
+        let person = |author: &str| {
+            self.other(author).map(|_| {
+                self.person(author)
+                    .map_or_else(|| author.to_owned(), |person| person.id)
+            })
+        };
+        (!submitter.is_empty() && person(submitter) != person(speaker))
+            .then(|| self.other(submitter).unwrap_or_else(|| "you".to_owned()))
     }
 
     /// `None` for the reader under any of their credentials. The keys of an application all speak for its end user.

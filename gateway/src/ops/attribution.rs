@@ -71,7 +71,7 @@ pub(super) async fn add(cx: &Context<'_>, answer: &mut Answer) {
     let mut authors = BTreeSet::new();
     each_object(answer, &mut |object| {
         authors.extend(
-            ["author", "written_by"]
+            ["author", "written_by", "submitted_by"]
                 .iter()
                 .filter_map(|field| Some(object.get(*field)?.as_str()?.to_owned())),
         );
@@ -88,6 +88,14 @@ pub(super) async fn add(cx: &Context<'_>, answer: &mut Answer) {
     };
     each_object(answer, &mut |object| {
         let is_local = !object.contains_key("origin_site");
+        if let [Some(submitter), Some(speaker)] =
+            ["submitted_by", "written_by"].map(|field| object.get(field)?.as_str())
+        {
+            match names.submitter(submitter, speaker) {
+                Some(name) => object.insert("submitted_by".to_owned(), name.into()),
+                None => object.shift_remove("submitted_by"),
+            };
+        }
         if let Some(writer) = object.get("written_by").and_then(Value::as_str) {
             match names.other(writer).filter(|_| is_local) {
                 Some(name) => object.insert("written_by".to_owned(), name.into()),

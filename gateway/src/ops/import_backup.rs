@@ -34,6 +34,9 @@ pub(super) struct ImportOptions {
     /// Bring deleted memories back, under new ids. Needs admin:write
     #[schemars(extend("x-hidden" = true))]
     pub(super) undelete: bool,
+    /// Also take what an erasure could not search at an evicted peer. Needs admin:write
+    #[schemars(extend("x-hidden" = true))]
+    accept_unsearched: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Deserialize, JsonSchema)]
@@ -107,11 +110,12 @@ impl Operation for ImportBackup {
 
 impl ImportOptions {
     pub(super) async fn import(self, cx: &Context<'_>, call: &Call, source: Source) -> Result<BackupImported, Fault> {
-        if self.undelete {
+        if self.undelete || self.accept_unsearched {
             cx.caller.require(KeyScopes::ADMIN_WRITE)?;
         }
         let import = Import {
             undelete: self.undelete,
+            accepts_unsearched: self.accept_unsearched,
             source,
             strategy: match self.strategy {
                 Strategy::Merge => WireStrategy::Merge,

@@ -8,6 +8,8 @@ pub(super) struct ListTrash {
     #[serde(flatten)]
     selection: TrashSelection,
     limit: Int<1, 200, 50>,
+    /// Also every text of each item, as it is stored
+    with_texts: bool,
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -52,6 +54,7 @@ output! {
         project: String,
         /// The beginning of its text.
         preview: String,
+        texts?: Vec<String>,
         batch: u64,
         /// deleted, cleared or rolled_back.
         cause: String,
@@ -79,7 +82,12 @@ fn is_administrator(cx: &Context<'_>) -> bool {
 }
 
 impl TrashSelection {
-    async fn send(self, cx: &Context<'_>, action: Action, limit: u32) -> Result<wire::TrashReply, Fault> {
+    async fn send(
+        self,
+        cx: &Context<'_>,
+        action: Action,
+        (limit, with_texts): (u32, bool),
+    ) -> Result<wire::TrashReply, Fault> {
         cx.require_format(waggle_domain::base::format::FormatVersion::FOURTH)
             .await?;
         let id = self.id.map(|id| uuid::Uuid::try_parse(&id.0)).transpose();
@@ -94,6 +102,7 @@ impl TrashSelection {
             project: Some(self.project.0).filter(|project| !project.is_empty()),
             after: after.map_err(|_| Fault::validation("after", "is not the `next` of an earlier response"))?,
             limit,
+            with_texts,
             is_administrator: is_administrator(cx),
         })
         .await
@@ -124,12 +133,16 @@ impl Operation for ListTrash {
     const EFFECT: Effect = Effect::Read;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
-        let reply = self.selection.send(cx, Action::List, self.limit.0).await?;
+        let reply = self
+            .selection
+            .send(cx, Action::List, (self.limit.0, self.with_texts))
+            .await?;
         let item = |item: wire::trash_reply::Item| TrashItem {
             id: uuid::Uuid::from_slice(&item.id).unwrap_or_default().to_string(),
             kind: item.kind,
             project: item.project,
             preview: item.preview,
+            texts: item.texts,
             batch: item.batch,
             cause: item.cause,
             deleted_by: item.deleted_by,
@@ -154,7 +167,7 @@ impl Operation for RestoreTrash {
         if self.selection.id.is_some() == self.selection.batch.is_some() {
             return Err(Fault::validation("", "give either id or batch"));
         }
-        Ok(counts(&self.selection.send(cx, Action::Restore, 0).await?))
+        Ok(counts(&self.selection.send(cx, Action::Restore, (0, false)).await?))
     }
 }
 
@@ -177,6 +190,6 @@ impl Operation for EmptyTrash {
                 "must be true; what leaves the trash can come back only from a backup",
             ));
         }
-        Ok(counts(&self.selection.send(cx, Action::Empty, 0).await?))
+        Ok(counts(&self.selection.send(cx, Action::Empty, (0, false)).await?))
     }
 }

@@ -4,9 +4,10 @@
 use serde_json::{Map, Value};
 
 /// Values under these keys were written by somebody; they are always quoted.
-const DATA: [&str; 18] = [
+const DATA: [&str; 19] = [
     "name",
     "written_by",
+    "submitted_by",
     "label",
     "content",
     "text",

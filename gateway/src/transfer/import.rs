@@ -44,6 +44,7 @@ pub(crate) struct Import {
     pub(crate) allow_dangling: bool,
     pub(crate) dry_run: bool,
     pub(crate) undelete: bool,
+    pub(crate) accepts_unsearched: bool,
     /// For what a file of Waggle's does not say.
     pub(crate) importer: Importer,
 }
@@ -124,6 +125,7 @@ pub(crate) async fn run(app: &Arc<App>, caller: &Caller, call: &Call, import: &I
         allow_dangling: import.allow_dangling,
         dry_run: import.dry_run,
         undelete: import.undelete,
+        accept_unsearched: import.accepts_unsearched,
     };
     let format = verified.format;
     let reply = app

@@ -2,6 +2,7 @@
 
 mod admin;
 mod background;
+mod notices;
 mod policy;
 mod registry;
 mod removals;

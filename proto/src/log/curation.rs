@@ -107,6 +107,7 @@ impl Persisted for (MemoryId, NoteChange) {
                 NoteChange::Confirm(evidence) => Kind::Confirm(evidence.to_message()),
                 NoteChange::Demote => Kind::Demote(true),
                 NoteChange::Retire => Kind::Retire(true),
+                NoteChange::RetireBy(turn) => Kind::RetireBy(turn.bytes().to_vec()),
             }),
         }
     }
@@ -116,6 +117,7 @@ impl Persisted for (MemoryId, NoteChange) {
             Kind::Confirm(evidence) => NoteChange::Confirm(Persisted::from_message(evidence)?),
             Kind::Demote(_) => NoteChange::Demote,
             Kind::Retire(_) => NoteChange::Retire,
+            Kind::RetireBy(turn) => NoteChange::RetireBy(id("note_change.turn", &turn, TurnId::from_bytes)?),
         };
         Ok((id("note_change.note", &m.note, MemoryId::from_bytes)?, change))
     }

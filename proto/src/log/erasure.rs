@@ -1,9 +1,10 @@
 //! Erasure and retention.
 
-use waggle_domain::base::id::{EvidenceId, LinkId, MemoryId, Principal, TurnId};
+use waggle_domain::base::id::{ErasedId, EvidenceId, LinkId, MemoryId, Principal, TurnId};
 use waggle_domain::base::time::Millis;
+use waggle_domain::governance::erasure::record::{ErasureRecord, SelectorKind};
 use waggle_domain::governance::erasure::retention::{Retention, Run, RunStatus, Spared};
-use waggle_domain::governance::erasure::{ErasedEdits, Erasure, ProjectName, Step, Target};
+use waggle_domain::governance::erasure::{Contribution, ErasedEdits, Erasure, ProjectName, Step, Target};
 
 use super::generated as pb;
 use super::malformed::{Malformed, bounded, id, ids, need, tenant, word};
@@ -104,12 +105,14 @@ impl Persisted for Target {
                 changes: name.changes.clone(),
             }),
             Self::Closure(link) => Kind::Closure(link.bytes().to_vec()),
-            Self::Edits(edits) => Kind::Edits(pb::ErasedEdits {
-                memory: edits.memory.bytes().to_vec(),
-                version: edits.version,
-                authors: edits.authors.iter().map(|author| author.0.clone()).collect(),
-                statement: Some(edits.statement.to_message()),
+            Self::Edits(edits) => Kind::Edits(edits.to_message()),
+            Self::Contribution(erased) => Kind::Contribution(pb::Contribution {
+                edits: Some(erased.edits.to_message()),
+                evidence: erased.evidence.iter().map(|id| id.bytes().to_vec()).collect(),
+                is_origin: erased.is_origin,
             }),
+            Self::Curation(turn) => Kind::Curation(turn.bytes().to_vec()),
+            Self::Record(record) => Kind::Record(record.to_message()),
             Self::EarlierDeletions => Kind::EarlierDeletions(true),
             Self::Turn(turn) => Kind::Turn(turn.bytes().to_vec()),
             Self::Link(link) => Kind::Link(link.bytes().to_vec()),
@@ -145,15 +148,14 @@ impl Persisted for Target {
                 })
             }
             Kind::Closure(bytes) => Self::Closure(id("target.link", &bytes, LinkId::from_bytes)?),
-            Kind::Edits(m) => {
-                bounded("target.authors", m.authors.len())?;
-                Self::Edits(Box::new(ErasedEdits {
-                    memory: id("target.memory", &m.memory, MemoryId::from_bytes)?,
-                    version: m.version,
-                    authors: m.authors.into_iter().map(Principal).collect(),
-                    statement: needed("target.statement", m.statement)?,
-                }))
-            }
+            Kind::Edits(m) => Self::Edits(Box::new(Persisted::from_message(m)?)),
+            Kind::Contribution(m) => Self::Contribution(Box::new(Contribution::new(
+                needed("target.edits", m.edits)?,
+                ids("target.evidence", &m.evidence, EvidenceId::from_bytes)?,
+                m.is_origin,
+            ))),
+            Kind::Curation(bytes) => Self::Curation(id("target.turn", &bytes, TurnId::from_bytes)?),
+            Kind::Record(m) => Self::Record(Persisted::from_message(m)?),
             Kind::EarlierDeletions(_) => Self::EarlierDeletions,
             Kind::Turn(bytes) => Self::Turn(id("target.turn", &bytes, TurnId::from_bytes)?),
             Kind::Link(bytes) => Self::Link(id("target.link", &bytes, LinkId::from_bytes)?),
@@ -161,6 +163,51 @@ impl Persisted for Target {
             Kind::Title(key) => Self::Title(key.project, key.session),
             Kind::Session(key) => Self::Session(key.project, key.session),
         })
+    }
+}
+
+impl Persisted for ErasedEdits {
+    type Message = pb::ErasedEdits;
+
+    fn to_message(&self) -> Self::Message {
+        pb::ErasedEdits {
+            memory: self.memory.bytes().to_vec(),
+            version: self.version,
+            authors: self.authors.iter().map(|author| author.0.clone()).collect(),
+            statement: Some(self.statement.to_message()),
+        }
+    }
+
+    fn from_message(m: Self::Message) -> Result<Self, Malformed> {
+        bounded("target.authors", m.authors.len())?;
+        Ok(Self {
+            memory: id("target.memory", &m.memory, MemoryId::from_bytes)?,
+            version: m.version,
+            authors: m.authors.into_iter().map(Principal).collect(),
+            statement: needed("target.statement", m.statement)?,
+        })
+    }
+}
+
+impl Persisted for ErasureRecord {
+    type Message = pb::ErasureRecord;
+
+    fn to_message(&self) -> Self::Message {
+        pb::ErasureRecord {
+            kind: self.kind as i32,
+            digest: self.digest.bytes().to_vec(),
+            key: self.key.to_vec(),
+            at: self.at.0,
+        }
+    }
+
+    fn from_message(m: Self::Message) -> Result<Self, Malformed> {
+        Ok(Self::new(
+            word("erasure.kind", m.kind, SelectorKind::from_number)?,
+            id("erasure.digest", &m.digest, ErasedId::from_bytes)?,
+            id("erasure.key", &m.key, |key| key)?,
+            Millis(m.at),
+        ))
     }
 }
 

@@ -313,6 +313,8 @@ impl Persisted for Federate {
             Action::Evict(keys) => Case::Evict(federate::Keys {
                 keys: to_messages(keys),
             }),
+            Action::NoteSearch(at) => Case::NoteSearch(at.0),
+            Action::Hide(all) => Case::Hide(federate::Hide { all: to_messages(all) }),
             Action::Withhold(keys) => Case::Withhold(federate::Keys {
                 keys: to_messages(keys),
             }),
@@ -339,6 +341,8 @@ impl Persisted for Federate {
             Case::NoteRules(m) => Action::NoteRules(optional(m.rules)?),
             Case::NotePull(m) => Action::NotePull(Box::new(Persisted::from_message(m)?)),
             Case::Evict(m) => Action::Evict(from_messages("evict.keys", m.keys)?),
+            Case::NoteSearch(at) => Action::NoteSearch(Millis(at)),
+            Case::Hide(m) => Action::Hide(from_messages("hide.all", m.all)?),
             Case::Withhold(m) => Action::Withhold(from_messages("withhold.keys", m.keys)?),
         };
         Ok(Self {

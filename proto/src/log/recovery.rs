@@ -1,14 +1,15 @@
 //! The trash and a tenant's restore.
 
-use waggle_domain::base::id::{ErasedId, MemoryId, Principal};
+use waggle_domain::base::id::{ErasedId, MemoryId, Principal, TurnId};
+use waggle_domain::base::statement::Fingerprint;
 use waggle_domain::base::time::Millis;
-use waggle_domain::graph::removal::{Removal, RemovalCause, RemovalKey, RemovedKind};
+use waggle_domain::graph::removal::{HiddenPassages, Removal, RemovalCause, RemovalKey, RemovedKind};
 use waggle_domain::state::recovery::{
     Difference, Recovery, RecoveryStep, RemovalRow, RemovalState, RestorePage, Switching, TrashEntry,
 };
 
 use super::generated as pb;
-use super::malformed::{Malformed, id, ids, need, tenant, word};
+use super::malformed::{Malformed, bounded, id, ids, need, tenant, word};
 use super::message::{Persisted, from_messages, needed, optional, to_messages};
 
 fn bytes(all: &[ErasedId]) -> Vec<Vec<u8>> {
@@ -31,7 +32,7 @@ impl Persisted for Recovery {
     type Message = pb::Recovery;
 
     fn to_message(&self) -> Self::Message {
-        use pb::recovery::{Purge, Stage, Step as Case, Switch, Untrash};
+        use pb::recovery::{Mask, Purge, Stage, Step as Case, Switch, Untrash};
         let step = match &self.step {
             RecoveryStep::Untrash { project, ids } => Case::Untrash(Untrash {
                 project: project.clone(),
@@ -49,6 +50,10 @@ impl Persisted for Recovery {
             RecoveryStep::Switch { list, keeps_later } => Case::Switch(Switch {
                 list: *list,
                 keeps_later: *keeps_later,
+            }),
+            RecoveryStep::Mask { erasures, items } => Case::Mask(Mask {
+                erasures: *erasures,
+                items: to_messages(items),
             }),
             RecoveryStep::Continue => Case::Advance(true),
             RecoveryStep::Discard(until) => Case::Discard(until.0),
@@ -76,6 +81,10 @@ impl Persisted for Recovery {
                 list: m.list,
                 keeps_later: m.keeps_later,
             },
+            Case::Mask(m) => RecoveryStep::Mask {
+                erasures: m.erasures,
+                items: from_messages("recovery.items", m.items)?,
+            },
             Case::Advance(_) => RecoveryStep::Continue,
             Case::Discard(until) => RecoveryStep::Discard(Millis(until)),
         };
@@ -97,9 +106,10 @@ impl Persisted for Difference {
                 vector.as_ref().map(Persisted::to_message),
             ),
             Self::Version(_, version) => (Case::Version(version.to_message()), None),
+            Self::Hide(passages) => (Case::Hide(passages.to_message()), None),
             Self::Remove(kind, _) => (Case::Remove(*kind as i32), None),
         };
-        let id = if matches!(self, Self::Put(..)) {
+        let id = if matches!(self, Self::Put(..) | Self::Hide(_)) {
             Vec::new()
         } else {
             self.id().bytes().to_vec()
@@ -119,8 +129,31 @@ impl Persisted for Difference {
                 id("difference.id", &m.id, MemoryId::from_bytes)?,
                 Box::new(Persisted::from_message(version)?),
             ),
+            Case::Hide(passages) => Self::Hide(Persisted::from_message(passages)?),
             Case::Remove(number) => Self::Remove(kind(number)?, item(&m.id)?),
         })
+    }
+}
+
+impl Persisted for HiddenPassages {
+    type Message = pb::HiddenPassages;
+
+    fn to_message(&self) -> Self::Message {
+        pb::HiddenPassages {
+            project_key: self.project_key.clone(),
+            turn: self.turn.bytes().to_vec(),
+            statements: self.statements.iter().map(|statement| statement.0).collect(),
+        }
+    }
+
+    fn from_message(m: Self::Message) -> Result<Self, Malformed> {
+        bounded("passages.statements", m.statements.len())?;
+        let turn = id("passages.turn", &m.turn, TurnId::from_bytes)?;
+        Ok(Self::new(
+            m.project_key,
+            turn,
+            m.statements.into_iter().map(Fingerprint).collect(),
+        ))
     }
 }
 
@@ -221,6 +254,7 @@ impl Persisted for RemovalRow {
                 parents: bytes(&entry.parents),
                 expires_at: entry.expires_at.0,
             }),
+            Self::Erasure(record) => Case::Erasure(record.to_message()),
             Self::Index => Case::Index(true),
             Self::Clearing(batch) => Case::Clearing(*batch),
             Self::Difference(difference) => Case::Difference(difference.to_message()),
@@ -260,6 +294,7 @@ impl Persisted for RemovalRow {
                 parents: items(&m.parents)?,
                 expires_at: Millis(m.expires_at),
             }),
+            Case::Erasure(m) => Self::Erasure(Persisted::from_message(m)?),
             Case::Index(_) => Self::Index,
             Case::Clearing(batch) => Self::Clearing(batch),
             Case::Difference(m) => Self::Difference(Persisted::from_message(m)?),

@@ -36,6 +36,14 @@ pub const NAMED_COMMANDS: &[(&str, Generator<Command>)] = &[
     ("federate_withhold", |draw| {
         draw.federate(|draw| Action::Withhold(draw.list(Draw::record_key)))
     }),
+    ("federate_note_search", |draw| {
+        draw.federate(|draw| Action::NoteSearch(draw.time()))
+    }),
+    ("federate_hide", |draw| {
+        draw.federate(|draw| Action::Hide(draw.list(Draw::hidden_passages)))
+    }),
+    ("erasure_remove_contribution", Draw::erase_contribution),
+    ("recovery_mask", Draw::mask_trash),
     ("set_sites_removed", |draw| {
         let mut sites = draw.sites();
         sites.removed.clone_from(&sites.peers);

@@ -1,10 +1,12 @@
 //! The trash, restores and sign-ins.
 
-use waggle_domain::base::id::{ErasedId, Principal};
+use waggle_domain::base::id::{ErasedId, EvidenceId, Principal, TurnId};
+use waggle_domain::base::statement::Fingerprint;
 use waggle_domain::cluster::sign_in::{ChangeSignIn, SignInRecord};
-use waggle_domain::governance::erasure::{ErasedEdits, Erasure, Step, Target};
+use waggle_domain::governance::erasure::record::{ErasureRecord, SelectorKind};
+use waggle_domain::governance::erasure::{Contribution, ErasedEdits, Erasure, Step, Target};
 use waggle_domain::graph::record::Record;
-use waggle_domain::graph::removal::{Removal, RemovalCause, RemovalKey, RemovedKind};
+use waggle_domain::graph::removal::{HiddenPassages, Removal, RemovalCause, RemovalKey, RemovedKind};
 use waggle_domain::state::command::Command;
 use waggle_domain::state::recovery::{
     Difference, Recovery, RecoveryStep, RemovalRow, RemovalState, Switching, TrashEntry,
@@ -37,15 +39,61 @@ impl Draw {
         }))
     }
 
-    pub(super) fn erase_edits(&mut self) -> Command {
+    pub(super) fn hidden_passages(&mut self) -> HiddenPassages {
+        HiddenPassages::new(
+            self.text(),
+            TurnId::from_bytes(self.bytes()),
+            vec![Fingerprint(self.u64())],
+        )
+    }
+
+    pub(super) fn mask_trash(&mut self) -> Command {
+        let step = RecoveryStep::Mask {
+            erasures: self.u64(),
+            items: vec![Difference::Hide(self.hidden_passages())],
+        };
+        Command::Recovery(Box::new(Recovery {
+            tenant: self.tenant(),
+            step,
+        }))
+    }
+
+    pub(super) fn erase_contribution(&mut self) -> Command {
+        let step = Step::Remove(vec![
+            Target::Contribution(Box::new(Contribution::new(
+                self.erased_edits(),
+                vec![EvidenceId::from_bytes(self.bytes())],
+                true,
+            ))),
+            Target::Curation(TurnId::from_bytes(self.bytes())),
+            Target::Record(ErasureRecord::new(
+                SelectorKind::Name,
+                self.removed_id(),
+                self.bytes(),
+                self.time(),
+            )),
+        ]);
+        Command::Erasure(Box::new(Erasure {
+            tenant: self.tenant(),
+            step,
+        }))
+    }
+
+    fn erased_edits(&mut self) -> ErasedEdits {
         let memory = self.memory();
-        let edits = ErasedEdits {
+        ErasedEdits {
             memory: memory.id,
             version: memory.version,
             authors: vec![memory.author],
             statement: memory.statement,
-        };
-        let targets = vec![Target::Edits(Box::new(edits)), Target::Closure(self.link().id)];
+        }
+    }
+
+    pub(super) fn erase_edits(&mut self) -> Command {
+        let targets = vec![
+            Target::Edits(Box::new(self.erased_edits())),
+            Target::Closure(self.link().id),
+        ];
         Command::Erasure(Box::new(Erasure {
             tenant: self.tenant(),
             step: Step::Remove(targets),

@@ -37,7 +37,9 @@ fn effect_of(operation: &str) -> Result<Option<Effect>> {
         "delete_node" | "delete_edge" | "delete_transcript" | "clear_session" | "clear_project" => Effect::Removes,
         // Each of these has tests of its own; `clear_all` would empty the other paths' projects.
         "upload" | "undo_curation" | "sweep_transcripts" | "decide_approval" | "clear_all" => return Ok(None),
-        "claim_key" | "delete_user" | "erase_user" | "restore_trash" | "empty_trash" => return Ok(None),
+        "claim_key" | "delete_user" | "erase_user" | "erase_conversation" | "restore_trash" | "empty_trash" => {
+            return Ok(None);
+        }
         // Stores nothing: its result goes to an import or a hand-off.
         "convert_file" => return Ok(None),
         other => bail!("classify the new write path {other}"),

@@ -6,8 +6,11 @@ mod directory;
 mod end_users;
 mod large;
 mod origin;
+mod ownership;
 mod privacy;
+mod restores;
 mod reviews;
+mod team;
 mod trash;
 
 use anyhow::{Context, Result, ensure};
@@ -85,7 +88,7 @@ impl Member {
         text(&self.created, "/person/id")
     }
 
-    async fn send(&self, route: &str, body: &Value) -> Result<(u16, String)> {
+    async fn send(&self, route: &str, body: &(impl ToString + Sync)) -> Result<(u16, String)> {
         let (method, path) = route.split_once(' ').context("a method and a path")?;
         let url = format!("{}{path}", self.urls[usize::from(path.starts_with("/api/admin/"))]);
         let request = self

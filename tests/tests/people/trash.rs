@@ -8,23 +8,23 @@ use waggle_tests::site::{Site, eventually};
 use super::{ALL, GRAPH, Member, text};
 
 impl Member {
-    async fn delete(&self, node: &Value) -> Result<()> {
+    pub(super) async fn delete(&self, node: &Value) -> Result<()> {
         self.tool("delete_node", json!({"node_id": node["id"]})).await.map(drop)
     }
 
-    async fn untrash(&self, node: &Value) -> Result<()> {
+    pub(super) async fn untrash(&self, node: &Value) -> Result<()> {
         let restored = self.call("POST /api/trash/restore", json!({"id": node["id"]})).await?;
         ensure!(restored["memories"] == 1, "{restored}");
         Ok(())
     }
 
-    async fn reword(&self, node: &Value, content: &str) -> Result<()> {
+    pub(super) async fn reword(&self, node: &Value, content: &str) -> Result<()> {
         self.tool("update_node", json!({"node_id": node["id"], "content": content}))
             .await
             .map(drop)
     }
 
-    async fn reread(&self, node: &Value) -> Result<Value> {
+    pub(super) async fn reread(&self, node: &Value) -> Result<Value> {
         self.get(&format!("/api/graph/nodes/{}", text(node, "/id"))).await
     }
 
@@ -82,7 +82,7 @@ async fn a_deletion_is_undone_and_an_erasure_is_not() -> Result<()> {
     ana.untrash(&old).await?;
     assert!(ana.reread(&old).await?["valid_to"].is_null());
 
-    // An erased author's edits go from the trash and from a colleague's correction, and the memories stay.
+    // An erased author's edits go from the trash. A colleague's later text stays, until it is erased by its words.
     let (trashed, corrected) = (
         ana.store("shop", "fact", "The ferry leaves at dawn").await?,
         ana.store("shop", "fact", "Lunch is free").await?,
@@ -94,7 +94,8 @@ async fn a_deletion_is_undone_and_an_erasure_is_not() -> Result<()> {
     operator.erase_by("author", &bob.author().await?).await?;
     ana.untrash(&trashed).await?;
     assert_eq!(ana.reread(&trashed).await?["content"], "The ferry leaves at dawn");
-    assert_eq!(ana.reread(&corrected).await?["content"], "Lunch is free");
+    assert_eq!(ana.reread(&corrected).await?["content"], "Lunch is zqcostly.");
+    operator.erase_by("text", "zqcostly").await?;
     let export = ana.export().await?;
     assert!(!export.contains("zqnoon") && !export.contains("zqcostly"));
 

@@ -68,13 +68,20 @@ pub(crate) fn restore_unattended(
 /// `returns_to` is the ID of a cluster that gets its own tenant back. That tenant knows what was erased since, and unlike a later
 /// backup can tell it from what was only deleted.
 pub(super) fn restore(selection: &Selection, cluster: &NewCluster, returns_to: Option<&str>) -> Result<Built> {
-    load(selection, returns_to, |shape, fill| cluster.build(shape, fill))
+    load(
+        selection,
+        returns_to,
+        &|rebuild, _| Ok(rebuild.erase_contributions()?),
+        |shape, fill| cluster.build(shape, fill),
+    )
 }
 
-/// Gives `build` the shape of the backup's cluster, and a function that loads its rows and later erasures.
+/// Gives `build` the shape of the backup's cluster, and a function that loads its rows and replays later erasures. Between the
+/// two it calls `prepare`, and tells it whether there are later backups.
 pub(super) fn load<T>(
     selection: &Selection,
     returns_to: Option<&str>,
+    prepare: &dyn Fn(&mut Rebuild, bool) -> Result<()>,
     build: impl FnOnce(Shape, &dyn Fn(&mut Rebuild) -> Result<()>) -> Result<T>,
 ) -> Result<T> {
     let location = Location::open(&selection.from, false)?;
@@ -82,11 +89,12 @@ pub(super) fn load<T>(
     let backup = selection.choose(&catalog)?;
     ensure!(!backup.erasures_only, "backup {} holds only erasures", backup.id);
     let is_returning = returns_to == Some(backup.cluster_id.as_str());
-    let later = if is_returning {
+    let mut later = if is_returning {
         Vec::new()
     } else {
         later_erasures(&catalog, backup)?
     };
+    later.retain(|other| returns_to != Some(other.cluster_id.as_str()));
     let keys = selection.identity.read()?;
     for needed in later.iter().filter(|other| !other.erasures.is_empty()).chain([&backup]) {
         keys.check(&needed.id, &needed.recipients)?;
@@ -103,10 +111,17 @@ pub(super) fn load<T>(
             Millis(known_until)
         ));
     }
+    // The cluster was upgraded after the backup, and only format 5 can repeat its erasures. It needs no migration from format 4.
+    let is_upgraded =
+        backup.format == FormatVersion::FOURTH.0 && later.iter().any(|other| other.format > backup.format);
     let old = Shape {
         shards: backup.shards,
         replication: backup.replication,
-        format: FormatVersion(backup.format),
+        format: if is_upgraded {
+            FormatVersion::FIFTH
+        } else {
+            FormatVersion(backup.format)
+        },
         secret_marks: backup.secret_marks.clone(),
         tenant: selection.tenant.clone(),
     };
@@ -119,6 +134,12 @@ pub(super) fn load<T>(
             let rows = rebuild.counts().rows;
             progress.show(|| format!("file {} of {}, {rows} rows", done + 1, backup.rows.len()));
         }
+        for other in &later {
+            for part in &other.erasures {
+                rebuild.note_erasures(&read(other, part)?)?;
+            }
+        }
+        prepare(rebuild, !later.is_empty())?;
         for other in &later {
             for part in &other.erasures {
                 rebuild.replay_erasures(&read(other, part)?)?;

@@ -1,8 +1,10 @@
 //! `waggle backup restore-tenant` and `undo-restore`. The command reads the backup; the cluster compares, stages and switches.
 
 mod by_import;
+mod erasures;
 mod report;
 
+use std::cell::OnceCell;
 use std::io::{Seek as _, Write as _};
 use std::path::Path;
 use std::time::Duration;
@@ -14,9 +16,11 @@ use waggle_client::failure::{self, Failure};
 use waggle_client::output::OutputArgs;
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
-use waggle_domain::state::recovery::RestorePage;
+use waggle_domain::graph::record::Record;
+use waggle_domain::state::recovery::{Difference, RestorePage};
 use waggle_domain::state::tables::typed::TenantRows;
 
+use self::erasures::{ErasureArgs, Erasures};
 use self::report::Report;
 use super::selection::Selection;
 use super::{restore, scratch};
@@ -40,9 +44,11 @@ pub(crate) struct Args {
     /// With --replace, keep the memories and turns that the backup lacks.
     #[arg(long, requires = "replace")]
     keep_later: bool,
-    /// Go on although some records cannot return because of an erasure.
+    /// Go on although items that were not erased cannot return whole.
     #[arg(long)]
     accept_missing: bool,
+    #[command(flatten)]
+    erasures: ErasureArgs,
     /// Show what would change, and change nothing.
     #[arg(long)]
     dry_run: bool,
@@ -70,6 +76,14 @@ pub(super) fn run(args: &Args) -> Result<()> {
     let tenant = args.selection.tenant.as_ref().context("pass --tenant")?;
     let admin = args.client.admin()?;
     let cluster = patiently(|| admin.get("/api/admin/cluster"))?;
+    let has_records = cluster["format_version"].as_u64() >= Some(FormatVersion::FIFTH.0.into());
+    if args.erasures.are_given() && !has_records {
+        return Err(
+            Failure::new(failure::CONFLICT, "repeating or overriding an erasure needs format 5")
+                .next("run `waggle cluster finalize-upgrade`")
+                .into(),
+        );
+    }
     if cluster["format_version"].as_u64() < Some(FormatVersion::FOURTH.0.into()) {
         if args.dry_run {
             return Err(Failure::new(failure::CONFLICT, "--dry-run needs format 4")
@@ -86,28 +100,65 @@ pub(super) fn run(args: &Args) -> Result<()> {
         },
     );
     let exists = check_target(args, &admin, target.tenant)?;
-    let erasures = source.erasures()?;
+    let tenants = if exists && target.tenant != tenant {
+        &[&source, &target][..]
+    } else {
+        &[&source]
+    };
+    // A tenant that does not exist yet has had none.
+    let count_erasures = || {
+        tenants
+            .iter()
+            .map(|remote| Ok(remote.erasures()?.unwrap_or(0)))
+            .sum::<Result<u64>>()
+    };
+    let (has_source, erasures) = (source.erasures()?.is_some(), count_erasures()?);
+    let known = if has_records {
+        Erasures::fetch(&args.erasures, tenants)?
+    } else {
+        Erasures::default()
+    };
 
     let dir = scratch::directory()?;
-    let returns_to = cluster["cluster_id"].as_str().filter(|_| erasures.is_some());
-    let backup = restore::load(&args.selection, returns_to, |shape, fill| {
-        let mut store = NewCluster::in_directory(dir.path().join("data")).unfinished(shape)?;
-        fill(&mut store).map(|()| store)
-    })?;
+    let returns_to = cluster["cluster_id"].as_str().filter(|_| has_source);
+    let repeated = OnceCell::new();
+    let backup = restore::load(
+        &args.selection,
+        returns_to,
+        &|backup, later| known.repeat(tenant, backup, later).map(|done| drop(repeated.set(done))),
+        |mut shape, fill| {
+            // The rows are only read out again, so the newest rules of erasure can apply to them.
+            shape.format = shape.format.max(if has_records {
+                FormatVersion::FIFTH
+            } else {
+                FormatVersion::FOURTH
+            });
+            let mut store = NewCluster::in_directory(dir.path().join("data")).unfinished(shape)?;
+            fill(&mut store).map(|()| store)
+        },
+    )?;
 
     let mut random = [0; 8];
     crate::roles::prepare::random(&mut random)?;
     let number = (u64::from_be_bytes(random) >> 1 | 1).to_string();
-    let is_copy = erasures.is_some() && target.tenant != tenant;
+    let is_copy = has_source && target.tenant != tenant;
     let mut query = vec![("keep_later", args.keep_later.to_string())];
     query.extend(is_copy.then(|| ("source", tenant.to_string())));
     query.extend((!args.dry_run).then(|| ("restore", number.clone())));
+    let repeated = repeated.into_inner().unwrap_or_default();
+    query.extend(
+        ["searched_at", "peer_searched_at"]
+            .into_iter()
+            .zip(repeated.searched_at.map(|at| at.0.to_string()))
+            .filter(|_| has_records),
+    );
     let mut report = Report::new(exists, args.dry_run);
     let staged = backup.read_tenant(tenant, |rows| {
         if !args.dry_run {
             target.begin(&number, exists)?;
         }
-        target.send_all(rows, &query, dir.path(), &mut report)
+        repeated.missing(rows).for_each(|record| report.leave_out(&record));
+        target.send_all(rows, has_records, &query, dir.path(), &mut report)
     })?;
     let again = format!("run this again with --replace {}", target.tenant);
     staged.map_err(|error| {
@@ -115,7 +166,7 @@ pub(super) fn run(args: &Args) -> Result<()> {
         failure.what = format!("nothing was restored: {}", failure.what);
         failure.next(format!("fix the cause, and {again}"))
     })?;
-    if is_copy && source.erasures()? != erasures {
+    if count_erasures()? != erasures {
         return Err(Failure::new(
             failure::CONFLICT,
             format!("nothing was restored: {tenant} had an erasure meanwhile"),
@@ -124,7 +175,7 @@ pub(super) fn run(args: &Args) -> Result<()> {
         .into());
     }
 
-    let is_partial = report.missing > 0 && !args.accept_missing;
+    let is_partial = report.incomplete() > 0 && !args.accept_missing;
     let keeps_later = args.keep_later || is_partial;
     if !args.dry_run {
         target.switch(&number, keeps_later)?;
@@ -133,11 +184,14 @@ pub(super) fn run(args: &Args) -> Result<()> {
     args.output.show(&fields, || report.text(target.tenant, &fields))?;
     if is_partial {
         let what = format!(
-            "{} records of the backup did not return because of an erasure, so nothing was deleted",
-            report.missing
+            "{} records of the backup did not return whole, for the reasons in the report, so nothing was deleted",
+            report.incomplete()
         );
         return Err(Failure::new(failure::PARTIAL, what)
-            .next("--accept-missing goes on without them")
+            .next(format!(
+                "{again}: --accept-missing goes on without them; after an erasure by text, you can instead {}",
+                erasures::REMEDY
+            ))
             .into());
     }
     Ok(())
@@ -150,7 +204,7 @@ pub(super) fn undo(args: &UndoArgs) -> Result<()> {
     let number = status["undo"].as_str().ok_or_else(|| {
         Failure::new(
             failure::NOT_FOUND,
-            format!("{tenant} has no restore to undo; that is possible for 14 days, and until the next erasure"),
+            format!("{tenant} has no restore to undo; that is possible for 14 days"),
         )
         .next("`waggle trash list` shows what a restore has removed")
     })?;
@@ -217,7 +271,14 @@ impl Remote<'_> {
     }
 
     /// Reads the next page while the cluster compares the last one.
-    fn send_all(&self, rows: TenantRows<'_>, query: &[(&str, String)], dir: &Path, report: &mut Report) -> Result<()> {
+    fn send_all(
+        &self,
+        rows: TenantRows<'_>,
+        with_passages: bool,
+        query: &[(&str, String)],
+        dir: &Path,
+        report: &mut Report,
+    ) -> Result<()> {
         std::thread::scope(|scope| {
             let (sender, pages) = std::sync::mpsc::sync_channel::<RestorePage>(0);
             let sending = scope.spawn(move || {
@@ -228,7 +289,15 @@ impl Remote<'_> {
                     self.send(&page, query, dir, report)
                 })
             });
-            let read = waggle_domain::query::tenant_restore::pages(rows, &mut |page| {
+            let read = waggle_domain::query::tenant_restore::pages(rows, &mut |mut page| {
+                let hidden = |difference: &Difference| match difference {
+                    Difference::Put(Record::Turn(turn, _), _) if with_passages => {
+                        waggle_language::deleted::hidden_passages(rows, turn.id).map(Difference::Hide)
+                    }
+                    _ => None,
+                };
+                page.contents
+                    .extend(page.contents.iter().filter_map(hidden).collect::<Vec<_>>());
                 sender.send(page).ok().context("the upload has ended")
             });
             drop(sender);

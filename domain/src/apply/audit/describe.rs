@@ -208,7 +208,9 @@ fn of_erasure(step: &Step) -> Activity {
 
 fn of_federation(federate: &Federate) -> Option<Activity> {
     let activity = match &federate.action {
-        Action::Scan | Action::NoteRules(_) | Action::NotePull(_) => return None,
+        Action::Scan | Action::NoteRules(_) | Action::NotePull(_) | Action::NoteSearch(_) | Action::Hide(_) => {
+            return None;
+        }
         Action::Evict(keys) => {
             Activity::new("federation.evicted", "delete", "site").count("records", keys.len() as u64)
         }

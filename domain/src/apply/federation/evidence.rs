@@ -38,6 +38,7 @@ impl Records<'_, '_> {
                 evidence.turn = None;
             } else if !turn.memories.contains(&memory.id) && turn.memories.len() < Turn::MEMORIES_MAX {
                 turn.memories.push(memory.id);
+                crate::apply::delete::unhide(self.tx, &memory, turn.id);
                 self.tx.changed(Item::Turn(turn.id));
                 self.tx.changed(Item::Memory(memory.id));
                 self.tx.put(TenantKey::Turn(turn.id), Row::Turn(Box::new(turn)));

@@ -8,7 +8,6 @@ use super::records::Records;
 use crate::apply::removal;
 use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, Item, LinkId};
-use crate::base::time::Millis;
 use crate::federation::{FederationKey, Record, RecordKey, Value};
 use crate::graph::change::ChangeKind;
 use crate::graph::memory::{Memory, Version};
@@ -118,8 +117,11 @@ impl Records<'_, '_> {
             .removal(id)
             .is_some_and(|removal| removal.cause.uses_trash());
         // Erasing an edit undoes no deletion, and a peer's trash undoes no erasure.
-        if (is_erasure && is_next && was_deleted) || self.tx.rows().escaped_search(id) {
+        let is_outdated = (is_erasure && is_next && was_deleted) || self.tx.rows().escaped_search(id);
+        if is_outdated {
             removal::purge(self.tx, id);
+        }
+        if is_outdated || self.returns_erased(id, record) {
             self.cause = super::Cause::Request;
             self.store(record.clone().deleted());
             self.cause = super::Cause::Projection;
@@ -216,7 +218,7 @@ impl Records<'_, '_> {
             crate::apply::clear::mark(self.tx, ErasedId::of_edited_version(old.id, version));
         }
         if last > 0 {
-            removal::switch::discard(self.tx, Millis(i64::MAX));
+            removal::undo::before_erasure(self.tx);
         }
         crate::apply::delete::remove_versions(self.tx, old);
         let mut memory = old.clone();

@@ -10,6 +10,7 @@ use crate::base::kind::{Origin, Relationship};
 use crate::federation::{Record, RecordKey, Validity, Value};
 use crate::graph::link::Link;
 use crate::graph::memory::Memory;
+use crate::query::erasure::records::ErasedNames;
 
 impl Records<'_, '_> {
     pub(super) fn project_link(&mut self, source: MemoryId, relationship: Relationship, target: MemoryId) {
@@ -45,7 +46,13 @@ impl Records<'_, '_> {
             if rows.was_erased(link.id) {
                 return self.write(record.key, record.projects, Value::Removed);
             }
-            if rows.escaped_search(link.id)
+            let resolved = link
+                .resolution
+                .as_ref()
+                .and_then(|resolution| resolution.by.as_ref().zip(resolution.at));
+            let is_erased = |(by, at)| ErasedNames::of(rows, at).is_some_and(|names| names.has_author(by, at));
+            if (rows.escaped_search(link.id)
+                || (link.reason != crate::state::curation::TAG && resolved.is_some_and(is_erased)))
                 && let Some(resolution) = link
                     .resolution
                     .as_mut()

@@ -186,6 +186,7 @@ impl Records<'_, '_> {
             validity.assign(&mut memory);
         }
         memory.id = id;
+        self.reopen_if_evicted(&mut memory);
         memory.superseded_by = memory
             .superseded_by
             .filter(|winner| *winner != id && self.tx.rows().tombstone(*winner).is_none());

@@ -9,7 +9,7 @@ use crate::base::format::FormatVersion;
 use crate::base::id::MemoryId;
 use crate::base::time::{Millis, Stamp};
 use crate::federation::{FederationKey, Record, RecordKey, Revision, RevisionId, Shipped, Value};
-use crate::graph::memory::VectorDraft;
+use crate::graph::memory::{Evidence, VectorDraft};
 use crate::query::federation::wording;
 use crate::state::federation_rows::{FederationRow, FeedState};
 use crate::state::tables::{Row, TenantKey};
@@ -40,6 +40,8 @@ pub(super) struct Records<'t, 'a> {
     pub(super) gaps: BTreeMap<(String, String), u32>,
     /// Live memories that a peer has replaced by a new generation, so that their versions go.
     pub(super) renewed: BTreeMap<MemoryId, super::generations::Renewal>,
+    /// Live evidence that a peer has erased. The same batch may move its memory to the trash.
+    erased_evidence: Vec<(MemoryId, Evidence)>,
 }
 
 impl<'t, 'a> Records<'t, 'a> {
@@ -56,6 +58,7 @@ impl<'t, 'a> Records<'t, 'a> {
             vectors: BTreeMap::new(),
             gaps: BTreeMap::new(),
             renewed: BTreeMap::new(),
+            erased_evidence: Vec::new(),
         }
     }
 
@@ -74,6 +77,9 @@ impl<'t, 'a> Records<'t, 'a> {
     /// Projects what is left, and returns the hybrid clock.
     pub(super) fn finish(mut self) -> Stamp {
         self.project();
+        for (memory, evidence) in std::mem::take(&mut self.erased_evidence) {
+            removal::drop_copy(self.tx, memory, &evidence);
+        }
         self.close_gaps();
         self.finish_renewals();
         if self.state != self.stored_state {
@@ -226,6 +232,10 @@ impl<'t, 'a> Records<'t, 'a> {
                 for (number, evidence) in self.remove_evidence(home, |_, evidence| evidence.id == id) {
                     if is_deleted {
                         removal::evidence(self.tx, home, number, &evidence);
+                    }
+                    if self.tx.format >= FormatVersion::FIFTH && self.sender.is_some() && self.tx.rows().was_erased(id)
+                    {
+                        self.erased_evidence.push((home, evidence));
                     }
                 }
             }

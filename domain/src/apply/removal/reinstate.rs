@@ -3,6 +3,7 @@
 use crate::apply::import::turns;
 use crate::apply::links::leads_to;
 use crate::apply::transaction::Transaction;
+use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, EvidenceId, Item, MemoryId};
 use crate::base::kind::Relationship;
 use crate::base::scope::name_key;
@@ -84,6 +85,11 @@ pub(super) fn session(tx: &mut Transaction<'_>, session: &Session) {
 
 pub(super) fn turn(tx: &mut Transaction<'_>, turn: &Turn, message: Option<Message>, vector: Option<Vector>) {
     let (project, name) = (turn.scope.project_key(), &turn.scope.session_id);
+    let position = if tx.format >= FormatVersion::FIFTH {
+        Some(super::order::make_room(tx, turn))
+    } else {
+        Some(turn.turn_index).filter(|index| tx.rows().turn_at(&project, name, *index).is_none())
+    };
     if tx.rows().is_erased(turn.id) {
         tx.unbury(Item::Turn(turn.id));
         tx.revived.insert(Item::Turn(turn.id));
@@ -96,7 +102,6 @@ pub(super) fn turn(tx: &mut Transaction<'_>, turn: &Turn, message: Option<Messag
             )));
         }
     }
-    let position = Some(turn.turn_index).filter(|index| tx.rows().turn_at(&project, name, *index).is_none());
     turns::insert(tx, turn, position, message, &draft(vector));
 }
 
@@ -142,6 +147,7 @@ pub(super) fn evidence(tx: &mut Transaction<'_>, of: MemoryId, number: u32, mut 
     let Some(mut memory) = rows.resolved(of).filter(|_| !is_barred) else {
         return;
     };
+    crate::apply::contribution::forget_former(tx, of.into(), &|one| lineage.contains(&one.id));
     for id in lineage {
         lift(tx, id.into());
         evidence.id = id;
@@ -151,6 +157,7 @@ pub(super) fn evidence(tx: &mut Transaction<'_>, of: MemoryId, number: u32, mut 
     {
         span.turn_index = turn.turn_index;
         crate::apply::delete::unmark_source(tx, of, turn.id);
+        crate::apply::delete::unhide(tx, &memory, turn.id);
         if !turn.memories.contains(&memory.id) && turn.memories.len() < Turn::MEMORIES_MAX {
             turn.memories.push(memory.id);
             tx.changed(Item::Turn(turn.id));

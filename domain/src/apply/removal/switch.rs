@@ -37,16 +37,16 @@ pub(in crate::apply) fn blocks(tables: &dyn ReadTables, command: &Command) -> bo
             .is_some_and(|tenant| TenantRows::new(tables, tenant).is_switching())
 }
 
-const fn first_of(list: u64) -> RemovalKey {
+pub(super) const fn first_of(list: u64) -> RemovalKey {
     RemovalKey::Difference(list, 0, FIRST_ID, 0)
 }
 
-fn page(tx: &Transaction<'_>, list: u64, from: RemovalKey) -> Vec<(RemovalKey, RemovalRow)> {
+pub(super) fn page(tx: &Transaction<'_>, list: u64, from: RemovalKey) -> Vec<(RemovalKey, RemovalRow)> {
     tx.rows()
         .removal_range(from, RemovalKey::Difference(list, u8::MAX, LAST_ID, u32::MAX), PAGE)
 }
 
-fn drop_list(tx: &mut Transaction<'_>, list: Option<(u64, Millis)>) {
+pub(super) fn drop_list(tx: &mut Transaction<'_>, list: Option<(u64, Millis)>) {
     let Some((list, _)) = list else { return };
     let mut next = Some(first_of(list));
     while let Some(from) = next.take() {
@@ -186,7 +186,7 @@ fn inverses(rows: TenantRows<'_>, difference: &Difference) -> Vec<Difference> {
             let present = rows.session(&name_key(&session.project), &session.session_id);
             return Vec::from_iter(present.map(|present| Difference::Put(Record::Session(present), None)));
         }
-        Difference::Put(..) | Difference::Version(..) => return Vec::new(),
+        Difference::Put(..) | Difference::Version(..) | Difference::Hide(_) => return Vec::new(),
     };
     let mut all = vec![stored(rows, kind, id).unwrap_or(Difference::Remove(kind, id))];
     if let Difference::Remove(RemovedKind::Memory, _) = difference {
@@ -240,6 +240,7 @@ fn apply(tx: &mut Transaction<'_>, difference: Difference) {
                 tx.put(TenantKey::Version(id, version.version), Row::Version(version));
             }
         }
+        Difference::Hide(passages) => delete::hide(tx, &passages),
         Difference::Remove(RemovedKind::Link, id) => {
             if let Some(link) = tx.rows().link(LinkId::from_bytes(id.bytes())) {
                 super::link(tx, &link, false);

@@ -2,12 +2,13 @@
 
 use super::reinstate;
 use crate::apply::transaction::Transaction;
+use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, Item, MemoryId};
 use crate::base::scope::Scope;
 use crate::federation::RecordKey;
 use crate::graph::link::{Link, Resolution};
-use crate::graph::memory::{ChangeReason, Memory};
-use crate::graph::removal::RemovalCause;
+use crate::graph::memory::{ChangeReason, Evidence, Memory};
+use crate::graph::removal::{RemovalCause, RemovedKind};
 use crate::graph::transcript::Session;
 use crate::state::tables::typed::TenantRows;
 use crate::state::tables::{Row, TenantKey};
@@ -28,6 +29,7 @@ pub(in crate::apply) fn item(tx: &mut Transaction<'_>, id: ErasedId) {
             if let Some((turn, message, vector)) = tx.rows().in_trash(read) {
                 session_of(tx, &turn.scope);
                 reinstate::turn(tx, &turn, message, vector);
+                crate::apply::notes::retire_again(tx, turn.id);
                 dependents(tx, id, entry.batch);
             }
         }
@@ -52,12 +54,43 @@ pub(in crate::apply) fn item(tx: &mut Transaction<'_>, id: ErasedId) {
                 // A peer restored it first.
                 reinstate::lift(tx, id);
             } else {
+                let links = supported_again(tx, *memory, &evidence, entry.batch);
                 reinstate::evidence(tx, *memory, *number, *evidence);
+                links.into_iter().for_each(|link| item(tx, link));
             }
         }
         (_, Some(Row::Link(link))) if reinstate::link(tx, &link) => close_again(tx, &link),
         _ => {}
     }
+}
+
+/// A memory that a later clear took, for lack of this evidence, returns with it. Returns the links that went with the memory.
+fn supported_again(tx: &mut Transaction<'_>, memory: MemoryId, evidence: &Evidence, batch: u64) -> Vec<ErasedId> {
+    let rows = tx.rows();
+    let went_later = rows
+        .removal(memory)
+        .is_some_and(|removal| removal.cause == RemovalCause::Cleared && removal.batch > batch);
+    // A recovery has the memory's own record to go by.
+    if tx.format < FormatVersion::FIFTH
+        || tx.removing.cause.is_none()
+        || !went_later
+        || evidence.turn.as_ref().is_some_and(|span| rows.is_erased(span.turn))
+    {
+        return Vec::new();
+    }
+    let Some(mut trashed) = rows.in_trash(|trash| trash.memory(memory)) else {
+        return Vec::new();
+    };
+    let mut links = rows.trash_dependents(memory.into());
+    links.retain(|id| {
+        rows.removal(*id)
+            .is_some_and(|removal| removal.kind == RemovedKind::Link && removal.is_dependent)
+    });
+    trashed.scope.session_id.clone_from(&evidence.scope.session_id);
+    super::put_trashed(tx, TenantKey::Memory(memory), Row::Memory(Box::new(trashed)));
+    memory_alone(tx, memory);
+    reinstate::settle(tx, memory);
+    links
 }
 
 /// Makes a memory current if its replacement was removed while it was in the trash.

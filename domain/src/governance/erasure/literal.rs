@@ -33,6 +33,11 @@ impl Literal {
         any_spelling(text, &|spelling| fold(spelling).contains(&self.folded))
     }
 
+    /// The form in which two spellings of one literal are equal.
+    pub fn normalized(&self) -> &str {
+        &self.folded
+    }
+
     /// How many characters must match.
     pub fn char_count(&self) -> usize {
         self.folded.chars().count()

@@ -29,11 +29,13 @@ pub(super) fn quotes(rows: TenantRows<'_>, literal: &Literal, evidence: &Evidenc
     if !ends.into_iter().flatten().any(|word| literal.contains(word)) {
         return false;
     }
-    let Some((span, turn)) = evidence
-        .turn
-        .as_ref()
-        .and_then(|span| Some((span, rows.turn(span.turn)?)))
-    else {
+    let Some((span, turn)) = evidence.turn.as_ref().and_then(|span| {
+        Some((
+            span,
+            rows.turn(span.turn)
+                .or_else(|| rows.in_trash(|trash| trash.turn(span.turn)))?,
+        ))
+    }) else {
         // A short statement that was stored by itself may have nothing to do with a long text that also makes it.
         let is_most_of_it = 2 * evidence.text.len() > literal.len();
         return (evidence.turn.is_some() || is_most_of_it) && is_fragment(literal, &evidence.text);
@@ -52,6 +54,10 @@ pub(super) fn is_made_from(literal: &Literal, memory: &Memory, evidence: &[Evide
     let is_piece = |evidence: &Evidence| evidence.turn.is_none() && is_fragment(literal, &evidence.text);
     if memory.tags.iter().any(|tag| tag == "decomposed") && !evidence.is_empty() && evidence.iter().all(is_piece) {
         return true;
+    }
+    // Its turn was deleted for good, so its own words are all there is to go by.
+    if evidence.is_empty() && memory.tags.iter().any(|tag| tag == "observed") {
+        return is_fragment(literal, &memory.content);
     }
     if quoting.is_empty() || quoting.len() < evidence.len() {
         return false;

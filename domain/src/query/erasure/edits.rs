@@ -1,14 +1,12 @@
-//! A memory as it would be if some authors had never edited it.
+//! A memory as it would be if some authors had never edited it, as format 4 decides it. Logs of that format need it unchanged.
 
 use std::collections::BTreeSet;
 
+use super::contribution::NOBODY;
 use crate::base::id::{ErasedId, Principal};
 use crate::base::time::Millis;
 use crate::graph::memory::{ChangeReason, Memory, Version};
 use crate::state::tables::typed::TenantRows;
-
-/// Stands for the erased author in the versions that remain.
-const NOBODY: &str = "system";
 
 pub struct Unedited {
     pub memory: Memory,

@@ -1,34 +1,37 @@
 //! The search that ends an erasure. Selection follows the graph; this looks at every stored row, so it also finds what
 //! selection missed, what was written meanwhile, and names, which cannot be erased.
 
+use std::collections::BTreeSet;
+
 use crate::federation::{Record, Value};
 use crate::graph::link::Link;
 use crate::graph::memory::{ChangeReason, Memory, Version};
 use crate::graph::transcript::storage::TranscriptRow;
-use crate::query::approvals::texts;
-use crate::query::erasure::select::{HISTORY_MAX, Selector};
+use crate::query::approvals;
+use crate::query::erasure::search::{Found, Search};
 use crate::state::federation_rows::FederationRow;
 use crate::state::recovery::RemovalRow;
 use crate::state::tables::Row;
 use crate::state::tables::typed::TenantRows;
 
-impl Selector<'_> {
+impl Search<'_> {
     /// The kind of a row that still holds something selected.
-    pub fn residue_in(self, rows: TenantRows<'_>, row: &Row) -> Option<&'static str> {
+    pub fn residue_in(&self, rows: TenantRows<'_>, row: &Row) -> Option<&'static str> {
         if self.is_textual() {
             return self.text_in(row);
         }
+        let finds = |scan: &dyn Fn(&mut Found)| {
+            let mut found = Found::default();
+            scan(&mut found);
+            !found.targets.is_empty()
+        };
         let (kind, is_left) = match row {
-            Row::Memory(memory) => {
-                let evidence = rows.evidence(memory.id, HISTORY_MAX).into_iter();
-                let evidence: Vec<_> = evidence.map(|(_, evidence)| evidence).collect();
-                ("memory", !self.memory_targets(rows, memory, &evidence).is_empty())
-            }
+            Row::Memory(memory) => ("memory", finds(&|found| self.memory(rows, memory.id, found))),
             Row::Turn(turn) => ("turn", self.origin(&turn.scope, &turn.author)),
-            Row::Link(link) => ("link", self.link(link)),
+            Row::Link(link) => ("link", self.link(rows, link)),
             Row::Removal(stored) => (
                 "trash",
-                matches!(&**stored, RemovalRow::Entry(entry) if self.trashed_target(rows, entry).is_some()),
+                matches!(&**stored, RemovalRow::Entry(entry) if finds(&|found| self.trashed(rows, entry, found))),
             ),
             _ => return None,
         };
@@ -39,7 +42,7 @@ impl Selector<'_> {
         clippy::wildcard_enum_match_arm,
         reason = "a new kind of row must say whether it holds text"
     )]
-    fn text_in(self, row: &Row) -> Option<&'static str> {
+    fn text_in(&self, row: &Row) -> Option<&'static str> {
         let any = |kind, texts: Vec<&str>| texts.into_iter().any(|text| self.matches(text)).then_some(kind);
         // A pattern describes content, and may match a name by chance.
         let name = |kind, name: &str| (matches!(self, Self::Literal(_)) && self.matches(name)).then_some(kind);
@@ -61,7 +64,10 @@ impl Selector<'_> {
             Row::Approvals(approvals) => any("approval", approvals.all.iter().map(|one| one.note.as_str()).collect()),
             Row::Held(held) => any(
                 "approval",
-                texts(&held.command).iter().map(|(_, text)| text.as_str()).collect(),
+                approvals::texts(&held.command)
+                    .iter()
+                    .map(|(_, text)| text.as_str())
+                    .collect(),
             ),
             Row::Federation(stored) => {
                 let FederationRow::Record(_, record) = &**stored else {
@@ -70,7 +76,7 @@ impl Selector<'_> {
                 any("federation_record", of_record(record))
             }
             Row::Removal(stored) => {
-                // An erasure drops the differences of a restore unread.
+                // An erasure leaves in the differences of a restore only texts that other rows have too.
                 let RemovalRow::Trashed(row) = &**stored else {
                     return None;
                 };
@@ -109,20 +115,28 @@ impl Selector<'_> {
     }
 }
 
-pub(in crate::query) fn of_memory(memory: &Memory) -> impl Iterator<Item = &str> {
+/// Every text of a memory and of its versions.
+pub(crate) fn texts<'a>(memory: &'a Memory, versions: &'a [Version]) -> BTreeSet<&'a str> {
+    of_memory(memory)
+        .chain(versions.iter().flat_map(of_version))
+        .chain([""])
+        .collect()
+}
+
+fn of_memory(memory: &Memory) -> impl Iterator<Item = &str> {
     let own = [&memory.label, &memory.content, &memory.source_prompt, &memory.metadata];
     let aliases = memory.aliases.iter().map(|alias| &alias.text);
     own.into_iter().chain(&memory.tags).chain(aliases).map(String::as_str)
 }
 
 /// The note of a merge is ours.
-pub(in crate::query) fn of_version(version: &Version) -> impl Iterator<Item = &str> {
+fn of_version(version: &Version) -> impl Iterator<Item = &str> {
     let note = (version.reason != ChangeReason::Merge).then_some(&version.note);
     let own = [&version.label, &version.content].into_iter().chain(note);
     own.chain(&version.tags).map(String::as_str)
 }
 
-fn of_link(link: &Link) -> impl Iterator<Item = &str> {
+pub(crate) fn of_link(link: &Link) -> impl Iterator<Item = &str> {
     let note = link.resolution.iter().map(|resolution| &resolution.note);
     link.shared_terms
         .iter()

@@ -1,28 +1,18 @@
-//! Finding what an erasure removes, one page of a tenant's rows at a time.
+//! What an erasure can select, and the position of its scan.
 
 use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 
-use crate::base::format::FormatVersion;
-use crate::base::id::{ErasedId, EvidenceId, LinkId, MemoryId, Principal, TurnId};
-use crate::base::scope::Scope;
-use crate::federation::RecordKey;
-use crate::governance::approval::Approval;
+use super::search::{Found, Search};
+use crate::base::id::{ErasedId, LinkId, MemoryId, Principal, TurnId};
+use crate::governance::erasure::Target;
 use crate::governance::erasure::literal::Literal;
-use crate::governance::erasure::{ErasedEdits, Target};
-use crate::graph::link::Link;
-use crate::graph::memory::{ChangeReason, Evidence, Memory};
-use crate::graph::removal::RemovalKey;
-use crate::graph::transcript::{Session, Turn};
-use crate::query::approvals::contents;
-use crate::query::erasure::derived;
-use crate::query::trash::{FIRST_ID, LAST_ID};
-use crate::state::recovery::TrashEntry;
+use crate::governance::erasure::record::Name;
+use crate::graph::memory::Memory;
+use crate::state::tables::Row;
 use crate::state::tables::typed::TenantRows;
-use crate::state::tables::{Row, TenantKey};
 
-const PAGE: usize = 64;
 /// More than the versions, or the evidence, that one memory keeps.
 pub(super) const HISTORY_MAX: usize = (Memory::VERSIONS_KEPT_MAX + Memory::EVIDENCE_KEPT_MAX) as usize;
 
@@ -84,314 +74,39 @@ pub fn memory_with_turns(rows: TenantRows<'_>, id: MemoryId) -> Option<Vec<Targe
 impl Selector<'_> {
     /// Adds the targets in the page after `cursor`. Returns where to continue, or `None` at the end.
     pub fn scan_page(self, rows: TenantRows<'_>, cursor: Cursor, targets: &mut Vec<Target>) -> Option<Cursor> {
-        match cursor {
-            Cursor::Links(after) => {
-                if after.is_none() {
-                    let approvals = rows.approvals();
-                    let selected = approvals.all.iter().filter(|approval| self.approval(rows, approval));
-                    targets.extend(selected.map(|approval| Target::Approval(approval.id)));
-                }
-                let page = rows.links_after(after, PAGE);
-                for link in page.iter().filter(|link| self.link(link)) {
-                    targets.extend(self.takes_closure(rows, link).then_some(Target::Closure(link.id)));
-                    targets.push(Target::Link(link.id));
-                }
-                Some(
-                    page.last()
-                        .map_or(Cursor::Memories(None), |last| Cursor::Links(Some(last.id))),
-                )
-            }
-            Cursor::Memories(after) => {
-                let page = rows.memories_after(after, PAGE);
-                for (memory, evidence) in page.iter().zip(rows.evidence_of_neighbours(&page, HISTORY_MAX)) {
-                    targets.extend(self.memory_targets(rows, memory, &evidence));
-                }
-                Some(
-                    page.last()
-                        .map_or(Cursor::Turns(None), |last| Cursor::Memories(Some(last.id))),
-                )
-            }
-            Cursor::Turns(after) => {
-                let page: Vec<Turn> = if self.is_textual() {
-                    rows.turns_after(after, PAGE)
-                } else {
-                    let page = rows.turns_without_body(after, PAGE);
-                    page.into_iter().map(|(turn, _)| turn).collect()
-                };
-                let selected = page.iter().filter(|turn| self.turn(turn));
-                targets.extend(selected.map(|turn| Target::Turn(turn.id)));
-                Some(
-                    page.last()
-                        .map_or(Cursor::Sessions(None), |last| Cursor::Turns(Some(last.id))),
-                )
-            }
-            Cursor::Sessions(after) => {
-                let mut page = rows.sessions_after(after.as_ref(), PAGE);
-                targets.extend(
-                    page.iter()
-                        .filter_map(|(key, session)| self.session_target(key, session)),
-                );
-                Some(page.pop().map_or(Cursor::Trash(None), |(project, last)| {
-                    Cursor::Sessions(Some((project, last.session_id)))
-                }))
-            }
-            // Last, so that it has what was deleted during the scan.
-            Cursor::Trash(after) => {
-                let mut page = rows.indexed(
-                    RemovalKey::Entry(after.unwrap_or(FIRST_ID)),
-                    RemovalKey::Entry(LAST_ID),
-                    PAGE,
-                );
-                page.retain(|id| Some(*id) != after);
-                targets.extend(
-                    page.iter()
-                        .filter_map(|id| self.trashed_target(rows, &rows.trash_entry(*id)?)),
-                );
-                Some(Cursor::Trash(Some(page.pop()?)))
-            }
-        }
+        let mut found = Found::default();
+        let next = Search::from(self).scan_page(rows, cursor, &mut found);
+        targets.append(&mut found.targets);
+        next
     }
 
-    /// Whether the reason for which this link closed a memory is erased with it.
-    fn takes_closure(self, rows: TenantRows<'_>, link: &Link) -> bool {
-        let Some(resolution) = link
-            .resolution
-            .as_ref()
-            .filter(|_| rows.format() >= FormatVersion::FOURTH)
-        else {
-            return false;
-        };
-        resolution.winner.and_then(|id| rows.memory(id)).is_some_and(|winner| {
-            let is_erased = |memory: &Memory| {
-                self.memory_targets(rows, memory, &[])
-                    .contains(&Target::Memory(memory.id))
-            };
-            let is_current = winner
-                .superseded_by
-                .and_then(|id| rows.memory(id))
-                .is_none_or(|next| is_erased(&next));
-            is_current && (is_erased(&winner) || resolution.by.as_ref().is_some_and(|by| self.is_author(&by.0)))
-        })
-    }
-
-    pub(super) fn trashed_target(self, rows: TenantRows<'_>, entry: &TrashEntry) -> Option<Target> {
-        rows.in_trash(|trash| match (&entry.key, rows.trashed(&entry.key)?) {
-            (_, Row::Memory(memory)) => {
-                let evidence: Vec<Evidence> = trash
-                    .evidence(memory.id, HISTORY_MAX)
-                    .into_iter()
-                    .map(|(_, one)| one)
-                    .collect();
-                let found = [trash, rows]
-                    .map(|rows| self.memory_targets(rows, &memory, &evidence))
-                    .concat();
-                let mut found: Vec<Target> = found
-                    .into_iter()
-                    .filter(|target| !matches!(target, Target::Evidence(..)))
-                    .collect();
-                // Only the erasure of a whole memory reaches a peer's trash.
-                let is_shared = rows.record(RecordKey::Memory(memory.id)).is_some();
-                if found
-                    .iter()
-                    .any(|target| is_shared || !matches!(target, Target::Edits(_)))
-                {
-                    return Some(Target::Memory(memory.id));
-                }
-                found.pop()
-            }
-            (TenantKey::Evidence(memory, _), Row::Evidence(evidence)) => self
-                .evidence(trash, &evidence)
-                .then(|| Target::Evidence(*memory, vec![evidence.id])),
-            (_, Row::Turn(turn)) => {
-                let turn = if self.is_textual() { trash.turn(turn.id)? } else { *turn };
-                self.turn(&turn).then_some(Target::Turn(turn.id))
-            }
-            (_, Row::Link(link)) => self.link(&link).then_some(Target::Link(link.id)),
-            (_, Row::Session(session)) => self.session_target(&entry.project, &session),
-            _ => None,
-        })
-    }
-
-    pub(super) const fn is_textual(self) -> bool {
-        matches!(self, Self::Text(_) | Self::Literal(_))
-    }
-
-    pub(super) fn matches(self, text: &str) -> bool {
-        match self {
-            Self::Text(matcher) => matcher(text),
-            Self::Literal(literal) => literal.is_in(text),
-            Self::Session { .. } | Self::Author(_) | Self::Authors(_) | Self::Project(_) => false,
-        }
-    }
-
-    fn is_author(self, author: &str) -> bool {
-        match self {
-            Self::Author(selected) => selected.0 == author,
-            Self::Authors(selected) => selected.iter().any(|one| one.0 == author),
-            _ => false,
-        }
-    }
-
-    /// Whether something written in this scope by this author is selected.
-    pub(super) fn origin(self, scope: &Scope, author: &Principal) -> bool {
-        match self {
-            Self::Session { project, id } => {
-                scope.session_id == id && project.is_none_or(|project| scope.project_key() == project)
-            }
-            Self::Author(_) | Self::Authors(_) => self.is_author(&author.0),
-            Self::Project(key) => scope.project_key() == key,
-            Self::Text(_) | Self::Literal(_) => false,
-        }
-    }
-
-    /// A memory goes if its own text is selected, and otherwise loses the evidence and the merges that are.
-    pub(super) fn memory_targets(self, rows: TenantRows<'_>, memory: &Memory, evidence: &[Evidence]) -> Vec<Target> {
-        let selected: Vec<&Evidence> = evidence.iter().filter(|one| self.evidence(rows, one)).collect();
-        let versions = || (memory.version > 1).then(|| rows.versions(memory.id, HISTORY_MAX));
-        let matcher = &|text: &str| self.matches(text);
-        let has_selected_text = match self {
-            Self::Project(_) => false,
-            // An alias does not record its session, so any from an author who spoke there counts.
-            Self::Session { .. } => {
-                let spoke = |author: &Principal| selected.iter().any(|evidence| evidence.author == *author);
-                memory.aliases.iter().any(|alias| spoke(&alias.author))
-            }
-            Self::Author(_) | Self::Authors(_) => {
-                memory.aliases.iter().any(|alias| self.is_author(&alias.author.0))
-                    || versions().iter().flatten().any(|version| {
-                        self.is_author(&version.replaced_by.0)
-                            && version.reason != ChangeReason::Merge
-                            && (version.reason == ChangeReason::Update || !version.note.is_empty())
-                    })
-            }
-            Self::Literal(literal) if derived::is_made_from(literal, memory, evidence, &selected) => true,
-            Self::Text(_) | Self::Literal(_) => {
-                memory_matches(matcher, memory)
-                    || revision_matches(matcher, rows, memory.id)
-                    || versions()
-                        .iter()
-                        .flatten()
-                        .any(|version| crate::query::erasure::residue::of_version(version).any(matcher))
-            }
-        };
-        let authors = match self {
-            Self::Author(author) => std::slice::from_ref(author),
-            Self::Authors(authors) => authors,
-            _ => &[],
-        };
-        let edits = (has_selected_text && !authors.is_empty() && rows.format() >= FormatVersion::FOURTH).then(|| {
-            Target::Edits(Box::new(ErasedEdits {
-                memory: memory.id,
-                version: memory.version,
-                authors: authors.to_vec(),
-                statement: memory.statement.clone(),
-            }))
-        });
-        if (has_selected_text && edits.is_none()) || self.origin(&memory.scope, &memory.author) {
-            return vec![Target::Memory(memory.id)];
-        }
-        if selected.is_empty() {
-            return Vec::from_iter(edits);
-        }
-        let ids: Vec<EvidenceId> = selected.iter().map(|evidence| evidence.id).collect();
-        let merges = match versions().filter(|_| !self.is_textual()) {
-            Some(versions) => derived::merges(memory, &versions, evidence, &selected),
-            None => Vec::new(),
-        };
-        let merges = (!merges.is_empty()).then_some(Target::Merges(memory.id, merges));
-        merges
-            .into_iter()
-            .chain(edits)
-            .chain([Target::Evidence(memory.id, ids)])
-            .collect()
-    }
-
-    fn approval(self, rows: TenantRows<'_>, approval: &Approval) -> bool {
-        let held = rows.held(approval.id);
-        let (by_note, by_write) = match self {
-            Self::Project(key) => {
-                let is_there = approval.projects.iter().any(|project| project == key);
-                (is_there, is_there && held.is_some())
-            }
-            Self::Session { .. } => {
-                let by_write = held.is_some_and(|held| {
-                    held.command
-                        .scope()
-                        .is_some_and(|scope| self.origin(scope, &held.principal))
-                });
-                (false, by_write)
-            }
-            Self::Author(_) | Self::Authors(_) => (
-                self.is_author(&approval.decided_by),
-                held.is_some_and(|held| self.is_author(&held.principal.0)),
-            ),
-            Self::Text(_) | Self::Literal(_) => (
-                self.matches(&approval.note),
-                held.is_some_and(|held| contents(&held.command).iter().any(|(_, text)| self.matches(text))),
-            ),
-        };
-        by_write || (by_note && !approval.note.is_empty())
-    }
-
-    fn evidence(self, rows: TenantRows<'_>, evidence: &Evidence) -> bool {
-        match self {
-            Self::Literal(literal) => derived::quotes(rows, literal, evidence),
-            Self::Text(matcher) => matcher(&evidence.text),
-            Self::Session { .. } | Self::Author(_) | Self::Authors(_) | Self::Project(_) => {
-                self.origin(&evidence.scope, &evidence.author)
-            }
-        }
-    }
-
-    fn turn(self, turn: &Turn) -> bool {
-        self.matches(&turn.text) || self.origin(&turn.scope, &turn.author)
-    }
-
-    pub(super) fn link(self, link: &Link) -> bool {
-        let resolution = link.resolution.as_ref();
-        match self {
-            Self::Session { .. } | Self::Project(_) => false,
-            Self::Author(_) | Self::Authors(_) => {
-                self.is_author(&link.author.0)
-                    || resolution.is_some_and(|resolved| {
-                        resolved.by.as_ref().is_some_and(|by| self.is_author(&by.0)) && !resolved.note.is_empty()
-                    })
-            }
-            Self::Text(_) | Self::Literal(_) => {
-                let note = resolution.map(|resolved| &resolved.note);
-                let mut texts = link.shared_terms.iter().chain([&link.reason]).chain(note);
-                texts.any(|text| self.matches(text))
-            }
-        }
-    }
-
-    fn session_target(self, key: &str, session: &Session) -> Option<Target> {
-        let name = &session.session_id;
-        match self {
-            Self::Session { project, id } if name == id && project.is_none_or(|project| project == key) => {
-                Some(Target::Session(key.to_owned(), name.clone()))
-            }
-            Self::Project(project) if project == key => Some(Target::Session(key.to_owned(), name.clone())),
-            _ if self.matches(&session.title) => Some(Target::Title(key.to_owned(), name.clone())),
-            _ => None,
-        }
+    /// The kind of a row that still holds something selected.
+    pub fn residue_in(self, rows: TenantRows<'_>, row: &Row) -> Option<&'static str> {
+        Search::from(self).residue_in(rows, row)
     }
 }
 
-fn memory_matches(matcher: Matcher<'_>, memory: &Memory) -> bool {
-    crate::query::erasure::residue::of_memory(memory).any(matcher)
-}
-
-/// The federation records of a memory also keep the texts that lost to a concurrent edit.
-fn revision_matches(matcher: Matcher<'_>, rows: TenantRows<'_>, id: MemoryId) -> bool {
-    let mut records = [RecordKey::Memory(id), RecordKey::Attributes(id)]
-        .into_iter()
-        .filter_map(|key| rows.record(key));
-    records.any(|record| {
-        crate::query::erasure::residue::of_record(&record)
-            .into_iter()
-            .any(matcher)
-    })
+impl<'a> From<Selector<'a>> for Search<'a> {
+    fn from(selector: Selector<'a>) -> Self {
+        match selector {
+            Selector::Text(matcher) => Self::Pattern(matcher),
+            Selector::Literal(literal) => Self::Literal(literal),
+            Selector::Author(author) => Self::Names([Name::Author(author.0.clone())].into()),
+            Selector::Authors(all) => Self::Names(all.iter().map(|author| Name::Author(author.0.clone())).collect()),
+            Selector::Project(key) => Self::Names([Name::Project(key.to_owned())].into()),
+            Selector::Session { project, id } => {
+                let (id, project) = (id.to_owned(), project.map(str::to_owned));
+                Self::Names(
+                    [Name::Session {
+                        id,
+                        project,
+                        author: None,
+                    }]
+                    .into(),
+                )
+            }
+        }
+    }
 }
 
 impl fmt::Display for Cursor {

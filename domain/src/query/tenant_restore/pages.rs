@@ -18,7 +18,7 @@ const PAGE_BYTES: usize = 2 << 20;
 const ROWS: usize = 64;
 
 /// Walks a list that is read in parts, each after the last item of the one before.
-fn walk<T: Clone>(read: impl Fn(Option<&T>) -> Vec<T>) -> impl Iterator<Item = T> {
+pub(crate) fn walk<T: Clone>(read: impl Fn(Option<&T>) -> Vec<T>) -> impl Iterator<Item = T> {
     std::iter::successors(Some(read(None)), move |part| part.last().map(|last| read(Some(last)))).flatten()
 }
 

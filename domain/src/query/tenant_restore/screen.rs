@@ -1,18 +1,19 @@
-//! Keeps erased text out of a restore.
-//!
-//! The text of an erasure is stored nowhere. But an erasure searches the live rows, their versions and the trash, so what was
-//! there at that time and survived it is clean. What had left the tenant before was never searched, and does not return.
+//! Keeps erased text out of a backup or an undo that an erasure has not searched. The erasure did search the live rows and the
+//! trash, so what those had is clean. Apply screens the undo, so a change needs a new format.
 
-use std::collections::BTreeSet;
-
-use crate::base::id::{ErasedId, MemoryId};
-use crate::base::scope::name_key;
+use crate::base::id::{ErasedId, MemoryId, Principal};
+use crate::base::scope::{Scope, name_key};
 use crate::base::time::Millis;
+use crate::federation::RecordKey;
+use crate::governance::erasure::record::{Name, SelectorKind};
 use crate::graph::link::Link;
 use crate::graph::memory::Vector;
 use crate::graph::record::{MemoryRecord, Record};
-use crate::graph::removal::RemovedKind;
+use crate::graph::removal::{RemovalCause, RemovedKind};
 use crate::graph::transcript::Session;
+use crate::query::erasure::records::{ErasedNames, stored_at};
+use crate::query::ownership::{Act, has_tag};
+use crate::state::curation::TAG;
 use crate::state::recovery::{Difference, RestorePage};
 use crate::state::tables::typed::TenantRows;
 use crate::state::tables::{Row, TenantKey};
@@ -27,15 +28,100 @@ pub struct Screened {
     pub trimmed: u64,
 }
 
+/// For a backup on which no erasure was repeated.
 pub fn screen(rows: TenantRows<'_>, page: &mut RestorePage) -> Screened {
-    let searched_at = Some(rows.retention().unmarked_until()).filter(|at| *at > page.searched_at);
+    let here = rows
+        .retention()
+        .unmarked_until()
+        .max(rows.last_erasure(SelectorKind::Name));
+    let [here, at_peers] =
+        [here, rows.last_erasure(SelectorKind::PeerText)].map(|at| Some(at).filter(|at| *at > page.searched_at));
+    screen_since(rows, page, here, at_peers)
+}
+
+/// The times are those of the last erasures that were not repeated on the backup. A peer's counts only for shared items.
+pub fn screen_since(
+    rows: TenantRows<'_>,
+    page: &mut RestorePage,
+    here: Option<Millis>,
+    at_peers: Option<Millis>,
+) -> Screened {
     let mut screen = Screen {
         rows,
-        searched_at,
+        searched_at: here,
         report: Screened::default(),
     };
-    page.contents.retain_mut(|difference| screen.admits(difference));
+    page.contents.retain_mut(|difference| {
+        screen.searched_at = here.max(at_peers.filter(|_| is_shared(rows, difference)));
+        screen.admits(difference)
+    });
     screen.report
+}
+
+fn is_shared(rows: TenantRows<'_>, difference: &Difference) -> bool {
+    let key = match difference {
+        Difference::Put(Record::Turn(turn, _), _) => RecordKey::Turn(turn.id),
+        Difference::Put(Record::Link(link), _) => super::link_key(link),
+        _ => RecordKey::Memory(MemoryId::from_bytes(difference.id().bytes())),
+    };
+    rows.record(key).is_some()
+}
+
+/// Takes out of one difference of the undo what an erasure may have meant. `names` has those that it recorded just now.
+pub(crate) fn keeps_in_undo(
+    rows: TenantRows<'_>,
+    kind: SelectorKind,
+    names: Option<&ErasedNames<'_>>,
+    difference: &mut Difference,
+) -> bool {
+    let mut screen = Screen {
+        rows,
+        searched_at: None,
+        report: Screened::default(),
+    };
+    let is_suspect = match (names, &mut *difference) {
+        (_, Difference::Remove(..)) => return true,
+        _ if kind == SelectorKind::Text => true,
+        (_, difference) if kind == SelectorKind::PeerText => is_shared(rows, difference),
+        (Some(names), Difference::Put(Record::Memory(record), _)) => {
+            let is_touched = names.touch(record);
+            // An edit outlives the session that its evidence names.
+            for (_, edit) in record
+                .evidence
+                .iter_mut()
+                .filter(|(_, one)| is_touched && one.id.act() == Some(Act::Edit))
+            {
+                edit.scope.session_id.clear();
+            }
+            record
+                .evidence
+                .retain(|(_, one)| !names.cover(&one.scope, &one.author, stored_at(one)));
+            is_touched || has_tag(&record.memory, TAG)
+        }
+        (Some(names), Difference::Put(Record::Turn(turn, _), _)) => names.cover(&turn.scope, &turn.author, Millis(0)),
+        (Some(names), Difference::Put(Record::Link(link), _)) => {
+            let resolver = link.resolution.iter().flat_map(|resolution| &resolution.by);
+            resolver
+                .chain([&link.author])
+                .any(|author| names.has_author(author, Millis(0)))
+                || screen
+                    .present(|rows| rows.link(link.id))
+                    .is_none_or(|present| present.reason != link.reason || present.shared_terms != link.shared_terms)
+        }
+        (Some(names), Difference::Put(Record::Session(session), _)) => {
+            let scope = Scope {
+                project: session.project.clone(),
+                session_id: session.session_id.clone(),
+                ..Scope::default()
+            };
+            return !names.cover(&scope, &Principal(String::new()), Millis(0)) && screen.session(session);
+        }
+        // It does not say who wrote its text.
+        (Some(_), Difference::Version(..)) => true,
+        _ => false,
+    };
+    screen.searched_at = is_suspect.then_some(Millis(i64::MAX));
+    screen.admits(difference)
 }
 
 struct Screen<'a> {
@@ -69,8 +155,19 @@ impl Screen<'_> {
         self.rows.was_erased(id) || self.rows.was_erased(self.rows.follow(id))
     }
 
+    fn was_evicted(&self, id: impl Into<ErasedId>) -> bool {
+        self.rows
+            .removal(id)
+            .is_some_and(|removal| removal.cause == RemovalCause::Evicted)
+    }
+
     fn is_in_erased_project(&self, project: &str) -> bool {
-        self.rows.is_erased(ErasedId::of_project(&name_key(project)))
+        let key = name_key(project);
+        // An erasure with a record was repeated on the backup if it is the later of the two, or else counts as a search.
+        let is_recorded = || {
+            ErasedNames::of(self.rows, Millis(0)).is_some_and(|names| names.has(&Name::Project(key.clone()), Millis(0)))
+        };
+        self.rows.is_erased(ErasedId::of_project(&key)) && (self.searched_at.is_some() || !is_recorded())
     }
 
     fn admits(&mut self, difference: &mut Difference) -> bool {
@@ -109,6 +206,7 @@ impl Screen<'_> {
                     .for_each(|present| *tombstone = present);
                 return true;
             }
+            Difference::Hide(passages) => return !self.rows.was_erased(passages.turn),
             Difference::Put(Record::Redirect(_), _) => return true,
             Difference::Remove(..) => return false,
         };
@@ -128,7 +226,8 @@ impl Screen<'_> {
     fn session(&self, session: &mut Session) -> bool {
         let present = self.present(|rows| rows.session(&name_key(&session.project), &session.session_id));
         match present {
-            Some(present) => session.title = present.title,
+            Some(present) if present.title != session.title => session.title.clear(),
+            Some(_) => {}
             None if self.rows.is_erased(session.removal_id()) => {
                 session.title.clear();
                 return self.was_searched(session.removal_id(), 0) && !self.is_in_erased_project(&session.project);
@@ -149,7 +248,9 @@ impl Screen<'_> {
         };
         record.evidence.retain(|(_, one)| {
             let is_clean = |id| live.iter().any(|(_, live)| live.id == id) || self.was_searched(id, 0);
-            !rows.evidence_lineage(one.id).any(|id| rows.was_erased(id))
+            !rows
+                .evidence_lineage(one.id)
+                .any(|id| rows.was_erased(id) || self.was_evicted(id))
                 && one.turn.as_ref().is_none_or(|span| !rows.was_erased(span.turn))
                 && (!needs_proof || rows.evidence_lineage(one.id).any(is_clean))
         });
@@ -160,11 +261,7 @@ impl Screen<'_> {
         else {
             return !lost_history && rows.redirect(id).is_none() && self.was_searched(id, record.memory.version);
         };
-        let earlier = versions.iter().flat_map(crate::query::erasure::residue::of_version);
-        let clean: BTreeSet<&str> = crate::query::erasure::residue::of_memory(&present)
-            .chain(earlier)
-            .chain([""])
-            .collect();
+        let clean = crate::query::erasure::residue::texts(&present, &versions);
         let (before, memory) = (record.memory.clone(), &mut record.memory);
         if !clean.contains(memory.label.as_str()) || !clean.contains(memory.content.as_str()) {
             (*memory, *vector) = (present.clone(), None);
@@ -177,6 +274,10 @@ impl Screen<'_> {
                 field.clone_from(present);
             }
         }
+        // It has passed from an erased author or session to somebody else.
+        if memory.author != present.author || !record.evidence.iter().any(|(_, one)| one.scope == memory.scope) {
+            (memory.author, memory.scope) = (present.author.clone(), present.scope.clone());
+        }
         memory.tags.retain(|tag| clean.contains(tag.as_str()));
         memory.aliases.retain(|alias| clean.contains(alias.text.as_str()));
         self.report.trimmed += u64::from(*memory != before);
@@ -187,6 +288,7 @@ impl Screen<'_> {
         // Only an erasure ever marked a link.
         if self.rows.is_erased(link.id)
             || self.rows.was_erased(link.id)
+            || self.was_evicted(link.id)
             || self.is_erased(link.source)
             || self.is_erased(link.target)
         {
@@ -220,7 +322,8 @@ impl Screen<'_> {
             (link.reason, link.shared_terms) = present
                 .map(|present| (present.reason, present.shared_terms))
                 .unwrap_or_default();
-            self.report.trimmed += u64::from(*link != before);
+            // Its reason and terms come from the rules, and only its note from a person.
+            self.report.trimmed += u64::from(link.resolution != before.resolution && before.reason != TAG);
         }
         true
     }

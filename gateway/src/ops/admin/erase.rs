@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
+use waggle_domain::governance::erasure::literal::Literal;
 use wire::erase_request::Selector;
 
 use crate::auth::Caller;
@@ -13,7 +15,7 @@ use crate::route::TenantRpc;
 pub(crate) struct Erase {
     /// Required for an operator. Default: the caller's tenant
     tenant_id: Name<NAME_BYTES_MAX>,
-    /// A memory and the turns that it is derived from
+    /// A memory and the episodes that it is derived from
     memory_id: Option<String>,
     session_id: Option<String>,
     /// With `session_id`: only in this project
@@ -26,6 +28,17 @@ pub(crate) struct Erase {
     pattern: Option<String>,
     /// A literal, compared without case
     text: Option<String>,
+    /// Only count
+    dry_run: bool,
+    /// The `next` of the previous response
+    after: Option<String>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct EraseConversation {
+    session_id: Text<SCOPE_PART_BYTES_MAX>,
+    /// Only in this project
+    project: ScopePart,
     /// Only count
     dry_run: bool,
     /// The `next` of the previous response
@@ -50,6 +63,8 @@ output! {
         sessions: u64,
         /// The rows that the search after the removal still found, by kind.
         residue?: Option<BTreeMap<String, u64>>,
+        /// Memories that stay as somebody else's text, which may repeat some of what was erased.
+        review?: Vec<String>,
         /// Null at the end of the scan.
         next: Option<String>,
     }
@@ -107,18 +122,64 @@ impl Operation for Erase {
             return Err(Fault::validation("", what));
         }
         let request = wire::EraseRequest {
-            context: None,
             selector: selectors.pop(),
             project: self.project.0,
             dry_run: self.dry_run,
             cursor: self.after.unwrap_or_default(),
             other_authors,
+            ..Default::default()
         };
         erase(cx, &tenant, request).await
     }
 }
 
-pub(crate) async fn erase(cx: &Context<'_>, tenant: &TenantId, request: wire::EraseRequest) -> Outcome<Erase> {
+impl Operation for EraseConversation {
+    type Output = ErasedPage;
+    const TITLE: &str = "Erase your conversation";
+    const DESCRIPTION: &str = "Erase what the caller wrote in one session, also from the trash and the nodes' files. Repeat \
+                               with `after` until `next` is null.";
+    const EFFECT: Effect = Effect::Destructive;
+
+    async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
+        // An earlier node would ignore `own`.
+        cx.require_format(FormatVersion::FIFTH).await?;
+        let request = wire::EraseRequest {
+            selector: Some(Selector::SessionId(self.session_id.0)),
+            project: self.project.0,
+            dry_run: self.dry_run,
+            cursor: self.after.unwrap_or_default(),
+            own: true,
+            ..Default::default()
+        };
+        erase(cx, &cx.caller.tenant, request).await
+    }
+}
+
+/// The digest of a text or pattern, or else the tenant's key for names. No backup has the pepper, so none lets a text be guessed.
+pub(super) fn keyed(cx: &Context<'_>, tenant: &TenantId, selector: &Selector) -> Vec<u8> {
+    let (kind, text) = match selector {
+        Selector::Pattern(pattern) => ("erased pattern", pattern.clone()),
+        Selector::Text(text) => (
+            "erased text",
+            Literal::new(text)
+                .map(|literal| literal.normalized().to_owned())
+                .unwrap_or_default(),
+        ),
+        _ => ("erased names", String::new()),
+    };
+    crate::seal::keyed_hash(
+        cx.app.pepper.bytes(),
+        &[kind, tenant.as_str(), &text].map(str::as_bytes),
+    )[..16]
+        .to_vec()
+}
+
+pub(crate) async fn erase(cx: &Context<'_>, tenant: &TenantId, mut request: wire::EraseRequest) -> Outcome<Erase> {
+    request.keyed = request
+        .selector
+        .as_ref()
+        .map(|selector| keyed(cx, tenant, selector))
+        .unwrap_or_default();
     let dry_run = request.dry_run;
     let reply = send_to(cx, tenant, request).await?;
     Ok(Reply::from(ErasedPage {
@@ -130,6 +191,11 @@ pub(crate) async fn erase(cx: &Context<'_>, tenant: &TenantId, request: wire::Er
         links: reply.links,
         sessions: reply.sessions,
         residue: (!reply.residue.is_empty()).then(|| reply.residue.into_iter().collect()),
+        review: reply
+            .review
+            .iter()
+            .filter_map(|id| Some(uuid::Uuid::from_slice(id).ok()?.to_string()))
+            .collect(),
         next: Some(reply.next_cursor).filter(|next| !next.is_empty()),
     }))
 }

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 
 use waggle_domain::base::id::TenantId;
+use wire::erase_request::Selector;
 use wire::restore_tenant_request::Action;
 
-use super::erase::{send_to, target};
+use super::erase::{keyed, send_to, target};
 use crate::ops::operation::Payload;
 use crate::ops::prelude::*;
 
@@ -29,9 +30,32 @@ pub(crate) struct SendPage {
     keep_later: bool,
     /// Send the page again with the response's `resume`, until that is null
     resume: Option<Text<32>>,
+    /// If the later erasures were repeated on the backup: the time of the last that was not, in milliseconds, or 0
+    searched_at: Option<Text<20>>,
+    /// The same for the erasures of peers
+    peer_searched_at: Option<Text<20>>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct ListErasures {
+    id: Text<NAME_BYTES_MAX>,
+    /// Instead of the list, return the digest of this literal
+    text: Option<String>,
+    /// The same for a regular expression
+    pattern: Option<String>,
+    /// The `next` of the previous response
+    after: Option<Text<64>>,
 }
 
 output! {
+    pub(crate) struct RecordedErasures {
+        /// Rows in the stored format, in hexadecimal.
+        records: Vec<String>,
+        tenant_deleted: bool,
+        digest?: String,
+        next: Option<String>,
+    }
+
     pub(crate) struct RestoreStatus {
         tenant_id: String,
         switching: bool,
@@ -50,7 +74,7 @@ output! {
     pub(crate) struct MissingRecord {
         record: String,
         id: String,
-        /// erased, or unsearched if it was gone before an erasure could search it.
+        /// erased, removed_with_peer, or unsearched if it was gone before an erasure could search it.
         reason: &'static str,
     }
 }
@@ -58,7 +82,13 @@ output! {
 fn request(action: Action, restore: Option<&Text<20>>, keeps_later: bool) -> Result<wire::RestoreTenantRequest, Fault> {
     let list = match restore.map(|number| number.0.parse::<std::num::NonZeroU64>()) {
         Some(Ok(number)) => number.get(),
-        None if matches!(action, Action::Status | Action::Compare | Action::Screen) => 0,
+        None if matches!(
+            action,
+            Action::Status | Action::Erasures | Action::Compare | Action::Screen
+        ) =>
+        {
+            0
+        }
         _ => return Err(Fault::validation("restore", "must be a positive number")),
     };
     Ok(wire::RestoreTenantRequest {
@@ -93,6 +123,45 @@ impl Operation for Step {
     }
 }
 
+impl Operation for ListErasures {
+    type Output = RecordedErasures;
+    const TITLE: &str = "List erasures for a restore";
+    const DESCRIPTION: &str = "The keyed hashes of what a tenant has erased, also if it has been deleted since.";
+    const EFFECT: Effect = Effect::Read;
+
+    async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
+        cx.require_format(waggle_domain::base::format::FormatVersion::FIFTH)
+            .await?;
+        let tenant = cx.admin_tenant(&self.id.0)?;
+        if let Some(selector) = self.text.map(Selector::Text).or(self.pattern.map(Selector::Pattern)) {
+            return Ok(Reply::from(RecordedErasures {
+                digest: hex::encode(keyed(cx, &tenant, &selector)),
+                ..Default::default()
+            }));
+        }
+        let mut list = request(Action::Erasures, None, false)?;
+        list.resume = self
+            .after
+            .map(|key| hex::decode(key.0))
+            .transpose()
+            .map_err(|_| Fault::validation("after", "is malformed"))?;
+        let reply = send_to(cx, &tenant, list).await?;
+        Ok(Reply::from(RecordedErasures {
+            records: reply.erasure_records.iter().map(hex::encode).collect(),
+            tenant_deleted: reply.is_deleted,
+            digest: String::new(),
+            next: reply.resume.map(hex::encode),
+        }))
+    }
+}
+
+fn milliseconds(field: &'static str, given: Option<Text<20>>) -> Result<Option<i64>, Fault> {
+    given
+        .map(|text| text.0.parse())
+        .transpose()
+        .map_err(|_| Fault::validation(field, "must be a number"))
+}
+
 impl Operation for SendPage {
     type Output = ComparedPage;
     const TITLE: &str = "Send a page of a backup";
@@ -114,6 +183,8 @@ impl Operation for SendPage {
             .map(|id| hex::decode(id.0))
             .transpose()
             .map_err(|_| Fault::validation("resume", "is malformed"))?;
+        compare.searched_at = milliseconds("searched_at", self.searched_at)?;
+        compare.peer_searched_at = milliseconds("peer_searched_at", self.peer_searched_at)?;
         let body = cx.take_body();
         compare.page = crate::body::read(&body.headers, body.body, waggle_proto::log::limits::ENTRY_BYTES_MAX)
             .await?
@@ -122,6 +193,8 @@ impl Operation for SendPage {
         if let Some(source) = &self.source {
             let screen = wire::RestoreTenantRequest {
                 page: compare.page,
+                searched_at: compare.searched_at,
+                peer_searched_at: compare.peer_searched_at,
                 ..request(Action::Screen, None, false)?
             };
             let mut screened = send_to(cx, &target(cx, &source.0).await?, screen).await?;
@@ -142,7 +215,13 @@ impl Operation for SendPage {
             page.missing.extend(reply.missing.into_iter().map(|one| MissingRecord {
                 record: one.record,
                 id: uuid::Uuid::from_slice(&one.id).unwrap_or_default().to_string(),
-                reason: if one.is_erased { "erased" } else { "unsearched" },
+                reason: if one.is_erased {
+                    "erased"
+                } else if one.is_peers {
+                    "removed_with_peer"
+                } else {
+                    "unsearched"
+                },
             }));
             page.resume = reply.resume.map(hex::encode);
         }

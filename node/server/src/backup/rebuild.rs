@@ -3,6 +3,8 @@
 //! Rows go straight into the database, which gets its final name only when it is complete. Other nodes then join as usual
 //! and receive snapshots.
 
+mod erasures;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io;
@@ -105,6 +107,7 @@ pub struct Rebuild {
     /// The policies that the data shards had installed.
     installed: BTreeMap<TenantId, Policy>,
     to_sweep: BTreeSet<TenantId>,
+    later: erasures::Later,
     counts: Rebuilt,
 }
 
@@ -156,6 +159,7 @@ impl Rebuild {
             stamp: Stamp { wall: now, logical: 0 },
             installed: BTreeMap::new(),
             to_sweep: BTreeSet::new(),
+            later: erasures::Later::default(),
             counts: Rebuilt::default(),
         })
     }
@@ -195,8 +199,10 @@ impl Rebuild {
     pub fn replay_erasures(&mut self, mut file: &[u8]) -> Result<(), RebuildError> {
         let now = self.stamp;
         while !file.is_empty() {
-            let mut effects = Vec::new();
-            self.write(take_batch(&mut file)?, &mut |tables, key, row| {
+            let (mut effects, mut rows) = (Vec::new(), take_batch(&mut file)?);
+            self.note(&rows)?;
+            rows.retain(|(key, row)| self.later.is_replayed(key, row));
+            self.write(rows, &mut |tables, key, row| {
                 effects.push(restore::replay(tables, now, key, row));
             })?;
             for effect in effects {
@@ -253,6 +259,7 @@ impl Rebuild {
             }));
         }
         for tenant in &self.to_sweep {
+            self.finish_erasures(tenant)?;
             let mut next = Some(Sweep::START);
             while let Some(at) = next.take() {
                 let mut tables = self.database.transaction(self.shard_of(tenant));

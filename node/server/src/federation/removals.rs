@@ -1,9 +1,9 @@
 //! At the leader of a tenant's shard: evicts a peer's data, and finds the deletions that new rules would send.
 
-use waggle_domain::federation::{Action, Record, RecordKey, Share, Sharing, Terms, Value};
+use waggle_domain::federation::{Action, Record, RecordKey, Share, Sharing, Terms};
 use waggle_domain::governance::policy::Pattern;
-use waggle_domain::graph::memory::Memory;
 use waggle_domain::query::federation::feed::Outbound;
+use waggle_domain::query::ownership::is_evicted;
 use waggle_proto::wire::federation::{Deletions, Reply};
 use waggle_proto::wire::site::{Evict, Evicted};
 
@@ -27,18 +27,7 @@ impl Feed<'_> {
             .map_err(|why: String| CallError::invalid("pattern", why))?;
         let read = self.read(move |_, rows, peer| {
             let selected = Sharing::from_rules([(pattern, RECEIVE)]);
-            let is_stored_here_too = |key: RecordKey| match key {
-                RecordKey::Memory(id) | RecordKey::Attributes(id) | RecordKey::Validity(id) => {
-                    let mut evidence = rows.evidence(id, Memory::EVIDENCE_KEPT_MAX as usize).into_iter();
-                    evidence.any(|(_, one)| rows.origin_site(RecordKey::Evidence(one.id), &one.author).is_none())
-                }
-                _ => false,
-            };
-            let is_theirs = |record: &&Record| {
-                record.value().and_then(Value::author_site) == Some(peer)
-                    && selected.of_record(record).receive
-                    && !is_stored_here_too(record.key)
-            };
+            let is_theirs = |record: &&Record| selected.of_record(record).receive && is_evicted(rows, record, peer);
             let (records, next) = rows.records_after(request.after);
             (
                 records

@@ -20,6 +20,7 @@ use waggle_proto::wire::federation::call::Kind;
 use waggle_proto::wire::federation::{Merge, Reply, Request, request};
 use waggle_recall::encoder::passages::PASSAGES_MAX;
 
+use super::notices::{self, Notices};
 use super::registry::decode_policy;
 use super::{Site, refusal, status};
 use crate::engine::Engine;
@@ -173,7 +174,10 @@ impl Feed<'_> {
             let (seen, directory, asked) = (handle.answered_index(), self.directory()?, Arc::clone(&request));
             let read = self.read(move |_, rows, peer| {
                 (
-                    outbound::respond(rows, &directory.sites, peer, &asked),
+                    outbound::respond(rows, &directory.sites, peer, &asked).map(|mut response| {
+                        response.batch.iter_mut().for_each(|batch| notices::attach(rows, batch));
+                        response
+                    }),
                     rows.peer_state(peer),
                     outbound::news(rows, peer, &asked),
                 )
@@ -223,8 +227,9 @@ impl Feed<'_> {
         }
     }
 
-    async fn merge(&self, merge: Merge) -> Result<Reply, CallError> {
+    async fn merge(&self, mut merge: Merge) -> Result<Reply, CallError> {
         let directory = self.directory()?;
+        let notices = merge.batch.as_mut().map(Notices::take).unwrap_or_default();
         let prepared = self.read(move |engine, rows, _| {
             // Apply would refuse the batch, but only after its text has reached the log.
             if rows.policy().is_deleted() {
@@ -273,7 +278,14 @@ impl Feed<'_> {
         }
         let records = batch.records.iter().map(|shipped| shipped.record.key);
         let keys: Vec<RecordKey> = records.chain(batch.refused.iter().map(|(key, _)| *key)).collect();
-        self.propose(&self.peer, Action::Merge(batch)).await?;
+        let actions = self.read(move |engine, rows, peer| {
+            let mut actions = notices.actions(rows, peer, engine.clock.wall(), &batch);
+            actions.push(Action::Merge(batch));
+            actions
+        });
+        for action in actions.await? {
+            self.propose(&self.peer, action).await?;
+        }
         Ok(Reply {
             refused: self.read(|_, rows, peer| report_refused(rows, peer, keys)).await?,
             ..Reply::default()

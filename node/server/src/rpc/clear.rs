@@ -9,6 +9,7 @@ use waggle_config::limits::CLEAR_ROWS_PER_STEP;
 use waggle_domain::base::id::LinkId;
 use waggle_domain::base::scope::{Scope, name_key};
 use waggle_domain::graph::memory::Memory;
+use waggle_domain::query::ownership::outlives_session;
 use waggle_domain::state::clear::{Clear, ClearTarget, Cleared};
 use waggle_domain::state::command::Command;
 use waggle_domain::state::outcome::Outcome;
@@ -208,7 +209,7 @@ fn counts_of_session(rows: TenantRows<'_>, project: Option<&str>, session: &str)
                 let Some(memory) = rows.memory(*id).filter(goes) else {
                     continue;
                 };
-                if of_session < evidence.len() {
+                if outlives_session(rows, *id, session).unwrap_or(of_session < evidence.len()) {
                     counts.evidence += u64::try_from(of_session).unwrap_or(u64::MAX);
                     continue;
                 }

@@ -3,6 +3,7 @@
 mod erase;
 mod restore_tenant;
 mod retention;
+pub(crate) mod selection;
 mod trash;
 
 use std::sync::Arc;

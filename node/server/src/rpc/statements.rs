@@ -38,3 +38,8 @@ pub(super) fn statement_of(memory: &Memory, content: &str, observed_at: Millis) 
         observed_at,
     })
 }
+
+/// For the text that remains of a memory after an erasure.
+pub(crate) fn of_remainder(memory: &Memory) -> Statement {
+    statement_of(memory, &memory.content, memory.recorded_at)
+}

@@ -157,7 +157,11 @@ impl Tally {
             else {
                 continue;
             };
-            let writer = rows.editor_of(&memory).unwrap_or(memory.author).0;
+            let writer = rows
+                .editor_of(&memory)
+                .or_else(|| rows.speaker_of(&memory))
+                .unwrap_or(memory.author)
+                .0;
             let sums = writers.entry(writer.clone()).or_default();
             counts
                 .iter()

@@ -9,7 +9,6 @@ use waggle_domain::federation::RecordKey;
 use waggle_domain::graph::chronology::last_asserted;
 use waggle_domain::graph::link::Link;
 use waggle_domain::graph::memory::Memory;
-use waggle_domain::state::curation::is_curated;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire;
 pub(super) use waggle_recall::graph::{LINKS_READ_MAX, conflicts_at, similar_names};
@@ -42,10 +41,7 @@ pub(super) fn brief_with(rows: TenantRows<'_>, memory: &Memory, at: Millis, conf
     view.origin_site = rows
         .origin_site(RecordKey::Memory(memory.id), &memory.author)
         .unwrap_or_default();
-    if is_curated(memory) {
-        let quoted = rows.evidence_of(memory, EVIDENCE_SHOWN_MAX).pop();
-        view.speaker = quoted.map(|(_, evidence)| evidence.author.0).unwrap_or_default();
-    }
+    view.speaker = rows.speaker_of(memory).map(|speaker| speaker.0).unwrap_or_default();
     // Only a stated start differs from the time of saying, and only a turn has a time zone.
     if memory.valid_from_stated || memory.confidence != Confidence::Explicit {
         let newest = rows.evidence_of(memory, 1).pop().map(|(_, evidence)| evidence);
@@ -82,6 +78,7 @@ pub(super) fn full(rows: TenantRows<'_>, memory: &Memory, at: Millis) -> wire::M
     view.origin_site = rows
         .origin_site(RecordKey::Memory(memory.id), &memory.author)
         .unwrap_or_default();
+    view.speaker = rows.speaker_of(memory).map(|speaker| speaker.0).unwrap_or_default();
     view.conflicts = conflicts_at(rows, memory, true)
         .iter()
         .map(|link| mark(memory.id, link))

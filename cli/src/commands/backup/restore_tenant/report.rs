@@ -6,9 +6,9 @@ use serde_json::{Value, json};
 use waggle_client::output::{cell, table};
 use waggle_domain::base::id::TenantId;
 
-/// Missing records that are named.
-const NAMED_MAX: usize = 100;
-const COUNTS: [&str; 16] = [
+/// Missing records that are named: so many erased ones, and so many others.
+const NAMED_MAX: u64 = 100;
+const COUNTS: [&str; 18] = [
     "nodes_created",
     "nodes_updated",
     "nodes_unchanged",
@@ -24,6 +24,8 @@ const COUNTS: [&str; 16] = [
     "later_transcripts_deleted",
     "later_kept_for_peers",
     "trimmed",
+    "unsearched",
+    "removed_with_peer",
     "commands",
 ];
 
@@ -32,8 +34,8 @@ pub(super) struct Report {
     is_dry_run: bool,
     counts: BTreeMap<String, u64>,
     named: Vec<Value>,
-    pub(super) missing: u64,
-    /// A copy is expected to lack what was erased, so there it does not count as missing.
+    /// Left out for another reason than being erased.
+    missing: u64,
     erased: u64,
 }
 
@@ -54,15 +56,30 @@ impl Report {
         for (name, count) in compared["counts"].as_object().into_iter().flatten() {
             *self.counts.entry(name.clone()).or_default() += count.as_u64().unwrap_or_default();
         }
-        for record in compared["missing"].as_array().into_iter().flatten() {
-            self.erased += u64::from(record["reason"] == "erased");
-            if self.replaces || record["reason"] != "erased" {
-                self.missing += 1;
-                if self.named.len() < NAMED_MAX {
-                    self.named.push(json!({"record": record["record"], "id": record["id"], "reason": record["reason"], "fields": ""}));
-                }
-            }
+        compared["missing"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .for_each(|record| self.leave_out(record));
+    }
+
+    pub(super) fn leave_out(&mut self, record: &Value) {
+        let is_erased = record["reason"] == "erased";
+        let count = if is_erased { &mut self.erased } else { &mut self.missing };
+        *count += 1;
+        if !is_erased {
+            *self.counts.entry(cell(&record["reason"])).or_default() += 1;
         }
+        if *count <= NAMED_MAX && (self.replaces || !is_erased) {
+            self.named.push(
+                json!({"record": record["record"], "id": record["id"], "reason": record["reason"], "fields": ""}),
+            );
+        }
+    }
+
+    /// The items that were not erased, and yet do not return whole.
+    pub(super) fn incomplete(&self) -> u64 {
+        self.missing + self.counts.get("trimmed").unwrap_or(&0)
     }
 
     pub(super) fn fields(&self, tenant: &TenantId, keeps_later: bool) -> Value {
@@ -76,8 +93,12 @@ impl Report {
                     .unwrap_or(&0)
             );
         }
-        (fields["erased"], fields["conflict_count"], fields["conflicts"]) =
-            (json!(self.erased), json!(self.missing), json!(self.named));
+        (fields["erased"], fields["conflict_count"], fields["conflicts"]) = (
+            json!(self.erased),
+            json!(self.missing + if self.replaces { self.erased } else { 0 }),
+            json!(self.named),
+        );
+
         fields
     }
 
@@ -99,6 +120,11 @@ impl Report {
         );
         for (name, what) in [
             ("erased", "Erased, and left out"),
+            ("unsearched", "Left out, because an erasure could not search them"),
+            (
+                "removed_with_peer",
+                "Left out, because they are another site's and were removed there, expired or evicted",
+            ),
             ("trimmed", "Without a field that an erasure could not search"),
             ("later_kept_for_peers", "Later, but kept as other sites' work"),
         ] {
@@ -106,8 +132,15 @@ impl Report {
                 text += &format!("{what}: {}\n", fields[name]);
             }
         }
+        let is_change = |name: &&&str| {
+            ["_created", "_updated", "_deleted"]
+                .iter()
+                .any(|end| name.ends_with(end))
+        };
+        let is_unchanged = COUNTS.iter().filter(is_change).all(|name| fields[*name] == 0);
         text + &match (self.is_dry_run, self.replaces) {
             (true, _) => "This was a dry run; nothing was changed.\n".to_owned(),
+            (_, true) if is_unchanged => "No memory, link or turn was changed.\n".to_owned(),
             (_, true) => format!("`waggle backup undo-restore --tenant {tenant}` takes this back.\n"),
             _ => format!("Next: `waggle key create --tenant-id {tenant}`, after applying its policy, if it had one.\n"),
         }

@@ -236,7 +236,11 @@ fn check(rows: TenantRows<'_>, scope: Scope, request: &Apply, page: &Page) -> (C
             may_remove
                 .and(check_removal(&sources, note))
                 .and(cited(&sources, note, given))
-                .map(|_| NoteChange::Retire)
+                .map(|evidence| {
+                    let turn = evidence.span.and_then(|span| turns.get(span.turn as usize));
+                    turn.filter(|_| rows.format() >= FormatVersion::FIFTH)
+                        .map_or(NoteChange::Retire, |turn| NoteChange::RetireBy(turn.id))
+                })
         });
     }
     for (position, id) in (0..).zip(&request.retire) {

@@ -5,22 +5,21 @@ use std::time::{Duration, Instant};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use regex::Regex;
 use waggle_domain::base::format::FormatVersion;
-use waggle_domain::base::id::{MemoryId, Principal};
+use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::owner::person_of;
-use waggle_domain::base::scope::{Scope, name_key};
+use waggle_domain::base::scope::Scope;
 use waggle_domain::cluster::unit::Unit;
-use waggle_domain::governance::erasure::literal::{Literal, composed, matches_any_form};
 use waggle_domain::governance::erasure::{ProjectName, Step, Target};
-use waggle_domain::query::erasure::select::{Cursor, Selector, memory_with_turns};
+use waggle_domain::query::erasure::search::Found;
+use waggle_domain::query::erasure::select::{Cursor, memory_with_turns};
 use waggle_domain::state::moving::MovedRow;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_domain::state::tables::{Row, TenantKey};
-use waggle_proto::wire::erase_request::Selector as Requested;
 use waggle_proto::wire::{EraseReply, EraseRequest};
 
 use super::command;
+use super::selection::{self, Selection};
 use crate::call::Call;
 use crate::error::CallError;
 
@@ -32,29 +31,13 @@ const TARGETS_PER_COMMAND: usize = 256;
 const RESIDUE: &str = "residue:";
 /// Bytes of rows that the search reads at once.
 const PAGE_BYTES: usize = 256 * 1024;
-const SELECTOR_BYTES_MAX: usize = 4_096;
-/// A shorter literal is probably a mistake, and would select most of a tenant.
-const TEXT_CHARS_MIN: usize = 4;
 
-/// A validated selector.
-enum Selection {
-    Memory(MemoryId),
-    Session { project: Option<String>, id: String },
-    Authors(Vec<Principal>),
-    Project(String),
-    Pattern(Regex),
-    Text(Literal),
-}
-
-pub(super) async fn handle(call: &Call, request: EraseRequest) -> Result<EraseReply, CallError> {
-    let selection = Arc::new(Selection::parse(
-        request.selector,
-        &request.project,
-        request.other_authors,
-    )?);
-    if let Selection::Project(_) = *selection {
-        call.engine.require_format(FormatVersion::FOURTH)?;
+pub(super) async fn handle(caller: &Call, request: EraseRequest) -> Result<EraseReply, CallError> {
+    let selection = Arc::new(Selection::parse(caller, &request)?);
+    if selection.project().is_some() {
+        caller.engine.require_format(FormatVersion::FOURTH)?;
     }
+    let call = &selection::authorize(caller, &selection, &request).await?;
     let bad_cursor = || CallError::invalid("after", "is not the `next` of an erasure");
     let deadline = Instant::now() + SCAN_TIME;
     if let Some(place) = request.cursor.strip_prefix(RESIDUE) {
@@ -64,21 +47,28 @@ pub(super) async fn handle(call: &Call, request: EraseRequest) -> Result<EraseRe
     let mut cursor = Cursor::parse(&request.cursor).ok_or_else(bad_cursor)?;
     let (mut reply, mut has_removed) = (EraseReply::default(), false);
     loop {
-        let scanning = Arc::clone(&selection);
-        let (mut targets, next) = call.read(move |_, rows| scanning.scan(rows, cursor, deadline)).await?;
+        let (scanning, keyed) = (Arc::clone(&selection), request.keyed.as_slice().try_into().ok());
+        let (found, next) = call
+            .read(move |_, rows| scan(&scanning, rows, cursor, keyed, deadline))
+            .await?;
+        let mut targets = found.targets;
         count(&mut reply, &targets);
+        reply.review.extend(found.review.iter().map(|id| id.bytes().to_vec()));
         if call.engine.require_format(FormatVersion::THIRD).is_err() {
             // Their evidence stays too, so that they count as residue and are found again after the upgrade.
             let merged: Vec<MemoryId> = targets.iter().filter_map(merged_memory).collect();
             targets.retain(
                 |target| !matches!(target, Target::Merges(id, _) | Target::Evidence(id, _) if merged.contains(id)),
             );
-        } else if let Selection::Memory(id) = &*selection {
+        } else if let Some(id) = selection.memory() {
             // It was deleted before, and now must not be brought back.
-            if !targets.contains(&Target::Memory(*id)) {
-                targets.push(Target::Memory(*id));
+            if !targets.contains(&Target::Memory(id)) {
+                targets.push(Target::Memory(id));
             }
-        } else if next.is_none() && !matches!(&*selection, Selection::Project(key) if person_of(key).is_none()) {
+        } else if next.is_none()
+            && !matches!(targets.last(), Some(Target::Record(_)))
+            && selection.project().is_none_or(|key| person_of(key).is_some())
+        {
             targets.push(Target::EarlierDeletions);
         }
         // The last step always requests a scrub: the text may have been deleted earlier and still be in files.
@@ -94,13 +84,40 @@ pub(super) async fn handle(call: &Call, request: EraseRequest) -> Result<EraseRe
                 reply.next_cursor = next.to_string();
                 return Ok(reply);
             }
-            None if request.dry_run => return Ok(reply),
+            None if request.dry_run || selection.memory().is_some() => return Ok(reply),
             None => {
                 let searched = search(call, selection, Vec::new(), deadline, reply).await;
                 return searched.map_err(CallError::after_a_part);
             }
         }
     }
+}
+
+/// Scans until there are enough targets for a command or the deadline has passed. Blocks.
+fn scan(
+    selection: &Selection,
+    rows: TenantRows<'_>,
+    mut cursor: Cursor,
+    keyed: Option<[u8; 16]>,
+    deadline: Instant,
+) -> Result<(Found, Option<Cursor>), CallError> {
+    if let Some(id) = selection.memory().filter(|id| memory_with_turns(rows, *id).is_none()) {
+        return Err(CallError::not_found("memory", &id.to_string()));
+    }
+    selection.with_search(|search| {
+        let mut found = Found::default();
+        let next = loop {
+            match search.scan_page(rows, cursor, &mut found) {
+                Some(next) if found.targets.len() < TARGETS_PER_COMMAND && Instant::now() < deadline => cursor = next,
+                next => break next,
+            }
+        };
+        found.read_remainders(rows, &crate::rpc::statements::of_remainder);
+        if let Some(keyed) = keyed.filter(|_| next.is_none() && rows.format() >= FormatVersion::FIFTH) {
+            found.targets.extend(search.records(rows, keyed));
+        }
+        Ok((found, next))
+    })
 }
 
 const fn merged_memory(target: &Target) -> Option<MemoryId> {
@@ -120,16 +137,16 @@ async fn search(
 ) -> Result<EraseReply, CallError> {
     let (shard, unit) = (call.shard, Unit::Tenant(call.tenant.clone()));
     // The name of a personal project is an opaque ID, and keeps its tombstones hidden.
-    let mut name = match &*selection {
-        Selection::Project(key) if person_of(key).is_none() => Some(ProjectName {
-            project_key: key.clone(),
+    let mut name = selection
+        .project()
+        .filter(|key| person_of(key).is_none())
+        .map(|key| ProjectName {
+            project_key: key.to_owned(),
             ..ProjectName::default()
-        }),
-        _ => None,
-    };
+        });
     let (reply, name) = call
         .read(move |engine, rows| {
-            let searched = selection.with_selector(|selector| {
+            let searched = selection.with_search(|selector| {
                 let view = engine.database.view(shard);
                 loop {
                     let page = view.page_of(&unit, &place, PAGE_BYTES)?;
@@ -151,7 +168,7 @@ async fn search(
                 }
             });
             let failed = |fault: waggle_store::Fault| CallError::unreadable("search for residue", &fault);
-            searched.transpose().map_err(failed).map(|_| (reply, name))
+            searched.map_err(failed).map(|()| (reply, name))
         })
         .await?;
     if let Some(name) =
@@ -186,6 +203,10 @@ fn count(reply: &mut EraseReply, targets: &[Target]) {
     for target in targets {
         match target {
             Target::Memory(_) | Target::Approval(_) | Target::Edits(_) => reply.memories += 1,
+            Target::Contribution(erased) => {
+                reply.memories += u64::from(erased.is_origin || erased.evidence.is_empty());
+                reply.evidence += erased.evidence.len() as u64;
+            }
             Target::Evidence(_, ids) => reply.evidence += ids.len() as u64,
             Target::Turn(_) => reply.turns += 1,
             Target::Link(_) => reply.links += 1,
@@ -194,127 +215,9 @@ fn count(reply: &mut EraseReply, targets: &[Target]) {
             | Target::Merges(..)
             | Target::EarlierDeletions
             | Target::ProjectName(_)
-            | Target::Closure(_) => {}
+            | Target::Closure(_)
+            | Target::Curation(_)
+            | Target::Record(_) => {}
         }
     }
-}
-
-impl Selection {
-    /// No error quotes a pattern or a text: it may be the secret.
-    fn parse(selector: Option<Requested>, project: &str, other_authors: Vec<String>) -> Result<Self, CallError> {
-        if !project.is_empty() && !matches!(selector, Some(Requested::SessionId(_))) {
-            return Err(CallError::invalid("project", "applies only together with session_id"));
-        }
-        Ok(match selector {
-            None => return Err(CallError::invalid("selector", "is missing")),
-            Some(Requested::MemoryId(id)) => Self::Memory(
-                id.parse()
-                    .map_err(|_| CallError::invalid("memory_id", "is not a UUID"))?,
-            ),
-            Some(Requested::SessionId(id)) => Self::Session {
-                project: (!project.trim().is_empty()).then(|| name_key(project)),
-                id: bounded("session_id", id)?,
-            },
-            Some(Requested::Author(author)) => Self::Authors(
-                other_authors
-                    .into_iter()
-                    .chain([bounded("author", author)?])
-                    .map(Principal)
-                    .collect(),
-            ),
-            Some(Requested::WholeProject(name)) => Self::Project(name_key(&bounded("whole_project", name)?)),
-            Some(Requested::Pattern(pattern)) => Self::Pattern(compile("pattern", &bounded("pattern", pattern)?)?),
-            Some(Requested::Text(text)) => {
-                let too_short =
-                    || CallError::invalid("text", format!("must have at least {TEXT_CHARS_MIN} characters"));
-                if text.trim().is_empty() {
-                    return Err(too_short());
-                }
-                let literal = Literal::new(&bounded("text", text)?);
-                Self::Text(
-                    literal
-                        .filter(|literal| literal.char_count() >= TEXT_CHARS_MIN)
-                        .ok_or_else(too_short)?,
-                )
-            }
-        })
-    }
-
-    /// `None` for a single memory, which needs no scan.
-    fn with_selector<T>(&self, work: impl FnOnce(Selector<'_>) -> T) -> Option<T> {
-        Some(match self {
-            Self::Memory(_) => return None,
-            Self::Session { project, id } => work(Selector::Session {
-                project: project.as_deref(),
-                id,
-            }),
-            Self::Authors(authors) => work(Selector::Authors(authors)),
-            Self::Project(key) => work(Selector::Project(key)),
-            Self::Pattern(regex) => work(Selector::Text(&|text| {
-                matches_any_form(text, &|text| regex.is_match(text))
-            })),
-            Self::Text(literal) => work(Selector::Literal(literal)),
-        })
-    }
-
-    /// Scans until there are enough targets for a command or the deadline has passed. Blocks.
-    fn scan(
-        &self,
-        rows: TenantRows<'_>,
-        mut cursor: Cursor,
-        deadline: Instant,
-    ) -> Result<(Vec<Target>, Option<Cursor>), CallError> {
-        if let Self::Memory(id) = self {
-            let targets = memory_with_turns(rows, *id);
-            return Ok((
-                targets.ok_or_else(|| CallError::not_found("memory", &id.to_string()))?,
-                None,
-            ));
-        }
-        let mut targets = Vec::new();
-        let next = self.with_selector(|selector| {
-            loop {
-                match selector.scan_page(rows, cursor, &mut targets) {
-                    Some(next) if targets.len() < TARGETS_PER_COMMAND && Instant::now() < deadline => cursor = next,
-                    next => return next,
-                }
-            }
-        });
-        for target in &mut targets {
-            let Target::Edits(edits) = target else { continue };
-            let read = |rows: TenantRows<'_>| {
-                Some(
-                    waggle_domain::query::erasure::edits::without(rows, &rows.memory(edits.memory)?, &edits.authors)
-                        .memory,
-                )
-            };
-            if let Some(left) = read(rows).or_else(|| rows.in_trash(read)) {
-                edits.statement = crate::rpc::statements::statement_of(&left, &left.content, left.recorded_at);
-            }
-        }
-        Ok((targets, next.flatten()))
-    }
-}
-
-fn bounded(field: &str, value: String) -> Result<String, CallError> {
-    if value.trim().is_empty() || value.len() > SELECTOR_BYTES_MAX {
-        let why = format!("must not be blank, and has at most {SELECTOR_BYTES_MAX} bytes");
-        return Err(CallError::invalid(field, why));
-    }
-    Ok(value)
-}
-
-fn compile(field: &str, pattern: &str) -> Result<Regex, CallError> {
-    let regex = Regex::new(&composed(pattern));
-    // The earlier lines of a syntax error repeat the pattern.
-    let regex = regex.map_err(|error| {
-        let message = error.to_string();
-        let cause = message.lines().last().unwrap_or_default().trim_start_matches("error: ");
-        CallError::invalid(field, format!("is not a valid regular expression: {cause}"))
-    })?;
-    if regex.is_match("") {
-        let why = "matches the empty string, so it would erase everything; use clear_all for that";
-        return Err(CallError::invalid(field, why));
-    }
-    Ok(regex)
 }

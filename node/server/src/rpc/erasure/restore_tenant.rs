@@ -5,13 +5,15 @@ use std::collections::BTreeMap;
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{ErasedId, MemoryId};
 use waggle_domain::base::scope::namespace_of;
+use waggle_domain::base::time::Millis;
 use waggle_domain::graph::record::Record;
-use waggle_domain::graph::removal::RemovedKind;
-use waggle_domain::query::tenant_restore::{effective, later, screen};
-use waggle_domain::state::recovery::{Difference, RecoveryStep};
+use waggle_domain::graph::removal::{RemovalKey, RemovedKind};
+use waggle_domain::query::tenant_restore::{effective, later, screen, screen_since};
+use waggle_domain::state::recovery::{Difference, RecoveryStep, RemovalRow};
+use waggle_domain::state::tables::Row;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_formats::redaction::{ImportRedactor, Pass};
-use waggle_proto::log::{decode_restore_page, encode_restore_page};
+use waggle_proto::log::{decode_restore_page, encode_restore_page, encode_row};
 use waggle_proto::wire::restore_tenant_reply::Missing;
 use waggle_proto::wire::restore_tenant_request::Action;
 use waggle_proto::wire::{RestoreTenantReply, RestoreTenantRequest};
@@ -24,12 +26,18 @@ use crate::jobs::trash::{command, state};
 
 /// Live items that one call checks for being later than the backup.
 const LIVE_MAX: usize = 4_000;
+/// Records of erasures in one reply.
+const ERASURES_MAX: usize = 5_000;
 
 pub(super) async fn handle(call: &Call, request: RestoreTenantRequest) -> Result<RestoreTenantReply, CallError> {
     call.engine.require_format(FormatVersion::FOURTH)?;
     let (list, keeps_later, action) = (request.list, request.keeps_later, request.action());
     let (step, mut reply) = match action {
         Action::Status => (None, RestoreTenantReply::default()),
+        Action::Erasures => (
+            None,
+            erasures(call, request.resume.as_deref().and_then(RemovalKey::from_bytes)).await?,
+        ),
         Action::Begin => (Some(RecoveryStep::Begin(list)), RestoreTenantReply::default()),
         Action::Switch => (
             Some(RecoveryStep::Switch { list, keeps_later }),
@@ -50,6 +58,23 @@ pub(super) async fn handle(call: &Call, request: RestoreTenantRequest) -> Result
     (reply.is_switching, reply.undo, reply.erasures) =
         (state.switching.is_some(), state.undo.map(|(list, _)| list), erasures);
     Ok(reply)
+}
+
+/// Unlike other reads, it works for a deleted tenant.
+async fn erasures(call: &Call, from: Option<RemovalKey>) -> Result<RestoreTenantReply, CallError> {
+    let tenant = call.tenant.clone();
+    let read = call.engine.few_rows(call.shard, move |_, tables| {
+        let rows = TenantRows::new(tables, &tenant);
+        let (records, next) = rows.erasure_records(from, ERASURES_MAX);
+        let encoded = |record| encode_row(&Row::Removal(Box::new(RemovalRow::Erasure(record))));
+        RestoreTenantReply {
+            erasure_records: records.into_iter().map(encoded).collect(),
+            resume: next.map(RemovalKey::to_bytes),
+            is_deleted: rows.policy().is_deleted(),
+            ..RestoreTenantReply::default()
+        }
+    });
+    read.await
 }
 
 fn compare(
@@ -73,7 +98,12 @@ fn compare(
     if request.resume.is_some() {
         page.contents.clear();
     }
-    let screened = screen(rows, &mut page);
+    let [here, at_peers] =
+        [request.searched_at, request.peer_searched_at].map(|at| at.filter(|at| *at > 0).map(Millis));
+    let screened = match request.searched_at {
+        Some(_) => screen_since(rows, &mut page, here, at_peers),
+        None => screen(rows, &mut page),
+    };
     for (is_erased, items) in [(true, screened.erased), (false, screened.unsearched)] {
         let record = |kind| {
             if kind == RemovedKind::Turn {
@@ -86,6 +116,7 @@ fn compare(
             record: record(kind).to_owned(),
             id: id.bytes().to_vec(),
             is_erased,
+            is_peers: false,
         }));
     }
     reply.counts.insert("trimmed".to_owned(), screened.trimmed);
@@ -97,7 +128,24 @@ fn compare(
     with_pass(engine, &rows.policies(), |pass| {
         for difference in differences.into_iter().chain(std::mem::take(&mut page.contents)) {
             let counted = counted_as(rows, &difference);
+            let id = difference.id().bytes().to_vec();
+            let absent = match &difference {
+                Difference::Put(Record::Memory(record), _) if rows.resolved(record.memory.id).is_none() => Some("node"),
+                Difference::Put(Record::Turn(turn, _), _) if rows.turn_row(turn.id).is_none() => Some("transcript"),
+                _ => None,
+            };
             let mut left = effective(rows, difference, request.keeps_later);
+            if left.is_none()
+                && let Some(record) = absent
+            {
+                reply.missing.push(Missing {
+                    record: record.to_owned(),
+                    id,
+                    is_erased: false,
+                    is_peers: true,
+                });
+                continue;
+            }
             if let Some(difference) = &mut left {
                 prepare(engine, pass, &page.projects, difference)?;
             }
@@ -146,12 +194,12 @@ fn counted_as(rows: TenantRows<'_>, difference: &Difference) -> Option<(&'static
         Difference::Remove(RemovedKind::Memory, _) => ("later_nodes_deleted", Some("later_kept_for_peers")),
         Difference::Remove(RemovedKind::Link, _) => ("later_edges_deleted", Some("later_kept_for_peers")),
         Difference::Remove(..) => ("later_transcripts_deleted", Some("later_kept_for_peers")),
-        Difference::Put(..) | Difference::Version(..) => return None,
+        Difference::Put(..) | Difference::Version(..) | Difference::Hide(_) => return None,
     })
 }
 
 /// Applies today's redaction rules, and drops a vector that no longer fits its text or the cluster's model.
-fn prepare(
+pub(super) fn prepare(
     engine: &Engine,
     pass: &mut Pass<'_>,
     projects: &BTreeMap<MemoryId, String>,
@@ -160,7 +208,7 @@ fn prepare(
     let masked = pass.masked();
     let namespace = |id: &MemoryId| namespace_of(projects.get(id).map_or("", String::as_str));
     match difference {
-        Difference::Remove(..) => {}
+        Difference::Remove(..) | Difference::Hide(_) => {}
         Difference::Version(id, version) => {
             for text in [&mut version.label, &mut version.content, &mut version.note]
                 .into_iter()

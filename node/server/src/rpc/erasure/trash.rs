@@ -5,12 +5,14 @@ use std::sync::Arc;
 
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::ErasedId;
-use waggle_domain::base::scope::name_key;
+use waggle_domain::base::scope::{name_key, namespace_of};
 use waggle_domain::governance::approval::Review;
 use waggle_domain::governance::permissions::Right;
+use waggle_domain::graph::record::Record;
 use waggle_domain::graph::removal::{Removal, RemovalKey, RemovedKind};
+use waggle_domain::query::trash;
 use waggle_domain::state::command::Command;
-use waggle_domain::state::recovery::{RecoveryStep, TrashEntry};
+use waggle_domain::state::recovery::{Difference, RecoveryStep, TrashEntry};
 use waggle_domain::state::tables::TenantKey;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::trash_reply::Item;
@@ -20,12 +22,15 @@ use waggle_proto::wire::{TrashReply, TrashRequest};
 use crate::call::Call;
 use crate::engine::Engine;
 use crate::error::CallError;
+use crate::guards::redaction::with_pass;
 use crate::jobs::trash::command;
 
 /// Entries that one call reads, and that it changes.
 const SCANNED_MAX: usize = 5_000;
 const CHANGED_MAX: usize = 500;
 const PREVIEW_BYTES_MAX: usize = 400;
+/// A list with whole texts ends at about this size.
+const TEXTS_BYTES_MAX: usize = 1 << 20;
 
 /// An entry that the caller has chosen and may see.
 struct Chosen {
@@ -33,6 +38,7 @@ struct Chosen {
     entry: TrashEntry,
     removal: Removal,
     preview: String,
+    texts: Vec<String>,
 }
 
 impl Chosen {
@@ -52,6 +58,7 @@ impl Chosen {
             kind: self.kind()?.to_owned(),
             project: self.entry.project,
             preview: self.preview,
+            texts: self.texts,
             batch: self.entry.batch,
             cause: self.removal.cause.word().to_owned(),
             deleted_by: self.removal.author.0,
@@ -84,6 +91,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: TrashRequest) -> Resul
             return Ok(reply);
         }
         Action::Restore => {
+            mask(&call.unfiltered(), ids(&chosen)).await?;
             let mut projects: BTreeMap<String, Vec<ErasedId>> = BTreeMap::new();
             chosen
                 .iter()
@@ -125,6 +133,61 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: TrashRequest) -> Resul
         .await
 }
 
+/// Applies the redaction rules that came after the deletion. A rule that refuses a text keeps it in the trash.
+async fn mask(call: &Call, ids: Vec<ErasedId>) -> Result<(), CallError> {
+    crate::guards::redaction::catch_up(call).await?;
+    let read = call.read(move |engine, rows| {
+        let (policies, mut changed) = (rows.policies(), Vec::new());
+        let project = |id| {
+            Some((
+                id,
+                rows.resolved(id)
+                    .or_else(|| rows.in_trash(|trash| trash.memory(id)))?
+                    .scope
+                    .project,
+            ))
+        };
+        for id in ids
+            .into_iter()
+            .filter(|_| policies.has_section(waggle_domain::governance::redaction::SECTION))
+        {
+            with_pass(engine, &policies, |pass| {
+                for mut item in trash::contents(rows, id) {
+                    let projects = match &item {
+                        Difference::Put(Record::Link(link), _) => {
+                            [link.source, link.target].into_iter().filter_map(project).collect()
+                        }
+                        Difference::Version(memory, _) => project(*memory).into_iter().collect(),
+                        _ => BTreeMap::new(),
+                    };
+                    let before = pass.masked();
+                    super::restore_tenant::prepare(engine, pass, &projects, &mut item)?;
+                    // A link has pieces of the words of its ends.
+                    let quotes_masked = before > 0 && matches!(item, Difference::Put(Record::Link(_), _));
+                    if (pass.masked() > before || quotes_masked) && !changed.contains(&item) {
+                        changed.push(item);
+                    }
+                }
+                Ok::<_, CallError>(())
+            })?;
+        }
+        Ok((rows.retention().erasures, changed))
+    });
+    let (erasures, changed) = read.await?;
+    for item in changed {
+        call.engine.require_format(FormatVersion::FIFTH)?;
+        call.propose(command(
+            &call.tenant,
+            RecoveryStep::Mask {
+                erasures,
+                items: vec![item],
+            },
+        ))
+        .await?;
+    }
+    Ok(())
+}
+
 fn choose(call: &Call, rows: TenantRows<'_>, request: &TrashRequest) -> Result<(Vec<Chosen>, TrashReply), CallError> {
     let days = rows.trash_days(request.project.as_deref().unwrap_or_default());
     let mut reply = TrashReply {
@@ -156,10 +219,12 @@ fn choose(call: &Call, rows: TenantRows<'_>, request: &TrashRequest) -> Result<(
         is_list,
         SCANNED_MAX,
     );
-    let mut chosen = Vec::new();
+    let (mut chosen, mut bytes) = (Vec::new(), 0);
     for (read, (position, id)) in page.into_iter().enumerate() {
-        chosen.extend(visible(call, rows, request, id).filter(|one| !is_list || one.kind().is_some()));
-        if chosen.len() >= limit || read + 1 == SCANNED_MAX {
+        let found = visible(call, rows, request, id).filter(|one| !is_list || one.kind().is_some());
+        bytes += found.iter().flat_map(|one| &one.texts).map(String::len).sum::<usize>();
+        chosen.extend(found);
+        if chosen.len() >= limit || bytes >= TEXTS_BYTES_MAX || read + 1 == SCANNED_MAX {
             reply.next = position.to_bytes();
             break;
         }
@@ -190,7 +255,15 @@ fn visible(call: &Call, rows: TenantRows<'_>, request: &TrashRequest, id: Erased
         return None;
     }
     let (author, mut preview) = rows.in_trash(|trash| match entry.key {
-        TenantKey::Memory(id) => trash.memory(id).map(|memory| (memory.author, memory.content)),
+        TenantKey::Memory(id) => trash.memory(id).map(|memory| {
+            (
+                trash
+                    .speaker_of(&memory)
+                    .filter(|speaker| call.is_own(speaker))
+                    .unwrap_or(memory.author),
+                memory.content,
+            )
+        }),
         // Reading a corrupt text fails here, and not in apply. It can still be emptied.
         TenantKey::Turn(id) if request.action() != Action::Empty => trash.turn(id).map(|turn| (turn.author, turn.text)),
         TenantKey::Link(id) => {
@@ -208,10 +281,26 @@ fn visible(call: &Call, rows: TenantRows<'_>, request: &TrashRequest, id: Erased
         }
         _ => Some((removal.author.clone(), String::new())),
     })?;
+    if !(request.is_administrator || call.is_own(&author) || call.is_own(&removal.author)) {
+        return None;
+    }
+    if request.action() == Action::List
+        && with_pass(&call.engine, &rows.policies(), |pass| {
+            pass.text(&namespace_of(&entry.project), "preview", &mut preview)
+        })
+        .is_err()
+    {
+        "(withheld by a redaction rule)".clone_into(&mut preview);
+    }
     if preview.len() > PREVIEW_BYTES_MAX {
         preview = format!("{}…", &preview[..preview.floor_char_boundary(PREVIEW_BYTES_MAX)]);
     }
-    (request.is_administrator || call.is_own(&author) || call.is_own(&removal.author)).then_some(Chosen {
+    Some(Chosen {
+        texts: if request.with_texts {
+            trash::texts(rows, &entry)
+        } else {
+            Vec::new()
+        },
         id,
         entry,
         removal,

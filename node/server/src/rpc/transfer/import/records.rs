@@ -8,6 +8,7 @@ use waggle_domain::base::scope::Scope;
 use waggle_domain::graph::memory::Memory;
 use waggle_domain::graph::record::Record;
 use waggle_domain::query::erased::without_erased;
+use waggle_domain::query::erasure::records::{is_unsearched, was_named};
 use waggle_domain::query::undelete::Undelete;
 use waggle_domain::state::handoff::content_of;
 use waggle_domain::state::import::check::check;
@@ -42,6 +43,9 @@ pub(super) struct Reader {
     left_out: Mutex<BTreeSet<ErasedId>>,
     redactor: Mutex<ImportRedactor>,
     undelete: Option<Mutex<Undelete>>,
+    accepts_unsearched: bool,
+    /// The memories that an erasure has named, whose later parts do not show it.
+    named: Mutex<BTreeSet<MemoryId>>,
 }
 
 /// Records with their sizes.
@@ -87,6 +91,8 @@ impl Reader {
             guards_newer: strategy == ImportStrategy::Overwrite && !head.overwrite_newer,
             left_out: Mutex::default(),
             redactor: Mutex::default(),
+            accepts_unsearched: head.accept_unsearched,
+            named: Mutex::default(),
             undelete: head.undelete.then(Mutex::default),
         })
     }
@@ -111,6 +117,14 @@ impl Reader {
             let mut record = decode_record(&bytes)
                 .map_err(|malformed| CallError::invalid("records", format!("a record cannot be read: {malformed}")))?;
             check(&record).map_err(|rejection| named(&record, rejection))?;
+            if self.is_named(rows, &record, &mut read.erased) {
+                continue;
+            }
+            if !self.accepts_unsearched && is_unsearched(rows, &record) {
+                let why = "is needed: a peer was evicted from a project of this file, and an erasure by text could not search the file's \
+                           older records. An administrator can pass --accept-unsearched, and then erase the text again";
+                return Err(CallError::invalid("accept_unsearched", why));
+            }
             let undeleted = self
                 .undelete
                 .as_ref()
@@ -151,6 +165,20 @@ impl Reader {
             }
         }
         Ok(read)
+    }
+
+    /// Whether an erasure by author, session or project has named a part of the record, or took the end of a link.
+    fn is_named(&self, rows: TenantRows<'_>, record: &Record, erased: &mut Vec<MemoryId>) -> bool {
+        let mut named = self.named.lock();
+        match record {
+            Record::Memory(part) => {
+                let id = part.memory.id;
+                erased.extend((was_named(rows, record) && named.insert(id)).then_some(id));
+                named.contains(&id)
+            }
+            Record::Link(link) if named.contains(&link.source) || named.contains(&link.target) => true,
+            _ => was_named(rows, record),
+        }
     }
 
     /// A record without what was erased here. Apply leaves that out itself, unless the record gets another id or project

@@ -1,0 +1,202 @@
+//! Erases what an author or a session gave to a memory that somebody else supports. From format 5.
+
+use super::clear::mark;
+use super::removal::{self, put_trashed};
+use super::transaction::Transaction;
+use crate::base::format::FormatVersion;
+use crate::base::id::{ErasedId, Item, MemoryId};
+use crate::base::kind::{Confidence, Origin};
+use crate::federation::{RecordKey, Revision, Value};
+use crate::governance::erasure::Contribution;
+use crate::graph::change::ChangeKind;
+use crate::graph::link::Link;
+use crate::graph::memory::{ChangeReason, Evidence, Memory, VectorDraft, Version};
+use crate::graph::removal::{RemovalCause, RemovalKey};
+use crate::query::erasure::contribution::{NOBODY, Remainder, without};
+use crate::query::ownership::{Act, Source, Sources};
+use crate::state::curation::TAG;
+use crate::state::recovery::RemovalRow;
+use crate::state::tables::{Row, TenantKey};
+
+pub(super) fn erase(tx: &mut Transaction<'_>, erased: &Contribution) {
+    let id = erased.edits.memory;
+    // After a newer edit, the statement would not fit. The search for residue then asks for another run.
+    let Some(sources) =
+        Sources::read(tx.rows(), id).filter(|sources| sources.memory.text_version <= erased.edits.version)
+    else {
+        return;
+    };
+    let others = || {
+        sources
+            .all
+            .iter()
+            .filter(|source| !erased.evidence.contains(&source.evidence.id))
+    };
+    let is_unsupported = erased.is_origin && !others().any(Source::supports);
+    if is_unsupported && !others().any(Source::may_return) {
+        // Its last support was removed since the leader read it.
+        return super::erasure::erase_memory(tx, id);
+    }
+    let Remainder {
+        memory: mut new,
+        versions,
+        evidence,
+        lacks_wording,
+        ..
+    } = without(tx.rows(), &sources, erased);
+    if lacks_wording && sources.is_trashed {
+        evidence.into_iter().for_each(|id| removal::erase(tx, id));
+        return removal::drop_unclean(tx, &sources.memory);
+    }
+    let old = &sources.memory;
+    let is_reworded = (&new.label, &new.content, &new.author) != (&old.label, &old.content, &old.author);
+    let has_lost_text = new != *old
+        || versions
+            .iter()
+            .zip(&sources.versions)
+            .any(|(a, b)| (&a.label, &a.content, &a.tags) != (&b.label, &b.content, &b.tags));
+    let last = Version {
+        replaced_by: crate::base::id::Principal(NOBODY.to_owned()),
+        ..tx.version_of(&new, ChangeReason::Import)
+    };
+    for version in versions.into_iter().chain([last]) {
+        put(
+            tx,
+            sources.is_trashed,
+            TenantKey::Version(id, version.version),
+            Row::Version(Box::new(version)),
+        );
+    }
+    (new.version, new.updated_at) = (old.version.saturating_add(1), tx.now);
+    if is_reworded {
+        (new.statement, new.text_version) = (erased.edits.statement.clone(), new.version);
+    }
+    detach_edits(tx, &sources);
+    if sources.is_trashed {
+        tx.delete(TenantKey::Trash(Box::new(TenantKey::Vector(Item::Memory(id)))));
+        put_trashed(tx, TenantKey::Memory(id), Row::Memory(Box::new(new.clone())));
+    } else {
+        if is_reworded {
+            tx.set_vector(Item::Memory(id), &VectorDraft::Pending);
+        }
+        tx.replace_memory(old, new.clone(), ChangeKind::Updated);
+        super::erasure::take_evidence(tx, id, |one| evidence.contains(&one.id));
+        // A record may have aliases that the memory has lost, as in a rollback.
+        let has_aliases = |head: &Revision| matches!(&head.value, Value::Memory(shared) if !shared.aliases.is_empty());
+        if !is_unsupported
+            && let Some(record) = tx.rows().record(RecordKey::Memory(id))
+            && (has_lost_text || record.heads.len() > 1 || record.heads.iter().any(has_aliases))
+        {
+            // Peers drop their versions of it, too.
+            mark(
+                tx,
+                ErasedId::of_edited_generation(id, record.generation.saturating_add(1)),
+            );
+            tx.revived.insert(Item::Memory(id));
+        }
+    }
+    forget_former(tx, id.into(), &|one| evidence.contains(&one.id));
+    evidence.into_iter().for_each(|id| removal::erase(tx, id));
+    if has_lost_text {
+        clean_links(tx, erased, &new);
+    }
+    // Its other support is in the trash, so it follows, and returns with that.
+    if is_unsupported && let Some(memory) = tx.rows().memory(id) {
+        let cause = tx.removing.cause.replace(RemovalCause::Cleared);
+        super::delete::reopen_replaced(tx, &memory);
+        super::delete::erase(tx, &memory);
+        tx.removing.cause = cause;
+    }
+}
+
+/// Remembers the source of evidence that a memory loses, so that a later erasure still finds what it contributed.
+pub(super) fn note_former(tx: &mut Transaction<'_>, memory: MemoryId, number: u32, evidence: &Evidence) {
+    let is_gone = || {
+        tx.rows()
+            .removal(memory)
+            .is_some_and(|removal| removal.cause != RemovalCause::Restored && removal.gone_at.is_some())
+    };
+    if tx.format >= FormatVersion::FIFTH
+        && !tx.rows().was_erased(evidence.id)
+        && !is_gone()
+        && number <= Memory::EVIDENCE_KEPT_MAX
+    {
+        let mut bare = Evidence {
+            text: String::new(),
+            ..evidence.clone()
+        };
+        bare.scope.project.clear();
+        let row = RemovalRow::Trashed(Box::new(Row::Evidence(Box::new(bare))));
+        removal::put(tx, RemovalKey::Former(memory.into(), number, evidence.id.into()), row);
+    }
+}
+
+pub(super) fn forget_former(tx: &mut Transaction<'_>, memory: ErasedId, is_selected: &dyn Fn(&Evidence) -> bool) {
+    for (number, one) in tx
+        .rows()
+        .former_evidence(memory)
+        .into_iter()
+        .filter(|(_, one)| is_selected(one))
+    {
+        tx.delete(TenantKey::Removal(RemovalKey::Former(memory, number, one.id.into())));
+    }
+}
+
+fn put(tx: &mut Transaction<'_>, is_trashed: bool, key: TenantKey, row: Row) {
+    if is_trashed {
+        put_trashed(tx, key, row)
+    } else {
+        tx.put(key, row)
+    }
+}
+
+/// The evidence of an edit names the memory's session, which it now outlives.
+pub(super) fn detach_edits(tx: &mut Transaction<'_>, sources: &Sources) {
+    for source in sources
+        .all
+        .iter()
+        .filter(|source| source.act == Act::Edit && !source.evidence.text.is_empty())
+    {
+        let key = TenantKey::Evidence(sources.memory.id, source.number);
+        put(
+            tx,
+            sources.is_trashed || source.is_withdrawn,
+            key,
+            Row::Evidence(Box::new(source.evidence.clone())),
+        );
+    }
+}
+
+/// The links that the rules drew quote the erased wording, and name its author.
+fn clean_links(tx: &mut Transaction<'_>, erased: &Contribution, memory: &Memory) {
+    let cleaned = |link: &Link| {
+        let mut new = Link {
+            shared_terms: Vec::new(),
+            ..link.clone()
+        };
+        if link.origin == Origin::Conflict || !link.shared_terms.is_empty() {
+            new.reason.clear();
+        }
+        let resolver = new
+            .resolution
+            .iter_mut()
+            .filter(|resolution| resolution.stated)
+            .flat_map(|resolution| &mut resolution.by);
+        for author in resolver
+            .chain([&mut new.author])
+            .filter(|author| link.source == memory.id && erased.edits.authors.contains(author))
+        {
+            author.clone_from(&memory.author);
+        }
+        (link.confidence != Confidence::Explicit && link.reason != TAG && new != *link).then_some(new)
+    };
+    for link in tx.rows().links_at(memory.id, usize::MAX) {
+        if let Some(new) = cleaned(&link) {
+            tx.change_link(&link, new);
+        }
+    }
+    for new in tx.rows().trashed_links(memory.id).iter().filter_map(cleaned) {
+        put_trashed(tx, TenantKey::Link(new.id), Row::Link(Box::new(new)));
+    }
+    super::conflicts::refresh_reasons(tx, memory.id);
+}

@@ -1,0 +1,131 @@
+//! What a peer's removals mean here beyond its tombstones, and the eviction of a peer. From format 5.
+
+use super::Cause;
+use super::records::Records;
+use crate::apply::{delete, removal};
+use crate::base::format::FormatVersion;
+use crate::base::id::ErasedId;
+use crate::base::time::Millis;
+use crate::federation::{FederationKey, Record, RecordKey, Sharing, Value};
+use crate::governance::erasure::record::{ErasureRecord, SelectorKind};
+use crate::graph::memory::Memory;
+use crate::graph::removal::{HiddenPassages, RemovalCause};
+use crate::query::erasure::records::ErasedNames;
+use crate::query::ownership::{Sources, has_tag, is_evicted};
+use crate::state::curation::TAG;
+use crate::state::federation_rows::FederationRow;
+
+impl Records<'_, '_> {
+    /// A batch tells a peer of an erasure by text. Repeating the last record makes one, even if that erasure found nothing.
+    pub(super) fn announce_search(&mut self) {
+        let rows = self.tx.rows();
+        if self.tx.format >= FormatVersion::FIFTH
+            && self.tx.removing.screens_undo.contains(&SelectorKind::Text)
+            && let Some((_, key, _)) = rows.feed_entries(self.state.head.saturating_sub(1), 1).pop()
+            && let Some((previous, record)) = rows.sequenced_record(key)
+        {
+            let sequence = self.append_to_feed(key, Some(previous));
+            self.put(FederationKey::Record(key), FederationRow::Record(sequence, record));
+        }
+    }
+
+    pub(super) fn note_search(&mut self, peer: &str, at: Millis) {
+        removal::put_erasure(self.tx, ErasureRecord::plain(SelectorKind::PeerText, peer, at));
+        removal::undo::before_erasure(self.tx);
+        self.tx.removing.screens_undo.insert(SelectorKind::PeerText);
+    }
+
+    /// A peer may hide what it could also delete.
+    pub(super) fn hide(&mut self, peer: &str, all: &[HiddenPassages]) {
+        let sharing = Sharing::new(self.tx.rows().policy(), peer);
+        for passages in all
+            .iter()
+            .filter(|passages| sharing.of_project(&passages.project_key).receive)
+        {
+            let rows = self.tx.rows();
+            let turn = rows
+                .turn_row(passages.turn)
+                .or_else(|| rows.in_trash(|trash| trash.turn_row(passages.turn)));
+            if turn.is_none_or(|turn| turn.scope.project_key() == passages.project_key) {
+                delete::hide(self.tx, passages);
+            }
+        }
+    }
+
+    /// A memory is judged before its evidence goes, which may be on an earlier page than its own record.
+    pub(super) fn evict_unsupported(&mut self, peer: &str, keys: &[RecordKey]) {
+        self.cause = Cause::Eviction;
+        let rows = self.tx.rows();
+        let resting_on = |key: &RecordKey| match key {
+            RecordKey::Turn(id) => rows.turn_row(*id).map(|turn| turn.memories),
+            RecordKey::Evidence(_) => rows.record(*key).map(|record| record.references()),
+            _ => None,
+        };
+        let memories = keys.iter().filter_map(resting_on).flatten().map(RecordKey::Memory);
+        let all = memories
+            .chain(keys.iter().copied())
+            .filter_map(|key| Some((key.item()?, rows.record(key)?)));
+        let evicted: Vec<(ErasedId, Record)> = all.filter(|(_, record)| is_evicted(rows, record, peer)).collect();
+        let mut replaced = Vec::new();
+        for (id, record) in evicted {
+            for project in &record.projects {
+                removal::put_erasure(
+                    self.tx,
+                    ErasureRecord::plain(SelectorKind::Eviction, project, Millis(0)),
+                );
+            }
+            if let RecordKey::Memory(id) = record.key {
+                let links = self.tx.rows().links_at(id, usize::MAX).into_iter();
+                replaced.extend(
+                    links
+                        .filter(|link| link.resolution.is_some())
+                        .map(|link| link.other_end(id)),
+                );
+            }
+            removal::evict(self.tx, id);
+            self.delete(record.key);
+        }
+        self.project();
+        replaced.into_iter().for_each(|id| self.enqueue(RecordKey::Memory(id)));
+    }
+
+    /// What an evicted memory had replaced is current again. No record says so, because other sites keep the replacement.
+    pub(super) fn reopen_if_evicted(&self, memory: &mut Memory) {
+        let winner = memory.superseded_by.filter(|_| self.tx.format >= FormatVersion::FIFTH);
+        if winner
+            .and_then(|id| self.tx.rows().removal(id))
+            .is_some_and(|removal| removal.cause == RemovalCause::Evicted)
+        {
+            memory.valid_to = None;
+        }
+    }
+
+    /// Whether an item that a peer brings back may have something that an erasure by name meant here.
+    pub(super) fn returns_erased(&self, id: ErasedId, record: &Record) -> bool {
+        let rows = self.tx.rows();
+        let removal = rows.removal(id).filter(|removal| removal.cause.uses_trash());
+        let Some((removal, names)) =
+            removal.and_then(|removal| Some((removal.clone(), ErasedNames::of(rows, removal.at)?)))
+        else {
+            return false;
+        };
+        let is_erased = |value: &Value| match value {
+            Value::Turn(turn) => names.cover(&turn.scope, &turn.author, turn.recorded_at),
+            Value::Memory(memory) => match Sources::read(rows, memory.id) {
+                // An erasure has changed this site's copy, and the peer's is older.
+                Some(own) => own.memory.version > removal.version && own.memory.updated_at > memory.updated_at,
+                // A record does not say who edited or repeated a memory, or whom a note quotes.
+                None => {
+                    // This site dropped its copy when the peer erased a part of its own.
+                    let is_cleaned = rows.is_erased(ErasedId::of_edited_version(memory.id, removal.version));
+                    let has_other_sources =
+                        removal.version > 1 || memory.updated_at > memory.recorded_at || has_tag(memory, TAG);
+                    names.cover(&memory.scope, &memory.author, memory.recorded_at)
+                        || (has_other_sources && !is_cleaned && rows.last_erasure(SelectorKind::Name) >= removal.at)
+                }
+            },
+            _ => false,
+        };
+        record.heads.iter().any(|head| is_erased(&head.value))
+    }
+}

@@ -1,0 +1,251 @@
+//! Decides what an erasure does to one memory.
+
+use super::{Found, Search};
+use crate::base::format::FormatVersion;
+use crate::base::id::{MemoryId, Principal};
+use crate::base::scope::Scope;
+use crate::federation::{RecordKey, Value};
+use crate::governance::erasure::record::Name;
+use crate::governance::erasure::{Contribution, ErasedEdits, Target};
+use crate::graph::link::Link;
+use crate::graph::memory::{Evidence, Memory};
+use crate::query::erasure::contribution::{is_own_alias, is_own_change, quotes, without};
+use crate::query::erasure::notes::{retraction, rewordings};
+use crate::query::erasure::{derived, residue, until_format_4};
+use crate::query::ownership::{Source, Sources};
+use crate::state::tables::typed::TenantRows;
+
+/// The longest chain of replacements that is followed.
+const REPLACEMENTS_MAX: usize = 1_000;
+
+impl Search<'_> {
+    /// For a memory that is live or in the trash, and for the notes that were written from it.
+    pub(in crate::query::erasure) fn memory(&self, rows: TenantRows<'_>, id: MemoryId, found: &mut Found) {
+        let Some(sources) = Sources::read(rows, id) else { return };
+        let own = self.own_targets(rows, &sources);
+        let kept = match own.last().filter(|_| rows.format() >= FormatVersion::FIFTH) {
+            Some(Target::Memory(_)) => String::new(),
+            Some(Target::Contribution(erased)) => {
+                let left = without(rows, &sources, erased);
+                found.review.extend(left.needs_review.then_some(id));
+                for copy in conflict_copies(rows, &sources, erased) {
+                    // It names the original's author, but its first wording is the erased edit.
+                    found.add(self.contribution(&copy, true));
+                }
+                left.memory.content
+            }
+            _ => {
+                found.review.extend(self.may_have_written(rows, &sources).then_some(id));
+                return found.add(own);
+            }
+        };
+        for note in rewordings(rows, id, &sources.memory.content, &kept) {
+            match (self.takes(rows, note.memory.id), note.is_rewording()) {
+                (true, _) => found.add([Target::Memory(note.memory.id)]),
+                (false, true) => found.add(retraction(&note)),
+                (false, false) => _ = found.review.insert(note.memory.id),
+            }
+        }
+        found.add(own);
+    }
+
+    /// Whether it is the copy of a concurrent edit whose original is gone, and with it the evidence of who made that edit.
+    fn may_have_written(&self, rows: TenantRows<'_>, sources: &Sources) -> bool {
+        let is_orphan =
+            |value: &Value| matches!(value, Value::Memory(original) if Sources::read(rows, original.id).is_none());
+        sources.all.is_empty()
+            && self.names().any(|name| matches!(name, Name::Author(_)))
+            && rows
+                .record(RecordKey::Memory(sources.memory.id))
+                .is_some_and(|record| record.value().is_some_and(is_orphan))
+    }
+
+    fn own_targets(&self, rows: TenantRows<'_>, sources: &Sources) -> Vec<Target> {
+        if self.is_textual() {
+            self.by_text(rows, sources)
+        } else if rows.format() < FormatVersion::FIFTH {
+            until_format_4::targets(self, rows, &sources.memory, sources.is_trashed)
+        } else {
+            self.by_name(sources)
+        }
+    }
+
+    fn by_name(&self, sources: &Sources) -> Vec<Target> {
+        let (memory, leaves) = (&sources.memory, &|scope: &Scope, author: &Principal| {
+            self.origin(scope, author)
+        });
+        let is_origin = sources.origin_leaves(leaves);
+        let may_regain_support = sources
+            .all
+            .iter()
+            .any(|source| source.may_return() && !source.leaves(leaves));
+        if !(sources.outlives(leaves) || may_regain_support) || self.has(&Name::Project(memory.scope.project_key())) {
+            return vec![Target::Memory(memory.id)];
+        }
+        if is_origin && sources.is_rewording() {
+            return retraction(sources).collect();
+        }
+        Vec::from_iter(self.contribution(sources, is_origin))
+    }
+
+    fn contribution(&self, sources: &Sources, is_origin: bool) -> Option<Target> {
+        let (memory, leaves) = (&sources.memory, &|scope: &Scope, author: &Principal| {
+            self.origin(scope, author)
+        });
+        let evidence: Vec<_> = sources
+            .all
+            .iter()
+            .filter(|source| source.leaves(leaves))
+            .map(|source| source.evidence.id)
+            .collect();
+        let is_author = &|author: &Principal| self.is_author(author);
+        let has_part = is_origin
+            || !evidence.is_empty()
+            || memory
+                .aliases
+                .iter()
+                .any(|alias| is_own_alias(sources, alias, is_author))
+            || sources
+                .versions
+                .iter()
+                .any(|version| is_own_change(sources, version, is_author));
+        has_part.then(|| Target::Contribution(Box::new(Contribution::new(self.edits(memory), evidence, is_origin))))
+    }
+
+    /// A text takes the memory that has it or was made from it, whoever supports that.
+    fn by_text(&self, rows: TenantRows<'_>, sources: &Sources) -> Vec<Target> {
+        let memory = &sources.memory;
+        let quoting: Vec<&Source> = sources
+            .all
+            .iter()
+            .filter(|source| self.evidence(rows, &source.evidence))
+            .collect();
+        let has_support = sources.all.iter().any(Source::supports);
+        let counts = |source: &&Source| {
+            source.supports() || (!has_support && source.is_withdrawn && !source.evidence.text.is_empty())
+        };
+        let is_derived = |literal| {
+            let evidence: Vec<Evidence> = sources
+                .all
+                .iter()
+                .filter(counts)
+                .map(|source| source.evidence.clone())
+                .collect();
+            let quoting: Vec<&Evidence> = quoting
+                .iter()
+                .copied()
+                .filter(counts)
+                .map(|source| &source.evidence)
+                .collect();
+            derived::is_made_from(literal, memory, &evidence, &quoting)
+        };
+        // The federation records also keep the texts that lost to a concurrent edit.
+        let mut records = [RecordKey::Memory(memory.id), RecordKey::Attributes(memory.id)]
+            .into_iter()
+            .filter_map(|key| rows.record(key));
+        if residue::texts(memory, &sources.versions)
+            .iter()
+            .any(|text| self.matches(text))
+            || records.any(|record| residue::of_record(&record).iter().any(|text| self.matches(text)))
+            || matches!(self, Self::Literal(literal) if is_derived(literal))
+        {
+            return vec![Target::Memory(memory.id)];
+        }
+        let loses_its_turn = |source: &Source| {
+            let turn = source.evidence.turn.as_ref().and_then(|span| {
+                rows.turn(span.turn)
+                    .or_else(|| rows.in_trash(|trash| trash.turn(span.turn)))
+            });
+            turn.is_some_and(|turn| self.turn(&turn)) || self.evidence(rows, &source.evidence)
+        };
+        if rows.format() >= FormatVersion::FIFTH
+            && sources.is_rewording()
+            && sources.quotation().is_some_and(loses_its_turn)
+        {
+            // The rest of that conversation has been curated, and might only suggest the note again.
+            let own = sources
+                .quotation()
+                .and_then(|source| Some(Target::Curation(source.evidence.turn.as_ref()?.turn)));
+            return retraction(sources)
+                .filter(|target| Some(target) != own.as_ref())
+                .collect();
+        }
+        // The scan of the trash finds the rest.
+        let live: Vec<_> = quoting
+            .iter()
+            .filter(|source| !sources.is_trashed && !source.is_withdrawn)
+            .map(|source| source.evidence.id)
+            .collect();
+        Vec::from_iter((!live.is_empty()).then_some(Target::Evidence(memory.id, live)))
+    }
+
+    pub(in crate::query::erasure) fn edits(&self, memory: &Memory) -> ErasedEdits {
+        let author = |name: &Name| match name {
+            Name::Author(author) => Some(Principal(author.clone())),
+            _ => None,
+        };
+        ErasedEdits {
+            memory: memory.id,
+            version: memory.version,
+            authors: self.names().filter_map(author).collect(),
+            statement: memory.statement.clone(),
+        }
+    }
+
+    fn takes(&self, rows: TenantRows<'_>, id: MemoryId) -> bool {
+        Sources::read(rows, id).is_some_and(|sources| self.own_targets(rows, &sources).contains(&Target::Memory(id)))
+    }
+
+    /// Whether a live memory passes from the erased author to somebody else.
+    pub(super) fn is_inherited(&self, rows: TenantRows<'_>, id: MemoryId) -> bool {
+        let sources = Sources::read(rows, id).filter(|sources| !sources.is_trashed);
+        sources.is_some_and(
+            |sources| matches!(self.by_name(&sources).last(), Some(Target::Contribution(erased)) if erased.is_origin),
+        )
+    }
+
+    /// Whether the reason for which this link closed a memory is erased, and with it all that has replaced the winner since.
+    pub(super) fn takes_closure(&self, rows: TenantRows<'_>, link: &Link) -> bool {
+        let resolution = link
+            .resolution
+            .as_ref()
+            .filter(|_| rows.format() >= FormatVersion::FOURTH);
+        let Some((winner, by)) = resolution.and_then(|one| Some((rows.memory(one.winner?)?, &one.by))) else {
+            return false;
+        };
+        let later = std::iter::successors(winner.superseded_by, |id| rows.memory(*id)?.superseded_by);
+        (self.takes(rows, winner.id) || (by.as_ref().is_some_and(|by| self.is_author(by)) && self.link(rows, link)))
+            && later
+                .take(REPLACEMENTS_MAX)
+                .all(|id| rows.memory(id).is_none() || self.takes(rows, id))
+    }
+}
+
+/// An edit that lost to a concurrent one at another site lives on as a memory of its own, without evidence.
+fn conflict_copies(rows: TenantRows<'_>, sources: &Sources, erased: &Contribution) -> impl Iterator<Item = Sources> {
+    let id = sources.memory.id;
+    let revisions = rows
+        .record(RecordKey::Memory(id))
+        .into_iter()
+        .flat_map(|record| record.heads.into_iter().map(|head| head.id).chain(record.superseded));
+    let is_erased = move |copy: &Sources| {
+        let mut writers = sources.all.iter().filter(|source| {
+            quotes(
+                source,
+                copy.versions
+                    .first()
+                    .map_or(&copy.memory.content, |first| &first.content),
+            )
+        });
+        writers.any(|source| erased.evidence.contains(&source.evidence.id))
+    };
+    let linked = rows
+        .links_at(id, usize::MAX)
+        .into_iter()
+        .chain(rows.trashed_links(id))
+        .map(move |link| link.other_end(id));
+    let candidates = revisions.map(move |revision| revision.conflict_copy(id)).chain(linked);
+    candidates
+        .filter_map(move |copy| Sources::read(rows, copy))
+        .filter(move |copy| copy.memory.recorded_at == sources.memory.recorded_at && is_erased(copy))
+}

@@ -1,0 +1,132 @@
+//! What a batch says beside its records: when its site last erased a text, and which passages recall must leave out.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::{ErasedId, MemoryId, TurnId};
+use waggle_domain::base::kind::Kind;
+use waggle_domain::base::statement::Fingerprint;
+use waggle_domain::base::time::Millis;
+use waggle_domain::federation::{Action, Batch, RecordKey, Value};
+use waggle_domain::graph::removal::HiddenPassages;
+use waggle_domain::graph::transcript::Turn;
+use waggle_domain::state::tables::typed::TenantRows;
+use waggle_language::deleted::hidden_passages;
+use waggle_proto::log::decode_shipped;
+use waggle_proto::wire::federation;
+
+/// Turns in one command.
+const HIDDEN_AT_ONCE: usize = 256;
+/// A search that a peer dates further ahead is noted once its time has come.
+const AHEAD_MAX: i64 = 300 * Millis::SECOND;
+
+pub(super) fn attach(rows: TenantRows<'_>, batch: &mut federation::Batch) {
+    batch.searched_at = rows.retention().unmarked_until().0;
+    // Nothing was ever removed.
+    if rows.removal_state().last_batch == 0 {
+        return;
+    }
+    for shipped in batch
+        .records
+        .iter()
+        .filter_map(|bytes| decode_shipped(bytes, &mut { usize::MAX }).ok())
+    {
+        match (shipped.record.key, shipped.record.is_deleted()) {
+            (RecordKey::Memory(id), true) if rows.is_erased(ErasedId::of_deletion(id)) => {
+                batch.deleted.extend(id.bytes())
+            }
+            (RecordKey::Turn(id), false) => {
+                let Some(hidden) = hidden_passages(rows, id) else {
+                    continue;
+                };
+                let whole_turn = hidden.statements.is_empty().then_some(Fingerprint(0));
+                for statement in hidden.statements.into_iter().chain(whole_turn) {
+                    batch
+                        .passages
+                        .extend(id.bytes().into_iter().chain(statement.0.to_be_bytes()));
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Notices {
+    searched_at: Millis,
+    deleted: Vec<u8>,
+    passages: Vec<u8>,
+}
+
+impl Notices {
+    pub(super) fn take(batch: &mut federation::Batch) -> Self {
+        Self {
+            searched_at: Millis(batch.searched_at),
+            deleted: std::mem::take(&mut batch.deleted),
+            passages: std::mem::take(&mut batch.passages),
+        }
+    }
+
+    /// What to propose before the batch, while its deleted memories still have their evidence. A notice counts only for a
+    /// record of the batch.
+    pub(super) fn actions(&self, rows: TenantRows<'_>, peer: &str, now: Millis, batch: &Batch) -> Vec<Action> {
+        if rows.format() < FormatVersion::FIFTH {
+            return Vec::new();
+        }
+        let (mut tombstones, mut projects) = (BTreeSet::new(), BTreeMap::new());
+        for record in batch.records.iter().map(|shipped| &shipped.record) {
+            match (record.key, record.value()) {
+                (RecordKey::Memory(id), None)
+                    if rows
+                        .record(record.key)
+                        .is_some_and(|own| own.generation <= record.generation) =>
+                {
+                    _ = tombstones.insert(id)
+                }
+                (RecordKey::Turn(id), Some(Value::Turn(turn))) => _ = projects.insert(id, turn.scope.project_key()),
+                _ => {}
+            }
+        }
+        let mut hidden = BTreeMap::new();
+        let mut hide = |project: &str, turn: TurnId, statement: Fingerprint| {
+            let passages = hidden
+                .entry(turn)
+                .or_insert_with(|| HiddenPassages::new(project.to_owned(), turn, Vec::new()));
+            if statement != Fingerprint(0) && passages.statements.len() < Turn::MEMORIES_MAX {
+                passages.statements.push(statement);
+            }
+        };
+        let deleted = self.deleted.as_chunks().0.iter().map(|id| MemoryId::from_bytes(*id));
+        let deleted = deleted
+            .filter(|id| tombstones.remove(id))
+            .filter_map(|id| rows.memory(id));
+        // A name or a question asserts nothing.
+        for memory in deleted.filter(|memory| !matches!(memory.kind, Kind::Entity | Kind::Question)) {
+            for span in rows
+                .evidence(memory.id, usize::MAX)
+                .into_iter()
+                .filter_map(|(_, one)| one.turn)
+            {
+                hide(&memory.scope.project_key(), span.turn, memory.statement.exact);
+            }
+        }
+        for entry in self.passages.chunks_exact(24) {
+            if let Some((turn, statement)) = entry
+                .first_chunk()
+                .map(|id| TurnId::from_bytes(*id))
+                .zip(entry.last_chunk())
+                && let Some(project) = projects.get(&turn)
+            {
+                hide(project, turn, Fingerprint(u64::from_be_bytes(*statement)));
+            }
+        }
+        let hidden: Vec<HiddenPassages> = hidden.into_values().collect();
+        let is_news = self.searched_at > rows.peer_searched_at(peer) && self.searched_at <= now.plus(AHEAD_MAX);
+        let search = is_news.then_some(Action::NoteSearch(self.searched_at));
+        hidden
+            .chunks(HIDDEN_AT_ONCE)
+            .map(|some| Action::Hide(some.to_vec()))
+            .chain(search)
+            .collect()
+    }
+}
