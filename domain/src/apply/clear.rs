@@ -184,6 +184,8 @@ impl Step<'_> {
             .filter(|source| !source.is_withdrawn && source.leaves(leaves))
             .count();
         if lost == 0 && memory.scope.session_id != session {
+            // An edit may name a session that the memory has since left.
+            super::contribution::detach_edits(tx, &sources, |named| named == session);
             return;
         }
         if !sources.outlives(leaves) {
@@ -203,7 +205,7 @@ impl Step<'_> {
             }
             return;
         }
-        super::contribution::detach_edits(tx, &sources);
+        super::contribution::detach_edits(tx, &sources, |_| true);
         if let Some(heir) = sources.heir(leaves).filter(|_| memory.scope.session_id == session) {
             let scope = Scope {
                 project: memory.scope.project.clone(),

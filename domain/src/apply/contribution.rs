@@ -71,7 +71,7 @@ pub(super) fn erase(tx: &mut Transaction<'_>, erased: &Contribution) {
     if is_reworded {
         (new.statement, new.text_version) = (erased.edits.statement.clone(), new.version);
     }
-    detach_edits(tx, &sources);
+    detach_edits(tx, &sources, |_| true);
     if sources.is_trashed {
         tx.delete(TenantKey::Trash(Box::new(TenantKey::Vector(Item::Memory(id)))));
         put_trashed(tx, TenantKey::Memory(id), Row::Memory(Box::new(new.clone())));
@@ -151,19 +151,22 @@ fn put(tx: &mut Transaction<'_>, is_trashed: bool, key: TenantKey, row: Row) {
 }
 
 /// The evidence of an edit names the memory's session, which it now outlives.
-pub(super) fn detach_edits(tx: &mut Transaction<'_>, sources: &Sources) {
+pub(super) fn detach_edits(tx: &mut Transaction<'_>, sources: &Sources, is_left: impl Fn(&str) -> bool) {
     for source in sources
         .all
         .iter()
         .filter(|source| source.act == Act::Edit && !source.evidence.text.is_empty())
     {
         let key = TenantKey::Evidence(sources.memory.id, source.number);
-        put(
-            tx,
-            sources.is_trashed || source.is_withdrawn,
-            key,
-            Row::Evidence(Box::new(source.evidence.clone())),
-        );
+        let is_trashed = sources.is_trashed || source.is_withdrawn;
+        let stored = if is_trashed {
+            tx.rows().trashed(&key)
+        } else {
+            tx.rows().get(key.clone())
+        };
+        if matches!(stored, Some(Row::Evidence(stored)) if is_left(&stored.scope.session_id)) {
+            put(tx, is_trashed, key, Row::Evidence(Box::new(source.evidence.clone())));
+        }
     }
 }
 
