@@ -73,6 +73,11 @@ impl TenantRows<'_> {
         read(TenantRows::new(&TrashTables(self), self.tenant()))
     }
 
+    /// Reads from the live rows, or else from the trash.
+    pub(crate) fn live_or_trashed<T>(self, read: impl Fn(TenantRows<'_>) -> Option<T>) -> Option<T> {
+        read(self).or_else(|| self.in_trash(read))
+    }
+
     pub(crate) fn trashed(&self, key: &TenantKey) -> Option<Row> {
         unwrapped(self.get(TenantKey::Trash(Box::new(key.clone())))?)
     }

@@ -43,9 +43,7 @@ impl Records<'_, '_> {
             .filter(|passages| sharing.of_project(&passages.project_key).receive)
         {
             let rows = self.tx.rows();
-            let turn = rows
-                .turn_row(passages.turn)
-                .or_else(|| rows.in_trash(|trash| trash.turn_row(passages.turn)));
+            let turn = rows.live_or_trashed(|rows| rows.turn_row(passages.turn));
             if turn.is_none_or(|turn| turn.scope.project_key() == passages.project_key) {
                 delete::hide(self.tx, passages);
             }

@@ -29,13 +29,11 @@ pub(super) fn quotes(rows: TenantRows<'_>, literal: &Literal, evidence: &Evidenc
     if !ends.into_iter().flatten().any(|word| literal.contains(word)) {
         return false;
     }
-    let Some((span, turn)) = evidence.turn.as_ref().and_then(|span| {
-        Some((
-            span,
-            rows.turn(span.turn)
-                .or_else(|| rows.in_trash(|trash| trash.turn(span.turn)))?,
-        ))
-    }) else {
+    let Some((span, turn)) = evidence
+        .turn
+        .as_ref()
+        .and_then(|span| Some((span, rows.live_or_trashed(|rows| rows.turn(span.turn))?)))
+    else {
         // A short statement that was stored by itself may have nothing to do with a long text that also makes it.
         let is_most_of_it = 2 * evidence.text.len() > literal.len();
         return (evidence.turn.is_some() || is_most_of_it) && is_fragment(literal, &evidence.text);

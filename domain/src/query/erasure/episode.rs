@@ -24,9 +24,7 @@ pub(crate) fn targets(rows: TenantRows<'_>, id: MemoryId) -> Option<Vec<Target>>
         return Some(named);
     }
     let turn_of = |target: &Target| match target {
-        Target::Turn(id) => rows
-            .turn_row(*id)
-            .or_else(|| rows.in_trash(|trash| trash.turn_row(*id))),
+        Target::Turn(id) => rows.live_or_trashed(|rows| rows.turn_row(*id)),
         _ => None,
     };
     let quoted: Vec<Turn> = named.iter().filter_map(turn_of).collect();

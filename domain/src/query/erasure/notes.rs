@@ -28,10 +28,10 @@ fn borrows(rows: TenantRows<'_>, note: &Sources, erased: &BTreeSet<String>) -> b
     let Some(quoted) = note.quotation().map(|source| &source.evidence) else {
         return false;
     };
-    let turn = quoted.turn.as_ref().and_then(|span| {
-        rows.turn(span.turn)
-            .or_else(|| rows.in_trash(|trash| trash.turn(span.turn)))
-    });
+    let turn = quoted
+        .turn
+        .as_ref()
+        .and_then(|span| rows.live_or_trashed(|rows| rows.turn(span.turn)));
     let said = terms(turn.as_ref().map_or(&quoted.text, |turn| &turn.text));
     terms(&note.memory.content)
         .intersection(erased)

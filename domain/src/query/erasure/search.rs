@@ -66,7 +66,7 @@ impl Found {
                     let left = |rows: TenantRows<'_>| {
                         Some(edits::without(rows, &rows.memory(edits.memory)?, &edits.authors).memory)
                     };
-                    (left(rows).or_else(|| rows.in_trash(left)), &mut **edits)
+                    (rows.live_or_trashed(left), &mut **edits)
                 }
                 Target::Contribution(erased) => {
                     let sources = Sources::read(rows, erased.edits.memory);

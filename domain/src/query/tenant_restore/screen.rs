@@ -105,7 +105,8 @@ pub(crate) fn keeps_in_undo(
                 .chain([&link.author])
                 .any(|author| names.has_author(author, Millis(0)))
                 || screen
-                    .present(|rows| rows.link(link.id))
+                    .rows
+                    .live_or_trashed(|rows| rows.link(link.id))
                     .is_none_or(|present| present.reason != link.reason || present.shared_terms != link.shared_terms)
         }
         (Some(names), Difference::Put(Record::Session(session), _)) => {
@@ -132,11 +133,6 @@ struct Screen<'a> {
 }
 
 impl Screen<'_> {
-    /// Reads from the live rows, or else from the trash.
-    fn present<T>(&self, read: impl Fn(TenantRows<'_>) -> Option<T>) -> Option<T> {
-        read(self.rows).or_else(|| self.rows.in_trash(read))
-    }
-
     /// Whether an item that is not live was searched in this version.
     fn was_searched(&self, id: impl Into<ErasedId>, version: u32) -> bool {
         self.searched_at.is_none_or(|searched| {
@@ -190,7 +186,7 @@ impl Screen<'_> {
             Difference::Put(Record::Link(link), _) => return self.link(link),
             Difference::Version(memory, version) => {
                 let key = TenantKey::Version(*memory, version.version);
-                if let Some(Row::Version(present)) = self.present(|rows| rows.get(key.clone())) {
+                if let Some(Row::Version(present)) = self.rows.live_or_trashed(|rows| rows.get(key.clone())) {
                     *version = present;
                     return true;
                 }
@@ -224,7 +220,9 @@ impl Screen<'_> {
 
     /// A session without a title gets one from the first turn that returns.
     fn session(&self, session: &mut Session) -> bool {
-        let present = self.present(|rows| rows.session(&name_key(&session.project), &session.session_id));
+        let present = self
+            .rows
+            .live_or_trashed(|rows| rows.session(&name_key(&session.project), &session.session_id));
         match present {
             Some(present) if present.title != session.title => session.title.clear(),
             Some(_) => {}
@@ -257,7 +255,9 @@ impl Screen<'_> {
         if !needs_proof {
             return true;
         }
-        let Some((present, versions)) = self.present(|rows| Some((rows.memory(id)?, rows.versions(id, usize::MAX))))
+        let Some((present, versions)) = self
+            .rows
+            .live_or_trashed(|rows| Some((rows.memory(id)?, rows.versions(id, usize::MAX))))
         else {
             return !lost_history && rows.redirect(id).is_none() && self.was_searched(id, record.memory.version);
         };
@@ -294,7 +294,7 @@ impl Screen<'_> {
         {
             return false;
         }
-        let present = self.present(|rows| rows.link(link.id));
+        let present = self.rows.live_or_trashed(|rows| rows.link(link.id));
         let is_clean = match &present {
             Some(_) => self.searched_at.is_none(),
             // A peer does not say whether it deleted a link or erased it.

@@ -152,10 +152,11 @@ impl Search<'_> {
             return vec![Target::Memory(memory.id)];
         }
         let loses_its_turn = |source: &Source| {
-            let turn = source.evidence.turn.as_ref().and_then(|span| {
-                rows.turn(span.turn)
-                    .or_else(|| rows.in_trash(|trash| trash.turn(span.turn)))
-            });
+            let turn = source
+                .evidence
+                .turn
+                .as_ref()
+                .and_then(|span| rows.live_or_trashed(|rows| rows.turn(span.turn)));
             turn.is_some_and(|turn| self.turn(&turn)) || self.evidence(rows, &source.evidence)
         };
         if rows.format() >= FormatVersion::FIFTH
