@@ -4,6 +4,7 @@ use crate::base::id::Principal;
 use crate::graph::memory::Memory;
 use crate::state::curation::TAG;
 use crate::state::tables::typed::TenantRows;
+use crate::state::tables::{Row, TenantKey};
 
 impl TenantRows<'_> {
     /// Who last changed the text. `None` while the author's own words stand.
@@ -24,9 +25,16 @@ impl TenantRows<'_> {
 
     /// Whose words a curator made a note from. The note's `author` is only who submitted it.
     pub fn speaker_of(&self, memory: &Memory) -> Option<Principal> {
-        let evidence = super::ownership::has_tag(memory, TAG)
-            .then(|| self.evidence_of(memory, Memory::EVIDENCE_KEPT_MAX as usize))?;
-        evidence
+        if !super::ownership::has_tag(memory, TAG) {
+            return None;
+        }
+        // Recall asks this for every note, and it is nearly always the first evidence.
+        if let Some(Row::Evidence(first)) = self.get(TenantKey::Evidence(memory.id, 1))
+            && first.turn.is_some()
+        {
+            return Some(first.author);
+        }
+        self.evidence_of(memory, Memory::EVIDENCE_KEPT_MAX as usize)
             .into_iter()
             .rfind(|(_, one)| one.turn.is_some())
             .map(|(_, one)| one.author)
