@@ -91,7 +91,7 @@ await test("only onError brings a default deadline", async (t) => {
     const failure = (options: Partial<MiddlewareOptions>) =>
         generateText({ model: model({ deadlineMs: undefined, ...options }), prompt: ADDRESS }).then(
             () => assert.fail("the call succeeded"),
-            (error: WaggleError) => error.message,
+            (error: unknown) => (error as WaggleError).message,
         );
     const onError = (error: unknown) => assert.fail(error as Error);
     const [plain, handled] = await Promise.all([failure({}), failure({ onError })]);
