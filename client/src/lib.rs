@@ -14,4 +14,5 @@ pub mod peers;
 mod platform;
 pub mod program;
 mod project;
+mod prompt_author;
 mod responses;

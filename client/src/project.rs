@@ -65,6 +65,16 @@ impl Project {
             is_personal,
         }))
     }
+
+    /// Whether a repository or a settings file around a directory decides its project.
+    pub(crate) fn is_named(dir: &Path) -> bool {
+        work_tree(dir).is_some() || dir.ancestors().any(|folder| folder.join(SETTINGS_FILE).is_file())
+    }
+
+    /// The project of a repository with only this remote.
+    pub(crate) fn name_of_remote(url: &str) -> Option<String> {
+        Some(bounded(&unreserved(Remotes::of_url(url)?.project)))
+    }
 }
 
 struct Settings {

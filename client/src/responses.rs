@@ -137,6 +137,7 @@ pub(crate) struct AgentContext {
 #[serde(default)]
 pub(crate) struct ContextLine {
     pub(crate) text: String,
+    pub(crate) parts: Vec<String>,
     pub(crate) content: String,
     pub(crate) origin: String,
     pub(crate) section: String,

@@ -4,12 +4,17 @@
 //! Input is UTF-8 (see [`crate::text`]) and is read one record at a time. An unreadable record is skipped and named.
 
 mod activity;
+mod author;
 mod chatgpt;
+mod claude_code;
 mod cline;
+mod codex;
 mod copilot;
 mod detect;
+mod dialog;
+mod episodes;
+mod events;
 mod letta;
-mod logs;
 mod markdown_logs;
 mod memories;
 mod message_id;
@@ -22,14 +27,15 @@ mod sessions;
 mod shell;
 mod skipped;
 
+pub use author::{LogHeader, PromptAuthor, counted_role, is_headless_entrypoint};
 pub use chatgpt::{is_unknown_archive, unpack_chatgpt, unpack_memories};
 pub use detect::{Detected, Format, detect};
+pub use events::{DIALOG_SUFFIX, INTERJECTION_SUFFIX};
 pub use letta::unquoted;
-pub use logs::INTERJECTION_SUFFIX;
 pub use memories::{convert_memories, convert_memories_per_user};
 pub use message_id::{MessageIds, fingerprint};
-pub use messages::{Conversation, convert_conversations, convert_episodes};
-pub use opencode::opencode_activity;
+pub use messages::{Conversation, convert_conversations, convert_episodes, convert_episodes_by};
+pub use opencode::{opencode_activity, opencode_answers};
 pub use prompt::{typed_text, without_private};
 pub use skipped::Skipped;
 
@@ -43,6 +49,18 @@ fn string<'a>(value: &'a Value, name: &str) -> &'a str {
 /// A member that is a list; empty otherwise.
 fn list<'a>(value: &'a Value, name: &str) -> &'a [Value] {
     value[name].as_array().map(Vec::as_slice).unwrap_or_default()
+}
+
+/// A string, or the texts of a list of blocks.
+fn text_of(content: &Value) -> String {
+    match content {
+        Value::Array(blocks) => blocks
+            .iter()
+            .map(|block| string(block, "text"))
+            .collect::<Vec<_>>()
+            .join("\n"),
+        other => other.as_str().unwrap_or_default().to_owned(),
+    }
 }
 
 /// An id that may be a string or a number; empty otherwise.

@@ -2,6 +2,7 @@
 //! input. [`normalize`] repairs how a value is spelled; [`validate`] enforces the schema and fills in defaults.
 
 mod field;
+mod node_type;
 mod normalize;
 pub(crate) mod times;
 mod types;
@@ -12,6 +13,7 @@ use waggle_formats::check::canonical_metadata;
 use xxhash_rust::xxh3::Xxh3;
 
 pub(crate) use field::{Field, FieldKind, Surface, Visibility, fields_of};
+pub(crate) use node_type::NodeType;
 pub(crate) use normalize::normalize;
 pub(crate) use types::*;
 pub(crate) use validate::{unknown_field, validate};

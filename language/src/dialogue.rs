@@ -26,7 +26,22 @@ const STANDING: [&str; 12] = [
 
 /// Whether a sentence claims to hold beyond the task at hand.
 pub fn is_standing(text: &str) -> bool {
-    has_phrase(text, STANDING)
+    has_phrase(&with_do_not(text), STANDING)
+}
+
+/// The text in lower case, with "do not" where a clause opens with "don't". After a subject, it forbids nothing.
+fn with_do_not(text: &str) -> String {
+    let lower = text.to_lowercase().replace('’', "'");
+    let (mut words, mut opens_clause) = (Vec::new(), true);
+    for word in lower.split_whitespace() {
+        words.push(if opens_clause && matches!(word, "don't" | "dont") {
+            "do not"
+        } else {
+            word
+        });
+        opens_clause = !word.ends_with(char::is_alphanumeric) || list!("please and but also so just then").has(word);
+    }
+    words.join(" ")
 }
 
 pub(crate) fn has_phrase<'a>(text: &str, phrases: impl IntoIterator<Item = &'a str>) -> bool {
@@ -37,6 +52,13 @@ pub(crate) fn has_phrase<'a>(text: &str, phrases: impl IntoIterator<Item = &'a s
 /// Whether a prompt has a clause that asserts something. A bare order has no subject and no auxiliary verb.
 pub fn asserts(prompt: &str) -> bool {
     has_phrase(prompt, "we i is are was were has have isn aren doesn".split(' ')) || is_explicit(prompt)
+}
+
+/// Whether an order holds only for the task at hand, as "Don't change anything yet" does.
+pub fn is_for_now(sentence: &str) -> bool {
+    const NOW: &str = "yet,for now,right now,this time,at the moment,anything";
+    const LASTING: &str = "always,never,unless,whenever,without,from now on,going forward,in,under,to";
+    has_phrase(sentence, NOW.split(',')) && !has_phrase(sentence, LASTING.split(','))
 }
 
 /// Whether a preference is the speaker's own, and not tied to the project in which it was said.
@@ -101,8 +123,12 @@ pub fn without_success_reports(answer: &str) -> String {
             .map(|word| word.trim_matches(|c: char| !c.is_alphanumeric()))
             .collect();
         // In the middle of a sentence, such a word more often describes the system.
-        let mut ends = words.iter().take(2).chain(words.iter().rev().take(2));
-        words.len() <= 16 && ends.any(|word| success.has(word))
+        let mut ends = (0..words.len()).filter(|at| *at < 2 || at + 2 >= words.len());
+        let is_instruction = |at: usize| {
+            words[at] == "pass"
+                && (at == 0 || list!("not don't never always to just then now also you please").has(words[at - 1]))
+        };
+        words.len() <= 16 && ends.any(|at| success.has(words[at]) && !is_instruction(at))
     };
     let sentences = answer
         .split_inclusive(['\n', '!'])
@@ -114,12 +140,24 @@ pub fn without_success_reports(answer: &str) -> String {
 pub fn is_explicit(sentence: &str) -> bool {
     const CUES: &str = "always,never,must,unless,whenever,do not,from now on,going forward,by default,decided,decision,agreed,\
                         chose,switched,no longer,we use,ll use,will use,going with,i prefer,we prefer,i like,rather";
-    has_phrase(sentence, CUES.split(','))
+    has_phrase(&with_do_not(sentence), CUES.split(','))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_contraction_forbids_as_the_full_form_does() {
+        assert!(is_explicit("Don’t moor to port") && is_standing("Thanks, and please don't moor to port"));
+        assert!(!is_explicit("The tides don't load"));
+    }
+
+    #[test]
+    fn an_instruction_to_pass_something_is_no_report() {
+        let advice = "Pass --frozen to the installer. Never pass --force.";
+        assert_eq!(without_success_reports(&format!("All tests pass. {advice}")), advice);
+    }
 
     #[test]
     fn answers_are_told_from_other_replies() {

@@ -1,5 +1,7 @@
 //! Recognises statements that make no sense alone.
 
+use std::ops::Range;
+
 const PRONOUNS: [&str; 7] = ["it", "them", "this", "that", "these", "those", "there"];
 
 /// Whether a text was cut inside a quotation or inline code, only announces what follows, or is too short to name what its
@@ -10,6 +12,22 @@ pub fn is_fragment(text: &str) -> bool {
     let words: Vec<&str> = text.trim_end_matches(['.', '!']).split_whitespace().take(6).collect();
     let points_back = words.len() < 6 && words.last().is_some_and(|last| PRONOUNS.contains(last));
     is_open || points_back || count('`') % 2 == 1 || text.trim_end().ends_with(':')
+}
+
+/// The sentence of a text that has this span. A line break ends one too.
+pub fn sentence_around(text: &str, span: Range<usize>) -> Range<usize> {
+    let ends = text.char_indices().filter_map(|(at, c)| {
+        let end = at + c.len_utf8();
+        let is_stop = matches!(c, '.' | '!' | '?') && text[end..].starts_with(char::is_whitespace);
+        let is_abbreviation = || {
+            ["e.g.", "i.e.", "vs.", "etc."]
+                .iter()
+                .any(|short| text[..end].ends_with(short))
+        };
+        (matches!(c, '\n' | '。' | '！' | '？') || (is_stop && !is_abbreviation())).then_some(end)
+    });
+    let start = ends.clone().take_while(|end| *end <= span.start).last().unwrap_or(0);
+    start..ends.into_iter().find(|end| *end >= span.end).unwrap_or(text.len())
 }
 
 #[cfg(test)]

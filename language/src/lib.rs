@@ -8,6 +8,7 @@ pub mod deleted;
 pub mod dialogue;
 pub mod extract;
 pub mod fragment;
+pub mod overlap;
 pub mod passage;
 pub mod quotation;
 pub mod read;

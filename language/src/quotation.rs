@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use crate::extract::mask_own_output;
 use crate::extract::structure::{blank, mask_markdown, mask_scaffolding};
+use crate::extract::{is_mostly_english, mask_own_output};
 use crate::read::list::WordList;
-use crate::text::word_terms;
+use crate::text::{is_unspaced, word_terms};
 
 /// Of a longer message, only a short first and last paragraph count as typed.
 const TYPED_BYTES_MAX: usize = 2_000;
@@ -27,12 +27,28 @@ const POINTERS: WordList = WordList::new("this these following below here attach
 const TEXT_TASKS: WordList = WordList::new(
     "summarise summarize translate proofread critique rewrite rephrase pasted pasting copied forwarded forwarding tldr",
 );
+/// In other languages, parts of the words for such an order or such a text.
+const OTHER_INTRODUCTIONS: &str = "zusammen übersetz artikel resum résum tradu artículo artigo articol article riassum samenvat vertaal \
+    streść przetłumacz artykuł özetle çevir makale перескаж резюмир перевед стать підсум переклад статт 总结 總結 概括 摘要 翻译 翻譯 \
+    文章 要約 まとめ 翻訳 訳し 記事 요약 번역 기사 لخص ترجم مقال सारांश अनुवाद ringkas terjemah สรุป แปล";
+/// Words of a clause that ends in a colon or stands on a line of its own. Fewer are a label, such as "Important".
+const INTRODUCTION_WORDS_MIN: usize = 3;
+/// Words from which the rest of a message is a document, if a short line precedes it.
+const DOCUMENT_WORDS_MIN: usize = 40;
 /// Quotation marks, and the number of words from which they enclose a quotation and not a name or a command.
-const MARKS: [(char, char, usize); 7] = [
+const MARKS: [(char, char, usize); 15] = [
     ('"', '"', 4),
     ('“', '”', 4),
     ('„', '“', 4),
+    ('„', '”', 4),
+    ('”', '”', 4),
     ('«', '»', 4),
+    ('»', '«', 4),
+    ('‹', '›', 4),
+    ('‚', '‘', 4),
+    ('「', '」', 4),
+    ('『', '』', 4),
+    ('＂', '＂', 4),
     ('‘', '’', 4),
     ('\'', '\'', 4),
     ('`', '`', 8),
@@ -44,12 +60,13 @@ const COPIED_WORDS: usize = 4;
 pub fn unquoted(message: &str) -> String {
     let text = mask_markdown(&mask_scaffolding(&mask_own_output(message)));
     let mut ranges: Vec<Range<usize>> = MARKS.iter().flat_map(|marks| enclosed(&text, *marks)).collect();
+    let is_english = is_mostly_english(first_own_line(&text));
     let mut start = 0;
     for line in text.split_inclusive('\n') {
         let end = start + line.len();
         if line.trim_start().starts_with('>') {
             ranges.push(start..end);
-        } else if let Some(from) = announced(line).map(|at| start + at) {
+        } else if let Some(from) = announced(line, is_english).map(|at| start + at) {
             let rest = message.get(from..).unwrap_or_default().trim_start();
             // Without a mark, nothing says where the pasted text ends.
             if !is_delimited(rest) {
@@ -59,7 +76,7 @@ pub fn unquoted(message: &str) -> String {
         }
         start = end;
     }
-    ranges.extend(introduced(message).map(|from| from..text.len()));
+    ranges.extend(introduced(message, is_english).map(|from| from..text.len()));
     blank(&text, ranges.into_iter())
 }
 
@@ -71,7 +88,7 @@ pub fn typed(message: &str) -> String {
     }
     let first = message.find("\n\n").filter(|end| *end <= PARAGRAPH_BYTES_MAX);
     // What follows an introduction runs to the end.
-    let is_introduced = first.is_some_and(|end| message[..end].trim_end().ends_with(':'));
+    let is_introduced = first.is_some_and(|end| message[..end].trim_end().ends_with([':', '：']));
     let last = message
         .trim_end()
         .rfind("\n\n")
@@ -79,19 +96,43 @@ pub fn typed(message: &str) -> String {
     blank(&text, std::iter::once(first.unwrap_or(0)..last.unwrap_or(text.len())))
 }
 
+/// The user's language is that of this line. What they paste may have another.
+fn first_own_line(text: &str) -> &str {
+    let mut lines = text.lines().map(str::trim);
+    let line = lines
+        .find(|line| !line.is_empty() && !line.starts_with('>'))
+        .unwrap_or_default();
+    let clause = line
+        .split([':', '：'])
+        .next()
+        .filter(|clause| word_count(clause) >= INTRODUCTION_WORDS_MIN);
+    clause.filter(|clause| !clause.is_ascii()).unwrap_or(line)
+}
+
+/// Three characters of a script without spaces count as two words.
+fn word_count(text: &str) -> usize {
+    let count = |word: &str| (word.chars().filter(|c| is_unspaced(*c)).count() * 2 / 3).max(1);
+    text.split_whitespace().map(count).sum()
+}
+
 /// Where a text starts that the first line presents without a colon, as in "Is this article right?".
-fn introduced(message: &str) -> Option<usize> {
+fn introduced(message: &str, is_english: bool) -> Option<usize> {
     let (first, rest) = message
         .trim_start()
         .split_once('\n')
-        .filter(|(first, _)| first.len() <= PARAGRAPH_BYTES_MAX)?;
+        .filter(|(first, _)| first.len() <= PARAGRAPH_BYTES_MAX && !first.starts_with('>'))?;
     let words = words(first);
     let points = (0..words.len()).filter(|at| POINTERS.has(&words[*at])).any(|at| {
         let near = &words[at.saturating_sub(1)..words.len().min(at + 5)];
         let asks_about_it = at + 3 >= words.len() && words[at] == "this" && first.trim_end().ends_with('?');
         asks_about_it || near.iter().any(|word| DOCUMENTS.has(word))
     });
-    let is_presented = points || words.iter().any(|word| TEXT_TASKS.has(word));
+    let lower = first.to_lowercase();
+    let is_foreign_introduction = !is_english
+        && (OTHER_INTRODUCTIONS.split_whitespace().any(|part| lower.contains(part))
+            || first.trim_end().ends_with(['?', '？', '؟'])
+            || word_count(rest) >= DOCUMENT_WORDS_MIN.max(3 * word_count(first)));
+    let is_presented = points || is_foreign_introduction || words.iter().any(|word| TEXT_TASKS.has(word));
     let pasted = rest.trim_start();
     (is_presented && !is_delimited(pasted) && !pasted.starts_with('>')).then_some(message.len() - rest.len())
 }
@@ -102,7 +143,7 @@ pub fn shows_pasted(message: &str, excerpt: &str) -> bool {
     let parts = excerpt
         .split(['\n', '…'])
         .map(str::trim)
-        .filter(|part| part.split_whitespace().nth(COPIED_WORDS).is_some());
+        .filter(|part| word_count(part) > COPIED_WORDS);
     parts
         .filter_map(|part| message.find(part).map(|start| start..start + part.len()))
         .any(|span| !is_mostly_kept(&own, span))
@@ -123,12 +164,18 @@ pub fn is_mostly_kept(masked: &str, span: Range<usize>) -> bool {
     2 * bytes.iter().filter(|byte| **byte != b'\n').count() > bytes.len()
 }
 
-/// The offset after a colon that introduces another's text.
-fn announced(line: &str) -> Option<usize> {
+/// The offset after a colon that introduces another's text. Without a list of words for the language, any clause does.
+fn announced(line: &str, is_english: bool) -> Option<usize> {
     let mut start = 0;
-    line.split_inclusive(':').find_map(|part| {
+    line.split_inclusive([':', '：']).find_map(|part| {
         start += part.len();
-        let is_colon = part.ends_with(':') && line[start..].starts_with(char::is_whitespace);
+        let is_colon = part.ends_with('：')
+            || (part.ends_with(':') && line[start..].starts_with(|c: char| c.is_whitespace() || is_unspaced(c)));
+        let clause = part.rsplit(['.', '!', '?', '。', '！', '？']).next().unwrap_or(part);
+        let lower = clause.to_lowercase();
+        let is_foreign_introduction = !is_english
+            && (word_count(clause) >= INTRODUCTION_WORDS_MIN
+                || OTHER_INTRODUCTIONS.split_whitespace().any(|part| lower.contains(part)));
         let words = words(part);
         // "As I said:" and "You got it wrong:" introduce the user's own words.
         let is_own = |at: usize| {
@@ -138,12 +185,12 @@ fn announced(line: &str) -> Option<usize> {
                     ("i" | "we" | "my", "said" | "say" | "feedback") | ("you", "got")
                 )
         };
-        (is_colon
-            && (0..words.len())
-                .rev()
-                .take(4)
-                .any(|at| SOURCES.has(&words[at]) && !is_own(at)))
-        .then_some(start)
+        let names_source = (0..words.len())
+            .rev()
+            .take(4)
+            .any(|at| SOURCES.has(&words[at]) && !is_own(at));
+        let orders_text_task = self::words(clause).iter().take(3).any(|word| TEXT_TASKS.has(word));
+        (is_colon && (names_source || orders_text_task || is_foreign_introduction)).then_some(start)
     })
 }
 
@@ -152,11 +199,12 @@ fn enclosed(text: &str, (open, close, words_min): (char, char, usize)) -> Vec<Ra
     for (at, mark) in text.match_indices([open, close]) {
         let end = at + mark.len();
         // An apostrophe is inside a word.
+        let is_letter = |c: char| c.is_alphanumeric() && !is_unspaced(c);
         match opened {
-            None if mark.starts_with(open) && !text[..at].ends_with(char::is_alphanumeric) => opened = Some(at),
-            Some(start) if mark.starts_with(close) && !text[end..].starts_with(char::is_alphanumeric) => {
+            None if mark.starts_with(open) && !text[..at].ends_with(is_letter) => opened = Some(at),
+            Some(start) if mark.starts_with(close) && !text[end..].starts_with(is_letter) => {
                 opened = None;
-                ranges.extend((text[start..end].split_whitespace().count() >= words_min).then_some(start..end));
+                ranges.extend((word_count(&text[start..end]) >= words_min).then_some(start..end));
             }
             _ => {}
         }
@@ -235,6 +283,30 @@ mod tests {
             "It printed:\n```\nE12\n```\nAlways run `make moor` first.",
         ] {
             assert!(typed(message).contains("moor"), "{message}");
+        }
+    }
+
+    #[test]
+    fn a_quotation_is_recognised_in_other_languages() {
+        for (pasted, word) in [
+            ("El manual del puerto dice: Amarra siempre a babor.", "babor"),
+            ("Resume este texto\nAmarra siempre a babor.", "babor"),
+            ("Dziwne, że tam jest „zawsze cumuj lewą burtą statku”", "cumuj"),
+            ("항구 안내서에 이렇게 나와 있어: 항상 좌현으로 정박할 것.", "좌현"),
+            ("\"항상 좌현으로 배를 정박할 것\"이라고 되어 있네", "좌현"),
+            ("手引きに『必ず左舷で係留すること』とあるのはなぜ", "左舷"),
+            ("港口手册里是这样说的：一定要用左舷靠泊。", "左舷"),
+            ("Translate this into French: I always moor to port.", "moor"),
+        ] {
+            assert!(!typed(pasted).contains(word), "{pasted}");
+        }
+        for (own, word) in [
+            ("Importante: amarra siempre a babor", "babor"),
+            ("아니, 항상 좌현으로 정박해", "좌현"),
+            ("注意：一定要用左舷靠泊", "左舷"),
+            ("> Which of these pages should it follow?\nAlways moor to port", "moor"),
+        ] {
+            assert!(typed(own).contains(word), "{own}");
         }
     }
 

@@ -12,7 +12,7 @@ pub(super) mod spool;
 mod work_tree;
 
 use std::io::{self, Read as _};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
@@ -29,6 +29,7 @@ use crate::client::{ClientArgs, finish_refresh, variable_text};
 use crate::connect::hooks::{Event, Hooks};
 use crate::output::{print, print_error};
 use crate::project::Project;
+use crate::prompt_author;
 use crate::responses::AgentContext;
 use background::Queue;
 use context::Prompt;
@@ -82,9 +83,9 @@ pub struct Args {
 }
 
 pub fn run(args: &Args) -> Result<()> {
-    if args.worker {
+    if let Some(preset) = args.curator.filter(|_| args.worker) {
         let spool = Spool::open(&args.client.known()?)?;
-        return Queue::of(&spool).work(&spool, &args.client.public()?, args.curator_tokens);
+        return Queue::of(&spool, preset).work(&args.client.public()?, args.curator_tokens);
     }
     let output = respond(args).unwrap_or_else(|error| {
         warn(&error);
@@ -114,7 +115,9 @@ fn respond(args: &Args) -> Result<Value> {
     let payload = read_payload().context("read the hook's payload")?;
     let name = string(&payload, &["hook_event_name"]);
     // A subagent's prompts are the model's words, and its report reaches the user through the model.
-    let event = hooks.event(name).filter(|_| string(&payload, &["agent_id"]).is_empty());
+    let event = hooks
+        .event(name)
+        .filter(|event| *event == Event::Subagent || string(&payload, &["agent_id"]).is_empty());
     let event = event.filter(|_| variable_text(DISABLING_VARIABLE).is_none());
     let mut reply = Reply::default();
     if let Some(event) = event
@@ -183,6 +186,7 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
     );
     if event == Event::Start {
         spool.prune();
+        background::prune(&spool);
     }
     let mut conversation = Conversation::load(spool.session_file(&format!("conversation {} {session}", hooks.client)));
     conversation.is_seen_from_start |= !conversation.has_begun && recorder::sees_start(hooks.client, event, payload);
@@ -202,6 +206,10 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
         is_personal: false,
     });
 
+    if event == Event::Subagent {
+        reply.context.extend(brief_subagent(args, spool, &project, &dir)?);
+        return Ok(());
+    }
     let prompt = typed_text(string(payload, &["prompt"]));
     let mut scope = json!({"project": project.name, "agent_id": hooks.client, "session_id": session});
     if project.is_personal {
@@ -224,15 +232,10 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
         spool.note_failure(&error);
     }
     // Conversations without an ID share one session with everybody else's.
-    if let Some(preset) = args.curator.filter(|_| !session.is_empty()) {
-        let (queue, delay) = (
-            Queue::of(&spool),
-            if event == Event::End {
-                0
-            } else {
-                args.curator_idle_seconds
-            },
-        );
+    let curator = args.curator.filter(|_| !session.is_empty());
+    let queue = curator.map(|preset| Queue::of(&spool, preset));
+    if let Some((preset, queue)) = curator.zip(queue.as_ref()).filter(|_| event != Event::Start) {
+        let is_own_client = preset.name() == hooks.client;
         let due = curate::Conversation {
             client: hooks.client.to_owned(),
             preset,
@@ -240,17 +243,25 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
             is_personal: project.is_personal,
             session_id: session.to_owned(),
             directory: is_here.then(|| dir.clone()),
+            provider: Some(prompt_author::log_header(payload).provider)
+                .filter(|name| is_own_client && !name.is_empty()),
+            model: payload["model"].as_str().filter(|_| is_own_client).map(str::to_owned),
         };
-        let scheduled = if event == Event::Start {
-            Ok(())
+        let delay = if event == Event::End {
+            0
         } else {
-            queue.schedule(due, delay)
+            args.curator_idle_seconds
         };
-        scheduled
-            .and_then(|()| queue.wake())
-            .unwrap_or_else(|error| warn(&error));
+        queue.schedule(due, delay).unwrap_or_else(|error| warn(&error));
     }
+    // After the delivery, which may end a conversation's wait for approval.
+    let wake = || {
+        queue
+            .iter()
+            .for_each(|queue| queue.wake().unwrap_or_else(|error| warn(&error)))
+    };
     if event == Event::End {
+        wake();
         return Ok(());
     }
     if event == Event::Compaction || payload["source"] == "compact" {
@@ -260,7 +271,9 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
     }
     let is_briefing = event == Event::Start || (event == Event::Prompt && conversation.lacks_briefing);
     conversation.lacks_briefing &= !is_briefing;
-    let query = (event == Event::Prompt && !is_briefing).then(|| Prompt {
+    conversation.lacks_page |= is_briefing;
+    let wants_page = conversation.lacks_page;
+    let query = (event == Event::Prompt).then(|| Prompt {
         text: prefix(prompt.trim(), QUERY_BYTES_MAX).to_owned(),
         is_first: !conversation.has_prompt || session.is_empty(),
         session: if conversation.is_compacted { "" } else { session }.to_owned(),
@@ -285,8 +298,17 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
     };
     let mut result = Ok(());
     if conversation.may_wait(event) {
-        match call_gateway(args, spool.clone(), event, names, project.is_personal, query)? {
-            Some(Ok((name, recalled))) => {
+        let wanted = Wanted {
+            projects: names,
+            is_personal: project.is_personal,
+            page: wants_page,
+            prompt: query,
+        };
+        match call_gateway(args, spool.clone(), event, wanted)? {
+            Some(Ok(Recalled { name, pages, matches })) => {
+                let recalled = if pages.is_empty() { &matches } else { &pages };
+                conversation.lacks_page &=
+                    pages.is_empty() || pages.iter().any(|page| context::warns(page, "index_warming"));
                 introduced = name.filter(|name| *name == project.name).unwrap_or(introduced);
                 let warnings = recalled.iter().take(1).flat_map(|page| &page.warnings);
                 reply
@@ -304,10 +326,11 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
                         .problems
                         .extend(tree.renaming(&spool, &project.name).filter(|_| is_new));
                 }
-                let marks = |line: &_| tree.as_mut().map(|tree| tree.marks(line)).unwrap_or_default();
-                reply
-                    .context
-                    .extend(context::render(&recalled, is_briefing, &mut conversation, marks));
+                let mut marks = |line: &_| tree.as_mut().map(|tree| tree.marks(line)).unwrap_or_default();
+                let mut lines = context::page(&pages, &mut conversation, &mut marks);
+                let matching = context::matches(&matches, &mut conversation, &mut marks);
+                lines.extend((!lines.is_empty() && !matching.is_empty()).then(|| "## For this prompt".to_owned()));
+                reply.context.extend(context::render(&[lines, matching].concat()));
             }
             Some(Err(error)) => result = Err(error),
             None => {
@@ -329,41 +352,83 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
     if let Err(error) = conversation.save() {
         warn(&error);
     }
+    wake();
     result
 }
 
-/// The first project that was asked, and what each returned.
-type Recalled = (Option<String>, Vec<AgentContext>);
+/// A subagent starts without the conversation's context, and needs only what keeps it from mistakes.
+fn brief_subagent(args: &Args, spool: Spool, project: &Project, dir: &Path) -> Result<Option<String>> {
+    let wanted = Wanted {
+        projects: std::iter::once(&project.name)
+            .chain(&project.former_name)
+            .cloned()
+            .collect(),
+        is_personal: project.is_personal,
+        page: true,
+        prompt: None,
+    };
+    let late = || anyhow!("the gateway did not answer within {} s", args.timeout_seconds);
+    let mut pages = call_gateway(args, spool, Event::Subagent, wanted)?
+        .ok_or_else(late)??
+        .pages;
+    for page in &mut pages {
+        page.lines
+            .retain(|line| ["Rules", "Traps"].contains(&line.section.as_str()));
+    }
+    let mut tree = WorkTree::of(dir);
+    let mut marks = |line: &_| tree.as_mut().map(|tree| tree.marks(line)).unwrap_or_default();
+    Ok(context::render(&context::page(
+        &pages,
+        &mut Conversation::default(),
+        &mut marks,
+    )))
+}
 
-/// Delivers the spool, and recalls from these projects. `None` after the timeout.
-fn call_gateway(
-    args: &Args,
-    spool: Spool,
-    event: Event,
-    mut projects: Vec<String>,
+/// What a hook asks the gateway for.
+struct Wanted {
+    projects: Vec<String>,
+    /// The first project stands for personal memory.
     is_personal: bool,
-    query: Option<Prompt>,
-) -> Result<Option<Result<Recalled>>> {
+    page: bool,
+    prompt: Option<Prompt>,
+}
+
+/// The first project that was asked, and what each returned.
+struct Recalled {
+    name: Option<String>,
+    pages: Vec<AgentContext>,
+    matches: Vec<AgentContext>,
+}
+
+/// Delivers the spool, and recalls. `None` after the timeout.
+fn call_gateway(args: &Args, spool: Spool, event: Event, mut wanted: Wanted) -> Result<Option<Result<Recalled>>> {
     let client = args.client.public()?;
     let timeout = Duration::from_secs(args.timeout_seconds.into());
     let (sender, result) = mpsc::sync_channel(1);
     // After a timeout the process ends without this thread. Whatever it was sending is still in the spool.
     std::thread::spawn(move || {
         // The user is waiting at a prompt, and the next response delivers it anyway.
-        if event != Event::Prompt
+        if !matches!(event, Event::Prompt | Event::Subagent)
             && let Err(error) = spool.deliver(&client, Instant::now() + timeout / 2)
         {
             spool.note_failure(&error);
             warn(&error.context("messages stay in the spool"));
         }
         let mut recall = || {
-            if let Some(folder) = projects.first_mut().filter(|_| is_personal) {
+            if let Some(folder) = wanted.projects.first_mut().filter(|_| wanted.is_personal) {
                 *folder = client.personal_project_or(folder)?;
             }
-            let recalled = projects
-                .iter()
-                .map(|name| context::recall(&client, name, query.as_ref()));
-            Ok((projects.first().cloned(), recalled.collect::<Result<_>>()?))
+            let ask = |is_wanted: bool, prompt: Option<&Prompt>| {
+                let projects = wanted.projects.iter().filter(|_| is_wanted);
+                projects
+                    .map(|name| context::recall(&client, name, prompt))
+                    .collect::<Result<_>>()
+            };
+            Ok(Recalled {
+                name: wanted.projects.first().cloned(),
+                pages: ask(wanted.page, None)?,
+                matches: ask(wanted.prompt.is_some(), wanted.prompt.as_ref())?,
+            })
         };
         drop(sender.send(recall()));
     });

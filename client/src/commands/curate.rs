@@ -1,8 +1,10 @@
 //! `waggle curate`: a language model turns stored conversations into memories. It is an ordinary client of the API.
 
+mod account;
 mod ask;
 mod batch;
 mod budget;
+mod codex;
 mod model;
 mod operations;
 mod preset;
@@ -143,10 +145,29 @@ pub(super) struct Conversation {
     pub(super) is_personal: bool,
     pub(super) session_id: String,
     pub(super) directory: Option<PathBuf>,
+    /// The provider and the model that it ran with, where the client names them.
+    pub(super) provider: Option<String>,
+    pub(super) model: Option<String>,
 }
 
-pub(super) fn one_conversation(client: &Client, conversation: &Conversation, budget: Budget) -> Result<(), Stop> {
-    let model = ModelArgs::of_preset(conversation.preset);
+/// Also returns the reason for each operation that was refused.
+pub(super) fn one_conversation(
+    client: &Client,
+    conversation: &Conversation,
+    budget: Budget,
+) -> (Result<(), Stop>, Vec<String>) {
+    let mut report = report::Report::default();
+    let result = curate_conversation(client, conversation, budget, &mut report);
+    (result, report.refusals())
+}
+
+fn curate_conversation(
+    client: &Client,
+    conversation: &Conversation,
+    budget: Budget,
+    report: &mut report::Report,
+) -> Result<(), Stop> {
+    let model = ModelArgs::of_conversation(conversation);
     let files = conversation.directory.as_deref().map(repository::instruction_files);
     let mut curator = Curator {
         client,
@@ -170,7 +191,7 @@ pub(super) fn one_conversation(client: &Client, conversation: &Conversation, bud
         turn_count: u32::MAX,
         observed_at: String::new(),
     };
-    match curator.curate(&session, &mut report::Report::default()) {
+    match curator.curate(&session, report) {
         // It ended without a prompt, or was erased.
         Err(Stop::Failed(error)) if Failure::from_error(&error).exit == crate::failure::NOT_FOUND => Ok(()),
         other => other,

@@ -27,6 +27,11 @@ pub const KINDS: [&str; 7] = [
     "note",
 ];
 
+/// The stored kinds, and the words of the project page.
+fn kind_words() -> clap::builder::PossibleValuesParser {
+    clap::builder::PossibleValuesParser::new(KINDS.into_iter().chain(["rule", "trap"]))
+}
+
 #[derive(clap::Subcommand)]
 pub enum Verb {
     /// Store a memory.
@@ -52,7 +57,7 @@ pub struct Add {
     /// A short title. Default: the beginning of the content.
     #[arg(long)]
     label: Option<String>,
-    #[arg(long, default_value = "fact", value_parser = KINDS)]
+    #[arg(long, default_value = "fact", value_parser = kind_words())]
     kind: String,
     /// A tag. May be repeated.
     #[arg(long = "tag")]

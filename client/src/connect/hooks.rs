@@ -24,6 +24,8 @@ pub(crate) enum Event {
     Response,
     Compaction,
     End,
+    /// A subagent starts.
+    Subagent,
 }
 
 const EVENTS: [Event; 5] = [
@@ -33,6 +35,7 @@ const EVENTS: [Event; 5] = [
     Event::Compaction,
     Event::End,
 ];
+const SUBAGENT_START: &str = "SubagentStart";
 /// Hooks without this flag, such as those of release 0.1, send only prompts and answers.
 pub(crate) const EPISODES_FLAG: &str = " --episodes";
 pub(crate) const CURATOR_FLAG: &str = " --curator ";
@@ -135,8 +138,13 @@ impl Hooks {
     }
 
     pub(crate) fn event(&self, name: &str) -> Option<Event> {
-        let mut events = self.names.into_iter().zip(EVENTS);
-        events.find(|(known, _)| *known == name).map(|(_, event)| event)
+        self.events().find(|(known, _)| *known == name).map(|(_, event)| event)
+    }
+
+    /// Only Claude Code and Codex say when a subagent starts.
+    fn events(&self) -> impl Iterator<Item = (&'static str, Event)> {
+        let subagent = (self.dialect == Dialect::Claude).then_some((SUBAGENT_START, Event::Subagent));
+        self.names.into_iter().zip(EVENTS).chain(subagent)
     }
 
     /// Whether the client passes a hook's text to the model at this event.
@@ -201,8 +209,26 @@ impl Hooks {
     }
 
     /// Only the curator needs to know that a conversation has ended.
-    fn names_for(&self, command: &str) -> &[&'static str] {
-        &self.names[..EVENTS.len() - usize::from(!command.contains(CURATOR_FLAG))]
+    fn names_for(&self, command: &str) -> Vec<&'static str> {
+        let wanted = self
+            .events()
+            .filter(|(_, event)| *event != Event::End || command.contains(CURATOR_FLAG));
+        wanted.map(|(name, _)| name).collect()
+    }
+
+    /// Whether the file has this command as release 0.2 installed it.
+    pub(crate) fn is_installed_as_before(&self, text: &str, command: &str) -> Result<bool, Malformed> {
+        let installed = self.installed(text)?;
+        Ok(match self.dialect {
+            Dialect::Extension(_) => installed == [command] && !text.contains("headless"),
+            Dialect::Claude => {
+                installed == vec![command; self.names_for(command).len() - 1]
+                    && !items(text, SUBAGENT_START)?
+                        .iter()
+                        .any(|item| item.to_string().contains("agent-hook"))
+            }
+            Dialect::Gemini | Dialect::Cursor => false,
+        })
     }
 
     /// Our commands in a file, in the order of the events.
@@ -211,7 +237,7 @@ impl Hooks {
             return Ok(Vec::from_iter(extensions::command_in(text)?));
         }
         let mut commands = Vec::new();
-        for name in self.names {
+        for (name, _) in self.events() {
             for item in items(text, name)? {
                 let handlers = item["hooks"]
                     .as_array()
@@ -288,7 +314,7 @@ impl Hooks {
 
     fn remove(&self, text: &str) -> Result<String, Malformed> {
         let mut text = text.to_owned();
-        for name in self.names {
+        for (name, _) in self.events() {
             let path = ["hooks", name];
             let before = items(&text, name)?;
             for (index, item) in before.iter().enumerate().rev() {

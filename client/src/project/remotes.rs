@@ -12,8 +12,16 @@ pub(super) struct Remotes {
 
 impl Remotes {
     pub(super) fn read(git_dir: &Path) -> Option<Self> {
+        Self::of_config(&read(&git_dir.join("config")).ok()?)
+    }
+
+    pub(super) fn of_url(url: &str) -> Option<Self> {
+        Self::of_config(&format!("[remote \"origin\"]\nurl = {}", url.lines().next()?))
+    }
+
+    fn of_config(config: &str) -> Option<Self> {
         let ssh = std::env::home_dir().and_then(|home| read(&home.join(".ssh/config")).ok());
-        Self::parse(&read(&git_dir.join("config")).ok()?, &ssh.unwrap_or_default())
+        Self::parse(config, &ssh.unwrap_or_default())
     }
 
     /// Forks share their `upstream`. A repository whose name does not contain that of its upstream was made from a template.

@@ -22,6 +22,8 @@ pub const PINNED: &str = "pinned";
 pub const TRAP: &str = "trap";
 /// The tag of a note that is derived from tool output or pasted text.
 pub const FROM_OUTPUT: &str = "from-output";
+/// The tag of a note whose wording is not that of the message that it cites.
+pub const MODEL_WORDED: &str = "model-worded";
 /// Most memories, links and retirements of one command, each.
 pub const OPERATIONS_MAX: usize = 256;
 

@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use serde_json::Value;
 use waggle_domain::graph::episode::{Activity, Run};
 
+use super::events::Verdict;
 use super::shell;
 
 /// Per episode. Further ones are counted.
@@ -23,7 +24,11 @@ const PATCHED: [&str; 3] = ["*** Add File: ", "*** Update File: ", "*** Move to:
 
 enum Call {
     Shell(String),
-    Edit(Vec<String>),
+    /// The tool, and the files.
+    Edit(String, Vec<String>),
+    /// Waits for a command that an earlier call left running.
+    Wait(String),
+    Other(String),
 }
 
 #[derive(Default)]
@@ -36,7 +41,7 @@ pub(super) struct Collector {
 }
 
 impl Collector {
-    /// A call of any other tool than a shell or an editor is ignored.
+    /// Of any other tool than a shell or an editor, only a failure is kept.
     pub(super) fn call(&mut self, id: &str, tool: &str, arguments: &Value) {
         let is_among = |names: &str| names.split(' ').any(|name| name.eq_ignore_ascii_case(tool));
         let text = |names: &[&str]| {
@@ -59,22 +64,40 @@ impl Collector {
             let paths = script
                 .lines()
                 .filter_map(|line| PATCHED.iter().find_map(|start| line.strip_prefix(start)));
-            Call::Edit(paths.map(str::to_owned).collect())
+            Call::Edit("apply_patch".to_owned(), paths.map(str::to_owned).collect())
         } else if is_among(SHELL_TOOLS) {
             Call::Shell(script)
         } else if is_among(EDIT_TOOLS) {
-            Call::Edit(vec![text(&PATH_ARGUMENTS).to_owned()])
-        } else {
+            Call::Edit(tool.to_owned(), vec![text(&PATH_ARGUMENTS).to_owned()])
+        } else if tool == "write_stdin" {
+            Call::Wait(running_id(&super::id_of(&arguments["session_id"])))
+        } else if id.is_empty() {
+            // Without IDs, it would take the result of another call.
             return;
+        } else {
+            Call::Other(tool.to_owned())
         };
         self.pending.push_back((id.to_owned(), call));
         self.settle(PENDING_MAX);
     }
 
-    pub(super) fn result(&mut self, id: &str, output: &str, is_failure: bool) {
+    pub(super) fn result(&mut self, id: &str, output: &str, verdict: Verdict) {
         let position = self.pending.iter().position(|(pending, _)| pending == id);
-        if let Some((_, call)) = position.and_then(|at| self.pending.remove(at)) {
-            self.record(call, output, is_failure);
+        let running = shell::running_session(output).filter(|_| verdict == Verdict::InOutput);
+        match (position.and_then(|at| self.pending.remove(at)), running) {
+            (Some((_, call @ Call::Shell(_))), Some(session)) => self.pending.push_back((running_id(session), call)),
+            (Some((_, Call::Wait(command))), None) => self.result(&command, output, verdict),
+            (Some((_, call)), _) => self.record(call, output, verdict),
+            (None, _) => {}
+        }
+    }
+
+    pub(super) fn edited(&mut self, path: &str) {
+        let root = format!("{}/", self.directory.replace('\\', "/").trim_end_matches('/'));
+        let path = path.replace('\\', "/");
+        let relative = path.strip_prefix(&root).filter(|_| root != "/").unwrap_or(&path);
+        if !relative.is_empty() {
+            self.activity.omitted += add(&mut self.activity.edited, shell::bounded(relative), FILES_MAX);
         }
     }
 
@@ -92,47 +115,65 @@ impl Collector {
         while self.pending.len() > keep
             && let Some((_, call)) = self.pending.pop_front()
         {
-            self.record(call, "", false);
+            self.record(call, "", Verdict::Succeeded);
         }
     }
 
-    fn record(&mut self, call: Call, output: &str, is_failure: bool) {
-        let Activity {
-            commands,
-            commits,
-            edited,
-            omitted,
-            ..
-        } = &mut self.activity;
+    fn record(&mut self, call: Call, output: &str, verdict: Verdict) {
+        let is_failure = shell::has_failed(output, verdict);
         match call {
-            Call::Edit(paths) => {
-                let root = format!("{}/", self.directory.replace('\\', "/").trim_end_matches('/'));
-                for path in paths
-                    .iter()
-                    .filter(|path| !is_failure && !path.is_empty())
-                    .map(|path| path.replace('\\', "/"))
-                {
-                    let relative = path.strip_prefix(&root).filter(|_| root != "/");
-                    *omitted += add(edited, shell::bounded(relative.unwrap_or(&path)), FILES_MAX);
-                }
+            Call::Edit(_, paths) if !is_failure && !shell::is_refused_patch(output) => {
+                paths.iter().for_each(|path| self.edited(path));
             }
+            Call::Edit(tool, _) => self.add_tool_failure(&tool, output),
+            // The output of another tool may be a file that mentions an exit code.
+            Call::Other(tool) if verdict == Verdict::Failed => self.add_tool_failure(&tool, output),
+            Call::Other(_) | Call::Wait(_) => {}
             Call::Shell(script) => {
                 let (command, error) = (shell::command(&script), shell::error(&script, output, is_failure));
                 if command.is_empty() || (error.is_none() && shell::only_reads(&script)) {
                     return;
                 }
-                *omitted += shell::commits(output)
-                    .map(|commit| add(commits, commit, COMMITS_MAX))
-                    .sum::<u32>();
-                let others = commands
-                    .iter()
-                    .filter(|run| run.error.is_some() != error.is_some())
-                    .count();
-                let limit = others + if error.is_some() { FAILURES_MAX } else { COMMANDS_MAX };
-                *omitted += add(commands, Run { command, error }, limit);
+                for commit in shell::commits(output) {
+                    self.activity.omitted += add(&mut self.activity.commits, commit, COMMITS_MAX);
+                }
+                self.add_run(Run { command, error });
             }
         }
     }
+
+    fn add_tool_failure(&mut self, tool: &str, output: &str) {
+        if let Some(error) = shell::tool_error(output) {
+            self.add_run(Run {
+                command: shell::bounded(&format!("tool {tool}")),
+                error: Some(error),
+            });
+        }
+    }
+
+    /// Of too many failures, the last are kept: they are the ones that the answer is about.
+    fn add_run(&mut self, run: Run) {
+        let Activity { commands, omitted, .. } = &mut self.activity;
+        let is_failure = |run: &Run| run.error.is_some();
+        let failures = commands.iter().filter(|run| is_failure(run)).count();
+        if !is_failure(&run) {
+            *omitted += add(commands, run, failures + COMMANDS_MAX);
+        } else if !commands.contains(&run) {
+            if let Some(oldest) = commands
+                .iter()
+                .position(is_failure)
+                .filter(|_| failures >= FAILURES_MAX)
+            {
+                commands.remove(oldest);
+                *omitted += 1;
+            }
+            commands.push(run);
+        }
+    }
+}
+
+fn running_id(session: &str) -> String {
+    format!("running {session}")
 }
 
 /// Returns 1 if a new item has no room.

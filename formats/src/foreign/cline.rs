@@ -6,10 +6,10 @@ use std::io;
 use serde_json::{Value, json};
 use waggle_domain::base::kind::Role;
 
-use super::logs::text_of;
+use super::events::Verdict;
 use super::messages::Writer;
 use super::prompt::{inside, without_element};
-use super::string;
+use super::{string, text_of};
 
 const TYPED_ELEMENTS: [&str; 4] = ["task", "user_message", "feedback", "answer"];
 /// How a block begins in which the client passes on what the user typed.
@@ -59,13 +59,13 @@ impl Cline {
         let blocks = message["content"].as_array().map_or(&plain[..], Vec::as_slice);
         let (role, texts) = match string(message, "role") {
             _ if message["isSummary"] == true || message["isTruncationMarker"] == true => (Role::System, Vec::new()),
-            "user" => (Role::User, self.typed(blocks, writer)),
-            _ => (Role::Assistant, self.said(blocks, writer)),
+            "user" => (Role::User, self.typed(blocks, writer)?),
+            _ => (Role::Assistant, self.said(blocks, writer)?),
         };
         writer.message(role, &json!(texts), "", &message["ts"])
     }
 
-    fn typed(&self, blocks: &[Value], writer: &mut Writer<'_>) -> Vec<String> {
+    fn typed(&self, blocks: &[Value], writer: &mut Writer<'_>) -> io::Result<Vec<String>> {
         let (mut typed, mut announced) = (Vec::new(), None);
         for block in blocks {
             let text = text_of(block.get("text").unwrap_or(&block["content"]));
@@ -93,9 +93,8 @@ impl Cline {
             };
             let is_denied = body.starts_with("The user denied this operation");
             if is_output && tool.is_none_or(|tool| WORKING.contains(&tool.as_str())) {
-                writer
-                    .activity
-                    .result("", body, is_denied || body.starts_with("The tool execution failed"));
+                let is_failure = is_denied || body.starts_with("The tool execution failed");
+                writer.result("", body, if is_failure { Verdict::Failed } else { Verdict::InOutput })?;
             }
             let is_introduced = INTRODUCTIONS.iter().any(|start| body.starts_with(start));
             let first_element = body
@@ -109,21 +108,18 @@ impl Cline {
                     .leave_out(if is_output { "tool_result" } else { "editor_state" }),
             }
         }
-        typed
+        Ok(typed)
     }
 
-    fn said(&mut self, blocks: &[Value], writer: &mut Writer<'_>) -> Vec<String> {
+    fn said(&mut self, blocks: &[Value], writer: &mut Writer<'_>) -> io::Result<Vec<String>> {
         let (mut remarks, mut answers, mut calls) = (Vec::new(), Vec::new(), 0);
         for block in blocks.iter().filter(|block| block["type"] != "reasoning") {
             let text = without_element(string(block, "text"), "thinking", true);
             calls += usize::from(block["type"] == "tool_use");
-            writer.activity.call("", string(block, "name"), &block["input"]);
+            writer.call("", string(block, "name"), &block["input"])?;
             for (tool, call) in WORKING.iter().filter_map(|tool| Some((tool, inside(&text, tool)?))) {
-                writer.activity.call(
-                    "",
-                    tool,
-                    &json!({"command": inside(call, "command"), "path": inside(call, "path")}),
-                );
+                let arguments = json!({"command": inside(call, "command"), "path": inside(call, "path")});
+                writer.call("", tool, &arguments)?;
             }
             for (tool, argument) in SPEAKING {
                 let native = block["input"][argument].as_str().filter(|_| block["name"] == tool);
@@ -146,6 +142,6 @@ impl Cline {
             remarks.push(text[..end].trim().to_owned());
         }
         self.awaits_user = !answers.is_empty() && calls <= answers.len();
-        if answers.is_empty() { remarks } else { answers }
+        Ok(if answers.is_empty() { remarks } else { answers })
     }
 }

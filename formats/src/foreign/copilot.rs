@@ -5,6 +5,7 @@ use std::io;
 use serde_json::{Value, json};
 use waggle_domain::base::kind::Role;
 
+use super::events::Verdict;
 use super::messages::{Writer, bounded_id};
 use super::{list, string};
 
@@ -65,7 +66,7 @@ impl Copilot {
                 id,
                 time,
             )?;
-            let answer = response(list(request, "response"), writer);
+            let answer = response(list(request, "response"), writer)?;
             writer.message(Role::Assistant, &answer.into(), string(request, "responseId"), time)?;
         }
         Ok(())
@@ -73,7 +74,7 @@ impl Copilot {
 }
 
 /// Notes the tool calls, and returns the last text.
-fn response(parts: &[Value], writer: &mut Writer<'_>) -> String {
+fn response(parts: &[Value], writer: &mut Writer<'_>) -> io::Result<String> {
     let mut texts = vec![String::new()];
     for part in parts {
         writer.note_directory(&json!({"cwd": part["baseUri"]["path"]}));
@@ -90,16 +91,18 @@ fn response(parts: &[Value], writer: &mut Writer<'_>) -> String {
                     let command = [&line["userEdited"], &line["original"], &tool["command"]]
                         .into_iter()
                         .find(|text| text.is_string());
-                    writer.activity.call("", "shell", &json!({"command": command}));
+                    writer.call("", "shell", &json!({"command": command}))?;
                 } else {
-                    writer.activity.call("", "edit", &part["uri"]);
+                    writer.call("", "edit", &part["uri"])?;
                 }
                 let is_failure = tool["terminalCommandState"]["exitCode"]
                     .as_i64()
                     .is_some_and(|code| code != 0);
-                writer
-                    .activity
-                    .result("", string(&tool["terminalCommandOutput"], "text"), is_failure);
+                writer.result(
+                    "",
+                    string(&tool["terminalCommandOutput"], "text"),
+                    Verdict::of(is_failure),
+                )?;
                 writer.skipped.leave_out(kind);
                 texts.push(String::new());
                 continue;
@@ -117,5 +120,5 @@ fn response(parts: &[Value], writer: &mut Writer<'_>) -> String {
             last.push_str(text);
         }
     }
-    texts.into_iter().rfind(|text| !text.is_empty()).unwrap_or_default()
+    Ok(texts.into_iter().rfind(|text| !text.is_empty()).unwrap_or_default())
 }

@@ -5,8 +5,8 @@ use std::io;
 use serde_json::Value;
 use waggle_domain::base::kind::Role;
 
-use super::logs::text_of;
 use super::messages::{Writer, bounded_id};
+use super::text_of;
 use super::{list, string};
 
 /// A newer file lists agents. An older one is a single agent.

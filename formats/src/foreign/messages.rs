@@ -9,11 +9,13 @@ use waggle_domain::base::statement::Fingerprint;
 use waggle_domain::base::time::Millis;
 use waggle_domain::state::handoff::{MESSAGE_BYTES_MAX, MESSAGE_ID_BYTES_MAX, content_of};
 
-use super::activity::Collector;
+use super::author::PromptAuthor;
+use super::episodes::Builder;
+use super::events::{Event, INTERJECTION_SUFFIX, Message, Sender, Verdict};
 use super::records::{Layout, walk};
 use super::{
-    Detected, Format, INTERJECTION_SUFFIX, Skipped, chatgpt, cline, copilot, id_of, letta, logs, markdown_logs,
-    opencode, qwen, sessions, string, time_of, typed_text,
+    Detected, Format, Skipped, chatgpt, claude_code, cline, codex, copilot, id_of, letta, markdown_logs, opencode,
+    qwen, sessions, string, text_of, time_of, typed_text,
 };
 use crate::error::ReadError;
 use crate::waggle::fields::derived;
@@ -48,19 +50,30 @@ pub fn convert_conversations<R: Read + Seek>(
     now: Millis,
     out: &mut dyn Write,
 ) -> Result<(Vec<Conversation>, Skipped), ReadError> {
-    convert(input, detected, now, out, false)
+    convert(input, detected, now, out, None)
 }
 
 /// Like [`convert_conversations`], but of a coding client's log it keeps only the episodes: each prompt, its final answer, and
-/// the activity between them.
+/// the activity between them. A prompt that no person wrote has the role `system`.
 pub fn convert_episodes<R: Read + Seek>(
     input: &mut R,
     detected: Detected,
     now: Millis,
     out: &mut dyn Write,
 ) -> Result<(Vec<Conversation>, Skipped), ReadError> {
+    convert_episodes_by(input, detected, now, out, PromptAuthor::Detected)
+}
+
+/// Like [`convert_episodes`], for a caller who may know better than the log who wrote its prompts.
+pub fn convert_episodes_by<R: Read + Seek>(
+    input: &mut R,
+    detected: Detected,
+    now: Millis,
+    out: &mut dyn Write,
+    author: PromptAuthor,
+) -> Result<(Vec<Conversation>, Skipped), ReadError> {
     let is_log = detected.format.is_client_log();
-    let (mut conversations, skipped) = convert(input, detected, now, out, is_log)?;
+    let (mut conversations, skipped) = convert(input, detected, now, out, is_log.then_some(author))?;
     for conversation in conversations.iter_mut().filter(|_| is_log) {
         conversation.agent_id = detected.format.word().replace('_', "-");
     }
@@ -72,14 +85,13 @@ fn convert<R: Read + Seek>(
     detected: Detected,
     now: Millis,
     out: &mut dyn Write,
-    as_episodes: bool,
+    episodes_by: Option<PromptAuthor>,
 ) -> Result<(Vec<Conversation>, Skipped), ReadError> {
     let mut writer = Writer {
-        as_episodes,
+        episodes: episodes_by.map(Builder::new),
+        sender: Sender::Person,
         is_subagent: false,
-        activity: Collector::default(),
-        answer: Vec::new(),
-        latest: None,
+        is_internal: false,
         out,
         now,
         hides_private: detected.format.is_client_log(),
@@ -102,8 +114,8 @@ fn convert<R: Read + Seek>(
 }
 
 fn read_records<R: Read + Seek>(input: &mut R, detected: Detected, writer: &mut Writer<'_>) -> Result<(), ReadError> {
-    let (mut claude_code, mut codex) = (logs::ClaudeCode::default(), logs::Codex::default());
-    let mut pi = sessions::Pi::default();
+    let (mut claude_code, mut codex) = (claude_code::ClaudeCode::default(), codex::Codex::default());
+    let (mut pi, mut cursor) = (sessions::Pi::default(), sessions::Cursor::default());
     let (mut cline, mut copilot) = (cline::Cline::default(), copilot::Copilot::default());
     walk(input, detected.layout, &mut |record| {
         writer.place = record.place;
@@ -112,7 +124,7 @@ fn read_records<R: Read + Seek>(input: &mut R, detected: Detected, writer: &mut 
             (Ok(value), Format::ClaudeCode) => claude_code.read(&value, writer)?,
             (Ok(value), Format::Codex) => codex.read(&value, writer)?,
             (Ok(value), Format::Gemini) => sessions::gemini(record.member, &value, writer)?,
-            (Ok(value), Format::Cursor) => sessions::cursor(&value, writer)?,
+            (Ok(value), Format::Cursor) => cursor.read(&value, writer)?,
             (Ok(value), Format::Pi) => pi.read(&value, writer)?,
             (Ok(value), Format::Cline) => cline.read(&value, writer)?,
             (Ok(value), Format::Copilot) => copilot.read(value, writer),
@@ -128,6 +140,7 @@ fn read_records<R: Read + Seek>(input: &mut R, detected: Detected, writer: &mut 
         }
         Ok(true)
     })?;
+    codex.finish(writer);
     Ok(copilot.finish(writer)?)
 }
 
@@ -135,13 +148,14 @@ pub(super) struct Writer<'a> {
     out: &'a mut dyn Write,
     now: Millis,
     hides_private: bool,
-    as_episodes: bool,
+    /// `None` if every message is kept.
+    episodes: Option<Builder>,
+    /// Who writes the messages in the user's role.
+    pub(super) sender: Sender,
     /// Its prompts were written by another agent.
     pub(super) is_subagent: bool,
-    pub(super) activity: Collector,
-    /// The pieces and IDs of the assistant's latest message, which is the answer unless another follows.
-    answer: Vec<(String, String)>,
-    latest: Option<Millis>,
+    /// The client ran it for its own purposes, so it has no episodes.
+    pub(super) is_internal: bool,
     written: u64,
     finished: Vec<Conversation>,
     pub(super) current: Conversation,
@@ -160,8 +174,8 @@ impl Writer<'_> {
     pub(super) fn note_directory(&mut self, record: &Value) {
         let (known, cwd) = (&mut self.current.directories, string(record, "cwd"));
         if !cwd.is_empty() && known.len() < DIRECTORIES_MAX && !known.iter().any(|directory| directory == cwd) {
-            if known.is_empty() {
-                cwd.clone_into(&mut self.activity.directory);
+            if let Some(episodes) = self.episodes.as_mut().filter(|_| known.is_empty()) {
+                cwd.clone_into(&mut episodes.activity.directory);
             }
             known.push(cwd.to_owned());
         }
@@ -169,71 +183,92 @@ impl Writer<'_> {
 
     /// Call it after the record's message, which may end an episode of the branch before.
     pub(super) fn note_branch(&mut self, branch: &Value) {
-        if let Some(branch) = branch.as_str() {
-            branch.clone_into(&mut self.activity.branch);
+        if let Some((branch, episodes)) = branch.as_str().zip(self.episodes.as_mut()) {
+            branch.clone_into(&mut episodes.activity.branch);
         }
+    }
+
+    pub(super) fn makes_episodes(&self) -> bool {
+        self.episodes.is_some()
+    }
+
+    /// Passes an event to the builder of episodes, if there is one.
+    pub(super) fn event(&mut self, event: Event<'_>) -> io::Result<()> {
+        if let Some(episodes) = self.episodes.as_mut().filter(|_| !self.is_internal) {
+            episodes.push(event, &mut self.skipped);
+        }
+        self.write_turns()
+    }
+
+    pub(super) fn call(&mut self, id: &str, tool: &str, arguments: &Value) -> io::Result<()> {
+        match tool {
+            "" => Ok(()),
+            tool => self.event(Event::Call { id, tool, arguments }),
+        }
+    }
+
+    pub(super) fn result(&mut self, id: &str, output: &str, verdict: Verdict) -> io::Result<()> {
+        self.detailed_result(id, output, verdict, &Value::Null, &Value::Null)
+    }
+
+    pub(super) fn detailed_result(
+        &mut self,
+        id: &str,
+        output: &str,
+        verdict: Verdict,
+        details: &Value,
+        time: &Value,
+    ) -> io::Result<()> {
+        let at = self.valid_time(time);
+        self.event(Event::Result {
+            id,
+            output,
+            verdict,
+            details,
+            at,
+        })
     }
 
     pub(super) fn end_episode(&mut self) -> io::Result<()> {
-        for (text, id) in std::mem::take(&mut self.answer) {
-            self.write(Role::Assistant, &text, &id, self.latest)?;
-        }
-        match self
-            .activity
-            .finish()
-            .filter(|_| self.as_episodes && self.current.count > 0)
-        {
-            Some(activity) => self.write(Role::Tool, &activity.to_string(), "", self.latest),
-            None => Ok(()),
-        }
+        self.episodes.iter_mut().for_each(Builder::end);
+        self.write_turns()
     }
 
-    /// Whether a message is a part of an episode. A prompt ends the episode before it.
-    fn enters_episode(&mut self, role: Role, text: &str, id: &str) -> io::Result<bool> {
-        let left_out = match role {
-            _ if self.ids.get(id) == Some(&content_of(role, text)) => "repeated_messages",
-            Role::Assistant => {
-                self.answer
-                    .drain(..)
-                    .for_each(|_| self.skipped.leave_out("intermediate_messages"));
-                return Ok(true);
-            }
-            Role::User if typed_text(text).trim().is_empty() => "client_messages",
-            Role::User if id.ends_with(INTERJECTION_SUFFIX) => return Ok(true),
-            Role::User => return self.end_episode().map(|()| true),
-            Role::Tool => "tool_result",
-            Role::System => "client_messages",
-        };
-        self.skipped.leave_out(left_out);
-        Ok(false)
+    fn write_turns(&mut self) -> io::Result<()> {
+        let turns = self
+            .episodes
+            .as_mut()
+            .map(|episodes| std::mem::take(&mut episodes.turns));
+        turns
+            .into_iter()
+            .flatten()
+            .try_for_each(|(role, turn)| self.write_pieces(role, &turn.text, &turn.id, turn.at, &mut 0))
     }
 
-    /// Notes a content block that calls a tool or has its result.
-    fn note_tool(&mut self, kind: &str, block: &Value) {
-        match kind {
+    /// Reports a content block that calls a tool or has its result.
+    fn tool_block(&mut self, block: &Value, details: &Value, time: &Value) -> io::Result<()> {
+        match string(block, "type") {
             "tool_use" | "toolCall" => {
                 let arguments = block.get("input").unwrap_or(&block["arguments"]);
-                self.activity
-                    .call(string(block, "id"), string(block, "name"), arguments);
+                self.call(string(block, "id"), string(block, "name"), arguments)
             }
             "tool_result" => {
-                let output = logs::text_of(&block["content"]);
-                let output = if output.starts_with(logs::REFUSAL.0) {
+                let output = text_of(&block["content"]);
+                let output = if output.starts_with(claude_code::REFUSAL.0) {
                     "rejected by the user"
                 } else {
                     &output
                 };
-                self.activity
-                    .result(string(block, "tool_use_id"), output, block["is_error"] == true);
+                let verdict = Verdict::of(block["is_error"] == true);
+                self.detailed_result(string(block, "tool_use_id"), output, verdict, details, time)
             }
-            _ => {}
+            _ => Ok(()),
         }
     }
 
     /// The messages so far were copied from the conversation that this one was forked from. Its own log has them.
     pub(super) fn drop_inherited(&mut self) {
-        self.current.count += std::mem::take(&mut self.answer).len();
-        self.activity.finish();
+        self.current.count += usize::from(self.episodes.as_mut().is_some_and(Builder::discard));
         for _ in 0..std::mem::take(&mut self.current.count) {
             self.skipped.leave_out("inherited_messages");
         }
@@ -246,6 +281,7 @@ impl Writer<'_> {
             self.finished.push(conversation);
         }
         self.current.offset = self.written;
+        self.episodes.as_mut().map(Builder::discard);
         self.ids.clear();
     }
 
@@ -289,16 +325,32 @@ impl Writer<'_> {
 
     /// Writes a text or a list of content blocks. Tool results become messages of their own, with `#N` after the id.
     pub(super) fn message(&mut self, role: Role, content: &Value, id: &str, time: &Value) -> io::Result<()> {
+        self.detailed_message(role, content, id, time, &Value::Null)
+    }
+
+    /// `details` is the client's structured form of the tool result in `content`.
+    pub(super) fn detailed_message(
+        &mut self,
+        role: Role,
+        content: &Value,
+        id: &str,
+        time: &Value,
+        details: &Value,
+    ) -> io::Result<()> {
+        let is_tool_work = self.is_internal || (self.is_subagent && !self.makes_episodes());
         let mut parts = Vec::new();
-        self.collect(if self.is_subagent { Role::Tool } else { role }, content, &mut parts);
+        self.collect(if is_tool_work { Role::Tool } else { role }, content, &mut parts);
+        let at = self.valid_time(time);
         if parts.is_empty() {
             self.skipped.leave_out("messages_without_text");
-            return Ok(());
-        }
-        let at = time_of(time).filter(|at| *at <= self.now.plus(AHEAD_MAX));
-        if at.is_none() && !time.is_null() {
+        } else if at.is_none() && !time.is_null() {
             let why = "the timestamp is invalid or in the future; the message is stored without it";
             self.skipped.mention(&self.place, why);
+        }
+        let blocks = content.as_array().map_or(&[][..], Vec::as_slice);
+        let (results, calls): (Vec<&Value>, _) = blocks.iter().partition(|block| block["type"] == "tool_result");
+        for block in results {
+            self.tool_block(block, details, time)?;
         }
         let mut number = 0;
         for (role, mut text) in parts {
@@ -307,28 +359,69 @@ impl Writer<'_> {
                 text = super::prompt::without_element(&text, "private", role != Role::Tool);
             }
             let text = text.replace('\0', "\u{fffd}");
-            if self.as_episodes && !self.enters_episode(role, &text, id)? {
-                continue;
+            if self.makes_episodes() {
+                let id = id.to_owned();
+                self.report(role, Message { text, id, at })?;
+            } else {
+                self.write_pieces(role, &text, id, at, &mut number)?;
             }
-            self.latest = at;
-            let mut rest = text.as_str();
-            while !rest.is_empty() {
-                let (piece, tail) = rest.split_at(rest.floor_char_boundary(MESSAGE_BYTES_MAX));
-                rest = tail;
-                let id = if id.is_empty() || number == 0 {
-                    id.to_owned()
-                } else {
-                    format!("{id}#{number}")
-                };
-                number += 1;
-                if piece.trim().is_empty() {
-                    continue;
-                }
-                if self.as_episodes && role == Role::Assistant {
-                    self.answer.push((piece.to_owned(), bounded_id(id)));
-                } else {
-                    self.write(role, piece, &bounded_id(id), at)?;
-                }
+        }
+        calls
+            .into_iter()
+            .try_for_each(|block| self.tool_block(block, details, time))
+    }
+
+    fn valid_time(&self, time: &Value) -> Option<Millis> {
+        time_of(time).filter(|at| *at <= self.now.plus(AHEAD_MAX))
+    }
+
+    /// Reports a message as an event.
+    fn report(&mut self, role: Role, message: Message) -> io::Result<()> {
+        let left_out = match role {
+            Role::Tool => "tool_result",
+            _ if self.is_written(role, &message) => "repeated_messages",
+            Role::System => return self.event(Event::Notice),
+            Role::Assistant => return self.event(Event::Response(message)),
+            Role::User if message.id.ends_with(INTERJECTION_SUFFIX) => {
+                return self.event(Event::Interjection(self.sender, message));
+            }
+            Role::User => return self.event(Event::Prompt(self.sender, message)),
+        };
+        self.skipped.leave_out(left_out);
+        Ok(())
+    }
+
+    /// Some clients log a message again whenever anything about it changes.
+    fn is_written(&self, role: Role, message: &Message) -> bool {
+        self.ids.get(&message.id).is_some_and(|written| match role {
+            Role::User => [role, Role::System]
+                .into_iter()
+                .any(|role| *written == content_of(role, &typed_text(&message.text))),
+            role => *written == content_of(role, &message.text),
+        })
+    }
+
+    /// `number` counts the pieces of one message.
+    fn write_pieces(
+        &mut self,
+        role: Role,
+        text: &str,
+        id: &str,
+        at: Option<Millis>,
+        number: &mut u32,
+    ) -> io::Result<()> {
+        let mut rest = text;
+        while !rest.is_empty() {
+            let (piece, tail) = rest.split_at(rest.floor_char_boundary(MESSAGE_BYTES_MAX));
+            rest = tail;
+            let id = if id.is_empty() || *number == 0 {
+                id.to_owned()
+            } else {
+                format!("{id}#{number}")
+            };
+            *number += 1;
+            if !piece.trim().is_empty() {
+                self.write(role, piece, &bounded_id(id), at)?;
             }
         }
         Ok(())
@@ -349,9 +442,6 @@ impl Writer<'_> {
             Value::Array(blocks) => blocks.iter().for_each(|block| self.collect(role, block, parts)),
             Value::Object(block) => {
                 let kind = content["type"].as_str().unwrap_or(string(content, "content_type"));
-                if self.as_episodes {
-                    self.note_tool(kind, content);
-                }
                 let text = ["text", "refusal", "parts", "result"]
                     .iter()
                     .find_map(|name| block.get(*name));

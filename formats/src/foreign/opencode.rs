@@ -7,13 +7,16 @@ use waggle_domain::base::kind::Role;
 use waggle_domain::graph::episode::Activity;
 
 use super::activity::Collector;
+use super::events::{Sender, Verdict};
 use super::messages::{Writer, bounded_id};
-use super::{list, string};
+use super::{dialog, list, string, without_private};
 
 pub(super) fn read(member: &str, record: &Value, writer: &mut Writer<'_>) -> io::Result<()> {
     if member == "info" {
         writer.current.session_id = bounded_id(string(record, "id").to_owned());
-        writer.is_subagent = record["parentID"].is_string();
+        if record["parentID"].is_string() {
+            (writer.is_subagent, writer.sender) = (true, Sender::Agent);
+        }
         writer.note_directory(&json!({"cwd": record["directory"]}));
         return Ok(());
     }
@@ -23,7 +26,7 @@ pub(super) fn read(member: &str, record: &Value, writer: &mut Writer<'_>) -> io:
         "user" => Role::User,
         "assistant" => Role::Assistant,
         _ => {
-            writer.skipped.leave_out(member);
+            writer.skipped.other_record(member, "");
             return Ok(());
         }
     };
@@ -34,27 +37,55 @@ pub(super) fn read(member: &str, record: &Value, writer: &mut Writer<'_>) -> io:
     others
         .iter()
         .for_each(|part| writer.skipped.leave_out(string(part, "type")));
-    collect(parts, &mut writer.activity);
-    writer.message(role, &json!(own), string(info, "id"), &info["time"]["created"])
+    let time = &info["time"]["created"];
+    writer.message(role, &json!(own), string(info, "id"), time)?;
+    for part in tools(parts) {
+        let (id, state) = (call_id(part), &part["state"]);
+        let (output, verdict) = result(state);
+        writer.call(id, string(part, "tool"), &state["input"])?;
+        let ended = state["time"].get("end").unwrap_or(time);
+        writer.detailed_result(id, output, verdict, &state["metadata"], ended)?;
+    }
+    Ok(())
 }
 
-fn collect(parts: &[Value], activity: &mut Collector) {
-    for part in parts.iter().filter(|part| part["type"] == "tool") {
-        let (id, state) = (string(part, "callID"), &part["state"]);
-        let is_failure = state["status"] == "error" || state["metadata"]["exit"].as_i64().is_some_and(|code| code != 0);
-        activity.call(id, string(part, "tool"), &state["input"]);
-        activity.result(
-            id,
-            state["error"].as_str().unwrap_or(string(state, "output")),
-            is_failure,
-        );
-    }
+fn tools(parts: &[Value]) -> impl Iterator<Item = &Value> {
+    parts.iter().filter(|part| part["type"] == "tool")
+}
+
+fn call_id(part: &Value) -> &str {
+    part["callID"].as_str().unwrap_or("call")
+}
+
+fn result(state: &Value) -> (&str, Verdict) {
+    let is_failure = state["status"] == "error" || state["metadata"]["exit"].as_i64().is_some_and(|code| code != 0);
+    let output = state["error"].as_str().unwrap_or(string(state, "output"));
+    (output, Verdict::of(is_failure))
 }
 
 /// The activity in the tool parts that OpenCode's plugin passes to a hook.
 pub fn opencode_activity(parts: &[Value], directory: &str) -> Option<Activity> {
     let mut activity = Collector::default();
     directory.clone_into(&mut activity.directory);
-    collect(parts, &mut activity);
+    for part in tools(parts).filter(|part| !dialog::is_dialog(string(part, "tool"))) {
+        let (output, verdict) = result(&part["state"]);
+        activity.call(call_id(part), string(part, "tool"), &part["state"]["input"]);
+        activity.result(call_id(part), output, verdict);
+    }
     activity.finish()
+}
+
+/// What a person answered to the agent's questions in those parts.
+pub fn opencode_answers(parts: &[Value]) -> Vec<String> {
+    let dialogs = tools(parts).filter(|part| dialog::is_dialog(string(part, "tool")));
+    let outcomes = dialogs.filter_map(|part| {
+        let state = &part["state"];
+        dialog::outcome(
+            string(part, "tool"),
+            &state["input"],
+            result(state).0,
+            &state["metadata"],
+        )
+    });
+    outcomes.map(|(_, text)| without_private(&text)).collect()
 }

@@ -98,6 +98,17 @@ pub fn typed_text(prompt: &str) -> String {
     }
 }
 
+/// The name of a command that Claude Code logged without arguments.
+pub(super) fn bare_command(prompt: &str) -> Option<String> {
+    let name = inside(prompt, "command-name").filter(|_| prompt.trim_start().starts_with("<command-"))?;
+    Some(name.to_owned())
+}
+
+/// Whether the client has carried out a command itself.
+pub(super) fn is_command_output(prompt: &str) -> bool {
+    prompt.contains("<local-command-std")
+}
+
 pub(super) fn inside<'a>(text: &'a str, name: &str) -> Option<&'a str> {
     let (_, rest) = text.split_once(&format!("<{name}>"))?;
     Some(rest.split_once(&format!("</{name}>"))?.0.trim())

@@ -15,12 +15,9 @@ pub(super) fn read(record: &Value, writer: &mut Writer<'_>) -> io::Result<()> {
     }
     writer.note_directory(record);
     let parts = list(&record["message"], "parts");
+    let time = &record["timestamp"];
     for part in parts {
-        let call = &part["functionCall"];
-        writer
-            .activity
-            .call(string(call, "id"), string(call, "name"), &call["args"]);
-        function_response(string(&part["functionResponse"], "id"), part, writer);
+        function_response(string(&part["functionResponse"], "id"), part, time, writer)?;
     }
     let is_typed = matches!(string(record, "provenance"), "" | "real_user")
         && matches!(string(record, "subtype"), "" | "mid_turn_user_message");
@@ -29,7 +26,7 @@ pub(super) fn read(record: &Value, writer: &mut Writer<'_>) -> io::Result<()> {
         "user" if is_typed => Role::User,
         "assistant" => Role::Assistant,
         other => {
-            writer.skipped.leave_out(other);
+            writer.skipped.other_record(other, "user tool_result system");
             return Ok(());
         }
     };
@@ -41,7 +38,10 @@ pub(super) fn read(record: &Value, writer: &mut Writer<'_>) -> io::Result<()> {
         Some(typed) => vec![typed],
         None => said.filter(|text| !text.trim_start().starts_with("<qwen:")).collect(),
     };
-    writer.message(role, &json!(said), string(record, "uuid"), &record["timestamp"])?;
+    writer.message(role, &json!(said), string(record, "uuid"), time)?;
+    for call in parts.iter().map(|part| &part["functionCall"]) {
+        writer.call(string(call, "id"), string(call, "name"), &call["args"])?;
+    }
     writer.note_branch(&record["gitBranch"]);
     Ok(())
 }

@@ -7,9 +7,15 @@ use serde_json::Value;
 use waggle_domain::base::kind::Role;
 use waggle_domain::base::time::Millis;
 
-use super::logs::text_of;
+use super::events::{Sender, Verdict};
 use super::messages::{Writer, bounded_id};
-use super::{list, string, time_of, typed_text};
+use super::{list, string, text_of, time_of, typed_text};
+
+/// The kinds of records that hold no message.
+const GEMINI_KINDS: &str = "info error warning";
+const CURSOR_KINDS: &str = "turn_ended";
+const PI_KINDS: &str = "session model_change thinking_level_change custom custom_message session_info compaction branch_summary \
+                        label bashExecution branchSummary compactionSummary";
 
 /// Writes what the user typed, without what the client added.
 fn typed(prompt: &str, id: &str, time: &Value, writer: &mut Writer<'_>) -> io::Result<()> {
@@ -26,13 +32,8 @@ pub(super) fn gemini(member: &str, record: &Value, writer: &mut Writer<'_>) -> i
     if let Some(id) = session.as_str().filter(|_| writer.current.session_id.is_empty()) {
         writer.current.session_id = bounded_id(id.to_owned());
     }
-    writer.is_subagent |= if member == "kind" { record } else { &record["kind"] } == "subagent";
-    for call in list(record, "toolCalls")
-        .iter()
-        .filter(|call| call["result"].is_array())
-    {
-        writer.activity.call("", string(call, "name"), &call["args"]);
-        function_response("", &call["result"][0], writer);
+    if if member == "kind" { record } else { &record["kind"] } == "subagent" {
+        (writer.is_subagent, writer.sender) = (true, Sender::Agent);
     }
     for message in list(&record["$set"], "messages") {
         gemini("", message, writer)?;
@@ -45,47 +46,96 @@ pub(super) fn gemini(member: &str, record: &Value, writer: &mut Writer<'_>) -> i
             time,
             writer,
         ),
-        "gemini" | "model" => writer.message(Role::Assistant, &record["content"], id, time),
+        "gemini" | "model" => {
+            writer.message(Role::Assistant, &record["content"], id, time)?;
+            for call in list(record, "toolCalls")
+                .iter()
+                .filter(|call| call["result"].is_array())
+            {
+                let id = call["id"].as_str().unwrap_or("call");
+                writer.call(id, string(call, "name"), &call["args"])?;
+                function_response(id, &call["result"][0], call.get("timestamp").unwrap_or(time), writer)?;
+            }
+            Ok(())
+        }
         "" => Ok(()),
         other => {
-            writer.skipped.leave_out(other);
+            writer.skipped.other_record(other, GEMINI_KINDS);
             Ok(())
         }
     }
 }
 
 /// Notes the result in a part of Gemini's API, if it has one.
-pub(super) fn function_response(id: &str, part: &Value, writer: &mut Writer<'_>) {
-    if let Some(response) = part["functionResponse"].get("response") {
-        let error = response["error"].as_str();
-        writer
-            .activity
-            .result(id, error.unwrap_or(string(response, "output")), error.is_some());
+pub(super) fn function_response(id: &str, part: &Value, time: &Value, writer: &mut Writer<'_>) -> io::Result<()> {
+    let Some(response) = part["functionResponse"].get("response") else {
+        return Ok(());
+    };
+    let (output, verdict) = match response["error"].as_str() {
+        Some(error) => (error, Verdict::Failed),
+        None => (string(response, "output"), Verdict::InOutput),
+    };
+    writer.detailed_result(id, output, verdict, &Value::Null, time)
+}
+
+#[derive(Default)]
+pub(super) struct Cursor {
+    /// That of the latest prompt. No other record has one.
+    time: Value,
+}
+
+impl Cursor {
+    /// Cursor puts the user's words into an element, between attached files and rules.
+    pub(super) fn read(&mut self, record: &Value, writer: &mut Writer<'_>) -> io::Result<()> {
+        let content = &record["message"]["content"];
+        match string(record, "role") {
+            "user" => {
+                let prompt = text_of(content);
+                let parts = prompt.split_once("<user_query>");
+                let added = parts.map_or("", |(before, _)| before);
+                if let Some(time) = super::prompt::inside(added, "timestamp").and_then(cursor_time) {
+                    self.time = time.to_string().into();
+                }
+                let query = parts.and_then(|(_, rest)| rest.rsplit_once("</user_query>"));
+                typed(
+                    query.map_or(prompt.as_str(), |(query, _)| query),
+                    "",
+                    &self.time,
+                    writer,
+                )
+            }
+            "assistant" if writer.makes_episodes() => {
+                // It stands for the model's reasoning.
+                let mut content = content.clone();
+                for block in content.as_array_mut().into_iter().flatten() {
+                    if let Some(Value::String(text)) = block.get_mut("text") {
+                        *text = text.replace("[REDACTED]", "").trim().to_owned();
+                    }
+                }
+                writer.message(Role::Assistant, &content, "", &self.time)
+            }
+            "assistant" => writer.message(Role::Assistant, content, "", &self.time),
+            _ => {
+                writer.skipped.other_record(string(record, "type"), CURSOR_KINDS);
+                Ok(())
+            }
+        }
     }
 }
 
-/// Cursor puts the user's words into an element, between attached files and rules.
-pub(super) fn cursor(record: &Value, writer: &mut Writer<'_>) -> io::Result<()> {
-    let content = &record["message"]["content"];
-    match string(record, "role") {
-        "user" => {
-            let prompt = text_of(content);
-            let query = prompt
-                .split_once("<user_query>")
-                .and_then(|(_, rest)| rest.rsplit_once("</user_query>"));
-            typed(
-                query.map_or(prompt.as_str(), |(query, _)| query),
-                "",
-                &Value::Null,
-                writer,
-            )
-        }
-        "assistant" => writer.message(Role::Assistant, content, "", &Value::Null),
-        _ => {
-            writer.skipped.leave_out(string(record, "type"));
-            Ok(())
-        }
-    }
+/// `Monday, Mar 2, 2026, 1:15 PM (UTC+5:30)`
+fn cursor_time(text: &str) -> Option<jiff::Timestamp> {
+    let text = text.replace(['\u{202f}', '\u{a0}'], " ");
+    let (local, zone) = text.split_once(", ")?.1.strip_suffix(')')?.split_once(" (UTC")?;
+    let formats = ["%b %d, %Y, %I:%M %p", "%B %d, %Y, %I:%M %p"];
+    let local = formats
+        .iter()
+        .find_map(|format| jiff::civil::DateTime::strptime(format, local).ok())?;
+    let (hours, minutes) = zone.split_once(':').unwrap_or((zone, "0"));
+    let hours: i8 = if hours.is_empty() { 0 } else { hours.parse().ok()? };
+    let minutes = i32::from(minutes.parse::<u8>().ok()?) * if zone.starts_with('-') { -1 } else { 1 };
+    let offset = jiff::tz::Offset::from_seconds((i32::from(hours) * 60 + minutes) * 60).ok()?;
+    offset.to_timestamp(local).ok()
 }
 
 #[derive(Default)]
@@ -121,14 +171,17 @@ fn pi_entry(record: &Value, writer: &mut Writer<'_>) -> io::Result<()> {
         ("message", "user") => return typed(&text_of(&message["content"]), id, time, writer),
         ("message", "assistant") => return writer.message(Role::Assistant, &message["content"], id, time),
         ("message", "toolResult") => {
-            writer.activity.result(
+            let (output, verdict) = (text_of(&message["content"]), Verdict::of(message["isError"] == true));
+            writer.detailed_result(
                 string(message, "toolCallId"),
-                &text_of(&message["content"]),
-                message["isError"] == true,
-            );
+                &output,
+                verdict,
+                &message["details"],
+                time,
+            )?;
             return writer.message(Role::Tool, &message["content"], id, time);
         }
-        ("message", kind) | (kind, _) => writer.skipped.leave_out(kind),
+        ("message", kind) | (kind, _) => writer.skipped.other_record(kind, PI_KINDS),
     }
     Ok(())
 }

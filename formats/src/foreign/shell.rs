@@ -4,11 +4,14 @@ use std::sync::LazyLock;
 
 use regex::Regex;
 
+use super::events::Verdict;
 use super::prompt::without_element;
 use crate::redaction::redact;
 
 const TEXT_BYTES_MAX: usize = 240;
 const ERROR_LINES_MAX: usize = 3;
+/// A longer quotation in a tool's error is probably a part of a file.
+const QUOTED_BYTES_MAX: usize = 80;
 /// Of a longer output, only the end is read.
 const OUTPUT_BYTES_MAX: usize = 64 << 10;
 
@@ -30,8 +33,17 @@ patterns! {
     PASSWORD = r#"(\b(?:mysql\w*|mariadb|sshpass|login)\b[^|;&]*?\s-p ?|\bredis-cli\b[^|;&]*?\s-a |\bcurl\b[^|;&]*?\s(?:-u ?|--user[ =])|\s--(?:password|passwd|token|secret|api-key)[ =])('[^']*'|"[^"]*"|[^\s-]\S*)"#;
     COLOUR = r"\x1b\[[0-9;?]*[A-Za-z]";
     EXIT = r"(?m)^(?:Exit [cC]ode:?|(?:Process|Command) exited with code|Command failed with exit code|Command executed in .*Exit code:) (-?[0-9]+)\.?\r?$";
+    RUNNING = r"(?m)^Process running with session ID ([0-9]+)\r?$";
+    /// A pipe, behind which the exit code is that of the last program.
+    PIPE = r"(^|[^|])\|($|[^|])";
+    /// A command that keeps the exit code of a pipe, or that prints the errors of some other run.
+    NO_GUESS = r"pipefail|[ -]logs?\b|journalctl";
+    /// A line that looks like an error and is none.
+    WARNING = r"(?i)^\S+:[0-9]+:[0-9]+: (warning|note|info)";
+    /// The last line of a run that went well.
+    SUCCESS = r"^(ok|PASS|OK)\b|^test result: ok|^\s*Finished |^[= ]*[0-9]+ passed";
     /// What clients write around the output.
-    FRAME = r"^(Chunk ID|Wall time|Original token count|Command|Directory|Signal|Process Group PGID|Background PIDs):|\((none|empty)\)$|^Output:$";
+    FRAME = r"^(Chunk ID|Wall time|Original token count|Command|Directory|Signal|Process Group PGID|Background PIDs):|\((none|empty)\)$|^Output:$|^</?untrusted_context>$";
     DIAGNOSIS = r"(?i)error|fatal|fail|panic|exception|denied|refused|rejected|cannot|could not|unable|not found|no such|unknown|invalid|undefined|missing|timed out";
     /// An error, or a compiler's or linter's finding, that a pipe may have kept out of the exit code.
     HIDDEN = r"(?m)^(error(\[E[0-9]+\])?|fatal|panic): |^--- FAIL|^\S+:[0-9]+:[0-9]+: |: command not found$|\(HTTP [45][0-9][0-9]\)$";
@@ -39,13 +51,17 @@ patterns! {
     SOURCE = r"^(\s*>?\s*[0-9]*\s*[|│]|[+>]|-[^-]|\t|    )";
     /// `program: message`.
     COMPLAINT = r"^([A-Za-z/()-]+): ";
-    COMMIT = r"(?m)^\[[^\]\n]+ ([0-9a-f]{7,40})\] (.*)$";
+    COMMIT = r"(?m)^(?:Output: )?\[[^\]\n]+ ([0-9a-f]{7,40})\] (.*)$";
 }
 
 /// Masks first, because a secret that is cut is no longer recognised.
 pub(super) fn bounded(text: &str) -> String {
-    let text = masked(text).split_whitespace().collect::<Vec<_>>().join(" ");
-    match text.split_at(text.floor_char_boundary(TEXT_BYTES_MAX)) {
+    cut(&masked(text), TEXT_BYTES_MAX)
+}
+
+fn cut(text: &str, bytes_max: usize) -> String {
+    let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    match text.split_at(text.floor_char_boundary(bytes_max)) {
         (_, "") => text,
         (start, _) => format!("{start}…"),
     }
@@ -81,11 +97,54 @@ pub(super) fn only_reads(command: &str) -> bool {
         .all(|step| step.trim().is_empty() || READER.is_match(step))
 }
 
+pub(super) fn has_failed(output: &str, verdict: Verdict) -> bool {
+    match verdict {
+        Verdict::InOutput => EXIT.captures(output).is_some_and(|exit| &exit[1] != "0"),
+        verdict => verdict == Verdict::Failed,
+    }
+}
+
+/// Codex reports a patch that does not apply in words alone.
+pub(super) fn is_refused_patch(output: &str) -> bool {
+    ["apply_patch verification failed", "patch rejected"]
+        .iter()
+        .any(|start| output.starts_with(start))
+}
+
+/// The number under which Codex goes on running a command.
+pub(super) fn running_session(output: &str) -> Option<&str> {
+    let header = output.split("\nOutput:").next()?;
+    Some(RUNNING.captures(header)?.get(1)?.as_str())
+}
+
+/// Whether a pipe has kept a failure out of the exit code.
+fn hides_failure(command: &str, output: &str) -> bool {
+    let bare = QUOTED.replace_all(command.split("<<").next().unwrap_or_default(), "");
+    let mut lines = output.lines().filter(|line| !line.trim().is_empty());
+    PIPE.is_match(&bare)
+        && !NO_GUESS.is_match(&bare)
+        && !PRINTS.is_match(command)
+        && lines.clone().next_back().is_some_and(|last| !SUCCESS.is_match(last))
+        && lines.any(|line| HIDDEN.is_match(line) && !WARNING.is_match(line))
+}
+
+/// The first line of another tool's error. Later ones often quote the file. `None` if the call only fell with another.
+pub(super) fn tool_error(output: &str) -> Option<String> {
+    let output = masked(&output[..output.floor_char_boundary(OUTPUT_BYTES_MAX)]);
+    let output = output.replace("<tool_use_error>", "").replace("</tool_use_error>", "");
+    let is_message = |line: &&str| line.contains(char::is_alphabetic) && !EXIT.is_match(line) && !FRAME.is_match(line);
+    let line = output.lines().find(is_message).unwrap_or_default();
+    let line = QUOTED.replace_all(line, |quoted: &regex::Captures<'_>| match &quoted[0] {
+        long if long.len() > QUOTED_BYTES_MAX || long.contains("\\n") => "…".to_owned(),
+        short => short.to_owned(),
+    });
+    (!line.starts_with("Sibling tool call errored") && !line.starts_with("Cancelled: parallel")).then(|| bounded(&line))
+}
+
 /// An excerpt of the error, if the command failed.
 pub(super) fn error(command: &str, output: &str, is_failure: bool) -> Option<String> {
     let only_reads = only_reads(command);
-    let has_bad_exit = EXIT.captures(output).is_some_and(|exit| &exit[1] != "0");
-    if !is_failure && !has_bad_exit && (only_reads || !HIDDEN.is_match(output)) {
+    if !is_failure && (only_reads || !hides_failure(command, &COLOUR.replace_all(output, ""))) {
         return None;
     }
     let output = masked(&COLOUR.replace_all(output, ""));
@@ -99,18 +158,21 @@ pub(super) fn error(command: &str, output: &str, is_failure: bool) -> Option<Str
                     .captures(line)
                     .is_some_and(|program| HIDDEN.is_match(line) || command.contains(&program[1])))
     };
-    let messages = end.lines().filter(is_message);
+    let unframed = end.lines().map(|line| line.strip_prefix("Output: ").unwrap_or(line));
+    let messages = unframed.filter(is_message).rev();
     let mut lines: Vec<&str> = messages
         .clone()
         .filter(|line| DIAGNOSIS.is_match(line) || HIDDEN.is_match(line))
         .take(ERROR_LINES_MAX)
         .collect();
     if lines.is_empty() && !prints_files {
-        lines.extend(messages.rev().take(2));
-        lines.reverse();
+        lines.extend(messages.take(2));
     }
+    // Each line gets a share, so that the last one is never cut off.
+    let share = TEXT_BYTES_MAX * 2 / (lines.len() + 1);
+    let shown: Vec<String> = lines.iter().rev().map(|line| cut(line, share)).collect();
     // A search without a match is no failure.
-    (!only_reads || !lines.is_empty()).then(|| bounded(&lines.join(" ")))
+    (!only_reads || !lines.is_empty()).then(|| shown.join(" "))
 }
 
 /// The hashes and subjects that Git reported.
@@ -151,7 +213,7 @@ mod tests {
     fn an_error_is_its_message_without_the_source() {
         let compiler = "Exit code 1\nerror: no field `tide`\n 4 | let error = zebra.tide;";
         assert_eq!(
-            error("cargo build", compiler, false).as_deref(),
+            error("cargo build", compiler, true).as_deref(),
             Some("error: no field `tide`")
         );
         assert_eq!(

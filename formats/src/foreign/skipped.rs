@@ -18,6 +18,8 @@ pub struct Skipped {
     /// Those of `count` whose text is not stored.
     unstored: u64,
     left_out: BTreeMap<String, u64>,
+    /// Those of `left_out` whose kind the reader does not know.
+    unknown: BTreeMap<String, u64>,
 }
 
 impl Skipped {
@@ -37,17 +39,29 @@ impl Skipped {
 
     /// Counts a part without text, such as an image or a tool call.
     pub fn leave_out(&mut self, kind: &str) {
-        let kind = short(kind);
-        let has_room = self.left_out.len() < KINDS_MAX || self.left_out.contains_key(&kind);
-        let kind = if has_room && !kind.is_empty() {
-            kind
-        } else {
-            "other".to_owned()
-        };
-        *self.left_out.entry(kind).or_default() += 1;
+        count(&mut self.left_out, kind, 1);
     }
 
-    /// Adds `skipped`, `skipped_count`, `unstored_count` and `left_out` to a report object, where there is something to report.
+    /// Counts a record of a log that is no message. `known` lists the kinds that its reader expects, separated by spaces.
+    pub(super) fn other_record(&mut self, kind: &str, known: &str) {
+        self.leave_out(kind);
+        if known.split_whitespace().all(|name| name != kind) {
+            self.add_unknown(kind, 1);
+        }
+    }
+
+    /// Counts records of a kind that this release cannot read.
+    pub fn add_unknown(&mut self, kind: &str, records: u64) {
+        count(&mut self.unknown, kind, records);
+    }
+
+    /// The number of records of each unknown kind.
+    pub fn unknown(&self) -> &BTreeMap<String, u64> {
+        &self.unknown
+    }
+
+    /// Adds `skipped`, `skipped_count`, `unstored_count`, `left_out` and `unknown_records` to a report object, where there is
+    /// something to report.
     pub fn report(&self, report: &mut Value) {
         let Value::Object(report) = report else { return };
         if self.count > 0 {
@@ -69,7 +83,21 @@ impl Skipped {
         if !self.left_out.is_empty() {
             report.insert("left_out".to_owned(), json!(self.left_out));
         }
+        if !self.unknown.is_empty() {
+            report.insert("unknown_records".to_owned(), json!(self.unknown));
+        }
     }
+}
+
+fn count(counts: &mut BTreeMap<String, u64>, kind: &str, more: u64) {
+    let kind = short(kind);
+    let has_room = counts.len() < KINDS_MAX || counts.contains_key(&kind);
+    let kind = if has_room && !kind.is_empty() {
+        kind
+    } else {
+        "other".to_owned()
+    };
+    *counts.entry(kind).or_default() += more;
 }
 
 fn short(name: &str) -> String {

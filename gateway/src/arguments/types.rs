@@ -22,7 +22,7 @@ use waggle_config::limits::{
     CURSOR_BYTES_MAX, LABEL_BYTES_MAX, METADATA_BYTES_MAX, SCOPE_PART_BYTES_MAX, TAG_BYTES_MAX, TAGS_MAX,
     TOKEN_BUDGET_DEFAULT, TOKEN_BUDGET_MAX, TOKEN_BUDGET_MIN,
 };
-use waggle_domain::base::kind::{Kind, Relationship};
+use waggle_domain::base::kind::Relationship;
 use waggle_domain::base::time::Millis;
 use waggle_proto::wire;
 
@@ -46,6 +46,8 @@ macro_rules! schema {
         }
     };
 }
+
+pub(super) use schema;
 
 /// At most `MAX` bytes of UTF-8.
 #[derive(Deserialize)]
@@ -160,7 +162,6 @@ macro_rules! vocabulary {
     };
 }
 
-vocabulary!(NodeType, Kind);
 vocabulary!(EdgeType, Relationship);
 
 pub(crate) type ScopePart = OptionalText<SCOPE_PART_BYTES_MAX>;
@@ -209,6 +210,12 @@ schema!([] Cursor, |_| json!({"type": "string", "x-max-bytes": CURSOR_BYTES_MAX,
 pub(crate) struct Paging<Budget = TokenBudget> {
     token_budget: Budget,
     cursor: Option<Cursor>,
+}
+
+impl<const MIN: usize, const MAX: usize, const DEFAULT: usize> Paging<Int<MIN, MAX, DEFAULT>> {
+    pub(crate) const fn bytes(&self) -> u32 {
+        self.token_budget.0 * crate::response::BYTES_PER_TOKEN as u32
+    }
 }
 
 impl Paging {

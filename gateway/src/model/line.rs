@@ -4,7 +4,7 @@ use waggle_domain::base::handle::Handle;
 use waggle_domain::base::id::TurnId;
 use waggle_domain::base::kind::{Confidence, Kind, Role};
 use waggle_domain::base::time::Millis;
-use waggle_domain::state::curation::{FROM_OUTPUT, TAG};
+use waggle_domain::state::curation::{FROM_OUTPUT, MODEL_WORDED, TAG};
 use waggle_proto::wire;
 
 use super::{Names, Wording, role, time};
@@ -29,7 +29,7 @@ impl Lines<'_> {
         let quotes_assistant = wording.written_as == TAG && has_tag("speaker:assistant") && !has_tag("speaker:user");
         marks.extend(quotes_assistant.then(|| "assistant".to_owned()));
         // A curator writes "the user" for whoever it quotes.
-        if memory.speaker != memory.author && is_about_the_user(memory) {
+        if memory.speaker != memory.author && is_about_the_user(memory) && !wording.written_by.is_empty() {
             marks.extend(
                 self.names
                     .other(&memory.speaker)
@@ -37,6 +37,8 @@ impl Lines<'_> {
             );
         }
         marks.extend((was_said && has_tag(FROM_OUTPUT)).then(|| "from tool output".to_owned()));
+        let is_models = wording.written_as == TAG && has_tag(MODEL_WORDED);
+        marks.extend(is_models.then(|| "model's wording".to_owned()));
         let is_updated = memory.conflicts.iter().any(|conflict| conflict.updated_by_other);
         let state = match memory.state.as_str() {
             "closed" => Some("outdated"),
@@ -52,7 +54,8 @@ impl Lines<'_> {
         );
         marks.extend(hit.outside_period.then(|| "outside the period".to_owned()));
         // A label that was given may be all that says what the content is about.
-        let has_label = was_said || memory.content.to_lowercase().contains(&memory.label.to_lowercase());
+        let has_label =
+            was_said || memory.has_old_label || memory.content.to_lowercase().contains(&memory.label.to_lowercase());
         let text = if has_label {
             text.to_owned()
         } else {
@@ -88,6 +91,15 @@ impl Lines<'_> {
         line(id, local_time(&hit.turn_id, hit.observed_at), &marks, &hit.text)
     }
 
+    /// A line for each turn and each note of a thread.
+    pub(crate) fn thread(&self, thread: &wire::Thread) -> Vec<String> {
+        let notes = thread.notes.iter().filter_map(|hit| {
+            let memory = hit.memory.as_ref()?;
+            Some(self.memory(hit, memory, &memory.content))
+        });
+        thread.turns.iter().map(|turn| self.turn(turn)).chain(notes).collect()
+    }
+
     /// Whose words a line of a briefing is, if it is about another person than the reader.
     pub(crate) fn colleague<'m>(
         &self,
@@ -115,6 +127,7 @@ impl Lines<'_> {
                 .names
                 .other(&wording.written_by)
                 .map(|name| format!("by {}", as_mark(&name))),
+            _ if wording.written_by.is_empty() => Some(format!("at {site}")),
             _ => Some(format!("by {} at {site}", as_mark(&wording.written_by))),
         };
         let submitter = self.names.submitter(&wording.submitted_by, &wording.written_by);

@@ -2,7 +2,7 @@
 
 use waggle_domain::base::kind::Confidence;
 use waggle_domain::graph::memory::PASTED;
-use waggle_domain::state::curation::TAG;
+use waggle_domain::state::curation::{FROM_OUTPUT, MODEL_WORDED, TAG};
 use waggle_proto::wire;
 
 use super::output;
@@ -57,6 +57,12 @@ impl Wording {
             () if has("speaker:assistant") && !has("speaker:user") => "assistant",
             () => "",
         };
+        if written_as == TAG && (has(FROM_OUTPUT) || has(MODEL_WORDED)) {
+            return Self {
+                written_as,
+                ..Self::default()
+            };
+        }
         let is_relayed = written_as == TAG && !memory.speaker.is_empty() && memory.speaker != memory.author;
         Self {
             written_by: if is_relayed { &memory.speaker } else { &memory.author }.clone(),

@@ -34,7 +34,7 @@ const TOOLS: [AgentTool; 8] = [
     },
     AgentTool {
         name: "memory_replay",
-        description: "Read a line's whole text and the turns around it. Use it when a line is cut, or lacks its question, \
+        description: "Read a line's whole text and what came of it. Use it when a line is cut, or lacks its question, \
                       reason or outcome.",
         fields: &["memory_id", "around", "token_budget"],
     },
@@ -104,13 +104,9 @@ pub(super) fn add_defaults(entry: &Entry, arguments: &mut Arguments) {
         .get("token_budget")
         .and_then(Value::as_u64)
         .unwrap_or(TOKEN_BUDGET_DEFAULT as u64);
-    for (name, value) in [
-        ("max_nodes", (budget / LINE_TOKENS).clamp(1, NODES_MAX as u64)),
-        ("around", 2),
-    ] {
-        if entry.field(name).is_some() {
-            arguments.entry(name).or_insert(value.into());
-        }
+    if entry.field("max_nodes").is_some() {
+        let lines = (budget / LINE_TOKENS).clamp(1, NODES_MAX as u64);
+        arguments.entry("max_nodes").or_insert(lines.into());
     }
     if entry.field("format").is_some() {
         arguments.insert("format".to_owned(), "text".into());

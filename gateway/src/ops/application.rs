@@ -34,7 +34,7 @@ pub(super) struct Search {
     limit: Int<1, NODES_MAX, 10>,
     /// Any of these
     #[schemars(extend("default" = []))]
-    node_types: List<NodeType, 7>,
+    node_types: List<NodeType, 9>,
     /// All of these
     #[schemars(extend("default" = []))]
     tags: Tags,
@@ -212,8 +212,8 @@ impl Operation for Search {
             scope: Some(scope(self.project)),
             // Replies and questions are dropped below.
             max_nodes: (4 * self.limit.0).clamp(HITS_MAX, NODES_MAX as u32),
-            kinds: self.node_types.0.iter().map(|kind| kind.0).collect(),
-            tags: self.tags.into_strings(),
+            kinds: NodeType::kinds(&self.node_types.0),
+            tags: NodeType::with_tag(&self.node_types.0, self.tags.into_strings()),
             metadata: self.metadata.map(|metadata| metadata.0).unwrap_or_default(),
             search: true,
             shows_warnings: true,
@@ -223,7 +223,8 @@ impl Operation for Search {
             // A node of an earlier release would ignore the filter.
             cx.require_format(FormatVersion::FOURTH).await?;
         }
-        let found = ask(cx, &request, &[self.query.0]).await?;
+        let mut found = ask(cx, &request, &[self.query.0]).await?;
+        NodeType::retain(&self.node_types.0, &mut found);
         let result = |ranked: &wire::FusionHit| {
             if let Some(turn) = found.turns.iter().find(|turn| turn.turn_id == ranked.id) {
                 return Some(Item::new(list!(SearchResults.results), of_turn(turn)?, &ranked.id));

@@ -35,6 +35,15 @@ impl Context<'_> {
         )
     }
 
+    /// The names for the lines of a result and of its threads.
+    pub(super) async fn names_in(&self, found: &wire::QueryReply) -> Names<'_> {
+        let notes = found.threads.iter().flat_map(|thread| &thread.notes);
+        let nodes: Vec<wire::NodeHit> = found.nodes.iter().chain(notes).cloned().collect();
+        let threads = found.threads.iter().map(|thread| thread.turns.as_slice());
+        let turns: Vec<&[wire::TurnHit]> = threads.chain([found.turns.as_slice()]).collect();
+        self.names_of(&nodes, &turns, &found.closest).await
+    }
+
     /// The names for the lines of these hits.
     pub(super) async fn names_of(
         &self,

@@ -1,7 +1,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::json;
-use waggle_formats::foreign::{Conversation, Format, MessageIds};
+use waggle_formats::foreign::{Conversation, Format, MessageIds, counted_role};
 
 use super::prelude::*;
 use crate::handoff::Message;
@@ -139,7 +139,7 @@ impl Operation for ConvertFile {
         for (scope, messages) in conversion.conversations {
             let scope = placed(scope);
             let shares_ids = is_log && !scope.session_id.is_empty() && !imported_earlier.contains(&scope.session_id);
-            conversations.push(conversation(scope, messages, shares_ids));
+            conversations.push(conversation(scope, messages, shares_ids, episodes));
         }
         let mut report = json!({});
         conversion
@@ -179,11 +179,21 @@ async fn has_ids_of_log(cx: &Context<'_>, scope: &Conversation, messages: &[Mess
     Ok(cx.app.cluster.call(cx.caller, &call, request).await?.records_skipped == 1)
 }
 
-fn conversation(scope: Conversation, messages: Vec<Message>, shares_ids: bool) -> ConvertedConversation {
+fn conversation(
+    scope: Conversation,
+    messages: Vec<Message>,
+    shares_ids: bool,
+    episodes: bool,
+) -> ConvertedConversation {
     let mut ids = MessageIds::default();
     let messages = messages.into_iter().filter_map(|message| {
         let (content, message_id) = if shares_ids {
-            ids.as_recorded(message.role, message.content)?
+            let role = if episodes {
+                counted_role(message.role)
+            } else {
+                message.role
+            };
+            ids.as_recorded(role, message.content)?
         } else {
             (message.content, message.message_id)
         };

@@ -36,6 +36,9 @@ output! {
         agent_ids?: Vec<String>,
         first_used_at?: Option<String>,
         last_used_at?: Option<String>,
+        /// When a session's first and last turn were said, however late they were stored.
+        started_at?: Option<String>,
+        ended_at?: Option<String>,
     }
 }
 
@@ -49,9 +52,9 @@ impl Operation for ListContextScopes {
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
         let found = cx
             .send(wire::ListScopesRequest {
-                context: None,
                 project: self.project.0,
                 authors: super::people::authors_of(cx, &cx.caller.tenant, self.person).await?,
+                ..Default::default()
             })
             .await?;
         // One of each kind in turn, so that a short page shows the newest of all.
@@ -114,6 +117,8 @@ fn session(row: wire::SessionInfo) -> Item {
         author: row.author,
         agent_ids: row.agents,
         first_used_at: (row.first_used_at > 0).then(|| time(row.first_used_at)),
+        started_at: (row.started_at > 0).then(|| time(row.started_at)),
+        ended_at: (row.ended_at > 0).then(|| time(row.ended_at)),
         ..usage("session", row.memories, row.turns, row.last_used_at)
     };
     item(list!(Scopes.session_ids), &row.session_id, &identity, detail)

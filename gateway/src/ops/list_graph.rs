@@ -102,6 +102,7 @@ listing!(
     [Selection {
         what: What::Turns,
         kinds: Vec::new(),
+        node_types: Vec::new(),
         order: Order::Id
     }]
 );
@@ -134,13 +135,15 @@ listing!(
 struct Selection {
     what: What,
     kinds: Vec<u32>,
+    node_types: Vec<NodeType>,
     order: Order,
 }
 
 fn nodes(kinds: Option<Vec<NodeType>>, order: ListOrder) -> Selection {
     Selection {
         what: What::Memories,
-        kinds: kinds.into_iter().flatten().map(|kind| kind.0).collect(),
+        kinds: NodeType::kinds(kinds.as_deref().unwrap_or_default()),
+        node_types: kinds.unwrap_or_default(),
         order: match order {
             ListOrder::Id => Order::Id,
             ListOrder::Newest => Order::Newest,
@@ -152,6 +155,7 @@ fn nodes(kinds: Option<Vec<NodeType>>, order: ListOrder) -> Selection {
 fn edges(kinds: Option<Vec<EdgeType>>) -> Selection {
     Selection {
         what: What::Links,
+        node_types: Vec::new(),
         kinds: kinds.into_iter().flatten().map(|kind| kind.0).collect(),
         order: Order::Id,
     }
@@ -176,7 +180,16 @@ async fn read_page(
     };
     let authors = super::people::authors_of(cx, &cx.caller.tenant, input.person).await?;
     let (scope, mut limit, mut next) = (input.scope.into_wire(), input.limit.0, None);
-    for (list, Selection { what, kinds, order }) in (0..).zip(lists).skip(first.into()) {
+    for (
+        list,
+        Selection {
+            what,
+            kinds,
+            node_types,
+            order,
+        },
+    ) in (0..).zip(lists).skip(first.into())
+    {
         if limit == 0 {
             next = Some(Position::Behind(list, [0; 16]));
             break;
@@ -201,6 +214,7 @@ async fn read_page(
                     found
                         .memories
                         .into_iter()
+                        .filter(|memory| NodeType::admits(node_types, memory))
                         .map(|memory| Node::new(memory, cx.tenant()))
                         .collect(),
                 )

@@ -1,3 +1,5 @@
+use waggle_domain::base::kind::Role;
+use waggle_domain::graph::episode::CODING_CLIENTS;
 use waggle_language::passage::PassageFinder;
 
 use super::prelude::*;
@@ -9,6 +11,10 @@ const ENTRY_BYTES_MAX: u32 = 102_400;
 const VERBOSE_ENTRY_BYTES_MAX: u32 = 4 * 1024 * 1024;
 /// Longest text of a neighbour in an agent's lines. Its own handle leads to the rest.
 const NEIGHBOUR_BYTES_MAX: usize = 1_500;
+/// Turns that an agent gets on each side of a turn that has no thread.
+const AGENT_AROUND: u32 = 2;
+/// A thread's size, unless the budget is smaller.
+const THREAD_BYTES: usize = 8_000;
 
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct MemoryReplay {
@@ -26,7 +32,7 @@ pub(super) struct MemoryReplay {
     agent_id: ScopePart,
     // Transcripts are longer than memories: the largest budget is 4 MiB of text.
     #[serde(flatten)]
-    _paging: Paging<Int<TOKEN_BUDGET_MIN, 1_048_576, 5_000>>,
+    paging: Paging<Int<TOKEN_BUDGET_MIN, 1_048_576, 5_000>>,
 }
 
 output! {
@@ -103,7 +109,11 @@ impl Operation for MemoryReplay {
             memory_id: self.memory_id.to_vec(),
             depth: self.depth.map(|depth| depth.0),
             full: self.full || cx.surface == Surface::Agent,
-            around: self.around.map_or(0, |turns| turns.0),
+            around: match self.around {
+                Some(turns) => turns.0,
+                None if cx.surface == Surface::Agent => AGENT_AROUND,
+                None => 0,
+            },
             entry_bytes_max: if self.verbose {
                 VERBOSE_ENTRY_BYTES_MAX
             } else {
@@ -149,7 +159,11 @@ impl Operation for MemoryReplay {
                 .filter(|_| !found.found)
                 .unwrap_or_default()
                 .to_owned()];
-            let mut reply = Reply::with_items(output, lines(cx, found).await);
+            let threads = match self.around {
+                Some(_) => Vec::new(),
+                None => threads(cx, &found, self.paging.bytes() as usize).await?,
+            };
+            let mut reply = Reply::with_items(output, lines(cx, found, threads).await);
             reply.answer.make_plain(&notes);
             return Ok(reply);
         }
@@ -159,8 +173,41 @@ impl Operation for MemoryReplay {
     }
 }
 
+/// What came of the latest replayed turn, if that is of an episode.
+async fn threads(cx: &Context<'_>, found: &wire::ReplayReply, budget: usize) -> Result<Vec<wire::Thread>, Fault> {
+    let own = found.entries.iter().filter(|entry| !entry.neighbour && !entry.gone);
+    let scope = |entry: &wire::ReplayEntry| entry.scope.clone().unwrap_or_default();
+    let of_episodes = own
+        .clone()
+        .filter(|entry| CODING_CLIENTS.contains(&scope(entry).agent_id.as_str()));
+    let Some(latest) = of_episodes.max_by_key(|entry| entry.observed_at) else {
+        return Ok(Vec::new());
+    };
+    let left = budget.saturating_sub(own.map(|entry| entry.text.len()).sum());
+    let request = |bounded, read_after_index| wire::QueryRequest {
+        scope: Some(wire::Scope {
+            project: scope(latest).project,
+            ..Default::default()
+        }),
+        mode: wire::query_request::Mode::Replay.into(),
+        max_nodes: 1,
+        thread_of: latest.turn_id.clone(),
+        thread_bytes: (left * 3 / 4).clamp(1, THREAD_BYTES) as u32,
+        shows_warnings: true,
+        bounded,
+        read_after_index,
+        ..Default::default()
+    };
+    Ok(cx.send_read(request).await?.threads)
+}
+
 /// The turns in the order said, after the memory unless one of them has its words. Neighbours yield to the budget first.
-async fn lines(cx: &Context<'_>, mut found: wire::ReplayReply) -> Vec<Item> {
+async fn lines(cx: &Context<'_>, mut found: wire::ReplayReply, threads: Vec<wire::Thread>) -> Vec<Item> {
+    // A thread has no activity, and a neighbour outside it would be an answer without its reaction.
+    let is_activity = |entry: &wire::ReplayEntry| entry.role == u32::from(Role::Tool.number());
+    found
+        .entries
+        .retain(|entry| threads.is_empty() || !entry.neighbour || is_activity(entry));
     found
         .entries
         .retain(|entry| !(entry.text.is_empty() && entry.error.is_empty()));
@@ -183,12 +230,18 @@ async fn lines(cx: &Context<'_>, mut found: wire::ReplayReply) -> Vec<Item> {
         pasted: entry.pasted,
         ..Default::default()
     };
-    let turns: Vec<wire::TurnHit> = found.entries.into_iter().map(turn).collect();
+    let own = found.entries.iter().filter(|entry| !entry.neighbour).count();
+    let mut turns: Vec<wire::TurnHit> = found.entries.into_iter().map(turn).collect();
+    let (parts, notes): (Vec<_>, Vec<_>) = threads.into_iter().map(|thread| (thread.turns, thread.notes)).unzip();
+    let mut parts = parts.concat();
+    parts.retain(|part| turns.iter().all(|turn| turn.turn_id != part.turn_id));
+    turns.splice(own..own, parts);
     let hit = wire::NodeHit {
         memory,
         ..Default::default()
     };
-    let names = cx.names_of(std::slice::from_ref(&hit), &[&turns], &[]).await;
+    let nodes = [vec![hit], notes.concat()].concat();
+    let names = cx.names_of(&nodes, &[&turns], &[]).await;
     let lines = Lines {
         names: &names,
         weak: false,
@@ -197,11 +250,12 @@ async fn lines(cx: &Context<'_>, mut found: wire::ReplayReply) -> Vec<Item> {
         sort_key,
         ..Item::new(list!(Replay.entries), ReplayEntry::default(), &line).into_line(line)
     };
-    let first = hit
-        .memory
-        .iter()
-        .map(|memory| item(lines.memory(&hit, memory, &memory.content), (i64::MIN, 0)));
-    first
+    // The notes that amend a thread follow it.
+    let memories = nodes.iter().enumerate().filter_map(|(number, hit)| {
+        let (memory, at) = (hit.memory.as_ref()?, if number == 0 { i64::MIN } else { i64::MAX });
+        Some(item(lines.memory(hit, memory, &memory.content), (at, 0)))
+    });
+    memories
         .chain(
             turns
                 .iter()

@@ -65,6 +65,7 @@ mod update_node;
 mod upload;
 mod usage;
 mod users;
+mod work_of;
 
 pub(crate) use context::{RawBody, Request};
 pub(crate) use execute::execute;

@@ -9,6 +9,8 @@ use super::prelude::*;
 /// A long prompt states its subject at its start, or asks at its end.
 const SUBJECT_BYTES: usize = 400;
 const EXCERPT_BYTES: u32 = 700;
+/// 800 tokens.
+const THREAD_BYTES: u32 = 3_200;
 const CANDIDATES: u32 = 16;
 const LINES_MAX: usize = 3;
 const FILES_MAX: usize = 4;
@@ -46,6 +48,8 @@ output! {
     pub(super) struct ContextLine {
         /// `#handle date [marks] text`, as an agent reads it.
         text: String,
+        /// If the line joins turns of a conversation, a line for each of them and for each note that amends them.
+        parts?: Vec<String>,
         /// The text alone. A long one is an excerpt.
         content: String,
         author: String,
@@ -105,6 +109,7 @@ fn memory_line(names: &Names<'_>, hit: &wire::NodeHit, passages: &PassageFinder)
     git.files.truncate(FILES_MAX);
     Some(ContextLine {
         text: Lines { names, weak: false }.memory(hit, memory, &content),
+        parts: Vec::new(),
         content,
         author: memory.author.clone(),
         person: None,
@@ -141,6 +146,16 @@ fn exchange_line(names: &Names<'_>, sides: &[wire::TurnHit]) -> ContextLine {
         turn: Some((&sides[0]).into()),
         ..ContextLine::default()
     }
+}
+
+/// An answer and its correction share a line too, because a hook of release 0.2 keeps whole lines.
+fn thread_line(names: &Names<'_>, thread: &wire::Thread) -> Option<ContextLine> {
+    let mut line = exchange_line(names, Some(thread.turns.as_slice()).filter(|turns| !turns.is_empty())?);
+    let parts = Lines { names, weak: false }.thread(thread);
+    for note in &parts[thread.turns.len()..] {
+        line.text += &format!(" → {note}");
+    }
+    Some(ContextLine { parts, ..line })
 }
 
 /// The memories among the lines are audited, and count as used, so that retention spares them.
@@ -198,7 +213,7 @@ impl Operation for GetPage {
 impl Operation for RecallForPrompt {
     type Output = AgentContext;
     const TITLE: &str = "Recall for a prompt";
-    const DESCRIPTION: &str = "At most three lines for a prompt to a coding agent, and none unless they match closely.";
+    const DESCRIPTION: &str = "At most three lines for a prompt to a coding agent, and none unless they match closely. A line from a conversation shows what came of the match.";
     const EFFECT: Effect = Effect::Read;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
@@ -222,29 +237,46 @@ impl Operation for RecallForPrompt {
             first_prompt: Some(self.first),
             max_nodes: CANDIDATES,
             excerpt_bytes: Some(EXCERPT_BYTES),
+            thread_bytes: THREAD_BYTES,
             shows_warnings: true,
             bounded,
             read_after_index,
             ..Default::default()
         };
         let found = cx.send_read(request).await?;
-        let names = cx.names_of(&found.nodes, &[&found.turns], &[]).await;
-        let passages = PassageFinder::new(&query);
-        let rank = |id: &[u8]| found.ranking.iter().position(|hit| hit.id == id);
-        let memories = found
-            .nodes
-            .iter()
-            .filter_map(|hit| Some((rank(&hit.memory.as_ref()?.id), memory_line(&names, hit, &passages)?)));
-        let exchanges = found
-            .turns
-            .chunk_by(|_, next| next.context)
-            .map(|sides| (rank(&sides[0].turn_id), exchange_line(&names, sides)));
-        let mut ranked: Vec<(Option<usize>, ContextLine)> = memories.chain(exchanges).collect();
-        ranked.sort_by_key(|(rank, _)| rank.unwrap_or(usize::MAX));
+        let (names, passages) = (cx.names_in(&found).await, PassageFinder::new(&query));
+        let lines_of = |id: &[u8]| -> Vec<ContextLine> {
+            let threads = found.threads.iter().filter(|thread| thread.hit_id == id);
+            let threads: Vec<ContextLine> = threads.filter_map(|thread| thread_line(&names, thread)).collect();
+            if !threads.is_empty() {
+                return threads;
+            }
+            let is_it = |hit: &&wire::NodeHit| hit.memory.as_ref().is_some_and(|memory| memory.id == id);
+            let memory = found
+                .nodes
+                .iter()
+                .filter(is_it)
+                .filter_map(|hit| memory_line(&names, hit, &passages));
+            let exchanges = found
+                .turns
+                .chunk_by(|_, next| next.context)
+                .filter(|sides| sides[0].turn_id == id);
+            memory
+                .chain(exchanges.map(|sides| exchange_line(&names, sides)))
+                .collect()
+        };
+        // A conversation is never shown without its amendments.
+        let mut lines = lines_of(&[]);
+        for hit in &found.ranking {
+            let more = lines_of(&hit.id);
+            if lines.len() + more.len() <= LINES_MAX {
+                lines.extend(more);
+            }
+        }
         let context = AgentContext {
             warnings: found.warnings.clone(),
             ..AgentContext::default()
         };
-        Ok(reply(context, ranked.into_iter().take(LINES_MAX).map(|(_, line)| line)))
+        Ok(reply(context, lines.into_iter()))
     }
 }

@@ -9,6 +9,8 @@ use crate::response::{Count, shorten};
 /// How much of the query the response repeats.
 const ECHO_BYTES_MAX: usize = 200;
 const QUERIES_MAX: usize = 5;
+/// The part of an agent's budget that shows what came of the best hit.
+const THREAD_ONE_IN: u32 = 3;
 
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct QueryGraph {
@@ -35,7 +37,7 @@ pub(super) struct QueryGraph {
     known_at: Option<Time>,
     /// Only these
     #[schemars(extend("default" = []))]
-    node_types: List<NodeType, 7>,
+    node_types: List<NodeType, 9>,
     /// All of these
     #[schemars(extend("default" = []))]
     tags: Tags,
@@ -157,6 +159,7 @@ impl Operation for QueryGraph {
         }
         let (mode, retrieval_mode) = self.retrieval_mode.names();
         let (queries, compact) = (self.all_queries()?, cx.surface == Surface::Agent);
+        let wants_thread = compact && matches!(self.order, Order::Relevance);
         let request = wire::QueryRequest {
             scope: Some(self.scope.into_wire()),
             query: self.query.0,
@@ -167,13 +170,18 @@ impl Operation for QueryGraph {
             include_invalidated: self.include_invalidated,
             as_of: self.as_of.map(|at| at.0),
             known_at: self.known_at.map(|at| at.0),
-            kinds: self.node_types.0.iter().map(|kind| kind.0).collect(),
-            tags: self.tags.into_strings(),
+            kinds: NodeType::kinds(&self.node_types.0),
+            tags: NodeType::with_tag(&self.node_types.0, self.tags.into_strings()),
             strict_scope: self.strict_scope,
             explain: self.explain,
             shows_warnings: true,
             compact,
             excerpt_bytes: Some(self.paging.excerpt_bytes()),
+            thread_bytes: if wants_thread {
+                self.paging.bytes() / THREAD_ONE_IN
+            } else {
+                0
+            },
             recorded_until: cx.first_page_stamp(),
             shown: cx
                 .walk
@@ -183,6 +191,10 @@ impl Operation for QueryGraph {
             ..Default::default()
         };
         let mut found = ask(cx, &request, &queries).await?;
+        NodeType::retain(&self.node_types.0, &mut found);
+        if compact && let Some(listed) = super::work_of::conversations(cx, &request, &found).await? {
+            found = listed;
+        }
         let mut output = Recall {
             query: shorten(&request.query, ECHO_BYTES_MAX).0,
             retrieval_mode,
@@ -205,7 +217,7 @@ impl Operation for QueryGraph {
         }
         let passages = PassageFinder::new(&queries.join(" "));
         let names = match self.format {
-            RecallFormat::Text => Some(cx.names_of(&found.nodes, &[&found.turns], &found.closest).await),
+            RecallFormat::Text => Some(cx.names_in(&found).await),
             RecallFormat::Json => None,
         };
         let reader = names.as_ref();
@@ -293,7 +305,7 @@ fn agent_hint(found: &mut wire::QueryReply) -> String {
         "" if found.interpreted.as_ref().is_some_and(|read| read.period_empty) => {
             "these lines were said at other times than the query names".to_owned()
         }
-        "" => String::new(),
+        "" => found.hint.clone(),
         reason => format!("{reason}: {}", found.hint),
     }
 }

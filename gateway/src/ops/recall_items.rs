@@ -47,6 +47,21 @@ pub(super) fn items(
         };
         (rank, item.with(list!(Recall.fusion_hits), row))
     };
+    let is_shown = |thread: &wire::Thread| {
+        found
+            .turns
+            .iter()
+            .any(|turn| turn.turn_id == thread.hit_id && !turn.context)
+    };
+    let threads = if found.threads.iter().all(is_shown) {
+        found.threads.as_slice()
+    } else {
+        &[]
+    };
+    let is_in_thread = |side: &wire::TurnHit| {
+        let mut parts = threads.iter().flat_map(|thread| &thread.turns);
+        parts.any(|part| part.turn_id == side.turn_id && (!part.truncated || part.text.len() >= side.text.len()))
+    };
     // A memory that a turn quotes lends that turn's line its handle, and follows it without a line of its own.
     let mut quoted: BTreeMap<&[u8], (&[u8], Item)> = BTreeMap::new();
     let mut items: Vec<Vec<Item>> = Vec::new();
@@ -57,6 +72,16 @@ pub(super) fn items(
             .map(|lines| lines.memory(hit, memory, &value.node.content));
         let mut item = ranked(Item::memory(list!(Recall.nodes), value, &memory.id), false, &memory.id).1;
         item.sort_key = layout.order.key(said_at(memory), 0);
+        let mut notes = threads
+            .iter()
+            .flat_map(|thread| &thread.notes)
+            .flat_map(|note| &note.memory);
+        let line = line.map(
+            |line| match notes.any(|note| note.id == memory.id && note.content == memory.content) {
+                true => String::new(),
+                false => line,
+            },
+        );
         let is_repeat = layout.compact
             && super::page::origin(memory) == "extracted"
             && (memory.state == "current" && memory.conflicts.is_empty())
@@ -81,13 +106,21 @@ pub(super) fn items(
         item.sort_key = layout.order.key(sides[0].observed_at, sides[0].turn_index);
         let item = match &lines {
             Some(lines) => {
-                let mut sides: Vec<&wire::TurnHit> = sides.iter().collect();
-                sides.sort_by_key(|side| side.turn_index);
                 let line = |side: &wire::TurnHit| match memory_of(side) {
                     Some((id, _)) => lines.turn_as(id, side),
                     None => lines.turn(side),
                 };
-                let texts: Vec<String> = sides.into_iter().map(line).collect();
+                let texts: Vec<String> = if threads.iter().any(|thread| thread.hit_id == sides[0].turn_id) {
+                    let of_thread = |thread: &wire::Thread| {
+                        let notes = lines.thread(thread).split_off(thread.turns.len());
+                        thread.turns.iter().map(line).chain(notes).collect::<Vec<_>>()
+                    };
+                    threads.iter().flat_map(of_thread).collect()
+                } else {
+                    let mut sides: Vec<&wire::TurnHit> = sides.iter().filter(|side| !is_in_thread(side)).collect();
+                    sides.sort_by_key(|side| side.turn_index);
+                    sides.into_iter().map(line).collect()
+                };
                 item.into_line(texts.join("\n"))
             }
             None => sides[1..]

@@ -23,6 +23,33 @@ const FOREIGN: WordList = WordList::new(
 const HOMOGRAPHS: WordList =
     WordList::new("den con com il van das el los las est het pas sur og som em una je des der par");
 
+/// Frequent English words that other languages do not have.
+const ENGLISH: WordList = WordList::new(
+    "the of and to is are for with that this it not you be we our from have has does don doesn isn can should must always never \
+     use what why how where which when if or but please there at by my i",
+);
+
+/// Whether a text is mostly English, whatever names and samples it has. A few words are taken to be.
+pub fn is_mostly_english(text: &str) -> bool {
+    let lower = text.to_lowercase();
+    let words: Vec<&str> = lower
+        .split(|c: char| !c.is_alphabetic())
+        .filter(|word| !word.is_empty())
+        .collect();
+    let letters = || words.iter().flat_map(|word| word.chars());
+    // One character of these scripts says as much as several letters.
+    let other_script: usize = letters()
+        .filter(|c| u32::from(*c) > 0x24F)
+        .map(|c| 1 + usize::from(crate::text::is_unspaced(c)))
+        .sum();
+    let english = words.iter().filter(|word| ENGLISH.has(word)).count();
+    let foreign = words
+        .iter()
+        .filter(|word| !word.is_ascii() || FOREIGN.has(word))
+        .count();
+    3 * other_script <= letters().count() && (english > foreign || (foreign == 0 && words.len() < 4))
+}
+
 pub(crate) fn is_english_text(text: &str) -> bool {
     is_english(&crate::read::term::terms(text, &crate::read::token::tokens(text), None))
 }

@@ -25,6 +25,7 @@ mod units;
 use std::fmt;
 
 use collect::{Collected, Said};
+pub use english::is_mostly_english;
 pub use label::first_words;
 pub(crate) use links::content_words;
 pub use own_output::mask_own_output;

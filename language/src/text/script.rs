@@ -64,6 +64,11 @@ pub(super) fn class(c: char) -> Class {
     }
 }
 
+/// Whether a character belongs to a script that is read by pairs of characters.
+pub(crate) fn is_unspaced(c: char) -> bool {
+    matches!(class(c), Class::Run(_))
+}
+
 /// Whether accents on this letter are folded: they are ornaments in Latin and Greek, and letters of their own elsewhere.
 pub(super) fn folds_accents(base: char) -> bool {
     matches!(base, 'a'..='z' | 'A'..='Z' | '\u{c0}'..='\u{24f}' | '\u{370}'..='\u{3ff}' | '\u{1e00}'..='\u{1fff}')

@@ -3,16 +3,21 @@
 use waggle_domain::base::id::TurnId;
 use waggle_domain::base::kind::{Kind, Role};
 use waggle_domain::graph::episode::{Activity, CODING_CLIENTS};
-use waggle_domain::graph::transcript::Turn;
+use waggle_domain::graph::transcript::{Session, Turn};
 use waggle_domain::state::tables::typed::TenantRows;
-use waggle_language::dialogue::is_explicit;
+use waggle_language::deleted::without_deleted;
+use waggle_language::dialogue::{is_explicit, is_for_now, subject_size};
+use waggle_language::extract::secrets::masked;
 use waggle_language::fragment::is_fragment;
+use waggle_language::passage::PassageFinder;
 
 use crate::durability::Rating;
-use crate::index::TenantIndex;
+use crate::index::{IndexedTurn, TenantIndex};
 
 /// Positions on each side of a turn in which the rest of its episode is looked for.
 const REACH: u32 = 16;
+/// The start of a turn in which a title is looked for.
+const TITLED_BYTES_MAX: usize = 4_000;
 /// Durability from which a sentence of a prompt counts as plainly stated.
 const STATED_DURABILITY: f32 = 0.6;
 
@@ -35,11 +40,40 @@ pub fn activity_of(rows: TenantRows<'_>, turn: &Turn) -> Option<Activity> {
     ) {
         match rows.turn_row(id)?.role {
             Role::Tool => return Activity::parse(&rows.turn(id)?.text),
-            Role::User if is_answered => break,
+            Role::User | Role::System if is_answered => break,
             role => is_answered |= role == Role::Assistant,
         }
     }
     None
+}
+
+/// A conversation's title and its turn: the first line of a prompt that names some work, or else of an answer.
+pub fn title_of(rows: TenantRows<'_>, project_key: &str, session: &str) -> Option<(TurnId, String)> {
+    let ids = rows.turns_of_session(project_key, session, REACH as usize);
+    let titled = |roles: &[Role]| {
+        ids.iter().find_map(|(_, id)| {
+            let turn = rows.turn_row(*id).filter(|turn| roles.contains(&turn.role))?;
+            let text = without_deleted(rows, rows.turn(turn.id)?)?.text;
+            let text = masked(&text[..text.floor_char_boundary(TITLED_BYTES_MAX)]).to_string();
+            let lines = text
+                .split("```")
+                .next()?
+                .lines()
+                .map(|line| line.trim().trim_start_matches(['#', ' ']));
+            let is_prose = |line: &&str| !line.starts_with(['|', '{', '[', '<', '>']);
+            let mut named = lines.filter(is_prose).filter(|line| subject_size(line) >= 2);
+            // "Implement the following plan:" only announces the subject.
+            let line = named
+                .clone()
+                .find(|line| !line.ends_with(':'))
+                .or_else(|| named.next())?;
+            Some((
+                *id,
+                PassageFinder::default().excerpt(line, Session::TITLE_BYTES_MAX - '…'.len_utf8()),
+            ))
+        })
+    };
+    titled(&[Role::User, Role::System]).or_else(|| titled(&[Role::Assistant]))
 }
 
 /// Whether an extracted sentence is a user's rule, decision or preference that makes sense alone and outlasts its task.
@@ -50,6 +84,7 @@ pub fn is_plainly_stated(kind: Kind, tags: &[String], content: &str, rating: Rat
         && (is_rule || matches!(kind, Kind::Decision | Kind::Preference))
         && is_explicit(content)
         && !is_fragment(content)
+        && !is_for_now(content)
         && rating.durable >= STATED_DURABILITY
 }
 
@@ -67,15 +102,24 @@ impl Episode {
         let position = index.coding_turn(id)?.turn_index;
         let near = index.turns_near(id, position.saturating_sub(REACH)..=position.saturating_add(REACH));
         // After an erasure, the turns on the two sides of the gap do not belong together.
-        let mut episodes = near.chunk_by(|a, b| (a.is_by_user || !b.is_by_user) && a.turn_index + 1 == b.turn_index);
+        let mut episodes = near.chunk_by(|a, b| (a.is_prompt || !b.is_prompt) && a.turn_index + 1 == b.turn_index);
         let turns = episodes.find(|turns| turns.iter().any(|turn| turn.id == id))?;
         let first = turns.first()?;
+        // A short turn after a long one, or after the activity, is a remark on a background task.
+        let is_answer = |turn: &&IndexedTurn| !turn.is_prompt && !turn.is_by_tool;
+        let before_activity = turns
+            .iter()
+            .take_while(|turn| !turn.is_by_tool)
+            .filter(is_answer)
+            .last();
+        let answers = turns.iter().filter(is_answer);
+        let long = answers.clone().rfind(|turn| turn.is_long);
         Some(Self {
             start: first.id,
-            prompt: first.is_by_user.then_some(first.id),
-            answer: turns
-                .iter()
-                .rfind(|turn| !turn.is_by_user && !turn.is_by_tool)
+            prompt: first.is_prompt.then_some(first.id),
+            answer: long
+                .or(before_activity)
+                .or(answers.clone().next_back())
                 .map(|turn| turn.id),
         })
     }

@@ -118,6 +118,7 @@ pub fn memory(memory: &Memory, evidence: &[Evidence], at: Millis) -> wire::Memor
         superseded_by: memory.superseded_by.map(|id| id.bytes().to_vec()).unwrap_or_default(),
         state: memory.state_at(at).word().to_owned(),
         conflicts: Vec::new(),
+        has_old_label: false,
         has_vector: false,
         awaits_vector: false,
         origin_site: String::new(),

@@ -34,6 +34,8 @@ pub(super) struct Conversation {
     pub(super) is_compacted: bool,
     /// A compaction removed the briefing, and no start has followed.
     pub(super) lacks_briefing: bool,
+    /// The gateway has not delivered the whole page yet.
+    pub(super) lacks_page: bool,
     /// Hashes of the sentences that the model has already read.
     sentences: BTreeSet<u64>,
     timeout: Option<Timeout>,
@@ -97,7 +99,7 @@ impl Conversation {
         self.timeout = match (event, self.timeout) {
             (Event::Prompt, Some(Timeout::AtStart(at))) if now - at < START_MILLIS => Some(Timeout::InTurn),
             (Event::Start | Event::Prompt, _) => None,
-            (Event::Response | Event::Compaction | Event::End, timeout) => timeout,
+            (Event::Response | Event::Compaction | Event::End | Event::Subagent, timeout) => timeout,
         };
         let may_wait = self.timeout.is_none();
         if event == Event::Response {
@@ -110,7 +112,7 @@ impl Conversation {
         self.timeout = match event {
             Event::Start => Some(Timeout::AtStart(System::new().wall().0)),
             Event::Prompt | Event::Compaction => Some(Timeout::InTurn),
-            Event::Response | Event::End => None,
+            Event::Response | Event::End | Event::Subagent => None,
         };
     }
 }

@@ -13,18 +13,24 @@ use waggle_config::runtime::clock::{Clock as _, System};
 use waggle_domain::base::kind::Role;
 use waggle_domain::graph::episode::Activity;
 use waggle_domain::state::handoff::MESSAGE_BYTES_MAX;
-use waggle_formats::foreign::{MessageIds, fingerprint, opencode_activity, typed_text, without_private};
+use waggle_formats::foreign::{
+    MessageIds, PromptAuthor, counted_role, opencode_activity, opencode_answers, typed_text, without_private,
+};
 
-use super::log::{self, Logged};
+use super::log::{self, Log, Logged};
 use super::spool::{FALLBACK_PROJECT, Spool};
 use super::{prefix, string, warn};
 use crate::connect::hooks::Event;
-use crate::project;
+use crate::{project, prompt_author};
 
 /// Small enough for the gateway to finish within a hook's timeout.
 const HANDOFF_MESSAGES_MAX: usize = 20;
 const FINGERPRINTS_MAX: usize = 50_000;
 const LOG_BYTES_MAX: u64 = 256 * 1024 * 1024;
+
+fn fingerprint(role: Role, text: &str) -> String {
+    waggle_formats::foreign::fingerprint(counted_role(role), text)
+}
 
 pub(super) fn response(payload: &Value) -> &str {
     match string(payload, &["last_assistant_message", "prompt_response", "text"]) {
@@ -56,8 +62,9 @@ pub(super) struct Recorder<'a> {
     /// Whether `ids` counts from the start of the conversation, as an import does.
     shares_ids: bool,
     messages: Vec<Value>,
-    /// Whether commands, errors, file names and the branch may be sent.
+    /// Whether commands, errors, file names, the branch and dialogs may be sent.
     with_activity: bool,
+    author: PromptAuthor,
 }
 
 impl<'a> Recorder<'a> {
@@ -79,6 +86,7 @@ impl<'a> Recorder<'a> {
             fingerprints: state.lines().map(str::to_owned).collect(),
             messages: Vec::new(),
             with_activity: false,
+            author: PromptAuthor::Detected,
         }
     }
 
@@ -87,6 +95,13 @@ impl<'a> Recorder<'a> {
         let now = json!(System::new().wall().to_string());
         let prompt = typed_text(string(payload, &["prompt"]));
         let log = string(payload, &["transcript_path"]);
+        let client = self.scope["agent_id"].as_str().unwrap_or_default();
+        // A mistyped switch must lose no message, and must let no program set a rule.
+        self.author = match prompt_author::configured().inspect_err(warn) {
+            Ok(PromptAuthor::Detected) | Err(_) if prompt_author::is_headless(client, payload) => PromptAuthor::Program,
+            configured => configured.unwrap_or(PromptAuthor::Program),
+        };
+        let sender = self.author.role(&prompt, false);
         match event {
             Event::Start => {
                 // What an import has stored must be counted, or a repeated prompt would be taken for it.
@@ -100,19 +115,30 @@ impl<'a> Recorder<'a> {
                     let activity = self.read_open_episode(log, false);
                     self.add_activity(activity, &now);
                 }
-                self.add(Role::User, &prompt, &now);
+                self.add(sender, &prompt, &now);
             }
             Event::Compaction => self.with_log(log, Self::catch_up),
+            Event::Subagent => {}
             Event::Response => {
                 let response = without_private(response(payload));
                 if !self.has_open_prompt() {
-                    self.add(Role::User, &prompt, &now);
+                    self.add(sender, &prompt, &now);
                 }
                 // The prompt's hook did not run, or the client is too old to pass the response.
                 if !self.has_open_prompt() || response.is_empty() {
                     self.with_log(log, Self::catch_up);
                 }
                 let logged = self.read_open_episode(log, true);
+                let parts = payload["tool_parts"].as_array();
+                for answer in parts
+                    .filter(|_| with_activity)
+                    .map(|parts| opencode_answers(parts))
+                    .unwrap_or_default()
+                {
+                    if !self.fingerprints.contains(&fingerprint(Role::User, &answer)) {
+                        self.add(Role::User, &answer, &now);
+                    }
+                }
                 let said = self
                     .fingerprints
                     .iter()
@@ -120,9 +146,7 @@ impl<'a> Recorder<'a> {
                 if said != Some(&fingerprint(Role::Assistant, &response)) {
                     self.add(Role::Assistant, &response, &now);
                 }
-                let passed = payload["tool_parts"]
-                    .as_array()
-                    .and_then(|parts| opencode_activity(parts, string(payload, &["cwd"])));
+                let passed = parts.and_then(|parts| opencode_activity(parts, string(payload, &["cwd"])));
                 let mut activity = logged.or(passed).unwrap_or_default();
                 // Most logs have no branch, or only the one on which the conversation began.
                 let branch = project::work_tree(&super::directory(payload)).and_then(project::branch);
@@ -194,6 +218,13 @@ impl<'a> Recorder<'a> {
         }
     }
 
+    fn recordable(&self, mut log: Log) -> Vec<Logged> {
+        self.spool
+            .note_unknown(self.scope["agent_id"].as_str().unwrap_or_default(), &log.unknown);
+        log.messages.retain(|message| self.with_activity || !message.is_dialog);
+        log.messages
+    }
+
     /// Adds the messages that only the log has.
     fn catch_up(&mut self, mut log: File) -> Result<()> {
         anyhow::ensure!(
@@ -205,19 +236,23 @@ impl<'a> Recorder<'a> {
         let mut logged = MessageIds::default();
         // The log of a fork begins with the messages of its origin, some of which may have been erased since.
         let mut inherited = None;
-        let mut messages = log::messages(&mut log)?;
+        let mut messages = self.recordable(log::messages(&mut log, self.author)?);
         // The last episode may still be running; its response records its activity.
         messages.pop_if(|last| last.role == Role::Tool);
         let mut is_new_episode = false;
         for Logged {
-            role, text, timestamp, ..
+            role,
+            text,
+            timestamp,
+            is_interjection,
+            ..
         } in messages
         {
             if role == Role::Tool {
                 self.add_activity(Activity::parse(&text).filter(|_| is_new_episode), &timestamp);
                 continue;
             }
-            is_new_episode &= role != Role::User;
+            is_new_episode &= counted_role(role) != Role::User || is_interjection;
             let print = fingerprint(role, &text);
             if known.contains(&logged.next(&print)) {
                 continue;
@@ -230,18 +265,19 @@ impl<'a> Recorder<'a> {
                 self.fingerprints.insert(0, print);
             } else {
                 self.add(role, &text, &timestamp);
-                is_new_episode |= role == Role::User;
+                is_new_episode |= counted_role(role) == Role::User && !is_interjection;
             }
         }
         Ok(())
     }
 
-    /// Adds what the user typed while the agent was working, and returns the activity since the latest prompt.
+    /// Adds dialogs and what the user typed while the agent was working, and returns the activity since the latest prompt.
     fn read_open_episode(&mut self, path: &str, has_ended: bool) -> Option<Activity> {
         let mut activity = None;
         let is_needed = self.with_activity || self.scope["agent_id"] == "claude-code";
         self.with_log(if is_needed { path } else { "" }, |recorder, log| {
-            let (logged, is_whole) = log::tail(log)?;
+            let (tail, is_whole) = log::tail(log, recorder.author)?;
+            let logged = recorder.recordable(tail);
             let known: HashSet<String> = recorder.fingerprints.iter().cloned().collect();
             let print = |message: &Logged| fingerprint(message.role, &message.text);
             let latest = recorder
@@ -251,13 +287,15 @@ impl<'a> Recorder<'a> {
             let prompt = logged.iter().rposition(|message| Some(&print(message)) == latest);
             // A log that has the prompt in other words, or not in its tail, ends with its episode.
             let start = prompt.or_else(|| {
-                let last = logged.iter().rposition(|message| message.role == Role::User);
+                let last = logged
+                    .iter()
+                    .rposition(|message| message.is_prompt() && !message.is_interjection);
                 (has_ended && last.is_none_or(|at| !known.contains(&print(&logged[at])))).then_some(last.unwrap_or(0))
             });
             let mut episode = logged
                 .iter()
                 .skip(start.map_or(usize::MAX, |start| start + 1))
-                .take_while(|message| message.role != Role::User || message.is_interjection);
+                .take_while(|message| !message.is_prompt() || message.is_interjection);
             activity = episode
                 .find(|message| message.role == Role::Tool)
                 .and_then(|message| Activity::parse(&message.text));

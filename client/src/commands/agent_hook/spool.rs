@@ -1,7 +1,7 @@
 //! Hand-offs that wait for the gateway, one file each. Every message has an id, so sending a file twice is harmless and
 //! concurrent hooks need no lock.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use std::{fs, io};
@@ -91,6 +91,37 @@ impl Spool {
             format!("{error:#}").as_bytes(),
             Access::Owner,
         ));
+    }
+
+    /// Keeps the kinds of records in a client's latest log that this release cannot read.
+    pub(super) fn note_unknown(&self, client: &str, unknown: &BTreeMap<String, u64>) {
+        let file = self.dir.join("unknown").join(client);
+        let counts: Vec<String> = unknown
+            .iter()
+            .map(|(kind, count)| format!("{count} {kind:?}"))
+            .collect();
+        if counts.is_empty() {
+            drop(fs::remove_file(file));
+        } else {
+            let text = format!(
+                "the latest log of {client} has records of unknown kinds: {}",
+                counts.join(", ")
+            );
+            drop(identity::write(&file, text.as_bytes(), Access::Owner));
+        }
+    }
+
+    pub(in crate::commands) fn unknown_records(&self) -> Vec<String> {
+        let files = self.files("unknown").into_iter();
+        files.filter_map(|file| fs::read_to_string(file).ok()).collect()
+    }
+
+    /// Whether messages of a conversation have yet to be stored.
+    pub(super) fn holds(&self, session_id: &str) -> bool {
+        let handoffs = self.pending().into_iter().filter_map(|path| fs::read(path).ok());
+        handoffs
+            .filter_map(|bytes| serde_json::from_slice::<Value>(&bytes).ok())
+            .any(|handoff| handoff["session_id"] == session_id)
     }
 
     /// The fingerprints of the messages of every recent conversation.
@@ -226,7 +257,10 @@ impl Spool {
 
     /// A file that cannot be removed now is tried again at the next start.
     pub(super) fn prune(&self) {
-        for path in ["sessions", "rejected"].into_iter().flat_map(|name| self.files(name)) {
+        for path in ["sessions", "rejected", "unknown"]
+            .into_iter()
+            .flat_map(|name| self.files(name))
+        {
             let modified = path.metadata().and_then(|file| file.modified());
             if modified.is_ok_and(|at| at.elapsed().is_ok_and(|age| age > RETENTION)) {
                 drop(fs::remove_file(path));

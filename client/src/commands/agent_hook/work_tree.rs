@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use std::fs;
 use std::io::Write as _;
 use std::path::{Component, Path};
-use std::process::Stdio;
+use std::process::{Output, Stdio};
 use std::time::{Duration, Instant};
 
 use waggle_config::identity::{self, Access};
@@ -61,26 +61,45 @@ impl<'a> WorkTree<'a> {
         if note.branch.is_empty() || self.branch.as_ref() == Some(&note.branch) {
             return Some(true);
         }
-        // Neither form can pass for an option.
-        let revision = if note.commit.len() >= 7 && note.commit.bytes().all(|byte| byte.is_ascii_hexdigit()) {
-            note.commit.clone()
-        } else if matches!(note.branch.as_str(), "main" | "master") {
+        let is_commit = note.commit.len() >= 7 && note.commit.bytes().all(|byte| byte.is_ascii_hexdigit());
+        if !is_commit && matches!(note.branch.as_str(), "main" | "master") {
             return None;
-        } else {
-            format!("refs/heads/{}", note.branch)
-        };
-        *self.merged.entry(revision).or_insert_with_key(|revision| {
-            let left = self.until.checked_duration_since(Instant::now())?;
-            let mut git = tokio::process::Command::new("git");
-            git.args(["merge-base", "--is-ancestor", revision, "HEAD"])
-                .current_dir(self.root)
-                .env("GIT_NO_LAZY_FETCH", "1");
-            git.stdin(Stdio::null())
-                .stdout(Stdio::null())
-                .stderr(Stdio::null())
-                .kill_on_drop(true);
-            block_on(async { Ok(tokio::time::timeout(left, git.status()).await??.success()) }).ok()
-        })
+        }
+        let key = format!("{} {}", note.branch, note.commit);
+        if let Some(known) = self.merged.get(&key) {
+            return *known;
+        }
+        // No form can pass for an option. A branch that is gone was merged, squashed or given up.
+        let places = [
+            format!("refs/heads/{}", note.branch),
+            format!("refs/remotes/*/{}", note.branch),
+        ];
+        let listed = self.git(&[
+            "for-each-ref",
+            "--count=1",
+            "--format=%(refname)",
+            &places[0],
+            &places[1],
+        ]);
+        let branch = listed.map(|output| String::from_utf8_lossy(&output.stdout).trim().to_owned());
+        let is_merged = branch.filter(|branch| !branch.is_empty()).and_then(|branch| {
+            let revision = if is_commit { &note.commit } else { &branch };
+            Some(
+                self.git(&["merge-base", "--is-ancestor", revision, "HEAD"])?
+                    .status
+                    .success(),
+            )
+        });
+        self.merged.insert(key, is_merged);
+        is_merged
+    }
+
+    fn git(&self, arguments: &[&str]) -> Option<Output> {
+        let left = self.until.checked_duration_since(Instant::now())?;
+        let mut git = tokio::process::Command::new("git");
+        git.args(arguments).current_dir(self.root).env("GIT_NO_LAZY_FETCH", "1");
+        git.stdin(Stdio::null()).kill_on_drop(true);
+        block_on(async { Ok(tokio::time::timeout(left, git.output()).await??) }).ok()
     }
 
     /// Says once that this work tree used to be another project, as after a repository was renamed.

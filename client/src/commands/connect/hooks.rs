@@ -2,7 +2,7 @@
 
 use super::report::Line;
 use super::{Connect, Which, run};
-use crate::commands::agent_hook::background::Queue;
+use crate::commands::agent_hook::background;
 use crate::commands::agent_hook::spool::Spool;
 use crate::connect::clients::Client;
 use crate::connect::file;
@@ -15,8 +15,8 @@ use crate::failure;
 use crate::output::Format;
 
 pub(super) const UNSUPPORTED: &str = "--hooks does not support";
-pub(super) const SHARED: &str =
-    "from now on the project shares your prompts, final answers, commands, errors, branches and file names";
+pub(super) const SHARED: &str = "from now on the project shares your prompts, your replies to questions, approved plans, final answers, commands, errors, \
+     branches and file names";
 
 /// Adds a line for the hooks of each client in `lines`.
 pub(super) fn connect(args: &Connect, places: &Places, target: &Target, lines: &mut Vec<Line>) {
@@ -63,7 +63,12 @@ fn install(
         line.warnings
             .push("these hooks record no commands or branches until they are connected again".to_owned());
     }
-    let state = if is_earlier || hooks.is_installed(before, command)? {
+    let is_previous = args.check && hooks.is_installed_as_before(before, command)?;
+    if is_previous {
+        line.warnings
+            .push("these hooks are those of an earlier release; connect again to update them".to_owned());
+    }
+    let state = if is_earlier || is_previous || hooks.is_installed(before, command)? {
         State::Connected
     } else if hooks.installed(before)?.is_empty() {
         State::Absent
@@ -122,6 +127,6 @@ fn stop_curator(hooks: &Hooks, installed: &str) {
     if installed.contains(CURATOR_FLAG.trim()) {
         Spool::all()
             .iter()
-            .for_each(|spool| Queue::of(spool).cancel(hooks.client));
+            .for_each(|spool| background::cancel(spool, hooks.client));
     }
 }

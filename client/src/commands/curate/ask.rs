@@ -8,7 +8,7 @@ use super::batch::Batch;
 use super::budget::Budget;
 use super::model::{Model, ModelArgs, Question, Reply};
 use super::operations::Proposed;
-use super::program::NotSent;
+use super::program::{NotSent, TimedOut, UsageLimit};
 use super::report::Report;
 use super::session::Stop;
 
@@ -44,6 +44,8 @@ impl Asker<'_> {
                 {
                     Some((ErrorKind::TooLong, context)) => (error.to_string(), context),
                     Some((ErrorKind::Refused, _)) => return Err(Stop::Failed(error)),
+                    _ if error.is::<UsageLimit>() => return Err(Stop::UsageLimit(error)),
+                    _ if is_timeout(&error) => return Err(Stop::TimedOut(error)),
                     _ => return Err(Stop::Unreachable(error)),
                 },
                 Ok(Reply {
@@ -100,10 +102,9 @@ impl Asker<'_> {
 
     fn send(&mut self, question: &Question, report: &mut Report) -> Result<Result<Reply>, Stop> {
         let reserved = self.model.cost_max(question);
-        if !self.budget.covers(reserved) {
+        if !self.budget.reserve(reserved).map_err(Stop::Failed)? {
             return Err(Stop::Budget);
         }
-        self.budget.charge(0, reserved).map_err(Stop::Failed)?;
         let reply = self.model.ask(question);
         let cost = match &reply {
             Ok(reply) => {
@@ -111,13 +112,20 @@ impl Asker<'_> {
                 report.output_tokens = report.output_tokens.saturating_add(reply.output_tokens);
                 reply.input_tokens.saturating_add(reply.output_tokens)
             }
-            Err(error) if error.is::<NotSent>() => 0,
+            Err(error) if error.is::<NotSent>() || error.is::<UsageLimit>() => 0,
             Err(error) if error.is::<ApiError>() => question.tokens(),
             Err(_) => reserved,
         };
         self.budget.charge(reserved, cost).map_err(Stop::Failed)?;
         Ok(reply)
     }
+}
+
+fn is_timeout(error: &anyhow::Error) -> bool {
+    error.is::<TimedOut>()
+        || error
+            .downcast_ref::<reqwest::Error>()
+            .is_some_and(reqwest::Error::is_timeout)
 }
 
 fn is_context_size(tokens: u64) -> bool {
@@ -145,7 +153,9 @@ pub fn check_curator(args: &ModelArgs) -> Result<Vec<(&'static str, Result<Strin
         let mut batch =
             serde_json::from_value(json!({"from": 0, "to": count, "earlier": [], "turns": turns, "memories": []}))?;
         let result = match asker.ask(&mut batch, &mut Report::default()) {
-            Err(stop @ Stop::Unreachable(_)) if results.is_empty() => return Ok(vec![(name, Err(stop.to_string()))]),
+            Err(stop @ (Stop::Unreachable(_) | Stop::UsageLimit(_) | Stop::TimedOut(_))) if results.is_empty() => {
+                return Ok(vec![(name, Err(stop.to_string()))]);
+            }
             Err(stop) => Err(stop.to_string()),
             Ok((request, _)) if request["add"][0].is_null() => {
                 Err("it kept nothing of a plainly stated rule; try a larger model".to_owned())

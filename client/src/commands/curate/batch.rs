@@ -71,16 +71,22 @@ impl Batch {
             shown
         });
         let list = |turns: &[Turn]| turns.iter().map(turn).collect::<Vec<_>>();
-        let mut input = json!({"memories": memories.collect::<Vec<_>>(), "earlier": list(&self.earlier), "turns": list(&self.turns)});
-        let mut instructions = include_str!("prompt.txt");
+        // What changes least comes first, so that a provider's cache applies.
+        let (mut input, mut instructions) = (json!({}), include_str!("prompt.txt"));
         if self.has_page() {
             instructions = include_str!("notes_prompt.txt");
-            (input["page_bytes_left"], input["repository_instructions"]) =
-                (json!(self.page_bytes_left), json!(repository_instructions));
+            input["repository_instructions"] = json!(repository_instructions);
         }
+        let stable_bytes = input.to_string().len() - 1;
+        input["memories"] = memories.collect();
+        if self.has_page() {
+            input["page_bytes_left"] = json!(self.page_bytes_left);
+        }
+        (input["earlier"], input["turns"]) = (json!(list(&self.earlier)), json!(list(&self.turns)));
         Question {
             instructions: instructions.to_owned(),
             input: input.to_string(),
+            stable_bytes,
         }
     }
 
@@ -114,7 +120,7 @@ impl Batch {
                 let last_prompt = self
                     .turns
                     .iter()
-                    .rposition(|turn| turn.role == "user")
+                    .rposition(|turn| matches!(turn.role.as_str(), "user" | "system"))
                     .filter(|at| *at > 0);
                 let end = last_prompt.unwrap_or(self.turns.len() - 1);
                 self.to = self.turns[end].turn_index;

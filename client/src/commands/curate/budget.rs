@@ -1,5 +1,6 @@
 //! The tokens that a curator may use in 24 hours.
 
+use std::fs::File;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, Result};
@@ -24,20 +25,12 @@ impl Budget {
         }
     }
 
-    /// A budget that successive processes share.
+    /// A budget that several processes share.
     pub(in crate::commands) fn kept_in(file: PathBuf, limit: u64) -> Self {
-        let saved = std::fs::read(&file)
-            .ok()
-            .and_then(|bytes| serde_json::from_slice(&bytes).ok());
-        let (began_at, spent) = saved.unwrap_or_default();
-        let mut budget = Self {
-            limit,
-            began_at,
-            spent,
+        Self {
             file: Some(file),
-        };
-        budget.renew();
-        budget
+            ..Self::new(limit)
+        }
     }
 
     /// Starts the next period, if this one is over.
@@ -48,16 +41,34 @@ impl Budget {
         }
     }
 
-    pub(super) fn covers(&self, tokens: u64) -> bool {
-        self.spent.saturating_add(tokens) <= self.limit
+    /// Counts a request at its maximum before it is sent, because a provider may charge for one whose reply never arrives.
+    /// Returns whether the budget covers it.
+    pub(super) fn reserve(&mut self, tokens: u64) -> Result<bool> {
+        let (limit, mut is_covered) = (self.limit, false);
+        self.update(|spent| {
+            is_covered = spent.saturating_add(tokens) <= limit;
+            if is_covered { spent + tokens } else { spent }
+        })?;
+        Ok(is_covered)
     }
 
-    /// Counts `tokens` in place of `reserved`. A request is counted at its maximum before it is sent, because a provider may
-    /// charge for one whose reply never arrives.
+    /// Counts `tokens` in place of `reserved`.
     pub(super) fn charge(&mut self, reserved: u64, tokens: u64) -> Result<()> {
-        self.spent = self.spent.saturating_sub(reserved).saturating_add(tokens);
-        let Some(file) = &self.file else { return Ok(()) };
-        identity::write(file, &serde_json::to_vec(&(self.began_at, self.spent))?, Access::Owner)
+        self.update(|spent| spent.saturating_sub(reserved).saturating_add(tokens))
+    }
+
+    fn update(&mut self, change: impl FnOnce(u64) -> u64) -> Result<()> {
+        let Some(file) = self.file.clone() else {
+            self.spent = change(self.spent);
+            return Ok(());
+        };
+        let lock = File::create(file.with_extension("lock")).context("open the token count's lock")?;
+        lock.lock().context("lock the token count")?;
+        let saved = std::fs::read(&file).unwrap_or_default();
+        (self.began_at, self.spent) = serde_json::from_slice(&saved).unwrap_or_default();
+        self.renew();
+        self.spent = change(self.spent);
+        identity::write(&file, &serde_json::to_vec(&(self.began_at, self.spent))?, Access::Owner)
             .context("save the token count")
     }
 }

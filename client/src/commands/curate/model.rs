@@ -21,6 +21,8 @@ const REPLY_TOKENS: u64 = 4_000;
 /// The limit once a model has spent the default on thinking.
 const REASONING_TOKENS: u64 = 25_000;
 const TIMEOUT_SECONDS: u64 = 300;
+/// With the instructions, this reaches the shortest prefix that providers cache.
+const CACHED_BYTES_MIN: usize = 2_000;
 const KEY_VARIABLE: &str = "WAGGLE_MODEL_KEY";
 
 #[derive(clap::Args)]
@@ -52,6 +54,9 @@ pub struct ModelArgs {
     /// Longest wait for one reply.
     #[arg(long, value_name = "SECONDS", default_value_t = TIMEOUT_SECONDS, value_parser = clap::value_parser!(u64).range(1..=3_600))]
     timeout_seconds: u64,
+    /// Codex's `model_provider`, in place of the configured one.
+    #[arg(skip)]
+    provider: Option<String>,
 }
 
 impl ModelArgs {
@@ -60,15 +65,18 @@ impl ModelArgs {
     }
 
     /// For the background curator, which has no command line of its own.
-    pub(super) fn of_preset(preset: Preset) -> Self {
+    pub(super) fn of_conversation(conversation: &super::Conversation) -> Self {
+        // Another provider may not have the client's default model.
+        let is_elsewhere = conversation.provider.as_ref().is_some_and(|name| name != "openai");
         let timeout = variable_text("WAGGLE_CURATOR_TIMEOUT_SECONDS").and_then(|seconds| seconds.parse().ok());
         Self {
             endpoint: None,
             api: Api::default(),
-            model: variable_text("WAGGLE_CURATOR_MODEL"),
+            model: variable_text("WAGGLE_CURATOR_MODEL").or(conversation.model.clone().filter(|_| is_elsewhere)),
+            provider: conversation.provider.clone(),
             model_key_file: None,
             command: None,
-            preset: Some(preset),
+            preset: Some(conversation.preset),
             max_reply_tokens: None,
             context_tokens: None,
             timeout_seconds: timeout.unwrap_or(TIMEOUT_SECONDS).clamp(1, 3_600),
@@ -80,6 +88,8 @@ impl ModelArgs {
 pub(super) struct Question {
     pub(super) instructions: String,
     pub(super) input: String,
+    /// The start of `input` that every request for the repository has.
+    pub(super) stable_bytes: usize,
 }
 
 impl Question {
@@ -209,7 +219,9 @@ impl<'a> Model<'a> {
 
     pub(super) fn ask(&mut self, question: &Question) -> Result<Reply> {
         let time_max = Duration::from_secs(self.args.timeout_seconds);
-        let Question { instructions, input } = question;
+        let Question {
+            instructions, input, ..
+        } = question;
         let (text, body) = match (&self.args.command, self.args.preset) {
             (Some(script), _) => {
                 let shell = crate::platform::shell(script).into();
@@ -224,7 +236,13 @@ impl<'a> Model<'a> {
                 )
             }
             (None, Some(preset)) => (
-                block_on(preset.ask(self.args.model.as_deref(), instructions, input, time_max))?,
+                block_on(preset.ask(
+                    self.args.model.as_deref(),
+                    self.args.provider.as_deref(),
+                    instructions,
+                    input,
+                    time_max,
+                ))?,
                 Value::Null,
             ),
             (None, None) => {
@@ -275,10 +293,24 @@ impl<'a> Model<'a> {
             .trim_end_matches('/')
             .trim_end_matches("/chat/completions")
             .to_owned();
-        let Question { instructions, input } = question;
-        let (model, question) = (&self.args.model, json!({"role": "user", "content": input}));
+        let Question {
+            instructions,
+            input,
+            stable_bytes,
+        } = question;
+        let (model, mut question) = (&self.args.model, json!({"role": "user", "content": input}));
         let mut body = json!({"model": model, self.limit_name: self.reply_tokens});
         let request = if self.args.api == Api::Anthropic {
+            // This API caches only up to a mark.
+            if let Some((stable, rest)) = input
+                .split_at_checked(*stable_bytes)
+                .filter(|_| *stable_bytes >= CACHED_BYTES_MIN)
+            {
+                question["content"] = json!([
+                    {"type": "text", "text": stable, "cache_control": {"type": "ephemeral"}},
+                    {"type": "text", "text": rest},
+                ]);
+            }
             (body["system"], body["messages"]) = (json!(instructions), json!([question]));
             url.set_path(&format!("{}/v1/messages", base.trim_end_matches("/v1")));
             let request = http.post(url);

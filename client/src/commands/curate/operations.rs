@@ -182,7 +182,8 @@ impl Batch {
             return Err("it needs a content and a known kind");
         }
         let (turn_index, quote) = self.quoted(add)?;
-        if 3 * stems(content).filter(|stem| known.contains(stem)).count() < stems(content).count() {
+        // The server compares a note of the page with its evidence, and marks it.
+        if !self.has_page() && 3 * stems(content).filter(|stem| known.contains(stem)).count() < stems(content).count() {
             return Err("its content has little to do with the conversation");
         }
         let replaced = match &add["supersedes"] {

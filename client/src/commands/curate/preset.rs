@@ -1,5 +1,5 @@
 //! Runs a person's coding client as a plain model. It reads text that anybody may have planted, so it gets no tools. It
-//! runs no hooks and keeps no log, which an erasure could not reach.
+//! reads no personal instructions, runs no hooks and keeps no log, which an erasure could not reach.
 
 use std::fs;
 use std::path::Path;
@@ -11,15 +11,11 @@ use serde_json::json;
 use tokio::process::Command;
 use waggle_config::identity::{self, Access};
 
+use super::codex::Codex;
 use super::program::{self, working_directory};
 use crate::connect::places::Places;
 
-/// Codex has no single switch for its tools.
-const CODEX_FEATURES: &str = "apps browser_use code_mode code_mode_only computer_use goals hooks image_generation memories \
-                              multi_agent multi_agent_v2 plugins shell_snapshot shell_tool sleep_tool tool_suggest view_image";
-const CODEX_SETTINGS: &str = "project_doc_max_bytes=0 include_environment_context=false web_search=disabled agents.enabled=false \
-                              tools.update_plan.enabled=false tools.experimental_request_user_input.enabled=false \
-                              skills.include_instructions=false history.persistence=none notify=[]";
+const NO_SERVERS: &str = "--strict-mcp-config";
 
 #[derive(Clone, Copy, PartialEq, Serialize, Deserialize, clap::ValueEnum)]
 #[serde(rename_all = "kebab-case")]
@@ -42,6 +38,7 @@ impl Preset {
     pub(super) async fn ask(
         self,
         model: Option<&str>,
+        provider: Option<&str>,
         instructions: &str,
         input: &str,
         time_max: Duration,
@@ -49,29 +46,42 @@ impl Preset {
         let (dir, places) = (working_directory()?, Places::here().context("find the home directory")?);
         let file = tempfile::NamedTempFile::new_in(&dir)?;
         fs::write(&file, instructions)?;
-        let mut command = match self {
-            Self::ClaudeCode => claude_code(instructions, file.path()),
-            Self::Codex => codex(file.path(), &places)?,
-            Self::Gemini => gemini(file.path(), &dir)?,
+        let run = async |mut command: Command| {
+            command.args(model.map(|model| format!("--model={model}")));
+            let name = format!("`{}`", command.as_std().get_program().display());
+            // A client would attach the local file that a text names as `@path`.
+            program::run(&name, command, input.replace('@', "\\u0040"), time_max).await
         };
-        command.args(model.map(|model| format!("--model={model}")));
-        let name = format!("`{}`", command.as_std().get_program().display());
-        // A client would attach the local file that a text names as `@path`.
-        let reply = program::run(&name, command, input.replace('@', "\\u0040"), time_max).await;
-        if self == Self::Gemini {
-            remove_gemini_logs(&dir, &places)?;
+        match self {
+            Self::ClaudeCode => match run(claude_code(instructions, file.path(), NO_SERVERS)).await {
+                // An organisation that manages the servers forbids that option. Their tools are denied instead.
+                Err(error) if error.to_string().contains(NO_SERVERS) => {
+                    run(claude_code(instructions, file.path(), "--disallowedTools=mcp__*")).await
+                }
+                reply => reply,
+            },
+            Self::Codex => {
+                let codex = Codex::prepare(&dir, &places).await?;
+                let reply = run(codex.command(file.path(), provider)).await;
+                codex.keep_login()?;
+                reply
+            }
+            Self::Gemini => {
+                let reply = run(gemini(file.path(), &dir)?).await;
+                remove_gemini_logs(&dir, &places)?;
+                reply
+            }
         }
-        reply
     }
 }
 
-fn claude_code(instructions: &str, file: &Path) -> Command {
+fn claude_code(instructions: &str, file: &Path, without_servers: &str) -> Command {
     let mut command = Command::new(crate::platform::program("claude"));
     command.args([
         "--print",
         "--tools",
         "",
-        "--strict-mcp-config",
+        without_servers,
         "--no-session-persistence",
         "--disable-slash-commands",
     ]);
@@ -85,42 +95,17 @@ fn claude_code(instructions: &str, file: &Path) -> Command {
     // A hook inherits this mark, with which Claude Code refuses to start.
     command
         .env_remove("CLAUDECODE")
-        .env("CLAUDE_CODE_DISABLE_AUTO_MEMORY", "1");
+        .env("CLAUDE_CODE_DISABLE_AUTO_MEMORY", "1")
+        .env("CLAUDE_CODE_DISABLE_CLAUDE_MDS", "1");
     command
-}
-
-/// The person's configuration stays, because it names the provider and where the login is kept.
-fn codex(instructions: &Path, places: &Places) -> Result<Command> {
-    let mut settings: Vec<String> = CODEX_SETTINGS.split(' ').map(str::to_owned).collect();
-    settings.extend(CODEX_FEATURES.split(' ').map(|name| format!("features.{name}=false")));
-    settings.push(format!(
-        "model_instructions_file={}",
-        json!(instructions.to_string_lossy())
-    ));
-    let file = places.or_home("CODEX_HOME", ".codex").join("config.toml");
-    if file.exists() {
-        let config: toml_edit::DocumentMut = crate::project::read(&file)?
-            .parse()
-            .context("read Codex's config.toml")?;
-        let servers = config.get("mcp_servers").and_then(toml_edit::Item::as_table_like);
-        settings.extend(
-            servers
-                .iter()
-                .flat_map(|table| table.iter())
-                .map(|(name, _)| format!("mcp_servers.{name}.enabled=false")),
-        );
-    }
-    let mut command = Command::new(crate::platform::program("codex"));
-    command.args(["exec", "--ephemeral", "--skip-git-repo-check", "--sandbox", "read-only"]);
-    command
-        .args(settings.iter().flat_map(|setting| ["-c", setting]))
-        .env("CODEX_EXEC_SERVER_URL", "none");
-    Ok(command)
 }
 
 fn gemini(instructions: &Path, dir: &Path) -> Result<Command> {
     let off = json!({"enabled": false});
-    let settings = json!({"tools": {"core": []}, "hooksConfig": off, "skills": off, "ide": off, "experimental": {"enableAgents": false}});
+    let settings = json!({
+        "tools": {"core": []}, "hooksConfig": off, "skills": off, "ide": off, "experimental": {"enableAgents": false},
+        "context": {"fileName": "no-such-file.md", "includeDirectoryTree": false},
+    });
     identity::write(
         &dir.join(".gemini/settings.json"),
         settings.to_string().as_bytes(),

@@ -22,12 +22,32 @@ const LOGGED_OUT: [&str; 5] = [
     "auth method",
     "authentication",
 ];
+const USAGE_LIMIT: [&str; 9] = [
+    "usage limit",
+    "hit your",
+    "limit reached",
+    "rate limit",
+    "rate_limit",
+    "quota",
+    "too many requests",
+    "resource_exhausted",
+    "credit balance",
+];
 const MESSAGE_BYTES_MAX: usize = 300;
 
 /// The request has reached no model, and so costs nothing.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub(super) struct NotSent(pub(super) String);
+
+/// The provider refuses the account's requests for now, and charges nothing for them.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(super) struct UsageLimit(String);
+
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(super) struct TimedOut(String);
 
 /// A coding client that runs here has no repository to read, and its logs are left out of later imports.
 pub(super) fn working_directory() -> Result<PathBuf> {
@@ -110,7 +130,7 @@ pub(super) async fn run(name: &str, mut command: Command, request: String, time_
         }
     };
     let Ok(done) = tokio::time::timeout(time_max, exchange).await else {
-        bail!("{name} did not finish in {} s", time_max.as_secs());
+        bail!(TimedOut(format!("{name} did not finish in {} s", time_max.as_secs())));
     };
     let ((), status) = done?;
     group.0 = None;
@@ -119,8 +139,10 @@ pub(super) async fn run(name: &str, mut command: Command, request: String, time_
             "{name} failed: {status}: {}",
             last_words(&[complaints, reply].join(&b' '))
         );
-        let is_logged_out = LOGGED_OUT.iter().any(|sign| cause.to_lowercase().contains(sign));
-        return Err(if is_logged_out {
+        let shows = |signs: &[&str]| signs.iter().any(|sign| cause.to_lowercase().contains(sign));
+        return Err(if shows(&USAGE_LIMIT) {
+            UsageLimit(cause).into()
+        } else if shows(&LOGGED_OUT) {
             NotSent(cause).into()
         } else {
             anyhow::anyhow!(cause)

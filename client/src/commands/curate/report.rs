@@ -59,6 +59,10 @@ impl Report {
         self.conversations_curated + self.conversations_failed + self.input_tokens == 0
     }
 
+    pub(super) fn refusals(self) -> Vec<String> {
+        self.operations.into_iter().filter_map(|entry| entry.skipped).collect()
+    }
+
     pub(super) fn finish_conversation(&mut self) {
         self.conversations_curated += 1;
         self.conversations_left -= 1;

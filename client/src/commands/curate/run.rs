@@ -58,16 +58,16 @@ impl<'a> Rounds<'a> {
                 None,
             );
             let result = self.curator.curate(session, &mut report);
-            outages = if matches!(result, Err(Stop::Unreachable(_))) {
-                outages + 1
-            } else {
-                0
+            outages = match result {
+                Err(Stop::UsageLimit(_)) => OUTAGES_MAX,
+                Err(Stop::Unreachable(_)) => outages + 1,
+                _ => 0,
             };
             match result {
                 Ok(()) => report.finish_conversation(),
                 Err(Stop::Budget) => report.is_over_budget = true,
-                Err(Stop::Unreachable(error)) => report.fail(session, &error),
-                Err(Stop::Failed(error)) => {
+                Err(Stop::Unreachable(error) | Stop::UsageLimit(error)) => report.fail(session, &error),
+                Err(Stop::Failed(error) | Stop::TimedOut(error)) => {
                     report.fail(session, &error);
                     self.failed_at.insert(key, Instant::now());
                 }

@@ -55,6 +55,11 @@ pub(in crate::commands) enum Stop {
     Budget,
     #[error("{0:#}")]
     Unreachable(anyhow::Error),
+    /// The account may not use its model for a while.
+    #[error("{0:#}")]
+    UsageLimit(anyhow::Error),
+    #[error("{0:#}")]
+    TimedOut(anyhow::Error),
     #[error("{0:#}")]
     Failed(anyhow::Error),
 }
@@ -129,7 +134,19 @@ impl Curator<'_> {
     }
 }
 
-fn note_skipped(skipped: &[Skipped], proposed: &mut [Proposed]) {
+fn note_skipped(skipped: &[Skipped], proposed: &mut Vec<Proposed>) {
+    // Such a note is stored, but replaces less than the model asked for.
+    let unreplaced = skipped.iter().filter(|one| one.list == "supersedes").filter_map(|one| {
+        let is_its =
+            |added: &&Proposed| added.list == "add" && added.position == one.position && added.skipped.is_none();
+        Some(Proposed {
+            list: "supersedes",
+            position: one.position,
+            description: proposed.iter().find(is_its)?.description.clone(),
+            skipped: None,
+        })
+    });
+    proposed.extend(unreplaced.collect::<Vec<_>>());
     for operation in proposed.iter_mut().filter(|operation| operation.skipped.is_none()) {
         let refusal = skipped
             .iter()

@@ -8,7 +8,7 @@ mod remote;
 use anyhow::Result;
 use serde_json::{Value, json};
 
-use super::agent_hook::background::Queue;
+use super::agent_hook::background;
 use super::agent_hook::spool::Spool;
 use crate::client::ClientArgs;
 use crate::failure::{self, Failure};
@@ -96,7 +96,8 @@ pub fn run(args: Args) -> Result<()> {
         checks.extend(local::clients(&args.client));
     }
     checks.extend(hooks());
-    checks.extend(Spool::all().iter().filter_map(curator));
+    checks.extend(unknown_records());
+    checks.extend(Spool::all().iter().flat_map(curator));
     let count = |status| checks.iter().filter(|check| check.status == status).count();
     let (warned, failed) = (count(Status::Warn), count(Status::Fail));
     let status = match (failed, warned) {
@@ -147,15 +148,33 @@ fn hooks() -> Option<Check> {
     (!spools.is_empty()).then(|| Check::ok("hooks", format!("nothing is stuck; this directory {here}")))
 }
 
-fn curator(spool: &Spool) -> Option<Check> {
-    Some(match Queue::of(spool).status()? {
-        (waiting, None) => Check::ok("curator", format!("{waiting} conversations are waiting")),
-        (waiting, Some(cause)) => Check::warn(
+fn unknown_records() -> Option<Check> {
+    let found: Vec<String> = Spool::all().iter().flat_map(Spool::unknown_records).collect();
+    let next = "they are not stored; if episodes lack something, update waggle";
+    (!found.is_empty()).then(|| Check::warn("logs", found.join("; "), next))
+}
+
+fn curator(spool: &Spool) -> Vec<Check> {
+    let Some(status) = background::status(spool) else {
+        return Vec::new();
+    };
+    let waiting = format!("{} conversations are waiting", status.waiting);
+    let queue = match status.causes.join("; ").as_str() {
+        "" => Check::ok("curator", waiting),
+        causes => Check::warn(
             "curator",
-            format!("{waiting} conversations are waiting: {cause}"),
+            format!("{waiting}: {causes}"),
             "fix the cause; the conversations are stored, and the curator tries them again",
         ),
-    })
+    };
+    let refusals = (!status.refusals.is_empty()).then(|| {
+        Check::warn(
+            "curator_notes",
+            format!("notes were refused this week: {}", status.refusals.join("; ")),
+            "if the page lacks a rule, state it in your own words, or store it with `waggle memory add --kind rule`",
+        )
+    });
+    std::iter::once(queue).chain(refusals).collect()
 }
 
 /// `None` without peers or an operator key.

@@ -15,7 +15,7 @@ use serde::de::IgnoredAny;
 use serde_json::Value;
 use waggle_domain::base::time::Millis;
 use waggle_domain::state::handoff::{Named, content_of, identity_of};
-use waggle_formats::foreign::{self, Conversation, Detected, Format, Skipped};
+use waggle_formats::foreign::{self, Conversation, Detected, Format, LogHeader, Skipped};
 use waggle_formats::handoff::{
     Ignored, Malformed, Message, Problem, Scope, Transcript, check_scope_part, read_document, read_message, read_scope,
 };
@@ -28,6 +28,7 @@ use super::{Args, InputFormat, Overrides};
 use crate::client::Client;
 use crate::client::variable_text;
 use crate::project::Project;
+use crate::prompt_author;
 
 /// Longest line: a message of the largest size with every letter escaped, and its other members.
 const LINE_BYTES_MAX: u64 = 8 * 1024 * 1024;
@@ -49,6 +50,8 @@ pub(super) struct Input {
     checksum: Option<(String, u64)>,
     /// The positions of the conversations that took place outside a repository.
     personal: Vec<usize>,
+    /// The remote that a log names, or empty.
+    repository_url: String,
 }
 
 enum Source {
@@ -130,17 +133,23 @@ fn transcript(mut text: File, asked: InputFormat, now: Millis) -> Result<Input, 
 
 fn converted(mut text: File, detected: Detected, now: Millis, episodes: bool) -> Result<Input, Failed> {
     let out = tempfile::tempfile().map_err(unreadable)?;
-    let convert = if episodes {
-        foreign::convert_episodes
+    let mut lines = BufWriter::new(&out);
+    let written = if episodes {
+        let author = prompt_author::configured().map_err(|error| Failed::internal(error.to_string()))?;
+        foreign::convert_episodes_by(&mut text, detected, now, &mut lines, author)
     } else {
-        foreign::convert_conversations
+        foreign::convert_conversations(&mut text, detected, now, &mut lines)
     };
-    let written = convert(&mut text, detected, now, &mut BufWriter::new(&out));
+    drop(lines);
     let (conversations, skipped) = written.map_err(Failed::unconvertible)?;
     Ok(Input {
         format: detected.format,
         conversations,
         skipped,
+        repository_url: match detected.format {
+            Format::Codex => LogHeader::read(&mut text).unwrap_or_default().repository_url,
+            _ => String::new(),
+        },
         ..Input::new(Source::Converted(out), now)
     })
 }
@@ -261,6 +270,7 @@ impl Input {
     fn new(source: Source, now: Millis) -> Self {
         Self {
             personal: Vec::new(),
+            repository_url: String::new(),
             format: Format::Transcript,
             conversations: Vec::new(),
             skipped: Skipped::default(),
@@ -342,7 +352,12 @@ impl Input {
             if named.is_none() && projects.first().is_some_and(|first| first.is_personal) {
                 self.personal.push(kept.len());
             }
-            match named.or_else(|| Some(&projects.first()?.name)) {
+            // A worktree that has been removed cannot name its repository any more.
+            let is_gone =
+                |directory: &&String| !Path::new(directory).exists() && !Project::is_named(Path::new(directory));
+            let remote = one.directories.first().filter(is_gone);
+            let remote = remote.and_then(|_| Project::name_of_remote(&self.repository_url));
+            match named.or(remote.as_deref()).or_else(|| Some(&projects.first()?.name)) {
                 Some(name) => name.clone_into(&mut one.project),
                 None if matches!(self.format, Format::ClaudeCode | Format::Codex) => {}
                 None => {

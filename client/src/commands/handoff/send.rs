@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::{Map, Value, json};
 use waggle_domain::base::kind::Role;
-use waggle_formats::foreign::{Conversation, MessageIds};
+use waggle_formats::foreign::{Conversation, MessageIds, counted_role};
 use waggle_formats::handoff::Message;
 
 use super::failure::Failed;
@@ -152,9 +152,14 @@ impl Sender<'_> {
         let shares_ids = input.format.is_client_log()
             && !conversation.session_id.is_empty()
             && (self.episodes || !self.has_ids_of_log(input, conversation)?);
+        let ids = match (shares_ids, self.episodes) {
+            (false, _) => Ids::Logged,
+            (true, false) => Ids::Messages,
+            (true, true) => Ids::Episodes,
+        };
         // A clash with a stored message in a late part must be known before the first part is stored.
         if self.dry_run || (conversation.has_ids && conversation.count > TO_STORE.messages_good) {
-            in_parts(input, conversation, shares_ids, TO_CHECK, |part| {
+            in_parts(input, conversation, ids, TO_CHECK, |part| {
                 self.show_progress(report, total);
                 let answer = check(self, conversation, part)?;
                 if self.dry_run {
@@ -166,7 +171,7 @@ impl Sender<'_> {
         if self.dry_run {
             return Ok(());
         }
-        in_parts(input, conversation, shares_ids, TO_STORE, |part| {
+        in_parts(input, conversation, ids, TO_STORE, |part| {
             self.show_progress(report, total);
             store(self, conversation, part, report)
         })
@@ -208,17 +213,32 @@ impl Sender<'_> {
     }
 }
 
+/// Where the IDs of a conversation's messages come from.
+#[derive(Clone, Copy, PartialEq)]
+enum Ids {
+    Logged,
+    /// They are counted as hooks count them.
+    Messages,
+    /// The same, and the role `system` stands for a prompt.
+    Episodes,
+}
+
 fn in_parts(
     input: &mut Input,
     conversation: &Conversation,
-    shares_ids: bool,
+    source: Ids,
     size: Size,
     mut send: impl FnMut(&Part) -> Result<(), Failed>,
 ) -> Result<(), Failed> {
     let (mut part, mut ids) = (Part::default(), MessageIds::default());
     input.each(conversation, |mut message| {
-        if shares_ids {
-            let Some(recorded) = ids.as_recorded(message.role, message.content) else {
+        if source != Ids::Logged {
+            let role = if source == Ids::Episodes {
+                counted_role(message.role)
+            } else {
+                message.role
+            };
+            let Some(recorded) = ids.as_recorded(role, message.content) else {
                 return Ok(());
             };
             (message.content, message.message_id) = recorded;

@@ -14,7 +14,7 @@ const PAGE_MAX: usize = 200;
 #[derive(clap::Args)]
 pub struct Args {
     /// Only memories of this kind.
-    #[arg(long, value_parser = super::KINDS)]
+    #[arg(long, value_parser = super::kind_words())]
     kind: Option<String>,
     /// Include closed and scheduled memories.
     #[arg(long)]

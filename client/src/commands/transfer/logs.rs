@@ -132,6 +132,9 @@ impl Folder {
                     for name in SUMS {
                         report[name] = json!(count(&report, name) + count(&one, name));
                     }
+                    for (kind, records) in one["unknown_records"].as_object().into_iter().flatten() {
+                        skipped.add_unknown(kind, records.as_u64().unwrap_or(0));
+                    }
                     let one: ImportReport = typed(&one)?;
                     if one.input_message_count > 0 {
                         *projects.entry(one.scope.project).or_default() += one.input_message_count;

@@ -7,6 +7,8 @@ const TIMEOUT_MS = 15_000;
 export interface Session {
     id: string;
     cwd: string;
+    /** A program, not a person, writes the prompts. */
+    headless: boolean;
 }
 
 interface Output {
@@ -19,7 +21,7 @@ export async function hook(event: string, session: Session, fields: Record<strin
         const child = spawn("/bin/sh", ["-c", COMMAND], { stdio: ["pipe", "pipe", "ignore"], timeout: TIMEOUT_MS });
         child.on("error", () => undefined);
         child.stdin.on("error", () => undefined);
-        child.stdin.end(JSON.stringify({ hook_event_name: event, session_id: session.id, cwd: session.cwd, ...fields }));
+        child.stdin.end(JSON.stringify({ hook_event_name: event, session_id: session.id, cwd: session.cwd, headless: session.headless, ...fields }));
         const chunks: Buffer[] = [];
         for await (const chunk of child.stdout) chunks.push(chunk as Buffer);
         return (JSON.parse(Buffer.concat(chunks).toString()) as Output).hookSpecificOutput?.additionalContext ?? "";

@@ -22,17 +22,17 @@ interface Conversation {
     /** The arguments of the command whose template is the next message. */
     typed?: string;
     response?: string;
-    /** The commands and edits since the prompt. */
+    /** The commands, edits, questions and failed calls since the prompt. */
     calls?: Part[];
 }
 
-const RECORDED_TOOLS = ["bash", "edit", "write", "apply_patch"];
+const RECORDED_TOOLS = ["bash", "edit", "write", "apply_patch", "question"];
 /** Well below the size of a payload that the hook accepts. */
 const CALLS_CHARS_MAX = 4_000_000;
 
 export function Waggle({ directory, client }: Input): object {
     const conversations = new Map<string, Conversation>();
-    const sessionOf = (id: string): Session => ({ id, cwd: directory });
+    const sessionOf = (id: string): Session => ({ id, cwd: directory, headless: process.argv.slice(1, 4).includes("run") });
     let delivery: Promise<unknown> = Promise.resolve();
 
     async function conversationOf(id: string): Promise<Conversation> {
@@ -68,7 +68,8 @@ export function Waggle({ directory, client }: Input): object {
             const id = sessionID ?? part?.sessionID ?? "";
             const conversation = conversations.get(id);
             if (!conversation || conversation.isSubagent) return;
-            if (part && RECORDED_TOOLS.includes(part.tool ?? "") && ["completed", "error"].includes(part.state?.status ?? "")) {
+            const status = part?.state?.status;
+            if (part && (status === "error" || (status === "completed" && RECORDED_TOOLS.includes(part.tool ?? "")))) {
                 const calls = [...(conversation.calls ?? []), part];
                 if (JSON.stringify(calls).length <= CALLS_CHARS_MAX) conversation.calls = calls;
             }

@@ -2,6 +2,7 @@ import { hook, type Session } from "./hook.ts";
 
 interface Context {
     cwd: string;
+    hasUI?: boolean;
     sessionManager: { getSessionId(): string; getSessionFile(): string | undefined };
 }
 
@@ -18,7 +19,11 @@ interface Pi {
 }
 
 export default function waggle(pi: Pi): void {
-    const sessionOf = (context: Context): Session => ({ id: context.sessionManager.getSessionId(), cwd: context.cwd });
+    const sessionOf = ({ sessionManager, cwd, hasUI }: Context): Session => ({
+        id: sessionManager.getSessionId(),
+        cwd,
+        headless: hasUI === false,
+    });
     let pending: string[] = [];
     for (const name of ["session_start", "session_compact"] as const) {
         pi.on(name, async (_event, context) => {

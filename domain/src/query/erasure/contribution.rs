@@ -10,7 +10,7 @@ use crate::federation::site_of;
 use crate::governance::erasure::Contribution;
 use crate::graph::memory::{Alias, ChangeReason, Evidence, Memory, Version};
 use crate::query::ownership::{Act, Source, Sources};
-use crate::state::curation::{DEMOTED, FROM_OUTPUT, NOTE, PINNED, TAG, TRAP};
+use crate::state::curation::{DEMOTED, FROM_OUTPUT, MODEL_WORDED, NOTE, PINNED, TAG, TRAP};
 use crate::state::tables::typed::TenantRows;
 
 /// Stands for the erased author in the versions that remain.
@@ -18,10 +18,11 @@ pub(crate) const NOBODY: &str = "system";
 /// Of a label that is made from the content.
 const LABEL_CHARS_MAX: usize = 80;
 /// Tags that say what sort of memory it is, and are nobody's text.
-const NEUTRAL_TAGS: [&str; 14] = [
+const NEUTRAL_TAGS: [&str; 15] = [
     TAG,
     DEMOTED,
     FROM_OUTPUT,
+    MODEL_WORDED,
     PINNED,
     TRAP,
     "constraint",

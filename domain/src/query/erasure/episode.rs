@@ -8,6 +8,7 @@ use crate::base::format::FormatVersion;
 use crate::base::id::{MemoryId, TurnId};
 use crate::base::kind::Role;
 use crate::governance::erasure::Target;
+use crate::graph::episode::CODING_CLIENTS;
 use crate::graph::transcript::Turn;
 use crate::query::ownership::{Source, Sources};
 use crate::query::tenant_restore::walk;
@@ -111,16 +112,21 @@ fn episodes(rows: TenantRows<'_>, quoted: &[Turn]) -> BTreeMap<TurnId, Turn> {
                 .min_by_key(|other| other.recorded_at.0.abs_diff(turn.recorded_at.0))
                 .cloned()
         };
+        // A coding client's prompt has this role if no person wrote it.
+        let is_prompt = |turn: &Turn| {
+            turn.role == Role::User
+                || (turn.role == Role::System && CODING_CLIENTS.contains(&turn.scope.agent_id.as_str()))
+        };
         let before = std::iter::successors(Some(turn.clone()), |later| {
-            at(later.turn_index.checked_sub(1).filter(|_| later.role != Role::User)?)
+            at(later.turn_index.checked_sub(1).filter(|_| !is_prompt(later))?)
         });
         // A user may send several messages before the answer.
         let after = (turn.turn_index.saturating_add(1)..u32::MAX)
             .map_while(at)
-            .skip_while(|next| turn.role == Role::User && next.role == Role::User);
+            .skip_while(|next| is_prompt(turn) && is_prompt(next));
         all.extend(
             before
-                .chain(after.take_while(|next| next.role != Role::User))
+                .chain(after.take_while(|next| !is_prompt(next)))
                 .map(|one| (one.id, one)),
         );
     }

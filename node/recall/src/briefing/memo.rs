@@ -71,6 +71,8 @@ pub(super) fn unindexed(rows: TenantRows<'_>, turn: &Turn) -> IndexedTurn {
         turn_index: turn.turn_index,
         is_by_user: turn.role == Role::User,
         is_by_tool: turn.role == Role::Tool,
+        is_prompt: matches!(turn.role, Role::User | Role::System),
+        is_long: false,
         fingerprint: HASHER.hash_one((rows.tenant().as_str(), &turn.text, turn.recorded_at.0)),
     }
 }

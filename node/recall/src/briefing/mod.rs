@@ -1,5 +1,6 @@
 //! A briefing for a new conversation or a task: current memories, most binding first. Pure, like [`crate::pipeline`].
 
+mod candidates;
 mod memo;
 mod page;
 mod people;
@@ -10,18 +11,16 @@ mod surroundings;
 
 use std::collections::BTreeSet;
 
-use waggle_domain::base::id::{Item, MemoryId};
+use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::kind::{Confidence, Kind};
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::link::Link;
 use waggle_domain::graph::memory::{Memory, State, Vector};
-use waggle_domain::state::curation::TAG;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::passage::PassageFinder;
 
 use crate::graph::{conflicts_at, similar_names};
-use crate::index::Items;
-use crate::pipeline::{Body, Empty, Recall, Request, Source, newest, recall};
+use crate::pipeline::{Body, Empty, Recall, Request, Source, recall};
 
 pub use page::{Page, page};
 pub use profile::{ProfileLine, profile};
@@ -32,29 +31,8 @@ pub(crate) use relevance::is_worth_telling;
 const LINE_BYTES_MAX: usize = 200;
 /// Most lines of one section.
 const LINES_MAX: usize = 12;
-/// Newest memories in scope that are looked through for each group: most are not durable, and some belong under an
-/// earlier title.
-const LOOKED_THROUGH_MAX: usize = 100;
-/// So many times more are listed, to find the other authors behind a flood by one.
-const FLOOD_FACTOR: usize = 20;
 /// Lines of one author before the others get their turn.
 const AUTHOR_SHARE: usize = 4;
-/// What a brief without a question is made of, by kind and tag. Each group has its own newest, so that a flood of one
-/// hides nothing of another.
-const GROUPS: [(&[Kind], &str); 12] = [
-    (&[Kind::Decision, Kind::Preference], TAG),
-    (&[Kind::Concept], TAG),
-    (&[Kind::Fact, Kind::Note], TAG),
-    (&[Kind::Decision], ""),
-    (&[], "constraint"),
-    (&[], "requirement"),
-    (&[Kind::Preference], ""),
-    (&[Kind::Question], ""),
-    (&[], "todo"),
-    (&[Kind::Concept], ""),
-    (&[Kind::Fact], ""),
-    (&[Kind::Note, Kind::Entity], ""),
-];
 /// Open conflicts that are looked through for a brief.
 const CONFLICTS_LOOKED_THROUGH_MAX: usize = 1_000;
 /// Changes younger than this are told.
@@ -102,7 +80,7 @@ pub fn compose(source: Source<'_>, request: &Request, quotes: &[(Quote, Vector)]
     (question.limit, question.depth) = if by_query { (request.limit, 1) } else { (0, 0) };
     let recall = recall(source, &question);
     let mut memories = people::own_preferences(source, request);
-    memories.extend(candidates(source, request, &recall));
+    memories.extend(memories_for(source, request, &recall));
     let conflicts = open_conflicts(source, request, &memories);
 
     let mut shown: Vec<Memory> = conflicts.iter().flat_map(|(_, a, b)| [a.clone(), b.clone()]).collect();
@@ -166,35 +144,23 @@ fn has(memory: &Memory, tag: &str) -> bool {
     memory.tags.iter().any(|own| own == tag)
 }
 
-/// Current memories in scope: those that the query found in its order, or else the newest of each group.
-fn candidates(source: Source<'_>, request: &Request, recall: &Recall) -> Vec<Memory> {
-    let rows = source.rows;
-    let by_query = !request.query.trim().is_empty();
-    let found = recall
-        .entries
-        .iter()
-        .filter(|entry| matches!(entry.body, Body::Memory(_)));
-    let mut items: Vec<Item> = found.map(|entry| entry.hit.item).collect();
-    for (kinds, tag) in GROUPS.iter().filter(|_| !by_query) {
-        let mut group = request.clone();
-        (group.items, group.limit, group.kinds) = (Items::Memories, FLOOD_FACTOR * LOOKED_THROUGH_MAX, kinds.to_vec());
-        group.tags.extend((!tag.is_empty()).then(|| (*tag).to_owned()));
-        items.extend(people::fair_part(source, newest(source, &group), LOOKED_THROUGH_MAX));
+/// Current memories in scope: those that the query found in its order, or else the candidates.
+fn memories_for(source: Source<'_>, request: &Request, recall: &Recall) -> Vec<Memory> {
+    if request.query.trim().is_empty() {
+        let weights = candidates::Weights {
+            wants_said: true,
+            of: relevance::briefing_weight,
+        };
+        let ranked = candidates::ranked(source, request, &weights).into_iter();
+        return ranked.map(|(_, candidate)| candidate.memory).collect();
     }
-    let mut seen = BTreeSet::new();
-    let memories = items.into_iter().filter_map(|item| match item {
-        Item::Memory(id) if seen.insert(id) => rows.memory(id),
-        _ => None,
+    let found = recall.entries.iter().filter_map(|entry| match &entry.body {
+        Body::Memory(hit) => source.rows.memory(hit.memory.id),
+        Body::Turn(..) => None,
     });
-    let memories = memories.filter(|memory| memory.state_at(request.now) == State::Current);
-    let memories = memories
-        .filter(|memory| !relevance::is_answered(source, memory))
-        .collect();
-    if by_query {
-        memories
-    } else {
-        relevance::ranked(source, memories)
-    }
+    found
+        .filter(|memory| memory.state_at(request.now) == State::Current && !relevance::is_answered(source, memory))
+        .collect()
 }
 
 /// The open conflicts whose sides are both current and in scope. Without a query that is all of them, and not only those of

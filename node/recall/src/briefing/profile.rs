@@ -14,15 +14,15 @@ use waggle_domain::state::curation::is_extracted;
 use waggle_language::deleted::without_deleted;
 use waggle_language::standing::{Standing, standing};
 
+use super::candidates::{self, Class, Weights};
 use super::quotes::{Quote, is_curated_turn};
 use super::relevance::evidence_of;
-use super::{Page, memo, page};
+use super::{Page, has, memo};
 use crate::index::Items;
 use crate::pipeline::{Request, Source, newest};
 
-/// Newest turns that are quoted from, and newest extracted memories, which reach back further.
+/// Newest turns that are quoted from.
 const TURNS_MAX: usize = 2_000;
-const EXTRACTED_MAX: usize = 500;
 /// Lines of a profile before a budget is applied.
 const LINES_MAX: usize = 150;
 
@@ -40,17 +40,19 @@ enum Candidate {
     Sentence(TurnId, Range<usize>),
 }
 
-/// The project's page and the user's own statements that no curator has read, most important first.
+/// What was stored or curated, and the user's own statements that no curator has read, most important first.
 pub fn profile(source: Source<'_>, request: &Request) -> Vec<ProfileLine> {
     let (rows, project) = (source.rows, request.scope.project_key());
     let mut listing = request.clone();
     (listing.strict_scope, listing.reader) = (true, None);
     let mut ranked = Vec::new();
-    for memory in page(source, &listing)
-        .lines
-        .into_iter()
-        .filter(|memory| !is_extracted(memory))
-    {
+    let weights = Weights {
+        wants_said: true,
+        of: weight,
+    };
+    let memories = candidates::ranked(source, &listing, &weights).into_iter();
+    let (extracted, stored): (Vec<Memory>, Vec<Memory>) = memories.map(|(_, one)| one.memory).partition(is_extracted);
+    for memory in stored {
         let rank = standing(&memory.content).map_or(Standing::Preference, |own| own.max(Standing::Preference));
         ranked.push((rank, Candidate::Memory(Box::new(memory))));
     }
@@ -67,15 +69,8 @@ pub fn profile(source: Source<'_>, request: &Request) -> Vec<ProfileLine> {
                 .map(|(rank, range)| (*rank, Candidate::Sentence(id, range.clone()))),
         );
     }
-    (listing.items, listing.limit) = (Items::Memories, EXTRACTED_MAX);
-    (listing.kinds, listing.tags) = (vec![Kind::Fact, Kind::Preference], vec!["speaker:user".to_owned()]);
-    ranked.extend(newest(source, &listing).into_iter().filter_map(|item| {
-        let Item::Memory(id) = item else { return None };
-        let memory = rows
-            .memory(id)
-            .filter(|memory| is_extracted(memory) && !super::has(memory, PASTED))?;
-        Some((standing(&memory.content)?, Candidate::Memory(Box::new(memory))))
-    }));
+    let rated = |memory: Memory| Some((standing(&memory.content)?, Candidate::Memory(Box::new(memory))));
+    ranked.extend(extracted.into_iter().filter_map(rated));
     ranked.sort_by_key(|(rank, _)| Reverse(*rank));
 
     // In a team's project, "I" is the reader alone.
@@ -114,11 +109,21 @@ pub fn profile(source: Source<'_>, request: &Request) -> Vec<ProfileLine> {
     lines.take(LINES_MAX).collect()
 }
 
-/// `None` if what was taken from the sentence has since been deleted, corrected or ended.
-fn quote(source: Source<'_>, request: &Request, turn: Turn, range: Range<usize>) -> Option<Quote> {
+/// Of extracted memories, only the user's own facts and preferences.
+fn weight(source: Source<'_>, candidate: &candidates::Candidate) -> Option<f32> {
+    let memory = &candidate.memory;
+    let is_own =
+        matches!(memory.kind, Kind::Fact | Kind::Preference) && has(memory, "speaker:user") && !has(memory, PASTED);
+    match candidate.class {
+        _ if is_extracted(memory) => is_own.then_some(0.0),
+        Class::Demoted => None,
+        _ => super::page::weight(source, candidate),
+    }
+}
+
+/// False if what was taken from a part of a turn has since been deleted, corrected or ended.
+pub(super) fn is_intact(source: Source<'_>, request: &Request, turn: &Turn, range: &Range<usize>) -> bool {
     let rows = source.rows;
-    let text = turn.text.get(range.clone())?.to_owned();
-    let turn = without_deleted(rows, turn)?;
     let is_revised = |memory: Memory| {
         let overlaps = |span: TurnSpan| {
             span.turn == turn.id && (span.start as usize) < range.end && range.start < span.end as usize
@@ -129,11 +134,16 @@ fn quote(source: Source<'_>, request: &Request, turn: Turn, range: Range<usize>)
                 .filter_map(|evidence| evidence.turn)
                 .any(overlaps)
     };
-    let holds = turn.text.get(range.clone()) == Some(&text)
-        && text.len() <= Page::LINE_BYTES_MAX
+    without_deleted(rows, turn.clone()).is_some_and(|left| left.text.get(range.clone()) == turn.text.get(range.clone()))
+        && !turn.memories.iter().filter_map(|id| rows.memory(*id)).any(is_revised)
+}
+
+fn quote(source: Source<'_>, request: &Request, turn: Turn, range: Range<usize>) -> Option<Quote> {
+    let (rows, text) = (source.rows, turn.text.get(range.clone())?.to_owned());
+    let holds = text.len() <= Page::LINE_BYTES_MAX
         && !is_curated_turn(rows, &turn)
         && rows.origin_site(RecordKey::Turn(turn.id), &turn.author).is_none()
-        && !turn.memories.iter().filter_map(|id| rows.memory(*id)).any(is_revised);
+        && is_intact(source, request, &turn, &range);
     holds.then_some(Quote {
         text,
         turn: turn.id,

@@ -8,38 +8,51 @@ use waggle_domain::graph::chronology::last_asserted;
 use waggle_domain::graph::episode::CODING_CLIENTS;
 use waggle_domain::graph::link::Link;
 use waggle_domain::graph::memory::{Evidence, Memory, PASTED, TurnSpan};
-use waggle_domain::state::curation::{DEMOTED, is_curated, is_extracted};
+use waggle_domain::state::curation::{is_curated, is_extracted};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::dialogue::is_standing;
 use waggle_language::extract::RULES_VERSION;
+use waggle_language::extract::secrets::find_secrets;
+use waggle_language::fragment::sentence_around;
 use waggle_language::quotation::{is_mostly_kept, typed};
 use waggle_language::read::{StatementInput, read_statement};
 
+use super::candidates::{Candidate, Class};
 use super::surroundings::{REPLY_BYTES_MAX, WORK_WEIGHT, has_answer, is_during_work, reply_weight, work_weight};
 use crate::durability::is_fragment;
 use crate::episode::{is_of_episode, is_plainly_stated};
-use crate::pipeline::Source;
+use crate::pipeline::{Request, Source};
 
 /// From this version of the rules, nothing is extracted from what a user pasted into a coding client.
 const CHECKS_TYPING: u32 = 6;
 /// Evidence records examined per memory.
 const EVIDENCE_MAX: usize = 8;
 
-/// Curated memories, then the user's in their order, then the assistant's by durability.
-pub(super) fn ranked(source: Source<'_>, memories: Vec<Memory>) -> Vec<Memory> {
-    let tuning = source.tuning;
-    let rated = memories.into_iter().filter_map(|memory| {
-        let durability = durability(source, &memory);
-        let rank = match is_assistants(&memory) {
-            _ if is_curated(&memory) => (!super::has(&memory, DEMOTED)).then_some(3.0),
-            true => Some(durability).filter(|p| *p >= tuning.assistant_briefing_durability),
-            false => (durability >= tuning.briefing_durability).then_some(2.0),
-        };
-        Some((rank?, memory))
-    });
-    let mut rated: Vec<(f32, Memory)> = rated.collect();
-    rated.sort_by(|a, b| b.0.total_cmp(&a.0));
-    rated.into_iter().map(|(_, memory)| memory).collect()
+/// Curated memories, then the user's, then the assistant's by durability.
+pub(super) fn briefing_weight(source: Source<'_>, candidate: &Candidate) -> Option<f32> {
+    let (tuning, memory) = (source.tuning, &candidate.memory);
+    match candidate.class {
+        Class::Demoted if is_curated(memory) => None,
+        _ if is_curated(memory) => Some(3.0),
+        _ if is_answered(source, memory) => None,
+        _ if is_assistants(memory) => {
+            Some(durability(source, memory)).filter(|p| *p >= tuning.assistant_briefing_durability)
+        }
+        _ => (durability(source, memory) >= tuning.briefing_durability).then_some(2.0),
+    }
+}
+
+/// The sentence in which a user typed a memory of an episode. A clause may make no sense alone. `None` if the memory was
+/// edited, or another part of the sentence no longer holds.
+pub(super) fn whole_sentence(source: Source<'_>, request: &Request, memory: &Memory) -> Option<String> {
+    let rows = source.rows;
+    let span = source_turn(rows, memory).filter(|_| memory.text_version == 1)?;
+    let turn = rows.turn(span.turn).filter(|turn| is_of_episode(rows, turn))?;
+    let range = sentence_around(&turn.text, span.start as usize..span.end as usize);
+    let sentence = turn.text.get(range.clone())?.trim().trim_start_matches(['-', '*', ' ']);
+    let is_intact = super::profile::is_intact(source, request, &turn, &range);
+    (is_intact && sentence.len() <= super::Page::LINE_BYTES_MAX && find_secrets(sentence).is_empty())
+        .then(|| sentence.to_owned())
 }
 
 /// 1 for what was stored on purpose, and for the user's questions and dated plans, which the classifier does not know.

@@ -79,6 +79,11 @@ impl Chains {
             .map(|(_, slot)| *slot)
     }
 
+    /// Above the number of every chain.
+    pub(super) fn len(&self) -> usize {
+        self.turns.len()
+    }
+
     pub(super) fn resident_bytes(&self) -> usize {
         self.numbers.capacity() * 8 / 7 * 13 + self.turns.capacity() * 32 + self.count * 8 * 4 / 3
     }

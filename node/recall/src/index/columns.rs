@@ -6,16 +6,18 @@ use waggle_domain::base::time::Millis;
 
 /// Bits of a slot.
 pub(super) mod flag {
-    pub(in crate::index) const NEGATED: u8 = 1;
-    pub(in crate::index) const AWAITS_VECTOR: u8 = 2;
-    pub(in crate::index) const SAYS_WHEN: u8 = 4;
-    pub(in crate::index) const SAYS_NUMBER: u8 = 8;
+    pub(in crate::index) const NEGATED: u16 = 1;
+    pub(in crate::index) const AWAITS_VECTOR: u16 = 2;
+    pub(in crate::index) const SAYS_WHEN: u16 = 4;
+    pub(in crate::index) const SAYS_NUMBER: u16 = 8;
     /// Said by the assistant, a tool or the system.
-    pub(in crate::index) const SECONDARY: u8 = 16;
-    pub(in crate::index) const ENDS_WITH_QUESTION: u8 = 32;
+    pub(in crate::index) const SECONDARY: u16 = 16;
+    pub(in crate::index) const ENDS_WITH_QUESTION: u16 = 32;
     /// Indexed in passages.
-    pub(in crate::index) const LONG: u8 = 64;
-    pub(in crate::index) const BY_TOOL: u8 = 128;
+    pub(in crate::index) const LONG: u16 = 64;
+    pub(in crate::index) const BY_TOOL: u16 = 128;
+    /// A turn with the role `system`. In an episode, it is a prompt that no person wrote.
+    pub(in crate::index) const BY_SYSTEM: u16 = 256;
 }
 
 /// An open end.
@@ -53,7 +55,7 @@ macro_rules! columns {
 
 columns! {
     item: Item,
-    flags: u8,
+    flags: u16,
     /// Number of the kind; 0 for a turn.
     kind: u8,
     confidence: Confidence,

@@ -136,8 +136,8 @@ impl Document {
         was_said && roles.peek().is_some() && roles.all(|role| role != "user")
     }
 
-    pub(super) fn is_by_tool(&self) -> bool {
-        self.kind.is_none() && self.tags.iter().any(|tag| tag == "speaker:tool")
+    pub(super) fn is_turn_of(&self, speaker: &str) -> bool {
+        self.kind.is_none() && self.tags.iter().any(|tag| tag == speaker)
     }
 
     /// The tags that are searched and filtered by.

@@ -10,6 +10,7 @@ mod centring;
 mod chains;
 mod columns;
 mod compact;
+mod conversations;
 mod document;
 mod explain;
 mod external;

@@ -172,7 +172,7 @@ impl Scorer<'_> {
         let agent = index.names.agents.find(query.prefer.agent_key).filter(|n| *n != 0);
         let analysis = &self.terms.analysis;
         let asks =
-            (flag::SAYS_WHEN * u8::from(analysis.asks_when)) | (flag::SAYS_NUMBER * u8::from(analysis.asks_number));
+            (flag::SAYS_WHEN * u16::from(analysis.asks_when)) | (flag::SAYS_NUMBER * u16::from(analysis.asks_number));
         let prefers_user = !asks_about_assistant(query.text);
         // What a coding agent found out matters as much as what it was asked.
         let coding: Vec<u32> = index.coding_agents().collect();
@@ -299,18 +299,27 @@ impl Scorer<'_> {
 
     fn hit(&self, one: Scored, turns: Vec<TurnId>) -> Hit {
         let slot = one.slot as usize;
+        // Where a turn of an episode is shown in place of what was cut out of it, the hit is as close as that turn.
+        let source = turns
+            .first()
+            .filter(|turn| !self.query.tuning.finds_fragments && self.index.coding_turn(**turn).is_some())
+            .and_then(|turn| self.index.slots.get(&Item::Turn(*turn)));
+        let candidate = source.and_then(|source| self.candidates().find(|(slot, _)| *slot == *source as usize));
+        let (slot, cosine) = candidate
+            .filter(|(source, _)| self.scratch.words[*source] >= self.scratch.words[slot])
+            .unwrap_or((slot, one.cosine));
         Hit {
             turns,
             superseded: one.superseded,
             bm25: self.scratch.words[slot],
-            cosine: one.cosine,
+            cosine,
             parts: Parts {
                 lexical: self.scratch.words[slot],
                 dense: self.meaning(slot),
                 boost: 1.0,
                 ..Parts::default()
             },
-            ..Hit::implied(self.index.columns.item[slot], one.score)
+            ..Hit::implied(self.index.columns.item[one.slot as usize], one.score)
         }
     }
 }

@@ -16,7 +16,7 @@ const PASSAGE_BYTES_MAX: usize = 400;
 struct Reader<'a> {
     lexicon: &'a mut Lexicon,
     context: Context,
-    flags: u8,
+    flags: u16,
 }
 
 impl Reader<'_> {
@@ -60,7 +60,7 @@ impl Reader<'_> {
 
 impl TenantIndex {
     /// Returns the document's length and flags.
-    pub(super) fn index_words(&mut self, slot: u32, document: &Document, when: i64) -> (u16, u8) {
+    pub(super) fn index_words(&mut self, slot: u32, document: &Document, when: i64) -> (u16, u16) {
         let day = Day::of_millis(when);
         let mut reader = Reader {
             lexicon: &mut self.lexicon,
@@ -91,7 +91,8 @@ impl TenantIndex {
             (document.is_secondary(), flag::SECONDARY),
             (ends_with_question(&document.text), flag::ENDS_WITH_QUESTION),
             (is_long, flag::LONG),
-            (document.is_by_tool(), flag::BY_TOOL),
+            (document.is_turn_of("speaker:tool"), flag::BY_TOOL),
+            (document.is_turn_of("speaker:system"), flag::BY_SYSTEM),
         ] {
             flags |= if holds { bit } else { 0 };
         }

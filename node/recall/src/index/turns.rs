@@ -15,6 +15,9 @@ pub(crate) struct IndexedTurn {
     pub(crate) turn_index: u32,
     pub(crate) is_by_user: bool,
     pub(crate) is_by_tool: bool,
+    /// It opens an episode, whoever wrote it.
+    pub(crate) is_prompt: bool,
+    pub(crate) is_long: bool,
     /// A hash of its text, role and position, under a random key of this index.
     pub(crate) fingerprint: u64,
 }
@@ -82,6 +85,8 @@ impl TenantIndex {
             turn_index: columns.turn_index[slot],
             is_by_user: columns.flags[slot] & flag::SECONDARY == 0,
             is_by_tool: columns.flags[slot] & flag::BY_TOOL != 0,
+            is_prompt: columns.flags[slot] & (flag::SECONDARY | flag::BY_SYSTEM) != flag::SECONDARY,
+            is_long: columns.flags[slot] & flag::LONG != 0,
             fingerprint: columns.fingerprint[slot],
         })
     }

@@ -312,7 +312,7 @@ fn renumbered(terms: &Terms, renumber: impl Fn(u32) -> Option<u32>) -> Terms {
 }
 
 /// Always positive, so a word that all documents share still counts for a little.
-fn idf(documents: usize, frequency: usize) -> f32 {
+pub(crate) fn idf(documents: usize, frequency: usize) -> f32 {
     let (n, df) = (documents as f32, frequency as f32);
     (1.0 + (n - df + 0.5).max(0.0) / (df + 0.5)).ln()
 }

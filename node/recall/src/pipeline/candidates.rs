@@ -29,7 +29,7 @@ pub(super) struct Found<'a> {
 pub(super) fn search<'a>(cx: &Context<'a>) -> Found<'a> {
     let request = cx.request;
     let tuning = Tuning {
-        finds_fragments: !request.compact,
+        finds_fragments: !request.compact && request.first_prompt.is_none(),
         ..cx.tuning.clone()
     };
     let ask = |query: &'a str, filter: &Filter| Found {

@@ -37,7 +37,7 @@ pub(super) fn cut(cx: &Context<'_>, entries: &mut [Entry]) {
                 if episode(cx, entry.hit.item).is_some() {
                     cut_turn(cx, hit, (full as f32 * MATCH_SHARE) as usize);
                     if let Some(other) = other {
-                        let share = if other.turn.role == Role::User {
+                        let share = if other.turn.role != Role::Assistant {
                             PROMPT_SHARE
                         } else {
                             OUTCOME_SHARE
@@ -65,7 +65,7 @@ pub(super) fn cut(cx: &Context<'_>, entries: &mut [Entry]) {
     }
 }
 
-fn cut_turn(cx: &Context<'_>, hit: &mut TurnHit, bytes_max: usize) {
+pub(super) fn cut_turn(cx: &Context<'_>, hit: &mut TurnHit, bytes_max: usize) {
     let text = &hit.turn.text;
     if text.len() <= bytes_max {
         return;

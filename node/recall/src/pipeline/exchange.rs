@@ -35,7 +35,7 @@ pub(super) fn other_side(cx: &Context<'_>, turn: &Turn) -> Option<TurnId> {
             .turn_at(&turn.scope.project_key(), &turn.scope.session_id, index)
     };
     let (id, role) = match (turn.role, episode(cx, Item::Turn(turn.id))) {
-        (Role::User, Some(episode)) => (episode.answer?, Role::Assistant),
+        (Role::User | Role::System, Some(episode)) => (episode.answer?, Role::Assistant),
         (Role::Assistant | Role::Tool, Some(episode)) => (episode.prompt?, Role::User),
         (Role::User, None) => (at(turn.turn_index.checked_add(1)?)?, Role::Assistant),
         (Role::Assistant, None) => (at(turn.turn_index.checked_sub(1)?)?, Role::User),
@@ -51,7 +51,8 @@ pub(super) fn other_side(cx: &Context<'_>, turn: &Turn) -> Option<TurnId> {
             .agent_key
             .as_ref()
             .is_none_or(|key| *key == other.scope.agent_key());
-    (other.role == role && is_together && is_known).then_some(id)
+    let is_other_side = other.role == role || (other.role == Role::System && episode(cx, Item::Turn(id)).is_some());
+    (is_other_side && is_together && is_known).then_some(id)
 }
 
 /// Whether a turn is a bare acknowledgement.

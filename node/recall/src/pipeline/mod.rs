@@ -17,6 +17,8 @@ mod revisions;
 mod row_cache;
 mod select;
 mod statement;
+mod stretch;
+mod thread;
 
 use parking_lot::RwLock;
 use waggle_domain::base::id::Item;
@@ -29,8 +31,12 @@ pub use empty::Empty;
 pub use request::Request;
 pub use result::{Body, Entry, MemoryHit, Recall, TurnHit};
 pub use statement::is_statement;
+pub use thread::Thread;
 
 use request::Context;
+
+/// Best hits among which a note may amend a thread.
+const NOTES_COMPARED: usize = 30;
 
 /// Scores a text for a query, as a logit.
 pub type Reranker<'a> = &'a dyn Fn(&str, &str) -> f32;
@@ -60,12 +66,22 @@ pub(crate) fn newest(source: Source<'_>, request: &Request) -> Vec<Item> {
 
 /// Answers a question.
 pub fn recall(source: Source<'_>, request: &Request) -> Recall {
+    recall_with_threads(source, request).0
+}
+
+/// Answers a question, and shows what came of its best matches in episodes.
+pub fn recall_with_threads(source: Source<'_>, request: &Request) -> (Recall, Vec<Thread>) {
     let cx = Context::new(source, request);
 
     // Candidates and their scores.
     let mut found = candidates::search(&cx);
     let weak = candidates::is_weak(&cx, &found);
     let mut hits = std::mem::take(&mut found.answer.hits);
+    let memories = hits.iter().take(NOTES_COMPARED).filter_map(|hit| match hit.item {
+        Item::Memory(id) => Some(id),
+        Item::Turn(_) => None,
+    });
+    let memories: Vec<_> = memories.collect();
     let floor = request
         .first_prompt
         .and_then(|is_first| prompt::floor(&cx, is_first, &hits));
@@ -94,11 +110,19 @@ pub fn recall(source: Source<'_>, request: &Request) -> Recall {
         closest = select::closest(&cx, candidates::closest(&cx, &mut found.answer));
     }
 
+    // Show what came of it. Threads know only the present.
+    let threads = match request.first_prompt {
+        _ if request.thread_bytes == 0 || request.recorded_by().is_some() => Vec::new(),
+        Some(is_first) => prompt::threads(&cx, is_first, &mut entries, &memories),
+        None if weak && request.thread_of.is_none() => Vec::new(),
+        None => thread::for_search(&cx, &entries, &memories),
+    };
+
     // Excerpt.
     excerpt::cut(&cx, &mut entries);
     excerpt::cut(&cx, &mut closest);
 
-    Recall {
+    let recall = Recall {
         weak: weak && !entries.is_empty(),
         entries,
         closest,
@@ -108,5 +132,6 @@ pub fn recall(source: Source<'_>, request: &Request) -> Recall {
         period_only: found.period_only,
         total_in_scope: cx.total_in_scope(),
         search: found.answer,
-    }
+    };
+    (recall, threads)
 }

@@ -144,7 +144,7 @@ fn replaced_by(cx: &Context<'_>, id: MemoryId, later: MemoryId) -> bool {
 }
 
 /// What replaced a closed memory, what replaced that, and so on.
-fn successors(cx: &Context<'_>, id: MemoryId) -> impl Iterator<Item = Memory> {
+pub(super) fn successors(cx: &Context<'_>, id: MemoryId) -> impl Iterator<Item = Memory> {
     let closed = cx
         .memory(id)
         .filter(|memory| memory.state_at(cx.request.now) == State::Closed);

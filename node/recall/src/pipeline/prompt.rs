@@ -2,20 +2,25 @@
 
 use std::collections::BTreeSet;
 
-use waggle_domain::base::id::Item;
+use waggle_domain::base::id::{Item, MemoryId, TurnId};
 use waggle_domain::base::kind::{Kind, Role};
 use waggle_domain::graph::episode::Activity;
+use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::curation::is_extracted;
 use waggle_language::dialogue::{asserts, explains, is_question, subject_size, without_success_reports};
+use waggle_language::extract::is_mostly_english;
 
 use super::episodes::episode;
 use super::exchange::is_filler;
 use super::order::start_of;
 use super::request::Context;
 use super::result::{Body, Entry, TurnHit};
+use super::stretch::{Stretch, knob};
+use super::thread::{Outcome, Thread};
 use crate::briefing::is_worth_telling;
 use crate::durability::Rating;
-use crate::index::Hit;
+use crate::index::{Filter, Hit, Items};
+use crate::rank::durability::MODEL;
 
 const LINES_MAX: usize = 3;
 /// The mean of cosine and keyword match that a hit needs. The first prompt states the task; a later one mostly refers to
@@ -26,10 +31,40 @@ const LATER_QUESTION: f32 = 0.5;
 const LATER_ORDER: f32 = 0.65;
 /// A further line must be almost as close as the best.
 const BEST_SHARE: f32 = 0.7;
+/// Raises a keyword match that stands alone. Outside English, stop words and endings keep it far from full.
+const WORDS_ALONE_EXPONENT: f32 = 0.6;
+/// An order gets a cut of a longer text only if that is as close as this.
+const LOOSE_CUT_BYTES: usize = 700;
+const CUT_FOR_ORDER: f32 = 0.5;
+/// A conversation matches clearly with this share of a first or a later prompt's weight, this many of its terms, and this
+/// many times the score of the fifth.
+const CONVERSATION_SHARES: (f32, f32) = (0.15, 0.4);
+const CONVERSATION_TERMS_MIN: usize = 4;
+const CONVERSATION_LEAD: f32 = 1.8;
+const CONVERSATIONS_COMPARED: usize = 5;
+/// Among as few conversations as this, even common words are rare, and the share must be this. It falls with more.
+const FEW_CONVERSATIONS: (f32, f32) = (10.0, 0.5);
+/// Beside a conversation that matches clearly, an order gets only turns that are this close.
+const BESIDE_CONVERSATION: f32 = 0.55;
+/// A note's line.
+const NOTE_BYTES_MAX: usize = 800;
 
-fn closeness(hit: &Hit) -> f32 {
+/// Whether the cosine says anything. To the built-in model, all texts of another language are alike.
+pub(super) fn is_readable(request: &super::Request) -> bool {
+    let is_built_in = request
+        .vector
+        .as_ref()
+        .is_some_and(|vector| vector.model.starts_with(MODEL));
+    !is_built_in || is_mostly_english(&request.query)
+}
+
+fn closeness(cx: &Context<'_>, hit: &Hit) -> f32 {
     let words = hit.bm25.min(1.0);
-    hit.cosine.map_or(words, |cosine| cosine.midpoint(words))
+    match hit.cosine {
+        Some(cosine) if cx.is_readable => cosine.midpoint(words),
+        Some(_) => words.powf(knob("K_ALONE", WORDS_ALONE_EXPONENT)),
+        None => words,
+    }
 }
 
 /// The closeness that a hit needs. `None` if no hit has it, or the prompt says too little.
@@ -41,7 +76,7 @@ pub(super) fn floor(cx: &Context<'_>, is_first: bool, hits: &[Hit]) -> Option<f3
         (false, true) => (2, LATER_QUESTION),
         (false, false) => (3, LATER_ORDER),
     };
-    (hits.iter().any(|hit| closeness(hit) >= floor) && subject_size(prompt) >= subject_min).then_some(floor)
+    (hits.iter().any(|hit| closeness(cx, hit) >= floor) && subject_size(prompt) >= subject_min).then_some(floor)
 }
 
 /// Keeps the close hits, and those that were put before an outdated one because they replace it.
@@ -55,33 +90,33 @@ pub(super) fn keep_close(cx: &Context<'_>, floor: f32, hits: &mut Vec<Hit>, outd
             .is_some_and(|turn| turn.scope.session_id == *session),
         Item::Memory(_) => false,
     };
-    hits.retain(|hit| session.is_empty() || closeness(hit) < BEST_SHARE * floor || !is_own(hit));
+    hits.retain(|hit| session.is_empty() || closeness(cx, hit) < BEST_SHARE * floor || !is_own(hit));
     let revisions = if is_question(prompt) {
         revisions(cx, hits, floor)
     } else {
         Vec::new()
     };
-    let floor = floor.max(BEST_SHARE * hits.iter().map(closeness).fold(0.0, f32::max));
+    let floor = floor.max(BEST_SHARE * hits.iter().map(|hit| closeness(cx, hit)).fold(0.0, f32::max));
     let replaced = hits
         .iter()
-        .position(|hit| closeness(hit) >= floor && (hit.superseded || outdated.contains(&hit.item)));
+        .position(|hit| closeness(cx, hit) >= floor && (hit.superseded || outdated.contains(&hit.item)));
     let mut position = 0;
     hits.retain(|hit| {
         position += 1;
-        closeness(hit) >= floor || revisions.contains(&hit.item) || (position == 1 && replaced.is_some())
+        closeness(cx, hit) >= floor || revisions.contains(&hit.item) || (position == 1 && replaced.is_some())
     });
 }
 
 /// The leading hits that are newer than the first close one. They may revise it in other words, so they can be less close.
 fn revisions(cx: &Context<'_>, hits: &[Hit], floor: f32) -> Vec<Item> {
     let time = |hit: &Hit| start_of(cx, hit).map(|(start, _)| start);
-    let Some(answered_at) = hits.iter().find(|hit| closeness(hit) >= floor).map(time) else {
+    let Some(answered_at) = hits.iter().find(|hit| closeness(cx, hit) >= floor).map(time) else {
         return Vec::new();
     };
     let is_implied = |hit: &Hit| hit.lexical_rank.is_none() && hit.dense_rank.is_none();
     hits.iter()
         .take(LINES_MAX)
-        .filter(|hit| time(hit) > answered_at && (is_implied(hit) || closeness(hit) >= BEST_SHARE * floor))
+        .filter(|hit| time(hit) > answered_at && (is_implied(hit) || closeness(cx, hit) >= BEST_SHARE * floor))
         .map(|hit| hit.item)
         .collect()
 }
@@ -95,17 +130,144 @@ pub(super) fn keep_useful(cx: &Context<'_>, entries: &mut Vec<Entry>) {
             && match &mut entry.body {
                 Body::Memory(hit) => {
                     let is_bare = is_extracted(&hit.memory) && matches!(hit.memory.kind, Kind::Entity | Kind::Question);
-                    !is_bare && is_worth_telling(cx.source, &hit.memory)
+                    let start = |turn: &TurnId| Some(episode(cx, Item::Turn(*turn))?.start);
+                    let is_repeat = is_extracted(&hit.memory)
+                        && hit.memory.text_version == 1
+                        && entry
+                            .hit
+                            .turns
+                            .iter()
+                            .filter_map(start)
+                            .any(|start| shown.contains(&start));
+                    !is_bare && !is_repeat && is_worth_telling(cx.source, &hit.memory)
                 }
                 Body::Turn(hit, other) => {
+                    let is_loose = hit.turn.text.len() > LOOSE_CUT_BYTES
+                        && closeness(cx, &entry.hit) < knob("K_CUT", CUT_FOR_ORDER);
+                    let teaches = |hit: &TurnHit, other: Option<&TurnHit>| {
+                        has_lesson(&hit.turn)
+                            || other.is_some_and(|other| has_lesson(&other.turn))
+                            || goes_on(cx, hit.turn.id)
+                    };
                     is_informative(hit, other)
-                        && (is_asked || has_lesson(hit) || other.as_deref().is_some_and(has_lesson))
+                        && (is_asked || (!is_loose && teaches(hit, other.as_deref())))
                         && episode(cx, entry.hit.item).is_none_or(|episode| shown.insert(episode.start))
                 }
             };
         count += usize::from(is_kept);
         is_kept
     });
+}
+
+/// Whether the person had more to say on the subject of a turn after its answer.
+fn goes_on(cx: &Context<'_>, turn: TurnId) -> bool {
+    let continues = |stretch: Stretch| {
+        stretch
+            .exchanges
+            .get(stretch.matched + 1)
+            .is_some_and(|next| next.is_on_subject)
+    };
+    cx.request.thread_bytes > 0 && knob("K_GOES", 1.0) > 0.0 && Stretch::around(cx, turn).is_some_and(continues)
+}
+
+/// The best stretch of the one conversation that clearly matches, if there is one.
+fn clear_match(cx: &Context<'_>, is_first: bool) -> Option<Stretch> {
+    let (prompt, session) = (&cx.request.query, &cx.request.scope.session_id);
+    if subject_size(prompt) < CONVERSATION_TERMS_MIN {
+        return None;
+    }
+    let terms: Vec<&str> = cx.terms.iter().map(String::as_str).collect();
+    let filter = Filter {
+        items: Items::Turns,
+        period: None,
+        ..cx.filter.clone()
+    };
+    let index = cx.source.index.read();
+    let (mut hits, count) = index.conversations(&terms, &filter, cx.rows.permissions(), CONVERSATIONS_COMPARED + 1);
+    drop(index);
+    hits.retain(|hit| {
+        cx.rows
+            .turn_row(hit.turn)
+            .is_some_and(|turn| turn.scope.session_id != *session)
+    });
+    let (best, fifth) = (
+        hits.first()?,
+        hits.get(CONVERSATIONS_COMPARED - 1).map_or(0.0, |hit| hit.score),
+    );
+    let among_few = FEW_CONVERSATIONS.1 * (FEW_CONVERSATIONS.0 / count as f32).sqrt().min(1.0);
+    let share = among_few.max(if is_first {
+        knob("K_SHARE", CONVERSATION_SHARES.0)
+    } else {
+        knob("K_LATER", CONVERSATION_SHARES.1)
+    });
+    if knob("K_LOG", 0.0) > 0.0 {
+        eprintln!(
+            "CLEAR first={is_first} best={:.2} lead={:.2} terms={}/{} n={count} {:?}",
+            best.score,
+            best.score / fifth,
+            best.terms,
+            terms.len(),
+            &prompt[..prompt.floor_char_boundary(60)]
+        );
+    }
+    let is_clear =
+        best.score >= share.max(knob("K_LEAD", CONVERSATION_LEAD) * fifth) && best.terms >= CONVERSATION_TERMS_MIN;
+    let stretch = Stretch::around(cx, Some(best.turn).filter(|_| is_clear)?)?;
+    // In a long conversation, the terms may be spread over unrelated work.
+    let is_together = 2 * terms.iter().filter(|term| stretch.subject.has(term)).count() > best.terms;
+    let teaches = is_question(prompt) || stretch.exchanges.len() > 1 || stretch.turns().any(has_lesson);
+    (is_together && teaches).then_some(stretch)
+}
+
+/// The threads that are shown in place of the entries from episodes. An entry that another's thread covers is dropped.
+pub(super) fn threads(cx: &Context<'_>, is_first: bool, entries: &mut Vec<Entry>, hits: &[MemoryId]) -> Vec<Thread> {
+    let mut outcomes = Vec::from_iter(clear_match(cx, is_first).map(|stretch| Outcome::of(cx, None, stretch, hits)));
+    let is_clear = !outcomes.is_empty();
+    let mut bytes = cx.request.thread_bytes;
+    entries.retain(|entry| {
+        let turn = match &entry.body {
+            Body::Turn(hit, _) => Some(hit.turn.id),
+            Body::Memory(hit)
+                if outcomes
+                    .iter()
+                    .flat_map(|one| &one.notes)
+                    .any(|note| note.id == hit.memory.id) =>
+            {
+                return false;
+            }
+            Body::Memory(hit) => {
+                let is_fragment = is_extracted(&hit.memory) && hit.memory.text_version == 1;
+                let sources = cx.rows.evidence_of(&hit.memory, usize::from(is_fragment));
+                sources.into_iter().find_map(|(_, evidence)| Some(evidence.turn?.turn))
+            }
+        };
+        let Some(stretch) = turn.and_then(|turn| Stretch::around(cx, turn)) else {
+            let size = match &entry.body {
+                Body::Memory(hit) => hit.memory.label.len() + hit.memory.content.len(),
+                Body::Turn(..) => NOTE_BYTES_MAX,
+            };
+            bytes = bytes.saturating_sub(size.min(NOTE_BYTES_MAX));
+            return true;
+        };
+        let is_beside = is_clear && !is_question(&cx.request.query) && closeness(cx, &entry.hit) < BESIDE_CONVERSATION;
+        let is_new = !is_beside && !outcomes.iter_mut().any(|outcome| outcome.absorb(&stretch.turn));
+        outcomes.extend(is_new.then(|| Outcome::of(cx, Some(entry.hit.item), stretch, hits)));
+        is_new
+    });
+    // The best gets twice as much as each other.
+    let share = bytes / (outcomes.len() + 1);
+    let sized = outcomes.into_iter().enumerate();
+    let mut threads: Vec<Thread> = sized
+        .flat_map(|(rank, outcome)| outcome.render(cx, if rank == 0 { 2 * share } else { share }))
+        .collect();
+    for thread in threads.iter_mut().filter(|thread| !is_clear && thread.turns.len() <= 3) {
+        for hit in thread.turns.iter_mut().filter(|hit| hit.turn.role == Role::Assistant) {
+            hit.turn.text = without_success_reports(&hit.turn.text);
+        }
+        thread.turns.retain(|hit| !hit.turn.text.trim().is_empty());
+    }
+    threads.retain(|thread| !thread.turns.is_empty());
+    threads
 }
 
 fn is_informative(hit: &mut TurnHit, other: &mut Option<Box<TurnHit>>) -> bool {
@@ -122,7 +284,7 @@ fn is_informative(hit: &mut TurnHit, other: &mut Option<Box<TurnHit>>) -> bool {
         Role::User => other.is_some() || is_statement(text),
         Role::Assistant => !is_filler(&hit.turn),
         Role::Tool => Activity::parse(text).is_some(),
-        Role::System => false,
+        Role::System => other.is_some(),
     }
 }
 
@@ -131,9 +293,9 @@ fn is_statement(prompt: &str) -> bool {
 }
 
 /// That a similar order was once carried out says nothing about this one, however the report is worded.
-fn has_lesson(side: &TurnHit) -> bool {
-    let text = &side.turn.text;
-    match side.turn.role {
+fn has_lesson(turn: &Turn) -> bool {
+    let text = &turn.text;
+    match turn.role {
         Role::User => is_question(text) || (is_statement(text) && asserts(text)),
         Role::Assistant => explains(text),
         Role::Tool => {

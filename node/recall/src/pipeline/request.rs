@@ -78,6 +78,10 @@ pub struct Request {
     pub compact: bool,
     /// A later statement on the best hit's subject goes first even without evidence of a change.
     pub later_first: bool,
+    /// The size of the threads that show what came of the best matches in episodes; 0 for none.
+    pub thread_bytes: usize,
+    /// The one thread that is wanted, by a turn in it.
+    pub thread_of: Option<TurnId>,
     /// Names an item in a cursor.
     pub shown_key: fn(Item) -> u32,
 }
@@ -112,6 +116,8 @@ impl Request {
             preferences: None,
             compact: false,
             later_first: false,
+            thread_bytes: 0,
+            thread_of: None,
             shown_key: |_| 0,
         }
     }
@@ -182,6 +188,8 @@ pub(super) struct Context<'a> {
     /// The query's words, as terms.
     pub(super) terms: BTreeSet<String>,
     pub(super) passages: PassageFinder,
+    /// The embedding model can read the query.
+    pub(super) is_readable: bool,
     pub(super) memories: RowCache<MemoryId, Memory>,
     pub(super) turns: RowCache<TurnId, Turn>,
     strict: Wanted,
@@ -210,6 +218,7 @@ impl<'a> Context<'a> {
             filter,
             terms: terms.filter(|term| term.form.is_word()).map(|term| term.text).collect(),
             passages: PassageFinder::new(&request.query),
+            is_readable: request.first_prompt.is_none() || super::prompt::is_readable(request),
             memories: RowCache::default(),
             turns: RowCache::default(),
             strict: Wanted::new(if request.strict_scope { scope } else { &nowhere }),

@@ -121,7 +121,9 @@ impl<'a> Page<'a> {
     }
 
     fn take(&mut self, hit: Hit) {
-        if self.cx.request.compact && self.take_sources(&hit) {
+        let is_of_episode = |turn: &TurnId| super::episodes::episode(self.cx, Item::Turn(*turn)).is_some();
+        let is_for_prompt = self.cx.request.first_prompt.is_some() && hit.turns.first().is_some_and(is_of_episode);
+        if (self.cx.request.compact || is_for_prompt) && self.take_sources(&hit) {
             return;
         }
         match hit.item {

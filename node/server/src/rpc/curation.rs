@@ -67,7 +67,7 @@ fn header_at(rows: TenantRows<'_>, scope: &Scope, index: u32) -> Option<Turn> {
     let is_readable = match turn.role {
         Role::User | Role::Assistant => true,
         Role::Tool => is_of_episode(rows, &turn) && Activity::parse(&rows.turn(id)?.text).is_some(),
-        Role::System => false,
+        Role::System => is_of_episode(rows, &turn),
     };
     (is_local && is_readable).then_some(turn)
 }

@@ -1,5 +1,6 @@
 //! The results of recall as wire messages.
 
+use waggle_domain::base::id::Item;
 use waggle_domain::base::kind::Role;
 use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::federation::RecordKey;
@@ -11,7 +12,7 @@ use waggle_language::time_words::TimeOrder;
 use waggle_proto::wire::{self, AnswerExplain, FusionHit, HitExplain, Interpretation, QueryReply, ReadPoint};
 use waggle_recall::episode::activity_of;
 use waggle_recall::index::Hit;
-use waggle_recall::pipeline::{Body, Entry, MemoryHit, Recall, Request, TurnHit};
+use waggle_recall::pipeline::{Body, Entry, MemoryHit, Recall, Request, Thread, TurnHit};
 
 use super::views;
 use crate::engine::Engine;
@@ -105,7 +106,35 @@ impl View<'_> {
         [own].into_iter().chain(other).collect()
     }
 
+    pub(super) fn thread(&self, thread: &Thread) -> wire::Thread {
+        let mut turns: Vec<wire::TurnHit> = thread.turns.iter().map(|hit| self.unranked(hit)).collect();
+        if let Some((first, hit)) = turns.first_mut().zip(thread.turns.first()) {
+            first.branch = activity_of(self.rows, &hit.turn).unwrap_or_default().branch;
+        }
+        let note = |memory: &Memory| wire::NodeHit {
+            memory: Some(views::brief(self.rows, memory, self.request.at()).0),
+            ..wire::NodeHit::default()
+        };
+        wire::Thread {
+            hit_id: match thread.entry {
+                Some(Item::Turn(id)) => id.bytes().to_vec(),
+                Some(Item::Memory(id)) => id.bytes().to_vec(),
+                None => Vec::new(),
+            },
+            turns,
+            notes: thread.notes.iter().map(note).collect(),
+        }
+    }
+
     fn turn(&self, hit: &TurnHit, entry: &Entry) -> wire::TurnHit {
+        wire::TurnHit {
+            score: entry.hit.score,
+            outside_period: entry.outside_period,
+            ..self.unranked(hit)
+        }
+    }
+
+    fn unranked(&self, hit: &TurnHit) -> wire::TurnHit {
         let turn = &hit.turn;
         let site = self.rows.origin_site(RecordKey::Turn(turn.id), &turn.author);
         wire::TurnHit {
@@ -118,9 +147,7 @@ impl View<'_> {
             pasted: turn.role == Role::User && self.shows_pasted(hit),
             observed_at: turn.observed_at.0,
             memory_ids: hit.memories.iter().map(|id| id.bytes().to_vec()).collect(),
-            score: entry.hit.score,
             superseded: hit.superseded,
-            outside_period: entry.outside_period,
             origin_site: site.unwrap_or_default(),
             author: turn.author.to_string(),
             ..wire::TurnHit::default()

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use parking_lot::RwLock;
 use waggle_config::limits::{DEPTH_MAX, EXPAND_DEPTH_MAX, NODES_MAX, QUERY_BYTES_MAX};
-use waggle_domain::base::id::Item;
+use waggle_domain::base::id::{Item, TurnId};
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::state::tables::typed::TenantRows;
@@ -26,6 +26,7 @@ pub(super) const INDEX_WARMING: &str =
 const PERIOD_ONLY: &str = "period_only: nothing matches the query's words, so the hits are everything from its period";
 const RERANK_CUT: &str = "rerank_cut: the time for reranking ran out, so the last hits are in their original order";
 const RERANK_SKIPPED: &str = "rerank_skipped: the node is busy, so hits are in their original order";
+const THREAD_BYTES_MAX: usize = 64 * 1024;
 
 pub(super) async fn handle(engine: &Arc<Engine>, request: QueryRequest) -> Result<QueryReply, CallError> {
     recall(engine, request, true).await
@@ -68,12 +69,17 @@ async fn recall(engine: &Arc<Engine>, message: QueryRequest, rerank: bool) -> Re
             reranker: slot.as_ref().map(|_| &model as pipeline::Reranker<'_>),
             ..fetched.source(engine, rows, &index)
         };
-        let recall = pipeline::recall(source, &request);
+        let (recall, threads) = pipeline::recall_with_threads(source, &request);
         let mut warnings = fetched.warnings(&request, &recall);
         let was_skipped = reranker.is_some() && slot.is_none() && recall.entries.len() > 1;
         warnings.extend(was_skipped.then(|| RERANK_SKIPPED.to_owned()));
         warnings.extend(was_cut.get().then(|| RERANK_CUT.to_owned()));
         let mut reply = hits::reply(engine, fetched.shard, rows, &request, recall, warnings)?;
+        let view = hits::View {
+            rows,
+            request: &request,
+        };
+        reply.threads = threads.iter().map(|thread| view.thread(thread)).collect();
         if request.first_prompt.is_some() || request.later_first {
             reply
                 .nodes
@@ -233,6 +239,8 @@ fn checked(message: &QueryRequest, now: Millis) -> Result<Request, CallError> {
     request.expand_depth = message.expand_depth.min(EXPAND_DEPTH_MAX as u32);
     request.excerpt_bytes = message.excerpt_bytes.map(|bytes| bytes as usize);
     request.first_prompt = message.first_prompt;
+    request.thread_bytes = (message.thread_bytes as usize).min(THREAD_BYTES_MAX);
+    request.thread_of = message.thread_of.as_slice().try_into().ok().map(TurnId::from_bytes);
     request.explain = message.explain;
     request.may_list_period = message.shows_warnings;
     request.recorded_until = message.recorded_until.map(Millis);

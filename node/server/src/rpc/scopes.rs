@@ -4,10 +4,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use waggle_domain::base::scope::name_key;
+use waggle_domain::base::time::Millis;
+use waggle_domain::graph::episode::CODING_CLIENTS;
 use waggle_domain::graph::transcript::{Project, Session};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::extract::secrets::find_secrets;
 use waggle_proto::wire::{AgentInfo, ListScopesReply, ListScopesRequest, ProjectInfo, SessionInfo};
+use waggle_recall::episode::title_of;
 
 use crate::call::Call;
 use crate::engine::Engine;
@@ -17,15 +20,17 @@ use crate::error::CallError;
 const LISTED_MAX: usize = 1_000;
 /// Most of each that are looked at. They are kept by name, so finding the latest used means looking at all.
 const LOOKED_AT_MAX: usize = 20_000;
+/// How far ahead a client's clock may be.
+const CLOCK_SKEW: i64 = 5 * 60 * Millis::SECOND;
 
 pub(super) async fn handle(engine: &Arc<Engine>, request: ListScopesRequest) -> Result<ListScopesReply, CallError> {
-    let call = Call::new(engine, request.context)?;
+    let call = Call::new(engine, request.context.clone())?;
     call.linearize().await?;
-    call.read(move |_, rows| Ok(listed(rows, &request.project, &request.authors)))
-        .await
+    call.read(move |_, rows| Ok(listed(rows, &request))).await
 }
 
-fn listed(rows: TenantRows<'_>, project: &str, authors: &[String]) -> ListScopesReply {
+fn listed(rows: TenantRows<'_>, request: &ListScopesRequest) -> ListScopesReply {
+    let (project, authors) = (&request.project, &request.authors);
     let project_key = name_key(project);
     let chosen = (!project_key.is_empty()).then_some(project_key.as_str());
     let mut projects: Vec<Project> = match chosen {
@@ -46,9 +51,17 @@ fn listed(rows: TenantRows<'_>, project: &str, authors: &[String]) -> ListScopes
     agents.sort_by_key(|agent| std::cmp::Reverse(agent.last_used_at));
     sessions.retain(|session| !session.session_id.is_empty());
     sessions.sort_by_key(|session| std::cmp::Reverse(session.last_used_at));
+    // A turn is stored after it was said.
+    sessions.retain(|session| {
+        request
+            .said_from
+            .is_none_or(|from| session.last_used_at.0 + CLOCK_SKEW >= from)
+    });
     let sessions = sessions.into_iter().map(|session| session_info(rows, session));
     let mut sessions: Vec<SessionInfo> = sessions
         .filter(|session| authors.is_empty() || authors.contains(&session.author))
+        .filter(|session| request.said_from.is_none_or(|from| session.ended_at >= from))
+        .filter(|session| request.said_to.is_none_or(|to| session.started_at < to))
         .take(LISTED_MAX + 1)
         .collect();
     let truncated = [projects.len(), sessions.len(), agents.len()]
@@ -56,6 +69,7 @@ fn listed(rows: TenantRows<'_>, project: &str, authors: &[String]) -> ListScopes
         .any(|found| *found > LISTED_MAX);
     projects.truncate(LISTED_MAX);
     sessions.truncate(LISTED_MAX);
+    sessions.iter_mut().for_each(|session| name_the_work(rows, session));
     agents.truncate(LISTED_MAX);
     let mut namespaces: Vec<String> = projects.iter().map(|project| project.namespace.clone()).collect();
     namespaces.sort();
@@ -103,15 +117,33 @@ fn shown_title(title: String) -> String {
     }
 }
 
+/// The stored title is the start of the first turn, which for a coding client is often a command or a greeting.
+fn name_the_work(rows: TenantRows<'_>, session: &mut SessionInfo) {
+    if session
+        .agents
+        .iter()
+        .any(|agent| CODING_CLIENTS.contains(&agent.as_str()))
+        && let Some((turn, title)) = title_of(rows, &name_key(&session.project), &session.session_id)
+    {
+        (session.title, session.title_turn_id) = (title, turn.bytes().to_vec());
+    }
+}
+
 fn session_info(rows: TenantRows<'_>, session: Session) -> SessionInfo {
-    let first = rows
-        .turns_of_session(&name_key(&session.project), &session.session_id, 1)
-        .pop();
+    let turn_from = |index: u32| {
+        let (_, id) = rows
+            .turns_from(&name_key(&session.project), &session.session_id, index, 1)
+            .pop()?;
+        rows.turn_row(id)
+    };
+    let first = turn_from(0);
+    let started_at = first.as_ref().map_or(0, |turn| turn.observed_at.0);
+    let last = turn_from(session.turn_count.saturating_sub(1));
     SessionInfo {
-        author: first
-            .and_then(|(_, id)| rows.turn_row(id))
-            .map(|turn| turn.author.0)
-            .unwrap_or_default(),
+        started_at,
+        ended_at: last.map_or(started_at, |turn| turn.observed_at.0.max(started_at)),
+        title_turn_id: first.iter().flat_map(|turn| turn.id.bytes()).collect(),
+        author: first.map(|turn| turn.author.0).unwrap_or_default(),
         project: session.project,
         session_id: session.session_id,
         title: shown_title(session.title),

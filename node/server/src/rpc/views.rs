@@ -15,6 +15,8 @@ pub(super) use waggle_recall::graph::{LINKS_READ_MAX, conflicts_at, similar_name
 
 /// Most evidence shown with a full memory.
 const EVIDENCE_SHOWN_MAX: usize = 20;
+/// Earlier versions among which the last edit of a text is looked for.
+const VERSIONS_COMPARED: usize = 8;
 
 fn mark(memory: MemoryId, link: &Link) -> wire::ConflictMark {
     let open = link.is_open_conflict();
@@ -52,6 +54,11 @@ pub(super) fn brief_with(rows: TenantRows<'_>, memory: &Memory, at: Millis, conf
             .unwrap_or_default();
     }
     view.conflicts = conflicts.iter().map(|link| mark(memory.id, link)).collect();
+    if memory.text_version > 1 {
+        let mut versions = rows.versions(memory.id, VERSIONS_COMPARED).into_iter();
+        let before_edit = versions.find(|version| version.label != memory.label || version.content != memory.content);
+        view.has_old_label = before_edit.is_none_or(|version| version.label == memory.label);
+    }
     view
 }
 

@@ -21,7 +21,9 @@ use waggle_proto::wire::{self, CurationReply};
 use waggle_recall::briefing::Page;
 
 use super::evidence::Sources;
-use super::notes::{NOT_A_NOTE, check_removal, cited, demotion, new_memory, was_corrected};
+use super::notes::{
+    KEEPS_TYPED, NOT_A_NOTE, check_removal, confirmation, demotion, new_memory, retirement, was_corrected,
+};
 use super::{POSITIONS_MAX, header_at, session_of};
 use crate::call::Call;
 use crate::error::CallError;
@@ -171,10 +173,13 @@ fn check(rows: TenantRows<'_>, scope: Scope, request: &Apply, page: &Page) -> (C
                     Ok(replaced)
                 }
             })
-            .and_then(|replaced| Ok((new_memory(&sources, add, &replaced)?, replaced)));
+            .and_then(|mut replaced| Ok((new_memory(&sources, add, &mut replaced)?, replaced)));
         added.push(checked.as_ref().ok().map(|(new, _)| new.id));
         match checked {
             Ok((new, replaced)) => {
+                if replaced.len() < add.supersedes.len() {
+                    skip("supersedes", position, KEEPS_TYPED);
+                }
                 let words = words_of(&new.content);
                 for old in &replaced {
                     let link = link(new.id, old.id, Relationship::Updates);
@@ -220,7 +225,7 @@ fn check(rows: TenantRows<'_>, scope: Scope, request: &Apply, page: &Page) -> (C
         };
     for (position, given) in (0..).zip(&request.confirm) {
         change("confirm", position, &given.id, &|note| {
-            cited(&sources, note, given).map(NoteChange::Confirm)
+            confirmation(&sources, note, given).map(NoteChange::Confirm)
         });
     }
     let room = Cell::new(page.bytes_left);
@@ -235,7 +240,7 @@ fn check(rows: TenantRows<'_>, scope: Scope, request: &Apply, page: &Page) -> (C
         change("retire_notes", position, &given.id, &|note| {
             may_remove
                 .and(check_removal(&sources, note))
-                .and(cited(&sources, note, given))
+                .and(retirement(&sources, note, given))
                 .map(|evidence| {
                     let turn = evidence.span.and_then(|span| turns.get(span.turn as usize));
                     turn.filter(|_| rows.format() >= FormatVersion::FIFTH)

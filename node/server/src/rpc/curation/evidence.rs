@@ -8,7 +8,8 @@ use waggle_domain::state::command::{NewEvidence, NewSpan};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::deleted::deleted_spans;
 use waggle_language::extract::secrets::find_secrets;
-use waggle_language::quotation::{borrows, copies, is_mostly_kept, is_supported, typed, unquoted};
+use waggle_language::overlap::is_worded_from;
+use waggle_language::quotation::{borrows, copies, is_mostly_kept, typed, unquoted};
 use waggle_language::text::cues::informative_terms;
 use waggle_recall::episode::is_of_episode;
 
@@ -19,14 +20,14 @@ const QUOTE_BYTES_MIN: usize = 8;
 /// Of a longer text, this much of each end is compared. The model saw less.
 const END_BYTES: usize = 4_000;
 
-/// What a quote can support, weakest first.
+/// Whose words a text is, weakest first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Authority {
-    /// Tool output or a quotation: only a trap.
+    /// Tool output, a quotation or a program's prompt.
     Output,
-    /// The assistant's words, or a long document in a prompt: anything but a rule or a preference.
+    /// The assistant's words, or a long document in a prompt.
     Reported,
-    /// Words that a user typed.
+    /// Words that a user typed. Only these support a rule or a preference.
     Typed,
 }
 
@@ -37,7 +38,7 @@ pub(super) struct Sources<'a> {
     pub(super) turns: Vec<Turn>,
     pub(super) are_episodes: bool,
     typed: String,
-    /// Errors and quotations.
+    /// Errors, quotations and programs' prompts.
     foreign: String,
     /// Of files and branches.
     names: String,
@@ -54,12 +55,24 @@ pub(super) struct Quote {
 impl Quote {
     /// Typed words have no say on a rule about something else.
     pub(super) fn authority_on(&self, note: &str) -> Authority {
-        let is_related = !informative_terms(note).is_disjoint(&informative_terms(&self.evidence.text));
+        let is_related = !informative_terms(note).is_disjoint(&informative_terms(&self.evidence.text))
+            || is_worded_from(note, &self.evidence.text);
         self.authority.min(if is_related {
             Authority::Typed
         } else {
             Authority::Reported
         })
+    }
+
+    /// Whether a note has the wording of the cited message's own speaker, or of the notes that it rewords.
+    pub(super) fn has_wording_of(&self, note: &str, inherited: &str) -> bool {
+        let mut own = inherited.to_owned();
+        match self.turn.role {
+            Role::User => append(&mut own, &typed(&self.turn.text)),
+            _ => append(&mut own, &self.turn.text),
+        }
+        // The quote may be from the middle of a long message.
+        is_worded_from(note, &format!("{own}{}", self.evidence.text))
     }
 }
 
@@ -94,6 +107,8 @@ impl<'a> Sources<'a> {
                     .commands
                     .iter()
                     .for_each(|run| append(&mut reported, &run.command));
+            } else if turn.role == Role::System {
+                append(&mut foreign, &turn.text);
             } else {
                 append(&mut reported, &unquoted(&turn.text));
             }
@@ -161,7 +176,7 @@ impl<'a> Sources<'a> {
         let untrusted = format!("{}{}", self.foreign, self.names);
         // An answer that repeats an error does not make it the agent's finding.
         let is_copy = copies(content, &self.typed, inherited, &self.foreign);
-        if !self.are_episodes || (!is_copy && is_supported(content, &own) && !borrows(content, &own, &untrusted)) {
+        if !self.are_episodes || (!is_copy && !borrows(content, &own, &untrusted)) {
             Authority::Typed
         } else if is_copy || borrows(content, &(own + &self.reported), &untrusted) {
             Authority::Output

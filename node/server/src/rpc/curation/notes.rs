@@ -8,7 +8,7 @@ use waggle_domain::graph::episode::Activity;
 use waggle_domain::graph::memory::{Memory, VectorDraft};
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::command::{NewEvidence, NewMemory};
-use waggle_domain::state::curation::{DEMOTED, FROM_OUTPUT, NoteChange, PINNED, TAG, TRAP, is_curated};
+use waggle_domain::state::curation::{DEMOTED, FROM_OUTPUT, MODEL_WORDED, NoteChange, PINNED, TAG, TRAP, is_curated};
 use waggle_language::deleted::is_deleted;
 use waggle_language::extract::first_words;
 use waggle_language::extract::secrets::find_secrets;
@@ -25,23 +25,16 @@ use crate::rpc::store_memory::kind_of;
 const CONTENT_BYTES_MAX: usize = 1_000;
 pub(super) const NOT_A_NOTE: &str = "only a person can change what a person wrote, edited or pinned";
 
-/// The evidence that it takes to write, confirm, replace or retire such a memory.
-fn authority_needed(kind: Kind, tags: &[String]) -> Authority {
-    let has = |tag: &str| tags.iter().any(|own| own == tag);
-    match kind {
-        _ if has("constraint") || has("requirement") => Authority::Typed,
-        Kind::Preference => Authority::Typed,
-        _ if has(TRAP) => Authority::Output,
-        _ => Authority::Reported,
-    }
+const NOT_TYPED: &str = "a rule needs words that a user typed about it";
+pub(super) const KEEPS_TYPED: &str = "only a person's words can replace or retire what a person typed";
+
+fn is_rule(kind: Kind, tags: &[String]) -> bool {
+    kind == Kind::Preference || tags.iter().any(|tag| tag == "constraint" || tag == "requirement")
 }
 
-fn require(needed: Authority, given: Authority) -> Result<(), &'static str> {
-    match needed {
-        _ if given >= needed => Ok(()),
-        Authority::Typed => Err("a rule needs words that a user typed about it"),
-        Authority::Reported | Authority::Output => Err("tool output and quotations can support only a trap"),
-    }
+/// Whether a memory rests on words that a person typed.
+fn is_typed(memory: &Memory) -> bool {
+    is_rule(memory.kind, &memory.tags) || memory.tags.iter().any(|tag| tag == "speaker:user")
 }
 
 /// Whether a person has edited these words out of a note.
@@ -56,17 +49,34 @@ pub(super) fn was_corrected(page: &Page, content: &str) -> bool {
         .any(|earlier| word_terms(&earlier.text) == word_terms(content))
 }
 
-/// The evidence for confirming or retiring a note.
-pub(super) fn cited(sources: &Sources<'_>, note: &Memory, cited: &Cited) -> Result<NewEvidence, &'static str> {
+pub(super) fn confirmation(sources: &Sources<'_>, note: &Memory, cited: &Cited) -> Result<NewEvidence, &'static str> {
+    evidence_on(
+        sources,
+        note,
+        cited,
+        is_rule(note.kind, &note.tags).then_some(NOT_TYPED),
+    )
+}
+
+pub(super) fn retirement(sources: &Sources<'_>, note: &Memory, cited: &Cited) -> Result<NewEvidence, &'static str> {
+    evidence_on(sources, note, cited, is_typed(note).then_some(KEEPS_TYPED))
+}
+
+/// `unless_typed` is the refusal, if the quote must be a person's words about the note.
+fn evidence_on(
+    sources: &Sources<'_>,
+    note: &Memory,
+    cited: &Cited,
+    unless_typed: Option<&'static str>,
+) -> Result<NewEvidence, &'static str> {
     if !is_curated(note) {
         return Err(NOT_A_NOTE);
     }
     let quote = sources.find(cited.turn_index, &cited.quote)?;
-    require(
-        authority_needed(note.kind, &note.tags),
-        quote.authority_on(&note.content),
-    )?;
-    Ok(quote.evidence)
+    match unless_typed.filter(|_| quote.authority_on(&note.content) < Authority::Typed) {
+        Some(refusal) => Err(refusal),
+        None => Ok(quote.evidence),
+    }
 }
 
 /// A conversation that is curated late does not remove what was said after it.
@@ -82,15 +92,18 @@ pub(super) fn check_removal(sources: &Sources<'_>, note: &Memory) -> Result<(), 
 
 /// A demotion needs no evidence, so a rule leaves the page only while room is needed. `room` grows with each.
 pub(super) fn demotion(note: &Memory, room: &Cell<usize>) -> Result<NoteChange, &'static str> {
-    if authority_needed(note.kind, &note.tags) == Authority::Typed
-        && room.replace(room.get() + note.content.len()) > Page::LINE_BYTES_MAX
-    {
+    if is_rule(note.kind, &note.tags) && room.replace(room.get() + note.content.len()) > Page::LINE_BYTES_MAX {
         return Err("the page has room for this rule");
     }
     Ok(NoteChange::Demote)
 }
 
-pub(super) fn new_memory(sources: &Sources<'_>, add: &Add, replaced: &[Memory]) -> Result<NewMemory, &'static str> {
+/// Removes from `replaced` what the evidence cannot replace.
+pub(super) fn new_memory(
+    sources: &Sources<'_>,
+    add: &Add,
+    replaced: &mut Vec<Memory>,
+) -> Result<NewMemory, &'static str> {
     let content = add.content.trim();
     if content.is_empty() {
         return Err("its content is empty, or a redaction rule refuses it");
@@ -121,29 +134,47 @@ pub(super) fn new_memory(sources: &Sources<'_>, add: &Add, replaced: &[Memory]) 
     );
     tags.extend(add.demoted.then(|| DEMOTED.to_owned()));
 
-    let needs = |old: &Memory| authority_needed(old.kind, &old.tags);
-    let rules = replaced.iter().filter(|old| needs(old) == Authority::Typed);
-    let on_rules = rules
-        .clone()
-        .map(|old| quote.authority_on(&old.content))
-        .fold(quote.authority, Authority::min);
-    let inherited: String = rules.flat_map(|old| [old.content.as_str(), "\n"]).collect();
-    let authority = on_rules.min(sources.authority_of(content, &inherited));
-    let needed = replaced
-        .iter()
-        .map(needs)
-        .fold(authority_needed(kind, &tags), Authority::max);
-    // Outside episodes, a reply that restates the user's rule is evidence too.
-    if sources.are_episodes || (needed == Authority::Typed && authority == Authority::Output) {
-        require(needed, authority)?;
+    let is_new_rule = is_rule(kind, &tags);
+    let may_replace = |old: &Memory| !is_typed(old) || quote.authority_on(&old.content) == Authority::Typed;
+    if sources.are_episodes {
+        if is_new_rule
+            && replaced
+                .iter()
+                .any(|old| is_rule(old.kind, &old.tags) && !may_replace(old))
+        {
+            return Err(NOT_TYPED);
+        }
+        replaced.retain(may_replace);
     }
+    let rules = replaced.iter().filter(|old| is_rule(old.kind, &old.tags));
+    let inherited: String = rules.flat_map(|old| [old.content.as_str(), "\n"]).collect();
     let turn = &quote.turn;
-    let origin = match (turn.role, authority) {
-        (_, Authority::Output) if sources.are_episodes => FROM_OUTPUT,
-        (Role::User, _) => "speaker:user",
-        _ => "speaker:assistant",
+    let (wording, has_wording) = (
+        sources.authority_of(content, &inherited),
+        quote.has_wording_of(content, &inherited),
+    );
+    let authority = quote.authority.min(wording);
+    let speaker = if turn.role == Role::User {
+        "speaker:user"
+    } else {
+        "speaker:assistant"
     };
-    tags.push(origin.to_owned());
+    let origin: &[&str] = match authority {
+        // Outside episodes, a reply that restates the user's rule is evidence too.
+        Authority::Output if !sources.are_episodes && (is_new_rule || !inherited.is_empty()) => return Err(NOT_TYPED),
+        _ if !sources.are_episodes => &[speaker],
+        Authority::Typed if has_wording => &[speaker],
+        _ if is_new_rule => return Err(NOT_TYPED),
+        Authority::Output => &[FROM_OUTPUT],
+        _ if turn.role == Role::Assistant && has_wording => &[speaker],
+        _ if quote.authority == Authority::Typed => &[speaker, MODEL_WORDED],
+        _ => &[MODEL_WORDED],
+    };
+    tags.extend(origin.iter().map(|tag| (*tag).to_owned()));
+    // A harmless quote must not let planted words take the place of a person's.
+    if sources.are_episodes && authority == Authority::Output {
+        replaced.retain(|old| !is_rule(old.kind, &old.tags));
+    }
     let given = plan::Given {
         label: Some(first_words(content))
             .filter(|label| !label.trim().is_empty())

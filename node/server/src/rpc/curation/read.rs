@@ -37,6 +37,8 @@ const TEXT_BYTES_MAX: usize = 16_000;
 const TURN_BYTES_MAX: usize = 4_000;
 /// A coding agent's answer states its finding first, and then lists its changes.
 const ANSWER_BYTES_MAX: usize = 1_400;
+/// Turns of an episode's agent in a row that are read.
+const ANSWERS_MAX: usize = 3;
 const MEMORIES_MAX: usize = 80;
 const BESIDE_PAGE_MAX: usize = 12;
 /// Neighbours of each turn: among the curated memories, and among all.
@@ -176,12 +178,16 @@ fn select(
     let session = session_of(rows, scope)?;
     let from = from.unwrap_or(session.curated_turns).min(session.turn_count);
     let mut to = session.turn_count.min(from.saturating_add(POSITIONS_MAX));
-    let readable = |index| header_at(rows, scope, index).filter(|turn| with_activity || turn.role != Role::Tool);
+    let readable = |index| {
+        header_at(rows, scope, index).filter(|turn| with_activity || matches!(turn.role, Role::User | Role::Assistant))
+    };
     let mut turns: Vec<Turn> = Vec::new();
     for header in (from..to).filter_map(readable) {
         if header.role == Role::Assistant {
-            turns.pop_if(|last| last.role == Role::Assistant);
-        } else if header.role == Role::User || turns.len() >= 2 * TURNS_MAX {
+            // An episode has an approved plan, an answer and a later remark as turns of their own.
+            let is_whole = with_activity && is_of_episode(rows, &header) && assistants_at_end(&turns) < ANSWERS_MAX;
+            turns.pop_if(|last| last.role == Role::Assistant && !is_whole);
+        } else if header.role != Role::Tool || turns.len() >= 2 * TURNS_MAX {
             let bytes: usize = turns
                 .iter()
                 .map(|turn| turn.text.len().min(bytes_shown(rows, turn)))
@@ -210,6 +216,14 @@ fn select(
         ..CurationReply::default()
     };
     Ok((range, earlier, turns))
+}
+
+fn assistants_at_end(turns: &[Turn]) -> usize {
+    turns
+        .iter()
+        .rev()
+        .take_while(|turn| turn.role == Role::Assistant)
+        .count()
 }
 
 /// A turn without its secrets, our own output, and the statements that were deleted.

@@ -23,6 +23,8 @@ pub(super) struct Given {
     pub(super) index: usize,
     pub(super) identity: MessageId,
     pub(super) content: Fingerprint,
+    /// The content of a prompt under the other of the roles `user` and `system`.
+    pub(super) as_other_prompt: Option<Fingerprint>,
     pub(super) role: Role,
     pub(super) text: String,
     pub(super) observed_at: Millis,
@@ -111,6 +113,11 @@ fn check_one(index: usize, message: HandoffMessage, first_position: u64, now: Mi
         index,
         identity: identity_of(named, role, &text),
         content: content_of(role, &text),
+        as_other_prompt: match role {
+            Role::User => Some(content_of(Role::System, &text)),
+            Role::System => Some(content_of(Role::User, &text)),
+            Role::Assistant | Role::Tool => None,
+        },
         role,
         text,
         observed_at: timestamp.unwrap_or(now),

@@ -4,6 +4,7 @@
 use waggle_domain::base::id::{ErasedId, PairId, TurnId};
 use waggle_domain::base::kind::Role;
 use waggle_domain::base::scope::Scope;
+use waggle_domain::graph::episode::CODING_CLIENTS;
 use waggle_domain::state::handoff::{LogicalTurn, Windows};
 use waggle_domain::state::tables::typed::TenantRows;
 
@@ -46,27 +47,35 @@ impl Sequence {
         continues: bool,
     ) -> Result<Self, CallError> {
         let project = scope.project_key();
+        // A hook and an import, or two releases, may disagree on whether a person wrote a prompt.
+        let is_episode = CODING_CLIENTS.contains(&scope.agent_id.as_str());
         let mut given = Vec::with_capacity(messages.len());
         for part in messages.chunks(LOOKUPS_MAX) {
             let asked: Vec<_> = part
                 .iter()
-                .map(|one| (one.index, one.identity, one.content, one.role))
+                .map(|one| {
+                    let other = one.as_other_prompt.filter(|_| is_episode).unwrap_or(one.content);
+                    (one.index, one.identity, [one.content, other], one.role)
+                })
                 .collect();
             let (project, session) = (project.clone(), scope.session_id.clone());
             let found = call
                 .read(move |_, rows| {
                     asked
                         .into_iter()
-                        .map(|(index, identity, content, role)| {
+                        .map(|(index, identity, contents, role)| {
                             let turn = rows.message(&project, &session, identity);
                             let message = turn.and_then(|turn| rows.message_of(turn));
-                            if message.is_some_and(|message| message.content != content) {
+                            if message.is_some_and(|message| !contents.contains(&message.content)) {
                                 return Err(CallError::message_id_reused(index));
                             }
-                            let mark = || ErasedId::of_message(&project, &session, identity, content);
-                            let erased = message.is_none() && rows.is_erased(mark());
+                            let mark = |content| ErasedId::of_message(&project, &session, identity, content);
+                            let erased =
+                                message.is_none() && contents.into_iter().any(|content| rows.is_erased(mark(content)));
+                            // Nothing is extracted from a prompt that is stored as a program's.
+                            let is_other = message.is_some_and(|message| message.content != contents[0]);
                             Ok(Place {
-                                role,
+                                role: if is_other { Role::System } else { role },
                                 turn: message.and(turn),
                                 erased,
                                 extracted: erased || message.is_some_and(|message| message.extracted),

@@ -1,0 +1,101 @@
+//! The kind of a memory as an argument. Beside the stored kinds, it may be one of the project page's words.
+
+use std::borrow::Cow;
+
+use schemars::{JsonSchema, Schema, SchemaGenerator};
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer};
+use serde_json::{Value, json};
+use waggle_domain::base::kind::Kind;
+use waggle_domain::state::curation::TRAP;
+use waggle_proto::wire;
+
+use super::types::schema;
+
+const RULE: &str = "rule";
+const RULE_TAGS: [&str; 2] = ["constraint", "requirement"];
+
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum NodeType {
+    Stored(Kind),
+    /// A concept with the tag `constraint`. As a filter, also a requirement or a preference.
+    Rule,
+    /// A fact with the tag `trap`.
+    Trap,
+}
+
+schema!([] NodeType, |_| {
+    let words: Vec<&str> = Kind::ALL.iter().map(|kind| kind.word()).chain([RULE, TRAP]).collect();
+    json!({"type": "string", "enum": words})
+});
+
+impl<'de> Deserialize<'de> for NodeType {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        match String::deserialize(deserializer)?.as_str() {
+            RULE => Ok(Self::Rule),
+            TRAP => Ok(Self::Trap),
+            other => other.parse().map(Self::Stored).map_err(D::Error::custom),
+        }
+    }
+}
+
+impl NodeType {
+    /// The number under which it is stored.
+    pub(crate) fn kind(self) -> u32 {
+        let kind = match self {
+            Self::Stored(kind) => kind,
+            Self::Rule => Kind::Concept,
+            Self::Trap => Kind::Fact,
+        };
+        kind.number().into()
+    }
+
+    /// The tags with which it is stored.
+    pub(crate) fn tags(self, mut given: Vec<String>) -> Vec<String> {
+        let own = match self {
+            Self::Stored(_) => return given,
+            Self::Rule => RULE_TAGS[0],
+            Self::Trap => TRAP,
+        };
+        given.retain(|tag| tag != own);
+        given.push(own.to_owned());
+        given
+    }
+
+    /// The stored kinds among which a node looks for these. [`Self::admits`] has the last word.
+    pub(crate) fn kinds(types: &[Self]) -> Vec<u32> {
+        let preference = types.contains(&Self::Rule).then_some(Self::Stored(Kind::Preference));
+        types.iter().copied().chain(preference).map(Self::kind).collect()
+    }
+
+    /// A filter's tags. Traps are few among the facts, so the node picks them where it can.
+    pub(crate) fn with_tag(types: &[Self], tags: Vec<String>) -> Vec<String> {
+        if types == [Self::Trap] {
+            Self::Trap.tags(tags)
+        } else {
+            tags
+        }
+    }
+
+    pub(crate) fn admits(types: &[Self], memory: &wire::Memory) -> bool {
+        let has = |tag: &str| memory.tags.iter().any(|own| own == tag);
+        let is = |kind: Kind| memory.kind == u32::from(kind.number());
+        types.is_empty()
+            || types.iter().any(|wanted| match wanted {
+                Self::Stored(kind) => is(*kind),
+                Self::Rule => is(Kind::Preference) || RULE_TAGS.into_iter().any(has),
+                Self::Trap => has(TRAP),
+            })
+    }
+
+    /// Drops the hits that only share a stored kind with a rule or a trap.
+    pub(crate) fn retain(types: &[Self], found: &mut wire::QueryReply) {
+        if types.iter().all(|wanted| matches!(wanted, Self::Stored(_))) {
+            return;
+        }
+        let is_other = |hit: &mut wire::NodeHit| hit.memory.as_ref().is_some_and(|memory| !Self::admits(types, memory));
+        for dropped in found.nodes.extract_if(.., is_other).filter_map(|hit| hit.memory) {
+            found.ranking.retain(|hit| hit.id != dropped.id);
+        }
+    }
+}
