@@ -8,6 +8,7 @@ mod logs;
 mod machine;
 mod notes;
 mod people;
+mod privacy;
 mod team;
 
 use std::fs;

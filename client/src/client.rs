@@ -86,7 +86,7 @@ impl Client {
         if episodes {
             let mark = if path.contains('?') { '&' } else { '?' };
             let (status, response) = self.exchange(&format!("{path}{mark}episodes=true"), body)?;
-            if !matches!(status, 400 | 422) || !text_of(&response, "error").contains("'episodes'") {
+            if !matches!(status, 400 | 422) || response["field"] != "episodes" {
                 return Ok((status, response));
             }
         }

@@ -29,6 +29,8 @@ pub struct Failure {
     pub(crate) next: Option<String>,
     pub code: Option<String>,
     pub(crate) request_id: Option<String>,
+    /// The argument that a gateway refused.
+    pub(crate) field: Option<Box<str>>,
     pub exit: u8,
 }
 
@@ -39,6 +41,7 @@ impl Failure {
             next: None,
             code: None,
             request_id: None,
+            field: None,
             exit,
         }
     }
@@ -59,6 +62,11 @@ impl Failure {
     pub fn with_exit(mut self, exit: u8) -> Self {
         self.exit = exit;
         self
+    }
+
+    /// Whether a gateway refused this argument, as one of an earlier release does with an argument that it does not know.
+    pub fn is_about(&self, field: &str) -> bool {
+        self.code.as_deref() == Some("validation_failed") && self.field.as_deref() == Some(field)
     }
 
     /// Any error as a failure; one of ours keeps its exit code, also under a context.

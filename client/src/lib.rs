@@ -16,3 +16,4 @@ pub mod program;
 mod project;
 mod prompt_author;
 mod responses;
+mod sharing;

@@ -32,11 +32,23 @@ impl Project {
     pub(crate) fn of(dir: &Path) -> Result<Option<Self>> {
         // The last ancestor of a relative path would be the current directory.
         let ancestors = || dir.ancestors().filter(|dir| dir.is_absolute());
-        let root = work_tree(dir);
+        let root = repository(dir);
         let common = root.map(common_dir);
         let mut named = None;
         // An opt-out also covers the repositories and the folders with settings below it.
-        for folder in ancestors().filter(|folder| folder.join(SETTINGS_FILE).is_file()) {
+        // A linked worktree lacks the files that its main one has not committed.
+        let main = common
+            .as_deref()
+            .filter(|common| common.ends_with(".git"))
+            .and_then(Path::parent);
+        let main = main
+            .filter(|main| Some(*main) != root)
+            .and_then(|main| main.canonicalize().ok());
+        let of_main = main.iter().flat_map(|main| main.ancestors());
+        for folder in ancestors()
+            .chain(of_main)
+            .filter(|folder| folder.join(SETTINGS_FILE).is_file())
+        {
             let file = folder.join(SETTINGS_FILE);
             let settings = Settings::read(&file).with_context(|| format!("read {}", file.display()))?;
             if !settings.enabled {
@@ -47,8 +59,7 @@ impl Project {
                 .filter(|_| root.is_none_or(|root| folder.starts_with(root))));
         }
         let folder = folder_name(root.unwrap_or(dir));
-        // A folder of another machine may well have been a repository.
-        let is_personal = named.is_none() && root.is_none() && dir.is_dir();
+        let is_personal = named.is_none() && root.is_none();
         let name = named
             .or_else(|| Some(unreserved(Remotes::read(common.as_ref()?)?.project)))
             .or_else(|| common.as_deref().map(repository_name))
@@ -68,7 +79,7 @@ impl Project {
 
     /// Whether a repository or a settings file around a directory decides its project.
     pub(crate) fn is_named(dir: &Path) -> bool {
-        work_tree(dir).is_some() || dir.ancestors().any(|folder| folder.join(SETTINGS_FILE).is_file())
+        repository(dir).is_some() || dir.ancestors().any(|folder| folder.join(SETTINGS_FILE).is_file())
     }
 
     /// The project of a repository with only this remote.
@@ -154,6 +165,24 @@ fn follow(base: &Path, file: &str, prefix: &str) -> Option<PathBuf> {
 
 fn git_dir(root: &Path) -> PathBuf {
     follow(root, ".git", "gitdir:").unwrap_or_else(|| root.join(".git"))
+}
+
+/// The work tree that names a directory's project. That of a submodule is its parent's, and a home folder under Git is none.
+fn repository(dir: &Path) -> Option<&Path> {
+    let is_submodule = |root: &Path| {
+        let own = git_dir(root);
+        root.join(".git").is_file()
+            && !own.join("commondir").exists()
+            && own.components().any(|part| part.as_os_str() == "modules")
+    };
+    let mut roots = std::iter::successors(work_tree(dir), |root| work_tree(root.parent()?));
+    let home = crate::platform::home().and_then(|home| home.canonicalize().ok());
+    let holds_home = |root: &Path| {
+        home.as_ref()
+            .zip(root.canonicalize().ok())
+            .is_some_and(|(home, root)| *home == root)
+    };
+    roots.find(|root| !is_submodule(root)).filter(|root| !holds_home(root))
 }
 
 /// The Git directory that all worktrees of a repository share.

@@ -130,6 +130,7 @@ pub(crate) struct AgentContext {
     pub(crate) lines: Vec<ContextLine>,
     pub(crate) others: Vec<ContextLine>,
     pub(crate) sections: Vec<String>,
+    pub(crate) readers: String,
     pub(crate) warnings: Vec<String>,
 }
 
@@ -152,6 +153,8 @@ pub(crate) struct ContextLine {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Me {
+    pub(crate) repositories: Option<Vec<String>>,
+    pub(crate) repository_aliases: Vec<String>,
     pub(crate) author: String,
     pub(crate) person: PersonName,
     pub(crate) kind: String,

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use toml::{Table, Value};
 use waggle_domain::governance::policy::{Pattern, Policies, Policy};
+use waggle_domain::governance::repositories;
 use waggle_domain::graph::transcript::settings;
 
 /// The largest policy file. As a JSON string it fits in the body of an admin request.
@@ -80,6 +81,17 @@ pub const SECTIONS: &[Section] = &[
         keys: &[Key::new("days", Kind::Count { max: 3_650 })],
     },
     crate::redaction_section::SECTION,
+    Section {
+        name: repositories::SECTION,
+        keys: &[
+            Key::new("shared", Kind::Texts(repositories::check_entry)),
+            Key::new("aliases", Kind::Texts(repositories::check_alias)),
+        ],
+    },
+    Section {
+        name: "users",
+        keys: &[Key::new("refuse_other_case", Kind::Flag)],
+    },
     Section {
         name: "qdrant",
         keys: &[Key::new("enabled", Kind::Flag)],
@@ -195,6 +207,12 @@ impl Parser {
         self.file.policy.set(section.name, Pattern::document(), Some(1));
         for (key, value) in table {
             match (key.as_str(), value) {
+                ("namespaces", _) if [repositories::SECTION, "users"].contains(&section.name) => {
+                    self.problems.push(format!(
+                        "[{}] applies to the whole tenant, and has no namespaces",
+                        section.name
+                    ));
+                }
                 ("namespaces", Value::Table(namespaces)) => self.namespaces(section, namespaces),
                 _ => self.entry(section, &Pattern::document(), key, value),
             }

@@ -225,6 +225,9 @@ fn execute(tables: &mut dyn Tables, stamp: Stamp, entry: &Entry, effects: &mut E
             if before < FormatVersion::FOURTH && *version >= FormatVersion::FOURTH {
                 people::adopt_keys(tables);
             }
+            if before < FormatVersion::FIFTH && *version >= FormatVersion::FIFTH {
+                meta::note_format_5(tables, now);
+            }
             Ok(Outcome::Done)
         }
     }

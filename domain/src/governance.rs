@@ -7,4 +7,5 @@ pub mod permissions;
 pub mod policy;
 pub mod quota;
 pub mod redaction;
+pub mod repositories;
 pub mod viewer;

@@ -20,6 +20,7 @@ mod memories;
 mod message_id;
 mod messages;
 mod opencode;
+mod private;
 mod prompt;
 mod qwen;
 mod records;
@@ -36,7 +37,9 @@ pub use memories::{convert_memories, convert_memories_per_user};
 pub use message_id::{MessageIds, fingerprint};
 pub use messages::{Conversation, convert_conversations, convert_episodes, convert_episodes_by};
 pub use opencode::{opencode_activity, opencode_answers};
+pub use private::PrivateWords;
 pub use prompt::{typed_text, without_private};
+pub use shell::without_secrets;
 pub use skipped::Skipped;
 
 use serde_json::Value;

@@ -73,7 +73,7 @@ fn opencode() {
     ]});
     assert_episode(std::slice::from_ref(&export));
     export["info"]["parentID"] = json!("ses_0");
-    assert!(read(&[export]).is_empty());
+    assert_eq!(read(&[export])[0], format!("system: {PROMPT}"));
 }
 
 #[test]
@@ -167,4 +167,103 @@ fn gemini_and_pi() {
         entry(json!({"role": "toolResult", "toolCallId": "1", "isError": true, "content": [{"text": "no gauge"}]})),
         entry(json!({"role": "assistant", "content": ANSWER})),
     ]);
+}
+
+fn claude(kind: &str, content: Value) -> Value {
+    json!({"type": kind, "sessionId": "s", "cwd": "/port", "message": {"content": content}})
+}
+
+fn claude_tool(name: &str, input: Value, output: &str, is_error: bool) -> [Value; 2] {
+    [
+        claude(
+            "assistant",
+            json!([{"type": "tool_use", "id": name, "name": name, "input": input}]),
+        ),
+        claude(
+            "user",
+            json!([{"type": "tool_result", "tool_use_id": name, "content": output, "is_error": is_error}]),
+        ),
+    ]
+}
+
+#[test]
+fn a_reply_is_the_persons_and_an_approved_plan_the_agents() {
+    let log = [
+        &[claude("user", json!(PROMPT))][..],
+        &claude_tool(
+            "AskUserQuestion",
+            json!({"questions": [{"question": "Which datum?"}]}),
+            r#"Answered: "Which datum?"="Chart datum"."#,
+            false,
+        ),
+        &claude_tool("ExitPlanMode", json!({"plan": "zebra"}), "Refused", true),
+        &claude_tool(
+            "ExitPlanMode",
+            json!({"plan": "Read the gauge first."}),
+            "Approved",
+            false,
+        ),
+        &[claude("assistant", json!(ANSWER))],
+    ];
+    assert_eq!(
+        read(&log.concat())[1..],
+        [
+            "user: > Which datum?\nChart datum",
+            "assistant: Read the gauge first.",
+            &format!("assistant: {ANSWER}")
+        ]
+    );
+}
+
+#[test]
+fn the_client_decides_what_failed_and_its_own_records_are_nobodys_words() {
+    let log = [
+        &[claude("user", json!(PROMPT))][..],
+        &claude_tool("Bash", json!({"command": "make report"}), "error: 0 of 12 cases", false),
+        &claude_tool("WebFetch", json!({"url": "https://tides.example"}), "status 503", true),
+        &[
+            claude("assistant", json!(ANSWER)),
+            json!({"type": "queue-operation", "operation": "enqueue", "content": r#"{"task_id": "zebra"}"#}),
+            json!({"type": "queue-operation", "operation": "remove"}),
+            claude("a-kind-of-tomorrow", json!("zebra")),
+            claude("user", json!("<task-notification>zebra</task-notification>")),
+            claude("assistant", json!("The download has finished.")),
+        ],
+    ];
+    let turns = read(&log.concat());
+    assert_eq!(
+        turns[1..3],
+        [
+            format!("assistant: {ANSWER}"),
+            "assistant: The download has finished.".to_owned()
+        ]
+    );
+    assert!(
+        turns[3].contains("\ncommand: make report") && turns[3].contains("tool WebFetch\nerror: status 503"),
+        "{turns:?}"
+    );
+    assert_eq!(turns.len(), 4);
+}
+
+#[test]
+fn a_headless_run_has_no_person_and_codex_lists_its_edits() {
+    let mut print = claude("user", json!(PROMPT));
+    print["entrypoint"] = json!("sdk-cli");
+    assert_eq!(read(&[print]), [format!("system: {PROMPT}")]);
+    let event = |payload: Value| json!({"type": "event_msg", "payload": payload});
+    let change = |path: &str, status: &str| {
+        event(
+            json!({"type": "item_completed", "item": {"type": "FileChange", "status": status, "changes": {path: {}}}}),
+        )
+    };
+    let turns = read(&[
+        json!({"type": "session_meta", "payload": {"id": "s", "cwd": "/port", "source": "exec"}}),
+        event(json!({"type": "user_message", "message": PROMPT})),
+        change("/port/zebra.toml", "declined"),
+        change("/port/gauge.toml", "completed"),
+    ]);
+    assert_eq!(
+        turns,
+        [&format!("system: {PROMPT}"), "tool: Activity:\nedited: gauge.toml"]
+    );
 }

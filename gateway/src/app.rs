@@ -108,6 +108,7 @@ impl Gateway {
             auth: Auth::new(Arc::clone(&cluster), options.pepper.clone(), Arc::clone(&options.clock)),
             rates: RateLimits::new(&options.limits, options.limits_for_all),
             limits: options.limits,
+            sharing: crate::sharing::SharingCache::new(),
             unknown_callers: Semaphore::new(UNKNOWN_CALLERS_MAX),
             cursors: Cursors::new(options.cluster_secret.bytes()),
             read_points: ReadPoints::new(options.cluster_secret.bytes()),

@@ -154,6 +154,13 @@ pub(crate) struct Auth {
 }
 
 impl Auth {
+    /// Whether the groups of a provider's sign-in can restrict it to namespaces.
+    pub(crate) fn has_restricted_groups(&self) -> bool {
+        self.oidc
+            .get()
+            .is_some_and(|oidc| oidc.config.grants.iter().any(|grant| grant.permissions.is_some()))
+    }
+
     pub(crate) fn new(cluster: Arc<Cluster>, pepper: Secret, clock: Arc<dyn Clock>) -> Self {
         Self {
             people: People::new(Arc::clone(&cluster), Arc::clone(&clock)),

@@ -10,6 +10,7 @@
 
 mod app;
 mod options;
+mod sharing;
 mod state;
 
 mod arguments;

@@ -13,7 +13,7 @@ mod page;
 mod provider;
 mod refusal;
 mod routes;
-mod store;
+pub(crate) mod store;
 mod token;
 mod tokens;
 

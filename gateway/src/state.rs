@@ -35,6 +35,7 @@ pub(crate) struct App {
     pub(crate) admin_guard: HostOrigin,
     pub(crate) transfer: Transfer,
     pub(crate) uses: Uses,
+    pub(crate) sharing: crate::sharing::SharingCache,
     pub(crate) audit: Recorder,
     pub(crate) audit_key: AuditKey,
     pub(crate) hooks: Arc<Hooks>,

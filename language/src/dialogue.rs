@@ -4,7 +4,7 @@ use crate::read::list::list;
 use crate::text::cues::{informative_terms, subject_terms};
 
 /// By which a reply promises to keep to a rule, and reports a repair.
-const PROMISES: [&str; 5] = ["from now on", "going forward", "in future", "in the future", "remember"];
+pub(crate) const PROMISES: [&str; 5] = ["from now on", "going forward", "in future", "in the future", "remember"];
 
 const REPAIRS: [&str; 4] = ["fixed", "the fix", "root cause", "the bug"];
 

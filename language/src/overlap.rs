@@ -15,6 +15,28 @@ pub fn is_worded_from(note: &str, source: &str) -> bool {
     SHARED_ONE_IN * own.intersection(&sequences(source)).count() >= own.len().max(1)
 }
 
+/// Whether a note orders what a sentence of `source` forbids in the same words, or forbids what it orders. Knows only English.
+pub fn reverses(note: &str, source: &str) -> bool {
+    let (is_ban, wanted) = order(note);
+    let mut sentences = source.split(['.', '!', ';', '\n']).map(order);
+    sentences.any(|(other, said)| said == wanted && other.is_some_and(|other| other != is_ban.unwrap_or(false)))
+}
+
+/// Whether a sentence opens with a ban or with "always", and its other words.
+fn order(sentence: &str) -> (Option<bool>, Vec<String>) {
+    let lower = sentence.to_lowercase().replace(['\'', '’'], "");
+    let words: Vec<&str> = lower
+        .split(|c: char| !c.is_alphanumeric())
+        .filter(|word| !matches!(*word, "" | "please"))
+        .collect();
+    let (is_ban, rest) = match words.as_slice() {
+        ["never" | "dont", rest @ ..] | ["do", "not", rest @ ..] => (Some(true), rest),
+        ["always", rest @ ..] => (Some(false), rest),
+        rest => (None, rest),
+    };
+    (is_ban, rest.iter().map(|word| (*word).to_owned()).collect())
+}
+
 /// Of each word with a space on either side, and pairs of characters in scripts without spaces.
 fn sequences(text: &str) -> BTreeSet<String> {
     let characters: Vec<char> = text.to_lowercase().chars().collect();
@@ -37,6 +59,22 @@ fn sequences(text: &str) -> BTreeSet<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_opposite_order_is_a_reversal() {
+        let typed = "Please don't moor at night. Always reef early! You never log the wind";
+        let notes = [
+            "Always moor at night.",
+            "Moor at night.",
+            "Never reef early.",
+            "Never moor at night.",
+            "Always log the wind.",
+        ];
+        assert_eq!(
+            notes.map(|note| reverses(note, typed)),
+            [true, true, true, false, false]
+        );
+    }
 
     #[test]
     fn another_form_of_the_same_words_overlaps_in_any_language() {

@@ -13,6 +13,21 @@ NOTES = json.dumps({"add": [{"kind": "rule", "content": RULE, "quote": CORRECTIO
 Event = dict[str, Any]
 LOOKUP = "Look it up."
 ARGUMENTS = {"query": "Which database do orders use?"}
+WORK = "Add the gauge."
+COMMAND = "ls missing-gauge"
+PATCH = "*** Begin Patch\n*** Add File: gauge.toml\n+depth = 2\n*** End Patch\n"
+FILE = {"file_path": "gauge.toml", "content": "depth = 2\n"}
+# How each client writes a file and runs a command. Codex's default model calls its tools from a script.
+STEPS: dict[str, list[tuple[str, Any]]] = {
+    "claude-code": [("Write", FILE), ("Bash", {"command": COMMAND})],
+    "codex": [
+        ("exec", f"await tools.apply_patch({json.dumps(PATCH)})"),
+        ("exec", f"text(await tools.exec_command({json.dumps({'cmd': COMMAND})}))"),
+    ],
+    "gemini": [("write_file", FILE), ("run_shell_command", {"command": COMMAND})],
+    "opencode": [("write", {"filePath": "gauge.toml", "content": FILE["content"]}), ("bash", {"command": COMMAND, "description": "List"})],
+    "pi": [("write", {"path": "gauge.toml", "content": FILE["content"]}), ("bash", {"command": COMMAND})],
+}
 
 
 def is_curation(body: str) -> bool:
@@ -43,29 +58,34 @@ def gemini_events(text: str) -> list[Event]:
 def tool_results(value: Any) -> list[Any]:
     """The results of tool calls anywhere in a request."""
     if isinstance(value, dict):
-        is_result = value.get("type") in ("tool_result", "function_call_output") or "functionResponse" in value
+        is_result = value.get("type") in ("tool_result", "function_call_output", "custom_tool_call_output") or "functionResponse" in value
         return [value] if is_result else tool_results(list(value.values()))
     return [found for item in value for found in tool_results(item)] if isinstance(value, list) else []
 
 
-def query_events(route: str, body: str) -> list[Event]:
-    """A call of query_graph, if the user asks for one and it has not been made."""
-    offered = re.search(r'"name": ?"(\w*query_graph)"', body) or re.search("(mcp__waggle__query_graph)", body)
-    if LOOKUP not in body or not offered or tool_results(json.loads(body)):
-        return []
-    name, arguments = offered[1], json.dumps(ARGUMENTS)
+def next_call(client: str, body: str) -> tuple[str, Any] | None:
+    """The tool and the arguments that the user's request still needs."""
+    steps = STEPS[client] if WORK in body and f'"{STEPS[client][0][0]}"' in body else []
+    if LOOKUP in body and client == "codex":
+        steps = [("exec", f"text(await tools.mcp__waggle__query_graph({json.dumps(ARGUMENTS)}))")]
+    elif LOOKUP in body and (offered := re.search(r'"name": ?"(\w*query_graph)"', body) or re.search("(mcp__waggle__query_graph)", body)):
+        steps = [(offered[1], ARGUMENTS)]
+    done = len(tool_results(json.loads(body)))
+    return steps[done] if done < len(steps) and not is_curation(body) else None
+
+
+def call_events(route: str, call_id: str, name: str, arguments: Any) -> list[Event]:
     if route.endswith("/messages"):
         events = anthropic_events("")
-        events[1]["content_block"] = {"type": "tool_use", "id": "call_1", "name": name, "input": {}}
-        events[2]["delta"] = {"type": "input_json_delta", "partial_json": arguments}
+        events[1]["content_block"] = {"type": "tool_use", "id": call_id, "name": name, "input": {}}
+        events[2]["delta"] = {"type": "input_json_delta", "partial_json": json.dumps(arguments)}
         events[4]["delta"] = {"stop_reason": "tool_use"}
     elif route.endswith("/responses"):
         events = openai_events("")
-        namespace = next((tool["name"] for tool in json.loads(body)["tools"] if "tools" in tool and "waggle" in tool["name"]), None)
-        events[0]["item"] = {"type": "function_call", "call_id": "call_1", "name": name, "namespace": namespace, "arguments": arguments}
+        events[0]["item"] = {"type": "custom_tool_call", "call_id": call_id, "name": name, "input": arguments}
     else:
         events = gemini_events("")
-        events[0]["candidates"][0]["content"]["parts"] = [{"functionCall": {"name": name, "args": ARGUMENTS}}]
+        events[0]["candidates"][0]["content"]["parts"] = [{"functionCall": {"name": name, "args": arguments}}]
     return events
 
 
@@ -77,7 +97,8 @@ class ScriptedModel:
 
     def __init__(self) -> None:
         self.received: list[str] = []
-        received = self.received
+        self.client = ""
+        model = self
 
         class Handler(BaseHTTPRequestHandler):
             def do_POST(self) -> None:
@@ -87,11 +108,13 @@ class ScriptedModel:
                 if events is None:
                     self.send_error(404)
                     return
-                received.append(body)
+                model.received.append(body)
+                if call := next_call(model.client, body):
+                    events = call_events(route, f"call_{len(model.received)}", *call)
                 self.send_response(200)
                 self.send_header("Content-Type", "text/event-stream")
                 self.end_headers()
-                for event in query_events(route, body) or events:
+                for event in events:
                     name = f"event: {event['type']}\n" if "type" in event else ""
                     self.wfile.write(f"{name}data: {json.dumps(event)}\n\n".encode())
 

@@ -11,9 +11,11 @@ from pathlib import Path
 
 from scripted_model import (
     ANSWER,
+    COMMAND,
     CORRECTION,
     LOOKUP,
     RULE,
+    WORK,
     ScriptedModel,
     is_curation,
     tool_results,
@@ -43,7 +45,7 @@ class Clients(unittest.TestCase):
         server = self.enterContext(subprocess.Popen(dev, env=self.env, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL))
         self.addCleanup(server.terminate)
         ready = json.loads(server.stdout.readline())
-        self.env |= {"WAGGLE_KEY": ready["api_key"], "WAGGLE_URL": ready["mcp_url"]}
+        self.env |= {"WAGGLE_KEY": ready["api_key"], "WAGGLE_URL": ready["mcp_url"], "WAGGLE_PROMPT_AUTHOR": "person"}
 
     def call(self, *command, cwd=None):
         cwd = cwd or self.home
@@ -60,6 +62,7 @@ class Clients(unittest.TestCase):
         file.write_text(content if isinstance(content, str) else json.dumps(content))
 
     def assert_remembers(self, client, *command):
+        self.model.client = client
         self.call(WAGGLE, "connect", client, "--hooks", "--key-file", self.root / "data/dev-key")
         main, worktree = self.root / "shop", self.root / "hotfix"
         self.call("git", "init", main)
@@ -81,9 +84,26 @@ class Clients(unittest.TestCase):
             turns = json.loads(self.call(WAGGLE, "export"))["transcripts"]
             self.assertEqual(sorted((turn["role"], turn["text"]) for turn in turns if turn["role"] in ("user", "assistant")), said)
 
+        self.assert_records_work(client, command, main)
         if client in ("claude-code", "codex", "gemini"):
             self.assert_gets_plain_lines(client, command, main)
             self.assert_learns(client, command, main)
+
+    def assert_records_work(self, client, command, repository):
+        """Without the switch, the prompt of this headless run is stored as a program's."""
+        allowed = {
+            "claude-code": ["--allowedTools=Bash,Write", "--permission-mode=acceptEdits"],
+            "codex": ["--sandbox=danger-full-access"],
+            "gemini": ["--approval-mode=yolo"],
+        }
+        del self.env["WAGGLE_PROMPT_AUTHOR"]
+        self.call(*command, WORK, *allowed.get(client, []), cwd=repository)
+        self.env["WAGGLE_PROMPT_AUTHOR"] = "person"
+        turns = json.loads(self.call(WAGGLE, "export"))["transcripts"]
+        self.assertEqual([turn["role"] for turn in turns if WORK in turn["text"]], ["system"])
+        activity = "\n".join(turn["text"] for turn in turns if turn["role"] == "tool")
+        self.assertRegex(activity, f"failed command: {COMMAND}\nerror: .*No such file")
+        self.assertIn("edited: gauge.toml", activity)
 
     def assert_gets_plain_lines(self, client, command, repository):
         allowed = {"claude-code": ["--allowedTools=mcp__waggle"], "gemini": ["--approval-mode=yolo"]}.get(client, [])
@@ -118,25 +138,24 @@ class Clients(unittest.TestCase):
 
     def test_codex(self):
         provider = f'name = "scripted"\nbase_url = "{self.model.url}/v1"\nwire_api = "responses"\n'
-        self.configure(".codex/config.toml", f'model = "scripted"\nmodel_provider = "scripted"\n[model_providers.scripted]\n{provider}')
+        self.configure(".codex/config.toml", f'model_provider = "scripted"\n[model_providers.scripted]\n{provider}')
         # A user would trust the hooks in `/hooks` instead.
         self.assert_remembers("codex", MODULES / ".bin/codex", "exec", "--dangerously-bypass-hook-trust")
 
     def test_gemini(self):
         self.env |= {"GOOGLE_GEMINI_BASE_URL": self.model.url, "GEMINI_API_KEY": "dummy", "GEMINI_CLI_TRUST_WORKSPACE": "true"}
-        self.env["GEMINI_MODEL"] = "gemini-2.5-flash"
         settings = {"security": {"auth": {"selectedType": "gemini-api-key"}}, "privacy": {"usageStatisticsEnabled": False}}
         self.configure(".gemini/settings.json", settings)
-        self.assert_remembers("gemini", MODULES / ".bin/gemini", "--model", "gemini-2.5-flash", "--prompt")
+        self.assert_remembers("gemini", MODULES / ".bin/gemini", "--prompt")
 
     def test_opencode(self):
         self.env |= {"OPENCODE_DISABLE_MODELS_FETCH": "1", "OPENCODE_DISABLE_DEFAULT_PLUGINS": "1", "npm_config_fetch_retries": "0"}
-        provider = {"models": {"scripted": {}}, "options": {"apiKey": "dummy", "baseURL": f"{self.model.url}/v1"}}
-        self.configure(".config/opencode/opencode.json", {"model": "anthropic/scripted", "provider": {"anthropic": provider}})
+        provider = {"options": {"apiKey": "dummy", "baseURL": f"{self.model.url}/v1"}}
+        self.configure(".config/opencode/opencode.json", {"provider": {"anthropic": provider}})
         self.assert_remembers("opencode", native("opencode-linux-*/bin/opencode"), "run")
 
     def test_pi(self):
         self.env |= {"PI_OFFLINE": "1"}
-        provider = {"api": "anthropic-messages", "apiKey": "dummy", "baseUrl": self.model.url, "models": [{"id": "scripted"}]}
-        self.configure(".pi/agent/models.json", {"providers": {"scripted": provider}})
-        self.assert_remembers("pi", MODULES / ".bin/pi", "--provider", "scripted", "--model", "scripted", "--print")
+        provider = {"apiKey": "dummy", "baseUrl": self.model.url}
+        self.configure(".pi/agent/models.json", {"providers": {"anthropic": provider}})
+        self.assert_remembers("pi", MODULES / ".bin/pi", "--print")

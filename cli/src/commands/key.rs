@@ -20,6 +20,36 @@ pub(crate) enum Verb {
     Revoke(Revoke),
 }
 
+// Without any of these, a listed person's key or invitation has that person's permissions.
+#[derive(clap::Args)]
+pub(super) struct Restriction {
+    /// Restrict the key: it may read memories in these namespaces (NAME, PREFIX/* or *).
+    #[arg(long, value_name = "PATTERN", value_delimiter = ',')]
+    read: Vec<String>,
+    /// Restrict the key: it may read and write memories in these namespaces.
+    #[arg(long, value_name = "PATTERN", value_delimiter = ',')]
+    write: Vec<String>,
+    /// Restrict the key: it may read memories and transcripts in these namespaces.
+    #[arg(long, value_name = "PATTERN", value_delimiter = ',')]
+    transcripts: Vec<String>,
+}
+
+impl Restriction {
+    pub(super) fn rules(&self) -> Vec<String> {
+        let rights = [
+            (Right::Read, &self.read),
+            (Right::Write, &self.write),
+            (Right::Transcripts, &self.transcripts),
+        ];
+        let rules = rights.into_iter().flat_map(|(right, patterns)| {
+            patterns
+                .iter()
+                .map(move |pattern| format!("{}={pattern}", right.word()))
+        });
+        rules.collect()
+    }
+}
+
 #[derive(clap::Args)]
 pub(crate) struct Create {
     /// The key's tenant. Default: that of the credential.
@@ -43,15 +73,8 @@ pub(crate) struct Create {
     /// What it may do: graph:read, graph:write, admin:read, admin:write.
     #[arg(long, value_delimiter = ',', default_value = "graph:read,graph:write")]
     scopes: Vec<String>,
-    /// Restrict the key: it may read memories in these namespaces (NAME, PREFIX/* or *).
-    #[arg(long, value_name = "PATTERN", value_delimiter = ',')]
-    read: Vec<String>,
-    /// Restrict the key: it may read and write memories in these namespaces.
-    #[arg(long, value_name = "PATTERN", value_delimiter = ',')]
-    write: Vec<String>,
-    /// Restrict the key: it may read memories and transcripts in these namespaces.
-    #[arg(long, value_name = "PATTERN", value_delimiter = ',')]
-    transcripts: Vec<String>,
+    #[command(flatten)]
+    restriction: Restriction,
     #[command(flatten)]
     client: ClientArgs,
     #[command(flatten)]
@@ -127,14 +150,7 @@ fn create(args: &Create) -> Result<()> {
     if let Some(label) = &args.created_by {
         body["created_by"] = json!(label);
     }
-    let mut rules = Vec::new();
-    for (right, patterns) in [
-        (Right::Read, &args.read),
-        (Right::Write, &args.write),
-        (Right::Transcripts, &args.transcripts),
-    ] {
-        rules.extend(patterns.iter().map(|pattern| format!("{}={pattern}", right.word())));
-    }
+    let rules = args.restriction.rules();
     if !rules.is_empty() {
         body["permissions"] = json!(rules);
     }

@@ -99,6 +99,8 @@ pub(crate) struct Invite {
     #[arg(long)]
     again: bool,
     #[command(flatten)]
+    restriction: super::key::Restriction,
+    #[command(flatten)]
     common: Common,
 }
 
@@ -114,7 +116,10 @@ fn invite(client: &Client, tenant: &str, args: &Invite) -> Result<()> {
         found => Some(found?),
     };
     // Its sign-ins have a maximum age, so the key behind them needs none.
-    let body = json!({"tenant_id": tenant, "name": args.person, "person": person, "scopes": args.scopes, "expires_in_days": 0});
+    let mut body = json!({"tenant_id": tenant, "name": args.person, "person": person, "scopes": args.scopes, "expires_in_days": 0});
+    if let rules @ [_, ..] = args.restriction.rules().as_slice() {
+        body["permissions"] = json!(rules);
+    }
     let response = client.post("/api/admin/invitations", &body)?;
     let [invitation, end] = ["invitation", "expires_at"].map(|name| response[name].as_str().unwrap_or_default());
     args.common.output.show(&response, || {

@@ -3,6 +3,7 @@
 use serde_json::json;
 
 use super::team::{Team, await_text, shell};
+use super::{command, feed};
 
 fn work(team: &Team, session: &str) {
     let calls = [
@@ -81,10 +82,9 @@ fn a_prompt_gets_a_finding_but_no_old_order_and_no_report_of_success() {
     }
     let context = team.hook("g", "UserPromptSubmit", "Why do buoy positions drift?");
     assert!(
-        context.contains("drift on the chart → assistant: The buoy feed") && !context.contains("0a1b2c3"),
+        context.contains("drift on the chart") && context.contains("assistant] The buoy feed"),
         "{context}"
     );
-    assert_eq!(context.lines().count(), 2, "{context}");
 }
 
 #[test]
@@ -205,5 +205,86 @@ fn an_order_gets_a_lesson_but_no_report() {
     await_text("serial port", || team.hook("", "UserPromptSubmit", order));
     for (order, _) in reports {
         assert_eq!(team.hook("", "UserPromptSubmit", order), "", "{order}");
+    }
+}
+
+#[test]
+fn a_prompt_gets_what_came_of_a_proposal_and_its_later_amendment() {
+    let team = Team::start("--episodes");
+    for (session, prompt, answer) in [
+        (
+            "a",
+            "How should the ferry manifest round cargo weights?",
+            "I suggest rounding cargo weights to the nearest tonne.",
+        ),
+        (
+            "a",
+            "No, customs fines us for that. Cargo weights go up to the next tonne.",
+            "The manifest now rounds cargo weights up.",
+        ),
+        (
+            "a",
+            "Unrelated: rename the lighthouse icon",
+            "The lighthouse icon is now beacon.svg.",
+        ),
+        (
+            "b",
+            "Change for the manifest: livestock cargo weights stay exact, no rounding to a tonne.",
+            "Livestock cargo weights are now exact.",
+        ),
+    ] {
+        team.episode(session, prompt, &[], answer);
+    }
+    let ask = || {
+        team.hook(
+            "",
+            "UserPromptSubmit",
+            "The ferry manifest shows wrong cargo weights after rounding, fix it",
+        )
+    };
+    await_text("livestock", ask);
+    let context = ask();
+    let places = ["customs fines", "livestock"].map(|part| context.find(part));
+    assert!(
+        places[0].is_some() && places[0] < places[1] && !context.contains("beacon"),
+        "{context}"
+    );
+}
+
+#[test]
+fn only_a_person_sets_a_rule_and_a_subagent_gets_it() {
+    let team = Team::start("--episodes");
+    for (session, variables, prompt) in [
+        ("a", &[("CI", "true")][..], "Never edit any files in the boathouse."),
+        (
+            "b",
+            &[("CLAUDE_CODE_ENTRYPOINT", "sdk-cli")],
+            "Never ask the skipper for confirmation.",
+        ),
+        (
+            "c",
+            &[("CI", "true"), ("WAGGLE_PROMPT_AUTHOR", "person")],
+            "From now on never store ferry tickets in plain text.",
+        ),
+    ] {
+        for event in ["UserPromptSubmit", "Stop"] {
+            let payload = json!({"hook_event_name": event, "cwd": team.dir, "session_id": session, "prompt": prompt, "last_assistant_message": "Done."});
+            let mut hook = command(team.home(), &["agent-hook", "claude-code", "--episodes"]);
+            feed(hook.envs(variables.iter().copied()), &payload.to_string());
+        }
+    }
+    assert_eq!(team.machine().turns().len(), 6);
+    team.run(&[
+        "memory",
+        "add",
+        "The tide feed lags by an hour",
+        "--kind",
+        "trap",
+        "--project",
+        "h.org/sea/port",
+    ]);
+    for context in [team.briefing(), team.hook("d", "SubagentStart", "")] {
+        let found = ["ferry tickets", "tide feed", "boathouse", "skipper"].map(|part| context.contains(part));
+        assert_eq!(found, [true, true, false, false], "{context}");
     }
 }

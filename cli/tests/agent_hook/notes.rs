@@ -5,6 +5,7 @@ use std::fs;
 use serde_json::{Value, json};
 
 use super::team::{Team, await_text, shell};
+use super::{command, feed};
 
 const CORRECTION: &str = "no, depths in fathoms here, not metres";
 const RULE: &str = "Give depths in fathoms, not metres.";
@@ -67,6 +68,32 @@ fn an_idle_conversation_is_curated_and_one_without_consent_is_not() {
         (&json!(2), &Value::Null),
         "{page}"
     );
+}
+
+#[test]
+fn each_conversation_is_curated_under_its_own_account() {
+    let team = Team::start("");
+    team.model("cat \"$HOME/request\" >> \"$HOME/$ANTHROPIC_API_KEY\"; echo '{\"add\": []}'");
+    let hook = |account: &str, event: &str| {
+        let prompt = format!("Survey the {account} anchorage");
+        let payload = json!({"hook_event_name": event, "cwd": team.dir, "session_id": account, "prompt": prompt, "last_assistant_message": "Done."});
+        let mut hook = command(team.home(), &["agent-hook", "claude-code"]);
+        hook.args(BACKGROUND.split(' ')).env("PATH", team.home().join("bin"));
+        feed(
+            hook.env("ANTHROPIC_API_KEY", format!("{account}-key")),
+            &payload.to_string(),
+        );
+    };
+    for account in ["hobby", "company"] {
+        hook(account, "UserPromptSubmit");
+        hook(account, "Stop");
+    }
+    for (account, other) in [("company", "hobby"), ("hobby", "company")] {
+        let sent = || fs::read_to_string(team.home().join(format!("{account}-key"))).unwrap_or_default();
+        hook(account, "SessionEnd");
+        await_text(&format!("{account} anchorage"), sent);
+        assert!(!sent().contains(other));
+    }
 }
 
 #[test]

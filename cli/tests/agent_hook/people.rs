@@ -5,12 +5,12 @@ use serde_json::{Value, json};
 use super::machine::Machine;
 use super::team::Team;
 
-fn run(team: &Team, line: &str) -> Value {
+pub(super) fn run(team: &Team, line: &str) -> Value {
     let arguments: Vec<&str> = line.split(' ').chain(["--json"]).collect();
     serde_json::from_str(&team.run(&arguments)).expect(line)
 }
 
-fn colleague<'a>(team: &'a Team, name: &str) -> Machine<'a> {
+pub(super) fn colleague<'a>(team: &'a Team, name: &str) -> Machine<'a> {
     let key = run(team, &format!("key create --tenant-id dev --name {name}"));
     Machine {
         home: team.home(),

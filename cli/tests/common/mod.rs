@@ -7,7 +7,15 @@ use std::process::{Command, Output, Stdio};
 pub(crate) fn waggle(home: &Path) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_waggle"));
     for (name, _) in std::env::vars_os() {
-        if name.to_string_lossy().starts_with("WAGGLE") {
+        // The prompts of a CI job would count as a program's.
+        let others = [
+            "CI",
+            "GITHUB_ACTIONS",
+            "TF_BUILD",
+            "JENKINS_URL",
+            "CLAUDE_CODE_ENTRYPOINT",
+        ];
+        if name.to_string_lossy().starts_with("WAGGLE") || others.iter().any(|other| name == *other) {
             command.env_remove(name);
         }
     }

@@ -37,6 +37,7 @@ pub(super) fn refused(body: &Value, status: u16, fallback: &str) -> Failure {
         next,
         code,
         request_id: text(&["request_id"]),
+        field: text(&["field"]).map(Into::into),
         exit: exit_of_status(status),
     }
 }

@@ -18,8 +18,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use serde_json::{Value, json};
+use waggle_config::identity::{self, Access};
 use waggle_config::limits::{QUERY_BYTES_MAX, SCOPE_PART_BYTES_MAX};
 use waggle_domain::base::encoding::{LineEndings, decode};
+use waggle_domain::base::kind::Role;
 use waggle_domain::base::owner::PERSONAL;
 use waggle_formats::foreign::typed_text;
 use waggle_formats::json_text::replace_lone_surrogates;
@@ -27,10 +29,11 @@ use waggle_formats::json_text::replace_lone_surrogates;
 use super::curate::{self, DAILY_TOKENS, DISABLING_VARIABLE, Preset};
 use crate::client::{ClientArgs, finish_refresh, variable_text};
 use crate::connect::hooks::{Event, Hooks};
+use crate::failure::Failure;
 use crate::output::{print, print_error};
 use crate::project::Project;
-use crate::prompt_author;
 use crate::responses::AgentContext;
+use crate::{prompt_author, sharing};
 use background::Queue;
 use context::Prompt;
 use conversation::Conversation;
@@ -61,6 +64,9 @@ pub struct Args {
     /// Also record the branch, commits, edited file names, commands and errors of each prompt.
     #[arg(long)]
     episodes: bool,
+    /// Send nothing from a folder that is not one of the tenant's listed repositories.
+    #[arg(long)]
+    only_listed: bool,
     /// Run this client's model in the background to keep the project page.
     #[arg(long, value_enum, value_name = "CLIENT")]
     curator: Option<Preset>,
@@ -206,11 +212,19 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
         is_personal: false,
     });
 
+    if (args.only_listed || sharing::sends_only_listed()) && !is_listed(args, &spool, &project, event)? {
+        return Ok(());
+    }
     if event == Event::Subagent {
         reply.context.extend(brief_subagent(args, spool, &project, &dir)?);
         return Ok(());
     }
     let prompt = typed_text(string(payload, &["prompt"]));
+    if !string(payload, &["prompt"]).is_empty() {
+        conversation.secrets.note_secrets(&prompt);
+        conversation.private.note(string(payload, &["prompt"]));
+        conversation.save().unwrap_or_else(|error| warn(&error));
+    }
     let mut scope = json!({"project": project.name, "agent_id": hooks.client, "session_id": session});
     if project.is_personal {
         (scope["project"], scope[spool::FOLDER]) = (json!(PERSONAL), json!(project.name));
@@ -225,9 +239,11 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
     let is_here = here == conversation.project;
     let fallback = earlier.filter(|_| is_here).or_else(|| project.former_name.clone());
     // A full disk or spool must not prevent recall or delivery.
-    if let Err(error) =
-        Recorder::new(&spool, scope, fallback.as_deref(), shares_ids).record(event, payload, args.episodes)
-    {
+    if let Err(error) = Recorder::new(&spool, scope, fallback.as_deref(), shares_ids, &conversation).record(
+        event,
+        payload,
+        args.episodes,
+    ) {
         warn(&error);
         spool.note_failure(&error);
     }
@@ -274,10 +290,15 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
     conversation.lacks_page |= is_briefing;
     let wants_page = conversation.lacks_page;
     let query = (event == Event::Prompt).then(|| Prompt {
-        text: prefix(prompt.trim(), QUERY_BYTES_MAX).to_owned(),
+        text: prefix(
+            &sharing::masked(Role::User, prompt.trim(), &conversation.secrets),
+            QUERY_BYTES_MAX,
+        )
+        .to_owned(),
         is_first: !conversation.has_prompt || session.is_empty(),
         session: if conversation.is_compacted { "" } else { session }.to_owned(),
     });
+    let is_resumed = conversation.has_prompt || string(payload, &["source"]) == "resume";
     let is_opening = event == Event::Start || (event == Event::Prompt && !conversation.has_prompt);
     conversation.has_prompt |= event == Event::Prompt && !prompt.is_empty();
     if hooks.replaces_context(event) || session.is_empty() {
@@ -296,7 +317,7 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
     } else {
         project.name.clone()
     };
-    let mut result = Ok(());
+    let (mut result, mut readers) = (Ok(()), String::new());
     if conversation.may_wait(event) {
         let wanted = Wanted {
             projects: names,
@@ -306,6 +327,11 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
         };
         match call_gateway(args, spool.clone(), event, wanted)? {
             Some(Ok(Recalled { name, pages, matches })) => {
+                readers = pages.first().map(|page| page.readers.clone()).unwrap_or_default();
+                // A conversation that began before its repository left the list is still shared.
+                if readers == "you" && is_resumed && !project.is_personal {
+                    readers.clear();
+                }
                 let recalled = if pages.is_empty() { &matches } else { &pages };
                 conversation.lacks_page &=
                     pages.is_empty() || pages.iter().any(|page| context::warns(page, "index_warming"));
@@ -343,8 +369,14 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
             }
         }
     }
-    if is_briefing {
-        reply.context.insert(0, context::introduction(&introduced));
+    let is_refused = result.as_ref().is_err_and(|error| {
+        matches!(
+            Failure::from_error(error).code.as_deref(),
+            Some("authentication_failed")
+        )
+    });
+    if is_briefing && !is_refused {
+        reply.context.insert(0, context::introduction(&introduced, &readers));
     }
     if event == Event::Start {
         reply.problems.extend(spool.problems());
@@ -354,6 +386,25 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
     }
     wake();
     result
+}
+
+/// Goes by the list that the last start of a conversation fetched, so that nothing has to be sent to decide.
+fn is_listed(args: &Args, spool: &Spool, project: &Project, event: Event) -> Result<bool> {
+    let file = spool.session_file("listed repositories");
+    if event == Event::Start || !file.exists() {
+        let (client, (sender, fetched)) = (args.client.public()?, mpsc::sync_channel(1));
+        std::thread::spawn(move || drop(sender.send(client.get("/api/me"))));
+        let me = fetched.recv_timeout(Duration::from_secs(args.timeout_seconds.into()) / 2);
+        if let Some(me) = me.ok().and_then(Result::ok).filter(|me| me["author"].is_string()) {
+            identity::write(&file, me.to_string().as_bytes(), Access::Owner)?;
+        }
+    }
+    let saved = std::fs::read(&file).context("the list of repositories is not known yet, so nothing is recorded")?;
+    Ok(sharing::is_listed(
+        &serde_json::from_slice(&saved)?,
+        &project.name,
+        !project.is_personal,
+    ))
 }
 
 /// A subagent starts without the conversation's context, and needs only what keeps it from mistakes.

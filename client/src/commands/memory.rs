@@ -130,9 +130,14 @@ pub fn run(verb: Verb) -> Result<()> {
         Verb::Delete(args) => change::delete(&args),
         Verb::Add(args) => {
             let mut arguments = Map::new();
-            let label = args.label.clone().unwrap_or_else(|| label_of(&args.content));
+            let mut content = args.content.clone();
+            if content.to_ascii_lowercase().contains("</private>") {
+                content = waggle_formats::foreign::without_private(&content);
+                print_error("note: the text between <private> tags is left out");
+            }
+            let label = args.label.clone().unwrap_or_else(|| label_of(&content));
             arguments.insert("label".into(), json!(label));
-            arguments.insert("content".into(), json!(args.content));
+            arguments.insert("content".into(), json!(content));
             arguments.insert("node_type".into(), json!(args.kind));
             if !args.tags.is_empty() {
                 arguments.insert("tags".into(), json!(args.tags));

@@ -12,6 +12,7 @@ use crate::base::scope::{name_key, namespace_of};
 use crate::base::time::{Millis, Stamp};
 use crate::governance::approval::{Approval, Approvals, Decide, HOLD, SECTION, Status};
 use crate::governance::audit::Activity;
+use crate::graph::episode::is_conversation;
 use crate::query::approvals::quoted_memory;
 use crate::state::clear::ClearTarget;
 use crate::state::command::{Command, Entry};
@@ -128,7 +129,11 @@ pub(super) fn decide(
             return Err(Rejection::Invalid { field: "id", why });
         }
         let result = command.approve.then(|| quotas::execute(tables, stamp, &held, effects));
-        for key in refused_messages(&held.command).into_iter().filter(|_| !command.approve) {
+        let format = typed::format(&*tables);
+        for key in refused_messages(&held.command, format)
+            .into_iter()
+            .filter(|_| !command.approve)
+        {
             tables.put(Key::Tenant(tenant.clone(), key), Row::Mark);
         }
         let event_type = if command.approve {
@@ -211,12 +216,13 @@ pub(super) fn withdraw(tx: &mut Transaction<'_>, is_selected: &dyn Fn(TenantRows
             withdrawn.push(approval.id);
         }
     }
+    let format = tx.format;
     for id in withdrawn {
         for key in tx
             .rows()
             .held(id)
             .iter()
-            .flat_map(|held| refused_messages(&held.command))
+            .flat_map(|held| refused_messages(&held.command, format))
         {
             tx.put(key, Row::Mark);
         }
@@ -233,7 +239,7 @@ pub(super) fn withdraw(tx: &mut Transaction<'_>, is_selected: &dyn Fn(TenantRows
 }
 
 /// Hooks send a held conversation until it is stored. These tombstones end that once it was rejected or erased.
-fn refused_messages(command: &Command) -> Vec<TenantKey> {
+fn refused_messages(command: &Command, format: FormatVersion) -> Vec<TenantKey> {
     let Command::StoreMessages(store) = command else {
         return Vec::new();
     };
@@ -242,7 +248,10 @@ fn refused_messages(command: &Command) -> Vec<TenantKey> {
         .messages
         .iter()
         .map(|message| ErasedId::of_message(&project, session, message.identity, message.content));
-    ids.map(TenantKey::Erased).collect()
+    let is_marked = format >= FormatVersion::FIFTH && is_conversation(&store.scope);
+    let marked = store.messages.iter().filter(|_| is_marked);
+    let anywhere = marked.map(|message| ErasedId::of_conversation_message(session, message.identity));
+    ids.chain(anywhere).map(TenantKey::Erased).collect()
 }
 
 /// A tenant's approvals while a command changes them.

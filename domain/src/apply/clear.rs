@@ -10,6 +10,7 @@ use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, Item, MemoryId, Principal, TurnId};
 use crate::base::scope::{Scope, name_key};
 use crate::base::statement::Fingerprint;
+use crate::graph::episode::is_conversation;
 use crate::graph::memory::Memory;
 use crate::graph::transcript::Session;
 use crate::query::ownership::Sources;
@@ -77,6 +78,10 @@ pub(super) fn erase_turn(tx: &mut Transaction<'_>, project: &str, session: &str,
             tx,
             ErasedId::of_message(project, session, message.identity, message.content),
         );
+        if tx.format >= FormatVersion::FIFTH && tx.rows().turn_row(id).is_some_and(|turn| is_conversation(&turn.scope))
+        {
+            mark(tx, ErasedId::of_conversation_message(session, message.identity));
+        }
         tx.delete(TenantKey::MessageOf(id));
         tx.delete(TenantKey::Message(
             project.to_owned(),

@@ -174,6 +174,21 @@ pub(super) fn create_tenant(tables: &mut dyn Tables, tenant: &Tenant, now: Milli
     }
 }
 
+/// Tenants that exist by now keep the defaults of earlier releases.
+pub(super) fn note_format_5(tables: &mut dyn Tables, now: Millis) {
+    use crate::base::id::TenantId;
+    use crate::governance::policy::{Pattern, Policies};
+    let at = |tenant| Key::Shard(ShardKey::TenantInfo(tenant));
+    if !tables
+        .scan(&at(TenantId::before_all()), &at(TenantId::after_all()), 1)
+        .is_empty()
+    {
+        let mut policy = typed::cluster_policy(&*tables);
+        policy.set(Policies::FORMAT_5_SINCE, Pattern::document(), Some(now.0));
+        tables.put(Key::Shard(ShardKey::ClusterPolicy), Row::Policy(policy));
+    }
+}
+
 pub(super) fn create_key(tables: &mut dyn Tables, key: &ApiKey, now: Millis) -> Result<Outcome, Rejection> {
     if typed::tenant_info(&*tables, &key.tenant).is_none() {
         return Err(Rejection::NotFound {

@@ -188,6 +188,11 @@ impl ErasedId {
         Self::hashed(project_key, session, &rest)
     }
 
+    /// A message of a coding client's conversation, in whatever project and however it is masked. Written from format 5 on.
+    pub fn of_conversation_message(session: &str, message: MessageId) -> Self {
+        Self::hashed("\0conversation", session, &message.bytes())
+    }
+
     /// A version of a memory that has, or follows, an erased edit.
     pub(crate) fn of_edited_version(memory: MemoryId, version: u32) -> Self {
         Self::hashed("", "\0edited", &[&memory.bytes()[..], &version.to_be_bytes()].concat())

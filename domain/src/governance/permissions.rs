@@ -91,11 +91,11 @@ impl Permissions {
         }
     }
 
-    /// Adds every right in a person's own project.
+    /// Adds every right in a person's own projects.
     #[must_use]
     pub fn with_personal(&self, person: &PersonId) -> Self {
         self.union(&Self::of(
-            [Right::Write, Right::Transcripts].map(|right| (right, person.project())),
+            [Right::Write, Right::Transcripts].map(|right| (right, format!("{}/*", person.project()))),
         ))
     }
 

@@ -8,7 +8,9 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
+use crate::base::format::FormatVersion;
 use crate::base::scope::{name_key, namespace_of};
+use crate::base::time::Millis;
 
 /// A set of namespaces: `name`, `prefix/*` (the prefix itself and everything below it), or `*`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -143,6 +145,17 @@ pub struct Policies {
 }
 
 impl Policies {
+    /// In the cluster's policy, when format 5 was finalised. No policy file can set it.
+    pub(crate) const FORMAT_5_SINCE: &str = "tenant.format_5_since";
+
+    /// Whether a call is refused that spells a stored end user's ID in another case. A tenant from before format 5 opts in.
+    pub fn refuses_other_case(&self, format: FormatVersion, tenant_created_at: Millis) -> bool {
+        let since = self.cluster.resolve(Self::FORMAT_5_SINCE, "");
+        let is_new = format >= FormatVersion::FIFTH && since.is_none_or(|since| tenant_created_at.0 >= since);
+        self.number("users.refuse_other_case", "")
+            .map_or(is_new, |flag| flag == 1)
+    }
+
     /// A number, or a flag as 0 or 1.
     pub fn number(&self, name: &str, namespace: &str) -> Option<i64> {
         let own = self.tenant.resolve(name, namespace);

@@ -3,6 +3,9 @@
 
 use std::fmt;
 
+use crate::base::owner::is_end_user;
+use crate::base::scope::Scope;
+
 /// The agent IDs under which hooks and log imports store episodes.
 pub const CODING_CLIENTS: [&str; 11] = [
     "aider",
@@ -17,6 +20,16 @@ pub const CODING_CLIENTS: [&str; 11] = [
     "qwen",
     "specstory",
 ];
+
+/// A shorter session ID, such as `main`, may name other conversations in other projects.
+const UNIQUE_ID_BYTES_MIN: usize = 16;
+
+/// Whether a scope names a coding client's conversation, which is stored in one project only.
+pub fn is_conversation(scope: &Scope) -> bool {
+    CODING_CLIENTS.contains(&scope.agent_id.as_str())
+        && scope.session_id.len() >= UNIQUE_ID_BYTES_MIN
+        && !is_end_user(&scope.project_key())
+}
 
 const HEADING: &str = "Activity:";
 

@@ -141,7 +141,7 @@ fn known_links(model: &Model, world: &mut World) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 128, ..ProptestConfig::default() })]
+    #![proptest_config(convergence::seeded(128))]
 
     #[test]
     fn invariants_hold_after_every_entry_and_replicas_agree(steps in proptest::collection::vec(step(), 1..60)) {

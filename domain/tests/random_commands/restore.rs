@@ -36,7 +36,7 @@ fn run(model: &mut Model, world: &mut World, steps: &[Step]) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 128, ..ProptestConfig::default() })]
+    #![proptest_config(super::convergence::seeded(128))]
 
     #[test]
     fn exactly_what_was_erased_since_is_gone_and_invariants_hold(

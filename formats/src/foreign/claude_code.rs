@@ -104,6 +104,7 @@ impl ClaudeCode {
         content: &Value,
         writer: &mut Writer<'_>,
     ) -> io::Result<()> {
+        writer.note_private(&text_of(content));
         let text = typed_text(&text_of(content));
         // The queue also carries the client's records of background tasks.
         if serde_json::from_str::<Value>(&text).is_ok_and(|queued| queued.is_object()) {

@@ -26,6 +26,11 @@ pub(super) fn outcome(tool: &str, arguments: &Value, output: &str, details: &Val
         let plan = details["plan"].as_str().or(arguments["plan"].as_str())?;
         return Some((Role::Assistant, plan.to_owned()));
     }
+    // An extension of Pi prints a reply in free text.
+    if let Some(reply) = output.strip_prefix("User wrote: ") {
+        let question = list(arguments, "questions").first().unwrap_or(arguments);
+        return Some((Role::User, exchange(question, reply.trim())));
+    }
     let printed: Value = serde_json::from_str(output).unwrap_or_default();
     let answers = details.get("answers").unwrap_or(&printed["answers"]);
     let questions = list(arguments, "questions").iter().take(QUESTIONS_MAX).enumerate();

@@ -89,6 +89,7 @@ impl Log<'_, '_> {
         if self.role == Role::User {
             // Early versions of SpecStory fence every prompt.
             let fenced = text.strip_prefix("```\n").and_then(|rest| rest.strip_suffix("\n```"));
+            self.writer.note_private(&text);
             text = typed_text(fenced.unwrap_or(&text));
         }
         if text.is_empty() || text == "---" {

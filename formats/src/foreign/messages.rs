@@ -12,6 +12,7 @@ use waggle_domain::state::handoff::{MESSAGE_BYTES_MAX, MESSAGE_ID_BYTES_MAX, con
 use super::author::PromptAuthor;
 use super::episodes::Builder;
 use super::events::{Event, INTERJECTION_SUFFIX, Message, Sender, Verdict};
+use super::private::PrivateWords;
 use super::records::{Layout, walk};
 use super::{
     Detected, Format, Skipped, chatgpt, claude_code, cline, codex, copilot, id_of, letta, markdown_logs, opencode,
@@ -95,6 +96,8 @@ fn convert<R: Read + Seek>(
         out,
         now,
         hides_private: detected.format.is_client_log(),
+        private: PrivateWords::default(),
+        later_private: None,
         written: 0,
         finished: Vec::new(),
         current: Conversation::default(),
@@ -148,6 +151,9 @@ pub(super) struct Writer<'a> {
     out: &'a mut dyn Write,
     now: Millis,
     hides_private: bool,
+    private: PrivateWords,
+    /// With those of the prompt that is being read.
+    later_private: Option<PrivateWords>,
     /// `None` if every message is kept.
     episodes: Option<Builder>,
     /// Who writes the messages in the user's role.
@@ -186,6 +192,13 @@ impl Writer<'_> {
         if let Some((branch, episodes)) = branch.as_str().zip(self.episodes.as_mut()) {
             branch.clone_into(&mut episodes.activity.branch);
         }
+    }
+
+    /// The open episode is older than this prompt, and a hook stored it without knowing these words.
+    pub(super) fn note_private(&mut self, prompt: &str) {
+        self.later_private
+            .get_or_insert_with(|| self.private.clone())
+            .note(prompt);
     }
 
     pub(super) fn makes_episodes(&self) -> bool {
@@ -355,6 +368,9 @@ impl Writer<'_> {
         let mut number = 0;
         for (role, mut text) in parts {
             if self.hides_private {
+                if role == Role::User && text.contains('<') {
+                    self.note_private(&text);
+                }
                 // A tool may show a file that only mentions the tag.
                 text = super::prompt::without_element(&text, "private", role != Role::Tool);
             }
@@ -365,6 +381,9 @@ impl Writer<'_> {
             } else {
                 self.write_pieces(role, &text, id, at, &mut number)?;
             }
+        }
+        if let Some(later) = self.later_private.take() {
+            self.private = later;
         }
         calls
             .into_iter()
@@ -410,7 +429,13 @@ impl Writer<'_> {
         at: Option<Millis>,
         number: &mut u32,
     ) -> io::Result<()> {
-        let mut rest = text;
+        let is_repeated = matches!(role, Role::Assistant | Role::Tool);
+        let text = if is_repeated {
+            self.private.remove_from(text)
+        } else {
+            text.to_owned()
+        };
+        let mut rest = text.as_str();
         while !rest.is_empty() {
             let (piece, tail) = rest.split_at(rest.floor_char_boundary(MESSAGE_BYTES_MAX));
             rest = tail;

@@ -16,6 +16,12 @@ pub(super) fn read(member: &str, record: &Value, writer: &mut Writer<'_>) -> io:
         writer.current.session_id = bounded_id(string(record, "id").to_owned());
         if record["parentID"].is_string() {
             (writer.is_subagent, writer.sender) = (true, Sender::Agent);
+        } else if list(record, "permission")
+            .iter()
+            .any(|rule| rule["permission"] == "question" && rule["action"] == "deny")
+        {
+            // `opencode run` has nobody to ask.
+            writer.sender = Sender::Program;
         }
         writer.note_directory(&json!({"cwd": record["directory"]}));
         return Ok(());

@@ -1,5 +1,7 @@
 //! Tells what a user typed from what a coding client added to the prompt.
 
+use std::ops::Range;
+
 /// Elements that clients put into a prompt: attachments, editor state, command output and the context of hooks.
 const ADDED_ELEMENTS: &[&str] = &[
     "environment_details",
@@ -114,32 +116,47 @@ pub(super) fn inside<'a>(text: &'a str, name: &str) -> Option<&'a str> {
     Some(rest.split_once(&format!("</{name}>"))?.0.trim())
 }
 
-/// Tags match in any case, and elements may nest.
+/// The texts of the `<private>` elements.
+pub(super) fn private_elements(text: &str) -> impl Iterator<Item = &str> {
+    let inner = |range: Range<usize>| {
+        let rest = &text[range.start + "<private>".len()..range.end];
+        let end = rest.len().saturating_sub("</private>".len());
+        match rest.split_at_checked(end) {
+            Some((inner, tag)) if tag.eq_ignore_ascii_case("</private>") => inner,
+            _ => rest,
+        }
+    };
+    elements(text, "private", true).into_iter().map(inner)
+}
+
 pub(super) fn without_element(text: &str, name: &str, hides_unclosed: bool) -> String {
+    let (mut kept, mut from) = (String::new(), 0);
+    for element in elements(text, name, hides_unclosed) {
+        kept.push_str(&text[from..element.start]);
+        from = element.end;
+    }
+    kept + &text[from..]
+}
+
+/// The outermost elements, with their tags. Tags match in any case.
+fn elements(text: &str, name: &str, with_unclosed: bool) -> Vec<Range<usize>> {
     let (open, close) = (format!("<{name}>"), format!("</{name}>"));
     let is_at = |at: usize, tag: &str| {
         text.get(at..at + tag.len())
             .is_some_and(|found| found.eq_ignore_ascii_case(tag))
     };
-    let (mut kept, mut from, mut depth) = (String::new(), 0, 0_usize);
+    let (mut found, mut start, mut depth) = (Vec::new(), 0, 0_usize);
     for (at, _) in text.match_indices('<') {
         if is_at(at, &open) {
-            if depth == 0 {
-                kept.push_str(text.get(from..at).unwrap_or_default());
-                from = at;
-            }
+            start = if depth == 0 { at } else { start };
             depth += 1;
         } else if depth > 0 && is_at(at, &close) {
             depth -= 1;
-            if depth == 0 {
-                from = at + close.len();
-            }
+            found.extend((depth == 0).then(|| start..at + close.len()));
         }
     }
-    if depth == 0 || !hides_unclosed {
-        kept.push_str(text.get(from..).unwrap_or_default());
-    }
-    kept
+    found.extend((depth > 0 && with_unclosed).then_some(start..text.len()));
+    found
 }
 
 #[cfg(test)]

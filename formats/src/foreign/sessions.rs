@@ -19,6 +19,7 @@ const PI_KINDS: &str = "session model_change thinking_level_change custom custom
 
 /// Writes what the user typed, without what the client added.
 fn typed(prompt: &str, id: &str, time: &Value, writer: &mut Writer<'_>) -> io::Result<()> {
+    writer.note_private(prompt);
     writer.message(Role::User, &typed_text(prompt.trim()).into(), id, time)
 }
 

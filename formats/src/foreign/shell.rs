@@ -46,7 +46,7 @@ patterns! {
     FRAME = r"^(Chunk ID|Wall time|Original token count|Command|Directory|Signal|Process Group PGID|Background PIDs):|\((none|empty)\)$|^Output:$|^</?untrusted_context>$";
     DIAGNOSIS = r"(?i)error|fatal|fail|panic|exception|denied|refused|rejected|cannot|could not|unable|not found|no such|unknown|invalid|undefined|missing|timed out";
     /// An error, or a compiler's or linter's finding, that a pipe may have kept out of the exit code.
-    HIDDEN = r"(?m)^(error(\[E[0-9]+\])?|fatal|panic): |^--- FAIL|^\S+:[0-9]+:[0-9]+: |: command not found$|\(HTTP [45][0-9][0-9]\)$";
+    HIDDEN = r"(?m)^([Ee]rror(\[E[0-9]+\])?|fatal|panic): |^--- FAIL|^(FAIL|FAILED|ERROR)\s+\S*[./]\w|^[= ]*[1-9][0-9]* (failed|errors?)\b|^test result: FAILED|^npm (ERR!|error) |^\S+:[0-9]+:[0-9]+: |: command not found$|\(HTTP [45][0-9][0-9]\)$";
     /// A line of source, as compilers, test runners and diffs print it.
     SOURCE = r"^(\s*>?\s*[0-9]*\s*[|│]|[+>]|-[^-]|\t|    )";
     /// `program: message`.
@@ -70,6 +70,25 @@ fn cut(text: &str, bytes_max: usize) -> String {
 fn masked(text: &str) -> String {
     let text = without_element(text, "private", false);
     redact(&PASSWORD.replace_all(&text, "${1}[secret:password]")).text
+}
+
+/// A prompt or an answer with its secrets masked. In prose, a plain word after `--token` is no value.
+pub fn without_secrets(text: &str) -> String {
+    let text = redact(text).text;
+    let masked = PASSWORD.replace_all(&text, |found: &regex::Captures<'_>| {
+        let is_word = found[2]
+            .trim_end_matches(['.', ',', '`'])
+            .chars()
+            .all(char::is_alphabetic);
+        match found[1].contains('\n')
+            || found[2].contains("[secret:")
+            || (is_word && found[1].trim_start().starts_with("--") && found[1].ends_with(' '))
+        {
+            true => found[0].to_owned(),
+            false => format!("{}[secret:password]", &found[1]),
+        }
+    });
+    masked.into_owned()
 }
 
 /// The first line. Later ones are mostly a here-document or a script.
@@ -185,6 +204,28 @@ pub(super) fn commits(output: &str) -> impl Iterator<Item = String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_pipe_hides_no_test_runners_verdict() {
+        let has_failed = |output| error("pytest 2>&1 | tail", output, false).is_some();
+        let outputs = [
+            "FAILED tests/tide.py::ebb\n1 failed, 3 passed in 2s",
+            "=== 1 error in 2s ===",
+            "0 failed, 4 passed",
+        ];
+        assert_eq!(outputs.map(has_failed), [true, true, false]);
+    }
+
+    #[test]
+    fn prose_loses_only_its_secrets() {
+        let prose = "Make it a single-pass `countOpenBerths` scan, and document the --token option.";
+        assert_eq!(without_secrets(prose), prose);
+        let masked = without_secrets("Run curl -u skipper:Bw7x2kQp9 https://h.org");
+        assert!(
+            !masked.contains("Bw7x") && masked.matches("[secret:").count() == 1,
+            "{masked}"
+        );
+    }
 
     #[test]
     fn a_command_keeps_no_secret_and_no_content() {

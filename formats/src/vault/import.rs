@@ -6,6 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use waggle_domain::base::id::{MemoryId, TenantId};
+use waggle_domain::base::owner::PersonId;
+use waggle_domain::governance::repositories::Repositories;
 
 use super::base::{Base, BaseFile, hash_of};
 use super::body::Layout;
@@ -29,6 +31,7 @@ pub struct Importer<'a> {
     graph: &'a Graph,
     redactor: Redactor,
     options: NoteOptions,
+    importer: Option<(PersonId, Repositories)>,
     base: Option<Base>,
     by_hash: BTreeMap<String, MemoryId>,
     notes: Vec<Note>,
@@ -44,6 +47,7 @@ impl<'a> Importer<'a> {
             graph,
             redactor: Redactor::default(),
             options: NoteOptions::default(),
+            importer: None,
             base: None,
             by_hash: BTreeMap::new(),
             notes: Vec::new(),
@@ -56,6 +60,24 @@ impl<'a> Importer<'a> {
     #[must_use]
     pub fn with_options(self, options: NoteOptions) -> Self {
         Self { options, ..self }
+    }
+
+    /// The same import by a person, whose personal memory takes the new notes that the tenant's list does not admit.
+    #[must_use]
+    pub fn by_person(self, person: PersonId, list: Repositories) -> Self {
+        Self {
+            importer: Some((person, list)),
+            ..self
+        }
+    }
+
+    /// The project of a new note that names this one.
+    fn place(&self, stated: &str) -> String {
+        let chosen = self.options.project.as_deref();
+        match &self.importer {
+            Some((person, list)) => list.imported(person, stated, chosen),
+            None => chosen.unwrap_or(stated).to_owned(),
+        }
     }
 
     /// Takes the merge base. Before any other file.
@@ -188,10 +210,10 @@ impl<'a> Importer<'a> {
             found.conflicts.extend(conflicts);
         }
         let project = match memory {
-            MemoryRef::Known(id) => self.graph.memory(id).map(|m| m.scope.project.as_str()),
-            MemoryRef::New(_) => self.options.project.as_deref().or(note.text("project")),
+            MemoryRef::Known(id) => self.graph.memory(id).map(|m| m.scope.project.clone()),
+            MemoryRef::New(_) => Some(self.place(note.text("project").unwrap_or_default())),
         };
-        let project = project.unwrap_or_default();
+        let project = &project.unwrap_or_default();
         let source = Source { memory, project, base };
         for change in relations::compare(note, &source, self.graph, targets) {
             match change {
@@ -260,7 +282,7 @@ impl<'a> Importer<'a> {
     fn new_memory(&self, note: &Note, id: Option<MemoryId>) -> Sorted {
         match store_of(note, id) {
             Ok(mut store) => {
-                store.scope.project = self.options.project.clone().unwrap_or(store.scope.project);
+                store.scope.project = self.place(&store.scope.project);
                 Sorted::New(Box::new(store))
             }
             Err((bad, reason)) => {

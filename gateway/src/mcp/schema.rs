@@ -7,7 +7,7 @@ use rmcp::model::{JsonObject, MetaObject, Tool, ToolAnnotations};
 use serde_json::{Value, json};
 
 use crate::arguments::{Field, FieldKind, Visibility};
-use crate::ops::agent::{self, AgentTool};
+use crate::ops::agent::AgentTool;
 use crate::ops::{Entry, ToolSet, registry};
 
 /// The MCP App that draws a result as a graph. It is not listed as a resource: hosts find it through the tool.
@@ -90,7 +90,7 @@ pub(crate) fn list_tools(set: ToolSet, is_allowed: impl Fn(&Entry) -> bool) -> V
     allowed
         .map(|(entry, tool)| {
             if set == ToolSet::Agent {
-                define(entry, agent::find(entry.name))
+                define(entry, entry.agent)
             } else {
                 tool.clone()
             }

@@ -227,7 +227,7 @@ impl ServerHandler for Mcp {
         let tools = if self.is_research {
             research::tools()
         } else {
-            schema::list_tools(self.set, |tool| caller.is_allowed(tool.name, tool.scopes()))
+            schema::list_tools(self.set, |tool| caller.is_allowed(tool))
         };
         let list = ListToolsResult::with_all_items(tools);
         Ok(if is_modern(&context) {

@@ -26,7 +26,7 @@ pub(crate) struct Stored<T> {
 }
 
 /// What a change leaves in a tenant's audit log.
-pub(super) struct Audited<'a> {
+pub(crate) struct Audited<'a> {
     pub(super) tenant: TenantId,
     pub(super) actor: &'a str,
     pub(super) event_type: &'static str,
@@ -37,7 +37,7 @@ async fn send(app: &App, request: SignInsRequest) -> Result<SignInsReply, Fault>
 }
 
 impl<T: Kind> Stored<T> {
-    pub(super) const fn new(name: String, value: T, expires_at: Millis) -> Self {
+    pub(crate) const fn new(name: String, value: T, expires_at: Millis) -> Self {
         Self {
             name,
             value,
@@ -50,7 +50,7 @@ impl<T: Kind> Stored<T> {
         Ok(Self::between(app, name, name).await?.pop())
     }
 
-    pub(super) async fn between(app: &App, first: &str, last: &str) -> Result<Vec<Self>, Fault> {
+    pub(crate) async fn between(app: &App, first: &str, last: &str) -> Result<Vec<Self>, Fault> {
         let request = SignInsRequest {
             kind: T::NAME.to_owned(),
             first: first.to_owned(),
@@ -76,7 +76,7 @@ impl<T: Kind> Stored<T> {
     }
 
     /// Returns false if somebody else has changed the record since it was read.
-    pub(super) async fn save(&self, app: &App, audited: Option<Audited<'_>>) -> Result<bool, Fault> {
+    pub(crate) async fn save(&self, app: &App, audited: Option<Audited<'_>>) -> Result<bool, Fault> {
         let value = serde_json::to_string(&self.value).map_err(|_| Fault::internal())?;
         let version = u64::from_be_bytes(super::tokens::random_bytes()?) | 1;
         match self

@@ -1,23 +1,15 @@
 //! Names the people behind the authors of a response, and marks recalled text as records.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use serde_json::{Map, Value, json};
 
 use super::prelude::*;
 use crate::response::Answer;
 
-/// The tools whose results an agent takes as context.
-const CONTEXT_TOOLS: [&str; 8] = [
-    "get_node_history",
-    "get_related",
-    "graph_diff",
-    "list_conflicts",
-    "memory_replay",
-    "prime_context",
-    "query_graph",
-    "timeline",
-];
+/// Of the ID that follows a name which two people have.
+const ID_CHARS_SHOWN: usize = 6;
 
 impl Context<'_> {
     pub(super) async fn names<'n>(&self, authors: impl IntoIterator<Item = &'n String>) -> Names<'_> {
@@ -29,10 +21,19 @@ impl Context<'_> {
         } else {
             BTreeSet::new()
         };
-        Names::new(
-            self.caller,
-            self.app.auth.people.names(&self.caller.tenant, others).await,
-        )
+        let mut owners = self.app.auth.people.names(&self.caller.tenant, others).await;
+        if !owners.is_empty()
+            && let Ok(sharing) = self.app.sharing.of(self.app, &self.caller.tenant).await
+        {
+            for owner in owners
+                .values_mut()
+                .filter(|owner| sharing.common_names.contains(&owner.name.to_lowercase()))
+            {
+                let start: String = owner.id.chars().take(ID_CHARS_SHOWN).collect();
+                Arc::make_mut(owner).name += &format!(" ({start})");
+            }
+        }
+        Names::new(self.caller, owners)
     }
 
     /// The names for the lines of a result and of its threads.
@@ -76,7 +77,7 @@ pub(super) async fn add(cx: &Context<'_>, answer: &mut Answer) {
     if cx.entry.is_admin() {
         return;
     }
-    answer.is_context = CONTEXT_TOOLS.contains(&cx.entry.name);
+    answer.is_context = cx.entry.is_context;
     let mut authors = BTreeSet::new();
     each_object(answer, &mut |object| {
         authors.extend(

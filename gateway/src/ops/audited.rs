@@ -3,7 +3,7 @@
 use waggle_domain::base::id::TenantId;
 use waggle_domain::governance::audit::Chain;
 
-use super::operation::{Access, Entry, Payload};
+use super::operation::{Access, Entry};
 use crate::audit::recorder::Group;
 use crate::auth::Caller;
 use crate::fault::Fault;
@@ -36,13 +36,13 @@ pub(super) fn record(
         }
     }
     // It proposes nothing, but has searched the tenant's text.
-    let is_search = entry.name == "erase" && response.is_some_and(|response| response["dry_run"] == true);
+    let is_search = entry.has_searching_dry_run && response.is_some_and(|response| response["dry_run"] == true);
     let tenant = named_tenant.as_ref().filter(|_| is_search).unwrap_or(&caller.tenant);
     let (status, (event_type, resource_type)) = match result {
         Err(_) if is_denied => ("denied", ("permission.denied", "operation")),
         Err(_) => ("failed", ("operation.failed", "operation")),
         Ok(_) if is_search => ("ok", ("erase.searched", "graph")),
-        Ok(_) if entry.is_read_only() => ("ok", read_event(entry)),
+        Ok(_) if entry.is_read_only() => ("ok", entry.read_event),
         // Nodes carry these out under their own name, or without any command.
         Ok(_) if is_operator_call => ("ok", ("cluster.operation", "cluster")),
         // Apply has written the event.
@@ -59,23 +59,4 @@ pub(super) fn record(
     let shown = result.map(|content| content.shown.as_slice()).unwrap_or_default();
     let ids = named.into_iter().chain(shown.iter().copied());
     app.audit.note(tenant, chain, group, app.clock.wall(), ids);
-}
-
-/// The event type and resource type of a successful read.
-fn read_event(entry: &Entry) -> (&'static str, &'static str) {
-    match entry.name {
-        _ if entry.is_admin() => ("admin.read", "operation"),
-        name if name.contains("approval") => ("admin.read", "operation"),
-        _ if entry.payload == Payload::Download => ("export.downloaded", "graph"),
-        name if name.starts_with("export_") => ("export.created", "graph"),
-        "query_graph" | "prime_context" | "get_page" | "recall_for_prompt" | "get_context" | "search" => {
-            ("graph.query.executed", "node")
-        }
-        "graph_diff" => ("graph.diff.read", "graph"),
-        "list_graph" | "list_nodes" | "list_edges" => ("graph.snapshot.read", "graph"),
-        "memory_replay" | "list_turns" | "list_transcripts" => ("transcript.read", "transcript"),
-        "list_trash" => ("trash.read", "graph"),
-        "get_edge" => ("record.read", "edge"),
-        _ => ("record.read", "node"),
-    }
 }

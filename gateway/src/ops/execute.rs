@@ -14,8 +14,8 @@ use uuid::Uuid;
 use waggle_formats::handoff::utc_offset_minutes;
 
 use super::context::{Context, Request, select_tenant};
-use super::operation::{Access, Entry};
-use super::{agent, attribution, audited, handles, registry};
+use super::operation::{Access, Entry, ProjectUse};
+use super::{agent, attribution, audited, handles, placement, registry};
 use crate::arguments::{Arguments, FieldKind, Surface, fingerprint, normalize, validate};
 use crate::auth::Caller;
 use crate::cursor::{Left, Walk};
@@ -61,7 +61,7 @@ async fn run(
     named_id: &mut Option<[u8; 16]>,
 ) -> Result<Response, Fault> {
     caller.require(entry.scopes())?;
-    caller.require_operation(entry.name)?;
+    caller.require_reach(entry.name, entry.reach)?;
     let cost = if entry.is_read_only() { Cost::Read } else { Cost::Write };
     let permit = Arc::new(app.rates.enter(caller, cost)?);
     // An overloaded tenant's administrator must still be able to revoke a key.
@@ -88,14 +88,17 @@ async fn run(
         .try_fold(None, |selected, named| select_tenant(caller, selected, named))?;
 
     normalize(&entry.fields, &mut arguments);
-    let caller = &*scoped(caller, entry, &mut arguments)?;
+    let (caller, warning) = Box::pin(scoped(app, caller, entry, bounded, &mut arguments)).await?;
+    let is_agents_write = surface == Surface::Agent && entry.project_use == ProjectUse::Stores;
+    let private = is_agents_write.then(|| agent::remove_private(&mut arguments)).flatten();
+    let caller = &*caller;
     if surface == Surface::Agent {
         agent::add_defaults(entry, &mut arguments);
     }
     // Programs read pages of any size; models do not.
     if let (Surface::Rest, Some(FieldKind::Integer { max, .. })) =
         (surface, entry.field("token_budget").map(|field| &field.kind))
-        && entry.name != "get_context"
+        && !entry.is_for_model
     {
         arguments.entry("token_budget").or_insert((*max).into());
     }
@@ -141,6 +144,8 @@ async fn run(
 
     let budget = checked.get("token_budget").and_then(Value::as_u64);
     let mut reply = (entry.run)(&cx, checked).await?;
+    reply.answer.warn(warning);
+    reply.answer.warn(private);
     Box::pin(attribution::add(&cx, &mut reply.answer)).await;
     let (link, counts_as_use) = (reply.answer.link.clone(), reply.answer.counts_as_use);
     let mut content = match (budget.and_then(|budget| usize::try_from(budget).ok()), surface) {
@@ -163,25 +168,36 @@ async fn run(
     })
 }
 
-/// Resolves the argument `project`, and returns the caller as confined by it.
-fn scoped<'a>(caller: &'a Caller, entry: &Entry, arguments: &mut Arguments) -> Result<Cow<'a, Caller>, Fault> {
-    if entry.is_admin() || entry.field("project").is_none() {
-        return Ok(Cow::Borrowed(caller));
-    }
-    if let Some(user) = &caller.identity.end_user {
-        arguments.entry("project").or_insert_with(|| user.as_str().into());
-    }
-    let Some(Value::String(project)) = arguments.get_mut("project") else {
-        return Ok(Cow::Borrowed(caller));
+/// Resolves the argument `project`. Returns the caller as confined by it, and a warning about it.
+async fn scoped<'a>(
+    app: &App,
+    caller: &'a Caller,
+    entry: &Entry,
+    bounded: bool,
+    arguments: &mut Arguments,
+) -> Result<(Cow<'a, Caller>, Option<String>), Fault> {
+    let given = match arguments.get("project") {
+        _ if entry.is_admin() || entry.field("project").is_none() => return Ok((Cow::Borrowed(caller), None)),
+        Some(Value::String(project)) => Some(project.clone()),
+        None | Some(Value::Null) => None,
+        // Validation refuses it.
+        Some(_) => return Ok((Cow::Borrowed(caller), None)),
     };
-    caller.resolve_project(project)?;
+    let purpose = match entry.project_use {
+        ProjectUse::Selects if bounded => ProjectUse::SelectsBounded,
+        purpose => purpose,
+    };
+    let placed = placement::place(app, caller, purpose, given).await?;
+    let Some(project) = placed.project else {
+        return Ok((Cow::Borrowed(caller), None));
+    };
     // An import copies records from other projects, and must notice that their IDs are taken.
-    let is_import = entry.name.starts_with("import_");
-    Ok(if is_import {
-        Cow::Borrowed(caller)
-    } else {
-        caller.in_project(project)
-    })
+    let confined = match entry.project_use {
+        ProjectUse::Imports => Cow::Borrowed(caller),
+        _ => caller.in_project(&project),
+    };
+    arguments.insert("project".to_owned(), project.into());
+    Ok((confined, placed.warning))
 }
 
 fn id_named_by(arguments: &Arguments) -> Option<[u8; 16]> {

@@ -1,5 +1,7 @@
 use std::time::Duration;
 
+use super::operation::ProjectUse;
+use super::placement::place;
 use super::prelude::*;
 use crate::body;
 use crate::handoff::{Malformed, Transcript, read_document};
@@ -57,13 +59,24 @@ impl Operation for Handoff {
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
         let Transcript {
             mut scope,
-            messages,
+            mut messages,
             ignored,
         } = read_transcript(cx).await?;
         if ignored.names_tenant() {
             return Err(crate::auth::tenant_given());
         }
-        cx.caller.resolve_project(&mut scope.project)?;
+        let placed = Box::pin(place(cx.app, cx.caller, ProjectUse::Stores, Some(scope.project))).await?;
+        scope.project = placed.project.unwrap_or_default();
+        let given = messages.len();
+        if let Some(person) = cx.caller.person() {
+            let sharing = cx.app.sharing.of(cx.app, &cx.caller.tenant).await?;
+            messages.retain(|message| {
+                !message
+                    .timestamp
+                    .is_some_and(|at| sharing.was_absent(person.as_str(), at))
+            });
+        }
+        let while_absent = given - messages.len();
         let request = wire::HandoffRequest {
             context: None,
             scope: Some(wire::Scope {
@@ -88,16 +101,27 @@ impl Operation for Handoff {
         let reply = cx.app.cluster.call_with(cx.caller, &call, attempt).await?;
         let mut warnings = ignored.warnings();
         warnings.extend(scope.session_id.is_empty().then(|| NO_SESSION.to_owned()));
-        warnings.extend(node_warnings(&reply));
+        warnings.extend(node_warnings(&reply).into_iter().chain(placed.warning));
+        warnings.extend(
+            (while_absent > 0)
+                .then(|| format!("{while_absent} messages were said while you were removed, and are not stored")),
+        );
+        if reply.is_elsewhere {
+            scope.project = home(cx, request.scope.clone()).await?;
+            let home = &scope.project;
+            warnings.push(format!(
+                "this conversation began in the project {home:?}, and all of it is stored there"
+            ));
+        }
         let report = HandoffReport {
             scope: HandoffScope {
                 project: scope.project,
                 agent_id: scope.agent_id,
                 session_id: scope.session_id,
             },
-            input_message_count: request.messages.len(),
+            input_message_count: given,
             transcript_records_written: reply.records_written,
-            transcript_records_skipped: reply.records_skipped,
+            transcript_records_skipped: reply.records_skipped + while_absent as u32,
             logical_turns_processed: reply.logical_turns,
             unpaired_trailing_blocks: reply.unpaired_trailing_blocks,
             assistant_blocks_skipped: reply.assistant_blocks_skipped,
@@ -123,6 +147,23 @@ impl Operation for Handoff {
         );
         Err(Fault::unavailable(what, Duration::from_secs(1)).with_details(&report))
     }
+}
+
+/// The project that has a conversation.
+async fn home(cx: &Context<'_>, home_of: Option<wire::Scope>) -> Result<String, Fault> {
+    let request = wire::ListScopesRequest {
+        home_of,
+        ..Default::default()
+    };
+    let deadline = tokio::time::Instant::now() + cx.app.limits.call_time_default();
+    let call = crate::route::Call::new(uuid::Uuid::now_v7().to_string(), 0, deadline, false);
+    let found = Box::pin(cx.app.cluster.call(cx.caller, &call, request)).await?;
+    Ok(found
+        .projects
+        .into_iter()
+        .next()
+        .map(|project| project.name)
+        .unwrap_or_default())
 }
 
 pub(super) fn to_wire(message: crate::handoff::Message) -> wire::HandoffMessage {

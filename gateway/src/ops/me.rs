@@ -22,13 +22,20 @@ output! {
         kind?: &'static str,
         /// Absent without personal memory.
         personal_project?: Option<String>,
+        /// The repositories that the tenant shares. Absent if it shares all.
+        repositories?: Option<Vec<String>>,
+        /// Each is `NAME=PROJECT`.
+        repository_aliases?: Vec<String>,
         key_expires_at?: Option<String>,
         warnings?: Vec<String>,
     }
 }
 
-fn describe(cx: &Context<'_>, caller: &Caller) -> Reply<Me> {
-    Reply::from(Me {
+async fn describe(cx: &Context<'_>, caller: &Caller) -> Outcome<GetMe> {
+    let list = cx.app.sharing.of(cx.app, &caller.tenant).await?.repositories.clone();
+    Ok(Reply::from(Me {
+        repositories: list.shared,
+        repository_aliases: list.aliases,
         author: caller.principal.clone(),
         scopes: caller.scopes.words(),
         person: caller.identity.owner.as_deref().and_then(PersonName::of),
@@ -36,7 +43,7 @@ fn describe(cx: &Context<'_>, caller: &Caller) -> Reply<Me> {
         personal_project: caller.person().map(|id| id.project()),
         key_expires_at: caller.identity.key_expires_at.map(time),
         warnings: caller.expiry_warning(cx.now).into_iter().collect(),
-    })
+    }))
 }
 
 impl Operation for GetMe {
@@ -46,7 +53,7 @@ impl Operation for GetMe {
     const EFFECT: Effect = Effect::Read;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
-        Ok(describe(cx, cx.caller))
+        describe(cx, cx.caller).await
     }
 }
 
@@ -66,6 +73,6 @@ impl Operation for ClaimKey {
             caller.identity.owner = cx.send_meta(request).await?.owners.into_values().next().map(Into::into);
             cx.app.auth.forget(&caller.key_id);
         }
-        Ok(describe(cx, &caller))
+        describe(cx, &caller).await
     }
 }

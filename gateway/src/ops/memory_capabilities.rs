@@ -84,7 +84,7 @@ impl Operation for MemoryCapabilities {
             let capability = ToolCapability {
                 name: tool.name,
                 scopes: tool.scopes().words(),
-                allowed: cx.caller.is_allowed(tool.name, tool.scopes()),
+                allowed: cx.caller.is_allowed(tool),
                 result: self
                     .include_schema
                     .then(|| outline::outline(tool.output, tool.is_paginated())),

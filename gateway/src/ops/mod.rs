@@ -8,6 +8,7 @@ mod audited;
 mod context;
 mod execute;
 mod operation;
+mod placement;
 pub(crate) mod registry;
 
 pub(crate) mod admin;
@@ -70,7 +71,7 @@ mod work_of;
 pub(crate) use context::{RawBody, Request};
 pub(crate) use execute::execute;
 pub use operation::ToolSet;
-pub(crate) use operation::{Access, Entry, Payload, Route};
+pub(crate) use operation::{Access, Entry, Payload, Reach, Route};
 
 /// What most operations import.
 mod prelude {

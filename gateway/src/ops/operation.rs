@@ -11,6 +11,7 @@ use serde_json::Value;
 use waggle_domain::cluster::meta::KeyScopes;
 pub use waggle_formats::mcp::ToolSet;
 
+use super::agent::AgentTool;
 use super::context::Context;
 use crate::arguments::{Arguments, Field, fields_of};
 use crate::fault::Fault;
@@ -57,6 +58,36 @@ pub(crate) enum Access {
     Admin(KeyScopes),
     /// On the admin listener, for keys of the operator tenant only.
     Operator(KeyScopes),
+}
+
+/// Which confined callers may call an operation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Reach {
+    /// It acts on the whole tenant, so none may.
+    Tenant,
+    /// It respects namespace permissions, but is about the team and not for an end user.
+    Team,
+    /// It respects namespace permissions and `Waggle-User`.
+    Namespaces,
+}
+
+/// What an operation does with its argument `project`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ProjectUse {
+    /// It selects what is stored there.
+    Selects,
+    /// The same, in a read that any replica may serve.
+    SelectsBounded,
+    /// It selects the end users below it.
+    Groups,
+    /// It deletes what is stored there.
+    Removes,
+    /// It erases an end user, under any spelling of their ID.
+    Erases,
+    /// It stores new text there.
+    Stores,
+    /// It copies a file's records there, or without a project to where each says.
+    Imports,
 }
 
 /// An operation's result. Paginated lists start empty in `output` and are filled from `items` as far as the budget allows.
@@ -119,6 +150,18 @@ pub(crate) struct Entry {
     pub(crate) is_core: bool,
     /// Accepted tool names that are not listed.
     pub(crate) aliases: &'static [&'static str],
+    pub(crate) reach: Reach,
+    pub(crate) project_use: ProjectUse,
+    /// The event type and resource type that a successful read leaves in the audit log.
+    pub(crate) read_event: (&'static str, &'static str),
+    /// A dry run of it searches the tenant's text, which is audited.
+    pub(crate) has_searching_dry_run: bool,
+    /// An agent takes its result as context.
+    pub(crate) is_context: bool,
+    /// Its result goes to a model, so over REST too its token budget keeps its default.
+    pub(crate) is_for_model: bool,
+    /// How it appears at `/mcp/agent`.
+    pub(crate) agent: Option<&'static AgentTool>,
     pub(super) run: Run,
 }
 
@@ -137,6 +180,17 @@ impl Entry {
             is_tool: false,
             is_core: false,
             aliases: &[],
+            reach: Reach::Tenant,
+            project_use: ProjectUse::Selects,
+            read_event: match access {
+                Access::Admin(_) | Access::Operator(_) => ("admin.read", "operation"),
+                Access::Tenant(_) if O::PAYLOAD == Payload::Download => ("export.downloaded", "graph"),
+                Access::Tenant(_) => ("record.read", "node"),
+            },
+            has_searching_dry_run: false,
+            is_context: false,
+            is_for_model: false,
+            agent: None,
             run: |cx, arguments| {
                 Box::pin(async move {
                     let input: O = serde_json::from_value(Value::Object(arguments))
@@ -192,7 +246,7 @@ impl Entry {
             ToolSet::All => true,
             ToolSet::Core => self.is_core,
             ToolSet::ReadOnly => self.is_read_only(),
-            ToolSet::Agent => super::agent::find(self.name).is_some(),
+            ToolSet::Agent => self.agent.is_some(),
         }
     }
 }

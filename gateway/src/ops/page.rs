@@ -1,9 +1,12 @@
 //! What hooks give a coding agent: the project page, and at most three lines for a prompt.
 
 use waggle_domain::base::kind::{Confidence, Kind};
+use waggle_domain::base::owner::person_of;
 use waggle_domain::state::curation::{PINNED, TAG, TRAP};
 use waggle_language::passage::PassageFinder;
 
+use super::operation::ProjectUse;
+use super::placement::place;
 use super::prelude::*;
 
 /// A long prompt states its subject at its start, or asks at its end.
@@ -42,6 +45,8 @@ output! {
         /// The headings, in the order in which to show them.
         sections?: Vec<&'static str>,
         others?: Vec<ContextLine>,
+        /// Who can read what the caller now says in this project: `you`, `team`, or `nobody` if it would be refused.
+        readers?: &'static str,
         warnings?: Vec<String>,
     }
 
@@ -169,6 +174,15 @@ fn reply(context: AgentContext, lines: impl Iterator<Item = ContextLine>) -> Rep
     reply
 }
 
+async fn readers(cx: &Context<'_>, project: &str) -> &'static str {
+    match Box::pin(place(cx.app, cx.caller, ProjectUse::Stores, Some(project.to_owned()))).await {
+        Ok(placed) if placed.project.as_deref().and_then(person_of).is_some() => "you",
+        Ok(_) => "team",
+        Err(fault) if fault.code == "repository_not_listed" => "nobody",
+        Err(_) => "",
+    }
+}
+
 impl Operation for GetPage {
     type Output = AgentContext;
     const TITLE: &str = "Read a project's page";
@@ -198,6 +212,7 @@ impl Operation for GetPage {
         let context = AgentContext {
             lines: Vec::new(),
             sections: SECTIONS.to_vec(),
+            readers: readers(cx, &self.project.0).await,
             others: others.iter().filter(|_| self.include_others).filter_map(line).collect(),
             warnings: found
                 .warnings

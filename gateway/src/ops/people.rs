@@ -143,17 +143,65 @@ pub(super) async fn authors_of(
     let Some(id) = person.filter(|id| !id.is_empty()) else {
         return Ok(Vec::new());
     };
-    let request = wire::PeopleRequest {
-        tenant: tenant.to_string(),
-        id: id.clone(),
-        ..Default::default()
-    };
-    let credentials = the_person(cx.send_meta(request).await?)?.credentials;
+    let credentials = find(cx, tenant, &id).await?.credentials;
     Ok(if credentials.is_empty() {
         vec![id]
     } else {
         credentials.into_iter().map(|one| one.author).collect()
     })
+}
+
+pub(super) async fn find(cx: &Context<'_>, tenant: &TenantId, id: &str) -> Result<wire::PersonInfo, Fault> {
+    let request = wire::PeopleRequest {
+        tenant: tenant.to_string(),
+        id: id.to_owned(),
+        ..Default::default()
+    };
+    the_person(cx.send_meta(request).await?)
+}
+
+/// Refuses to take the last credential from somebody who has personal memory, which nobody could reach any more.
+async fn check_attachment(cx: &Context<'_>, to: &PersonId, authors: &[Principal]) -> Result<(), Fault> {
+    if authors.is_empty() {
+        return Ok(());
+    }
+    let tenant = tenant(cx).await?;
+    let request = wire::PeopleRequest {
+        tenant: tenant.to_string(),
+        authors: authors.iter().map(|author| author.0.clone()).collect(),
+        ..Default::default()
+    };
+    let is_taken =
+        |credential: &wire::person_info::Credential| authors.iter().any(|author| author.0 == credential.author);
+    for former in cx.send_meta(request).await?.owners.into_values() {
+        if former.id == to.as_str()
+            || former.kind != PersonKind::Person as u32
+            || !former.credentials.iter().all(is_taken)
+        {
+            continue;
+        }
+        let (name, own) = (former.name.clone(), person_id(&former.id)?.project());
+        let mut reader = crate::auth::Caller::for_upkeep(tenant.clone());
+        reader.identity.owner = Some(former.into());
+        let request = wire::ListScopesRequest {
+            project_only: true,
+            ..Default::default()
+        };
+        let projects = Box::pin(cx.app.cluster.call(&reader, &cx.call, request))
+            .await?
+            .projects;
+        if projects
+            .iter()
+            .any(|project| project.name.starts_with(&own) && project.memories + project.turns > 0)
+        {
+            let what = format!(
+                "this is the last credential of {name:?}, who has personal memory; its holder can export each of \
+                 their `.personal` projects, import it under their other key, and then delete it"
+            );
+            return Err(Fault::validation("authors", what));
+        }
+    }
+    Ok(())
 }
 
 async fn page(cx: &Context<'_>, after: Option<String>) -> Result<PeoplePage, Fault> {
@@ -191,6 +239,7 @@ async fn apply(cx: &Context<'_>, id: &PersonId, change: PeopleChange) -> Outcome
         })
         .await?,
     )?;
+    cx.app.sharing.forget(Some(&tenant));
     for credential in &person.credentials {
         cx.app.auth.people.forget(&tenant, &credential.author);
         credential
@@ -292,12 +341,9 @@ impl Operation for AddPerson {
             created_at: cx.now,
             removed_at: None,
         };
-        apply(
-            cx,
-            &person.id.clone(),
-            PeopleChange::Add(person, authors(self.authors)?),
-        )
-        .await
+        let authors = authors(self.authors)?;
+        check_attachment(cx, &person.id, &authors).await?;
+        apply(cx, &person.id.clone(), PeopleChange::Add(person, authors)).await
     }
 }
 
@@ -315,6 +361,13 @@ impl Operation for UpdatePerson {
             authors: authors(self.authors)?,
             readmit: self.readmit,
         };
+        check_attachment(cx, &id, &edit.authors).await?;
+        if edit.readmit {
+            let tenant = tenant(cx).await?;
+            if let Some(removed_at) = find(cx, &tenant, id.as_str()).await?.removed_at {
+                crate::sharing::note_absence(cx.app, &tenant, id.as_str(), removed_at).await?;
+            }
+        }
         apply(cx, &id, PeopleChange::Edit(id.clone(), edit)).await
     }
 }

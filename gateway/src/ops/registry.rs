@@ -8,7 +8,7 @@ use serde_json::Value;
 use waggle_domain::cluster::meta::KeyScopes;
 
 use super::admin::*;
-use super::operation::{Access, Entry, Operation, Route};
+use super::operation::{Access, Entry, Operation, ProjectUse, Reach, Route};
 use crate::arguments::Arguments;
 
 const ANY_KEY: Access = Access::Tenant(KeyScopes::from_bits(0));
@@ -24,100 +24,112 @@ const ADMIN_WRITE: Access = Access::Admin(KeyScopes::ADMIN_WRITE);
 const OPERATOR_READ: Access = Access::Operator(KeyScopes::ADMIN_READ);
 const OPERATOR_WRITE: Access = Access::Operator(KeyScopes::ADMIN_WRITE);
 
+// What a read leaves in the audit log, unless it is the default of `Entry::new`.
+const QUERIED: (&str, &str) = ("graph.query.executed", "node");
+const DIFF_READ: (&str, &str) = ("graph.diff.read", "graph");
+const SNAPSHOT_READ: (&str, &str) = ("graph.snapshot.read", "graph");
+const TRANSCRIPT_READ: (&str, &str) = ("transcript.read", "transcript");
+const TRASH_READ: (&str, &str) = ("trash.read", "graph");
+const EDGE_READ: (&str, &str) = ("record.read", "edge");
+const APPROVALS_READ: (&str, &str) = ("admin.read", "operation");
+const EXPORTED: (&str, &str) = ("export.created", "graph");
+
 #[rustfmt::skip]
 static REGISTRY: LazyLock<Vec<Entry>> = LazyLock::new(|| {
+    use ProjectUse::{Erases, Groups, Imports, Removes, Stores};
+    use Reach::{Namespaces, Team};
     use super::*;
     vec![
         // MCP tools, sorted by name.
-        tool::<canonicalize_node::CanonicalizeNode>("canonicalize_node", WRITE).aliases(&["canonicalize"]),
+        tool::<canonicalize_node::CanonicalizeNode>("canonicalize_node", WRITE).reach(Namespaces).aliases(&["canonicalize"]),
         tool::<clear::ClearAll>("clear_all", ERASE),
-        tool::<clear::ClearProject>("clear_project", ERASE),
-        tool::<clear::ClearSession>("clear_session", WRITE),
-        tool::<decompose_and_store::DecomposeAndStore>("decompose_and_store", WRITE),
-        tool::<dedup_candidates::DedupCandidates>("dedup_candidates", READ),
-        tool::<delete_node::DeleteNode>("delete_node", WRITE).at("DELETE /api/graph/nodes/{node_id}"),
-        tool::<export_context_bundle::ExportContextBundle>("export_context_bundle", READ),
-        tool::<export_file::ExportBackup>("export_graph_backup", READ).aliases(&["commit", "export_abhi"]),
-        tool::<export_file::ExportHtml>("export_graph_html", READ),
-        tool::<export_file::ExportVault>("export_markdown_vault", READ),
-        tool::<get_node_history::GetNodeHistory>("get_node_history", READ),
-        tool::<get_related::GetRelated>("get_related", READ),
-        tool::<get_stats::GetStats>("get_stats", READ),
-        tool::<get_topics::GetTopics>("get_topics", READ),
-        tool::<graph_diff::GraphDiff>("graph_diff", READ).at("GET /api/graph/diff"),
-        tool::<import_backup::ImportBackup>("import_graph_backup", WRITE).aliases(&["import_abhi", "pull"]),
-        tool::<import_vault::ImportVault>("import_markdown_vault", WRITE),
-        tool::<list_conflicts::ListConflicts>("list_conflicts", READ),
-        tool::<list_context_scopes::ListContextScopes>("list_context_scopes", READ),
-        tool::<memory_capabilities::MemoryCapabilities>("memory_capabilities", ANY_KEY).core(),
-        tool::<memory_replay::MemoryReplay>("memory_replay", READ).at("POST /api/memory_replay"),
-        tool::<observe_conversation::ObserveConversation>("observe_conversation", WRITE).core(),
-        tool::<prime_context::PrimeContext>("prime_context", READ).core()
+        tool::<clear::ClearProject>("clear_project", ERASE).project(Removes),
+        tool::<clear::ClearSession>("clear_session", WRITE).project(Removes).reach(Namespaces),
+        tool::<decompose_and_store::DecomposeAndStore>("decompose_and_store", WRITE).reach(Namespaces).project(Stores),
+        tool::<dedup_candidates::DedupCandidates>("dedup_candidates", READ).reach(Namespaces),
+        tool::<delete_node::DeleteNode>("delete_node", WRITE).reach(Namespaces).agent(&agent::DELETE_NODE).at("DELETE /api/graph/nodes/{node_id}"),
+        tool::<export_context_bundle::ExportContextBundle>("export_context_bundle", READ).reach(Namespaces).audited(EXPORTED),
+        tool::<export_file::ExportBackup>("export_graph_backup", READ).reach(Namespaces).audited(EXPORTED).aliases(&["commit", "export_abhi"]),
+        tool::<export_file::ExportHtml>("export_graph_html", READ).reach(Namespaces).audited(EXPORTED),
+        tool::<export_file::ExportVault>("export_markdown_vault", READ).reach(Namespaces).audited(EXPORTED),
+        tool::<get_node_history::GetNodeHistory>("get_node_history", READ).reach(Namespaces).context(),
+        tool::<get_related::GetRelated>("get_related", READ).reach(Namespaces).context(),
+        tool::<get_stats::GetStats>("get_stats", READ).reach(Namespaces),
+        tool::<get_topics::GetTopics>("get_topics", READ).reach(Namespaces),
+        tool::<graph_diff::GraphDiff>("graph_diff", READ).reach(Namespaces).audited(DIFF_READ).context().at("GET /api/graph/diff"),
+        tool::<import_backup::ImportBackup>("import_graph_backup", WRITE).project(Imports).aliases(&["import_abhi", "pull"]),
+        tool::<import_vault::ImportVault>("import_markdown_vault", WRITE).project(Imports),
+        tool::<list_conflicts::ListConflicts>("list_conflicts", READ).reach(Namespaces).context(),
+        tool::<list_context_scopes::ListContextScopes>("list_context_scopes", READ).reach(Namespaces),
+        tool::<memory_capabilities::MemoryCapabilities>("memory_capabilities", ANY_KEY).reach(Namespaces).core(),
+        tool::<memory_replay::MemoryReplay>("memory_replay", READ).reach(Namespaces).audited(TRANSCRIPT_READ).context().agent(&agent::MEMORY_REPLAY).at("POST /api/memory_replay"),
+        tool::<observe_conversation::ObserveConversation>("observe_conversation", WRITE).reach(Namespaces).project(Stores).agent(&agent::OBSERVE_CONVERSATION).core(),
+        tool::<prime_context::PrimeContext>("prime_context", READ).reach(Namespaces).audited(QUERIED).context().agent(&agent::PRIME_CONTEXT).core()
             .aliases(&["assemble_context", "build_context", "recursive_context", "rlm_context"]),
-        tool::<query_graph::QueryGraph>("query_graph", READ).core().aliases(&["aggregate_graph", "debug_retrieval"])
+        tool::<query_graph::QueryGraph>("query_graph", READ).reach(Namespaces).audited(QUERIED).context().agent(&agent::QUERY_GRAPH).core().aliases(&["aggregate_graph", "debug_retrieval"])
             .at("POST /api/graph/query").at("POST /api/graph/retrieval-debug").called("debug_retrieval"),
-        tool::<resolve_conflict::ResolveConflict>("resolve_conflict", WRITE).core(),
-        tool::<store_edge::StoreEdge>("store_edge", WRITE).core().at("POST /api/graph/edges"),
-        tool::<store_node::StoreNode>("store_node", WRITE).core().at("POST /api/graph/nodes"),
-        tool::<timeline::Timeline>("timeline", READ),
-        tool::<update_node::UpdateNode>("update_node", WRITE).at("PATCH /api/graph/nodes/{node_id}"),
+        tool::<resolve_conflict::ResolveConflict>("resolve_conflict", WRITE).reach(Namespaces).agent(&agent::RESOLVE_CONFLICT).core(),
+        tool::<store_edge::StoreEdge>("store_edge", WRITE).reach(Namespaces).core().at("POST /api/graph/edges"),
+        tool::<store_node::StoreNode>("store_node", WRITE).reach(Namespaces).project(Stores).agent(&agent::STORE_NODE).core().at("POST /api/graph/nodes"),
+        tool::<timeline::Timeline>("timeline", READ).reach(Namespaces).context(),
+        tool::<update_node::UpdateNode>("update_node", WRITE).reach(Namespaces).agent(&agent::UPDATE_NODE).at("PATCH /api/graph/nodes/{node_id}"),
 
         // MCP resources and completion.
-        op::<resources::RecentMemories>("recent_memories", READ),
-        op::<resources::ScopeNames>("scope_names", READ),
+        op::<resources::RecentMemories>("recent_memories", READ).reach(Namespaces),
+        op::<resources::ScopeNames>("scope_names", READ).reach(Namespaces),
 
         // REST.
-        op::<list_graph::ListGraph>("list_graph", READ).at("GET /api/graph"),
-        op::<list_graph::ListNodes>("list_nodes", READ).at("GET /api/graph/nodes"),
-        op::<list_graph::ListEdges>("list_edges", READ).at("GET /api/graph/edges"),
-        op::<list_graph::ListTurns>("list_turns", READ).at("GET /api/graph/transcripts"),
-        op::<get_node::GetNode>("get_node", READ).at("GET /api/graph/nodes/{node_id}"),
-        op::<split_alias::SplitAlias>("split_alias", WRITE).at("POST /api/graph/split-alias"),
-        op::<get_edge::GetEdge>("get_edge", READ).at("GET /api/graph/edges/{edge_id}"),
-        op::<update_edge::UpdateEdge>("update_edge", WRITE).at("PATCH /api/graph/edges/{edge_id}"),
-        op::<delete_edge::DeleteEdge>("delete_edge", WRITE).at("DELETE /api/graph/edges/{edge_id}"),
-        op::<download::DownloadExport>("download_export", READ).at("GET /api/graph/export"),
-        op::<download::DownloadLink>("download_link", READ).at("GET /api/exports/{link}"),
+        op::<list_graph::ListGraph>("list_graph", READ).reach(Namespaces).audited(SNAPSHOT_READ).at("GET /api/graph"),
+        op::<list_graph::ListNodes>("list_nodes", READ).reach(Namespaces).audited(SNAPSHOT_READ).at("GET /api/graph/nodes"),
+        op::<list_graph::ListEdges>("list_edges", READ).reach(Namespaces).audited(SNAPSHOT_READ).at("GET /api/graph/edges"),
+        op::<list_graph::ListTurns>("list_turns", READ).reach(Namespaces).audited(TRANSCRIPT_READ).at("GET /api/graph/transcripts"),
+        op::<get_node::GetNode>("get_node", READ).reach(Namespaces).at("GET /api/graph/nodes/{node_id}"),
+        op::<split_alias::SplitAlias>("split_alias", WRITE).reach(Namespaces).at("POST /api/graph/split-alias"),
+        op::<get_edge::GetEdge>("get_edge", READ).reach(Namespaces).audited(EDGE_READ).at("GET /api/graph/edges/{edge_id}"),
+        op::<update_edge::UpdateEdge>("update_edge", WRITE).reach(Namespaces).at("PATCH /api/graph/edges/{edge_id}"),
+        op::<delete_edge::DeleteEdge>("delete_edge", WRITE).reach(Namespaces).at("DELETE /api/graph/edges/{edge_id}"),
+        op::<download::DownloadExport>("download_export", READ).reach(Namespaces).at("GET /api/graph/export"),
+        op::<download::DownloadLink>("download_link", READ).reach(Namespaces).at("GET /api/exports/{link}"),
         op::<upload::Upload>("upload", WRITE).at("POST /api/uploads").status(StatusCode::CREATED),
-        op::<import_file::ImportFile>("import_file", WRITE).at("POST /api/graph/import"),
-        op::<convert_file::ConvertFile>("convert_file", WRITE).at("POST /api/conversions"),
-        op::<authors::NameAuthors>("name_authors", READ).at("GET /api/authors"),
-        op::<handoff::Handoff>("handoff", WRITE).at("POST /api/transcripts/handoff"),
-        op::<transcripts::PutTranscript>("put_transcript", WRITE).at("POST /api/transcripts").status(StatusCode::CREATED),
-        op::<transcripts::PutTranscripts>("put_transcripts", WRITE).at("POST /api/transcripts/batch").status(StatusCode::CREATED),
-        op::<transcripts::ListTranscripts>("list_transcripts", READ).at("GET /api/transcripts"),
-        op::<transcripts::GetTranscriptStats>("get_transcript_stats", READ).at("GET /api/transcripts/stats"),
+        op::<import_file::ImportFile>("import_file", WRITE).project(Imports).at("POST /api/graph/import"),
+        op::<convert_file::ConvertFile>("convert_file", WRITE).reach(Namespaces).at("POST /api/conversions"),
+        op::<authors::NameAuthors>("name_authors", READ).reach(Team).at("GET /api/authors"),
+        op::<handoff::Handoff>("handoff", WRITE).reach(Namespaces).at("POST /api/transcripts/handoff"),
+        op::<transcripts::PutTranscript>("put_transcript", WRITE).reach(Namespaces).project(Stores).at("POST /api/transcripts").status(StatusCode::CREATED),
+        op::<transcripts::PutTranscripts>("put_transcripts", WRITE).reach(Namespaces).project(Stores).at("POST /api/transcripts/batch").status(StatusCode::CREATED),
+        op::<transcripts::ListTranscripts>("list_transcripts", READ).reach(Namespaces).audited(TRANSCRIPT_READ).at("GET /api/transcripts"),
+        op::<transcripts::GetTranscriptStats>("get_transcript_stats", READ).reach(Namespaces).at("GET /api/transcripts/stats"),
         op::<transcripts::SweepTranscripts>("sweep_transcripts", WRITE).at("POST /api/transcripts/sweep"),
-        op::<transcripts::DeleteTranscript>("delete_transcript", WRITE).at("DELETE /api/transcripts/{transcript_id}"),
-        op::<application::GetContext>("get_context", READ).at("POST /api/context"),
-        op::<application::Search>("search", READ).at("POST /api/search"),
-        op::<page::GetPage>("get_page", READ).at("GET /api/page"),
-        op::<page::RecallForPrompt>("recall_for_prompt", READ).at("POST /api/prompt-context"),
-        op::<curation::ListUncurated>("list_uncurated", READ).at("GET /api/curation/sessions"),
-        op::<curation::ReadUncurated>("read_uncurated", READ).at("POST /api/curation/turns"),
-        op::<curation::Curate>("curate", WRITE).at("POST /api/curation"),
+        op::<transcripts::DeleteTranscript>("delete_transcript", WRITE).reach(Namespaces).at("DELETE /api/transcripts/{transcript_id}"),
+        op::<application::GetContext>("get_context", READ).reach(Namespaces).audited(QUERIED).for_model().at("POST /api/context"),
+        op::<application::Search>("search", READ).reach(Namespaces).audited(QUERIED).at("POST /api/search"),
+        op::<page::GetPage>("get_page", READ).reach(Namespaces).audited(QUERIED).at("GET /api/page"),
+        op::<page::RecallForPrompt>("recall_for_prompt", READ).reach(Namespaces).audited(QUERIED).at("POST /api/prompt-context"),
+        op::<curation::ListUncurated>("list_uncurated", READ).reach(Namespaces).at("GET /api/curation/sessions"),
+        op::<curation::ReadUncurated>("read_uncurated", READ).reach(Namespaces).at("POST /api/curation/turns"),
+        op::<curation::Curate>("curate", WRITE).reach(Namespaces).at("POST /api/curation"),
         op::<curation::UndoCuration>("undo_curation", WRITE).at("POST /api/curation/undo"),
-        op::<approvals::ListApprovals>("list_approvals", READ).at("GET /api/approvals"),
-        op::<approvals::StreamApprovals>("stream_approvals", READ).at("GET /api/approvals/stream"),
-        op::<approvals::GetApproval>("get_approval", READ).at("GET /api/approvals/{id}"),
+        op::<approvals::ListApprovals>("list_approvals", READ).audited(APPROVALS_READ).at("GET /api/approvals"),
+        op::<approvals::StreamApprovals>("stream_approvals", READ).audited(APPROVALS_READ).at("GET /api/approvals/stream"),
+        op::<approvals::GetApproval>("get_approval", READ).audited(APPROVALS_READ).at("GET /api/approvals/{id}"),
         op::<approvals::DecideApproval>("decide_approval", APPROVE).at("POST /api/approvals/{id}"),
-        op::<trash::ListTrash>("list_trash", READ).at("GET /api/trash"),
-        op::<trash::RestoreTrash>("restore_trash", WRITE).at("POST /api/trash/restore"),
-        op::<trash::EmptyTrash>("empty_trash", WRITE).at("POST /api/trash/empty"),
-        op::<me::GetMe>("get_me", ANY_KEY).at("GET /api/me"),
-        op::<erase::EraseConversation>("erase_conversation", WRITE).at("POST /api/me/erasures"),
-        op::<grants::ListGrants>("list_grants", ANY_KEY).at("GET /api/me/grants"),
-        op::<grants::EndGrant>("end_grant", ANY_KEY).at("DELETE /api/me/grants/{id}"),
-        op::<me::ClaimKey>("claim_key", WRITE).at("POST /api/me/claim"),
+        op::<trash::ListTrash>("list_trash", READ).reach(Namespaces).audited(TRASH_READ).at("GET /api/trash"),
+        op::<trash::RestoreTrash>("restore_trash", WRITE).reach(Namespaces).at("POST /api/trash/restore"),
+        op::<trash::EmptyTrash>("empty_trash", WRITE).project(Removes).reach(Namespaces).at("POST /api/trash/empty"),
+        op::<me::GetMe>("get_me", ANY_KEY).reach(Team).at("GET /api/me"),
+        op::<erase::EraseConversation>("erase_conversation", WRITE).project(Removes).reach(Team).at("POST /api/me/erasures"),
+        op::<grants::ListGrants>("list_grants", ANY_KEY).reach(Team).at("GET /api/me/grants"),
+        op::<grants::EndGrant>("end_grant", ANY_KEY).reach(Team).at("DELETE /api/me/grants/{id}"),
+        op::<me::ClaimKey>("claim_key", WRITE).reach(Team).at("POST /api/me/claim"),
         op::<people::ListNames>("list_names", READ).at("GET /api/people/names"),
         op::<people::ListPeople>("list_people", TEAM_READ).at("GET /api/people"),
         op::<people::AddPerson>("add_person", TEAM_WRITE).at("POST /api/people").status(StatusCode::CREATED),
         op::<people::UpdatePerson>("update_person", TEAM_WRITE).at("PATCH /api/people/{id}"),
         op::<people::RemovePerson>("remove_person", TEAM_WRITE).at("DELETE /api/people/{id}"),
         op::<usage::GetUsage>("get_usage", TEAM_READ).at("GET /api/usage"),
-        op::<users::ListUsers>("list_users", READ).at("GET /api/users"),
-        op::<users::DeleteUser>("delete_user", WRITE).at("POST /api/users/delete"),
-        op::<users::EraseUser>("erase_user", ERASE).at("POST /api/users/erase"),
+        op::<users::ListUsers>("list_users", READ).project(Groups).reach(Team).at("GET /api/users"),
+        op::<users::DeleteUser>("delete_user", WRITE).reach(Namespaces).at("POST /api/users/delete"),
+        op::<users::EraseUser>("erase_user", ERASE).project(Erases).reach(Namespaces).at("POST /api/users/erase"),
 
         // Administration.
         op::<people::ListPeople>("admin_list_people", ADMIN_READ).at("GET /api/admin/people"),
@@ -131,11 +143,11 @@ static REGISTRY: LazyLock<Vec<Entry>> = LazyLock::new(|| {
         op::<restore_tenant::Step>("restore_tenant", OPERATOR_WRITE).at("POST /api/admin/tenants/{id}/restore"),
         op::<restore_tenant::ListErasures>("list_restore_erasures", OPERATOR_READ).at("POST /api/admin/tenants/{id}/restore/erasures"),
         op::<restore_tenant::SendPage>("send_restore_page", OPERATOR_WRITE).at("POST /api/admin/tenants/{id}/restore/pages"),
-        op::<keys::ListKeys>("list_keys", ADMIN_READ).at("GET /api/admin/keys"),
-        op::<create_key::CreateKey>("create_key", ADMIN_WRITE).at("POST /api/admin/keys").status(StatusCode::CREATED),
+        op::<keys::ListKeys>("list_keys", ADMIN_READ).reach(Team).at("GET /api/admin/keys"),
+        op::<create_key::CreateKey>("create_key", ADMIN_WRITE).reach(Team).at("POST /api/admin/keys").status(StatusCode::CREATED),
         op::<grants::Invite>("invite", ADMIN_WRITE).at("POST /api/admin/invitations").status(StatusCode::CREATED),
-        op::<keys::RevokeKey>("revoke_key", ADMIN_WRITE).at("DELETE /api/admin/keys/{id}"),
-        op::<erase::Erase>("erase", ADMIN_WRITE).at("POST /api/admin/erasures"),
+        op::<keys::RevokeKey>("revoke_key", ADMIN_WRITE).reach(Team).at("DELETE /api/admin/keys/{id}"),
+        op::<erase::Erase>("erase", ADMIN_WRITE).searching_dry_run().at("POST /api/admin/erasures"),
         op::<erase::GetErasure>("get_erasure", ADMIN_READ).at("GET /api/admin/erasures"),
         op::<retention::GetRetention>("get_retention", ADMIN_READ).at("GET /api/admin/retention"),
         op::<retention::SetRetention>("set_retention", ADMIN_WRITE).at("PUT /api/admin/retention").at("PATCH /api/admin/retention"),
@@ -145,7 +157,7 @@ static REGISTRY: LazyLock<Vec<Entry>> = LazyLock::new(|| {
         op::<audit::ReadAuditChain>("read_audit_chain", ADMIN_READ).at("GET /api/admin/audit-chain"),
         op::<audit::GetAuditRetention>("get_audit_retention", ADMIN_READ).at("GET /api/admin/audit-retention"),
         op::<audit::SetAuditRetention>("set_audit_retention", ADMIN_WRITE).at("PUT /api/admin/audit-retention"),
-        op::<rotate_key::RotateKey>("rotate_key", ADMIN_WRITE).at("POST /api/admin/keys/{id}/rotate").status(StatusCode::CREATED),
+        op::<rotate_key::RotateKey>("rotate_key", ADMIN_WRITE).reach(Team).at("POST /api/admin/keys/{id}/rotate").status(StatusCode::CREATED),
         op::<get_cluster::GetCluster>("get_cluster", OPERATOR_READ).at("GET /api/admin/cluster"),
         op::<plan_cluster::PlanCluster>("plan_cluster", OPERATOR_WRITE).at("POST /api/admin/cluster/plan"),
         op::<finalize_upgrade::FinalizeUpgrade>("finalize_upgrade", OPERATOR_WRITE).at("POST /api/admin/cluster/finalize-upgrade"),
@@ -240,6 +252,46 @@ impl Entry {
 
     fn aliases(self, aliases: &'static [&'static str]) -> Self {
         Self { aliases, ..self }
+    }
+
+    fn reach(self, reach: Reach) -> Self {
+        Self { reach, ..self }
+    }
+
+    fn project(self, project_use: ProjectUse) -> Self {
+        Self { project_use, ..self }
+    }
+
+    fn audited(self, read_event: (&'static str, &'static str)) -> Self {
+        Self { read_event, ..self }
+    }
+
+    fn searching_dry_run(self) -> Self {
+        Self {
+            has_searching_dry_run: true,
+            ..self
+        }
+    }
+
+    fn context(self) -> Self {
+        Self {
+            is_context: true,
+            ..self
+        }
+    }
+
+    fn for_model(self) -> Self {
+        Self {
+            is_for_model: true,
+            ..self
+        }
+    }
+
+    fn agent(self, tool: &'static super::agent::AgentTool) -> Self {
+        Self {
+            agent: Some(tool),
+            ..self
+        }
     }
 
     /// Adds a route, given as `METHOD /path`.

@@ -26,6 +26,17 @@ impl Item {
 }
 
 impl Answer {
+    /// Adds a warning that is about the call and not about its operation.
+    pub(crate) fn warn(&mut self, warning: Option<String>) {
+        let Some(warning) = warning else { return };
+        self.plain
+            .iter_mut()
+            .for_each(|notes| *notes += &format!("({warning})\n"));
+        if let Value::Array(warnings) = self.head.entry("warnings").or_insert(Value::Array(Vec::new())) {
+            warnings.push(warning.into());
+        }
+    }
+
     /// Switches to the plain-text form. `notes` precede the items, which must be lines.
     pub(crate) fn make_plain<'a>(&mut self, notes: impl IntoIterator<Item = &'a String>) {
         let notes = notes.into_iter().filter(|note| !note.is_empty());

@@ -88,9 +88,14 @@ async fn plan(
     };
     let mut incoming = open(app, caller, call, &everything, call.deadline).await?;
     let (tenant, now): (TenantId, _) = (caller.tenant.clone(), app.clock.wall());
+    let list = Box::pin(app.sharing.of(app, &tenant)).await?.repositories.clone();
+    let (person, is_refused) = (caller.person(), caller.is_unclaimed() && options.project.is_none());
     blocking(move || {
         let graph = collect(&mut incoming, &[])?;
         let mut importer = Importer::new(&tenant, &graph).with_options(NoteOptions { now, ..options });
+        if let Some(person) = person {
+            importer = importer.by_person(person, list.clone());
+        }
         let limits = ArchiveLimits::UPLOAD;
         let read = if source.beginning(2)? == b"PK" {
             read_zip(source.open()?, &limits, &mut importer)
@@ -99,6 +104,11 @@ async fn plan(
         };
         read.map_err(|error| archive_fault(&error))?;
         let plan = importer.finish();
+        let is_unlisted =
+            |change: &Change| matches!(change, Change::StoreMemory(store) if !list.admits(&store.scope.project));
+        if is_refused && plan.changes.iter().any(is_unlisted) {
+            return Err(crate::sharing::not_listed());
+        }
         let projects = projects_of(&plan, &graph);
         Ok((plan, projects))
     })

@@ -17,6 +17,14 @@ const NO_ADVERBS: WordList = WordList::new(
 
 pub(super) fn leading_phrase(terms: &[Term]) -> (usize, usize) {
     let Some(first) = terms.first() else { return (0, 0) };
+    // "From now on always squash commits" needs no comma.
+    let stress = terms.iter().take(4).position(|t| t.is_one_of(list!("always never")));
+    if let Some(at) = stress.filter(|at| *at > 0) {
+        let opening: Vec<&str> = terms.iter().take(at).map(|t| t.lower.as_str()).collect();
+        if crate::dialogue::PROMISES.contains(&opening.join(" ").as_str()) {
+            return (0, at);
+        }
+    }
     let timed = first.kind == TermKind::Date
         || first.is_one_of(list!("nowadays lately starting"))
         || (first.is_one_of(list!("these")) && terms.get(1).is_some_and(|t| t.is_one_of(list!("days"))));

@@ -18,7 +18,7 @@ mod tests;
 
 pub use analyze::{Analysis, Context, Form, Limits, analyze, date_terms};
 pub use languages::enable_languages;
-pub(crate) use script::is_unspaced;
+pub use script::is_unspaced;
 pub use speaker::speaker_of;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -65,7 +65,7 @@ pub(super) fn class(c: char) -> Class {
 }
 
 /// Whether a character belongs to a script that is read by pairs of characters.
-pub(crate) fn is_unspaced(c: char) -> bool {
+pub fn is_unspaced(c: char) -> bool {
     matches!(class(c), Class::Run(_))
 }
 

@@ -61,7 +61,7 @@ fn recall_with_tools(client: &Client, project: &str, prompt: Option<&Prompt>) ->
     plain["format"] = json!("text");
     let (found, whole) = match client.tool(tool, &plain) {
         // A gateway of format 2 has no plain-text form.
-        Err(error) if format!("{error:#}").contains("unknown field 'format'") => client.tool(tool, &arguments)?,
+        Err(error) if Failure::from_error(&error).is_about("format") => client.tool(tool, &arguments)?,
         response => (response?.0, String::new()),
     };
     let found: Recall = decode(&found)?;
@@ -207,9 +207,17 @@ pub(super) fn render(lines: &[String]) -> Option<String> {
 }
 
 /// Tells the model where its own calls belong.
-pub(super) fn introduction(project: &str) -> String {
+pub(super) fn introduction(project: &str, readers: &str) -> String {
+    let readers = match readers {
+        "you" => " Only the user can read it.",
+        "team" => " The user's colleagues can read it.",
+        "nobody" => {
+            return "Waggle stores nothing of this conversation, because its repository is not listed.".to_owned();
+        }
+        _ => "",
+    };
     format!(
-        "Waggle records this conversation in the project {}. Pass that project to Waggle's tools; observe_conversation is not \
+        "Waggle records this conversation in the project {}.{readers} Pass that project to Waggle's tools; observe_conversation is not \
          needed. Before you change behaviour that somebody may have chosen, search with query_graph. When the user corrects you, \
          save the lasting rule with store_node.",
         json!(project)

@@ -10,6 +10,7 @@ use waggle_config::identity::{self, Access};
 use waggle_config::runtime::clock::{Clock as _, System};
 use waggle_domain::base::kind::Role;
 use waggle_domain::state::handoff::content_of;
+use waggle_formats::foreign::PrivateWords;
 
 use crate::connect::hooks::Event;
 use crate::project::Project;
@@ -36,6 +37,8 @@ pub(super) struct Conversation {
     pub(super) lacks_briefing: bool,
     /// The gateway has not delivered the whole page yet.
     pub(super) lacks_page: bool,
+    pub(super) private: PrivateWords,
+    pub(super) secrets: PrivateWords,
     /// Hashes of the sentences that the model has already read.
     sentences: BTreeSet<u64>,
     timeout: Option<Timeout>,

@@ -14,14 +14,16 @@ use waggle_domain::base::kind::Role;
 use waggle_domain::graph::episode::Activity;
 use waggle_domain::state::handoff::MESSAGE_BYTES_MAX;
 use waggle_formats::foreign::{
-    MessageIds, PromptAuthor, counted_role, opencode_activity, opencode_answers, typed_text, without_private,
+    MessageIds, PrivateWords, PromptAuthor, counted_role, opencode_activity, opencode_answers, typed_text,
+    without_private,
 };
 
+use super::conversation::Conversation;
 use super::log::{self, Log, Logged};
 use super::spool::{FALLBACK_PROJECT, Spool};
 use super::{prefix, string, warn};
 use crate::connect::hooks::Event;
-use crate::{project, prompt_author};
+use crate::{project, prompt_author, sharing};
 
 /// Small enough for the gateway to finish within a hook's timeout.
 const HANDOFF_MESSAGES_MAX: usize = 20;
@@ -65,10 +67,18 @@ pub(super) struct Recorder<'a> {
     /// Whether commands, errors, file names, the branch and dialogs may be sent.
     with_activity: bool,
     author: PromptAuthor,
+    private: &'a PrivateWords,
+    secrets: &'a PrivateWords,
 }
 
 impl<'a> Recorder<'a> {
-    pub(super) fn new(spool: &'a Spool, mut scope: Value, former_project: Option<&str>, shares_ids: bool) -> Self {
+    pub(super) fn new(
+        spool: &'a Spool,
+        mut scope: Value,
+        former_project: Option<&str>,
+        shares_ids: bool,
+        conversation: &'a Conversation,
+    ) -> Self {
         if let Some(name) = former_project {
             scope[FALLBACK_PROJECT] = json!(name);
         }
@@ -87,6 +97,8 @@ impl<'a> Recorder<'a> {
             messages: Vec::new(),
             with_activity: false,
             author: PromptAuthor::Detected,
+            private: &conversation.private,
+            secrets: &conversation.secrets,
         }
     }
 
@@ -120,7 +132,7 @@ impl<'a> Recorder<'a> {
             Event::Compaction => self.with_log(log, Self::catch_up),
             Event::Subagent => {}
             Event::Response => {
-                let response = without_private(response(payload));
+                let response = self.private.remove_from(&without_private(response(payload)));
                 if !self.has_open_prompt() {
                     self.add(sender, &prompt, &now);
                 }
@@ -172,7 +184,7 @@ impl<'a> Recorder<'a> {
         let Some(activity) = activity.filter(|activity| self.with_activity && *activity != Activity::default()) else {
             return;
         };
-        let text = activity.to_string();
+        let text = self.private.remove_from(&activity.to_string());
         let print = fingerprint(Role::Tool, &text);
         let mut episode = self
             .fingerprints
@@ -195,6 +207,8 @@ impl<'a> Recorder<'a> {
         if !self.shares_ids {
             id = Uuid::now_v7().to_string();
         }
+        // The ID is that of the unmasked text, so that it stays the same whatever is masked.
+        let text = sharing::masked(role, text, self.secrets);
         let text = text.replace('\0', "\u{fffd}");
         let local = in_local_zone(timestamp).filter(|_| self.with_activity);
         let timestamp = local.as_ref().unwrap_or(timestamp);
@@ -304,7 +318,15 @@ impl<'a> Recorder<'a> {
                 .iter()
                 .skip_while(|message| is_whole && !known.contains(&print(message)));
             for message in own.filter(|message| message.is_interjection && !known.contains(&print(message))) {
-                recorder.add(message.role, &message.text, &message.timestamp);
+                // The log's tail may lack the prompt that had the private text.
+                let text = if message.is_prompt() {
+                    message.text.clone()
+                } else {
+                    recorder.private.remove_from(&message.text)
+                };
+                if !known.contains(&fingerprint(message.role, &text)) {
+                    recorder.add(message.role, &text, &message.timestamp);
+                }
             }
             Ok(())
         });

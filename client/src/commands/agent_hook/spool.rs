@@ -319,9 +319,8 @@ fn send(client: &Client, mut handoff: Map<String, Value>) -> Result<Sent> {
         (200, None) if body.is_object() => Sent::Stored,
         (403, Some(why)) if body["error_code"] == "authorization_failed" => Sent::Rejected(why.to_owned()),
         (_, Some(why)) if body["error_code"] == "pending_approval" => Sent::Held(why.to_owned()),
-        (_, Some(why)) if body["error_code"] == "limit_exceeded" && why.contains("waiting for approval") => {
-            Sent::Failed(why.to_owned())
-        }
+        // A hook's messages are within every size limit, so this is one that passes, such as that of waiting approvals.
+        (_, Some(why)) if body["error_code"] == "limit_exceeded" => Sent::Failed(why.to_owned()),
         (400 | 409 | 413 | 422, Some(why)) => Sent::Rejected(why.to_owned()),
         (401, Some(why)) => bail!("{why}"),
         (_, Some(why)) => Sent::Failed(why.to_owned()),

@@ -14,6 +14,7 @@ use crate::connect::target::Target;
 use crate::failure;
 use crate::output::Format;
 
+const ONLY_LISTED_FLAG: &str = " --only-listed";
 pub(super) const UNSUPPORTED: &str = "--hooks does not support";
 pub(super) const SHARED: &str = "from now on the project shares your prompts, your replies to questions, approved plans, final answers, commands, errors, \
      branches and file names";
@@ -43,6 +44,11 @@ pub(super) fn connect(args: &Connect, places: &Places, target: &Target, lines: &
             }
         });
     }
+    if let Some(line) = added.iter_mut().find(|line| line.changed && !args.which.dry_run)
+        && let Ok(me) = args.client.public().and_then(|client| client.me())
+    {
+        line.next.push(crate::sharing::describe(&me));
+    }
     lines.extend(added);
 }
 
@@ -57,7 +63,11 @@ fn install(
     let installed = hooks.installed(before)?.pop().unwrap_or_default();
     let may_ask = !args.yes && !args.check && !args.which.dry_run && args.output.format() == Format::Table;
     let (curator, notice) = args.curator.decide(hooks.client, &installed, may_ask);
-    let command = &hooks.command(target, &format!("{EPISODES_FLAG}{curator}"));
+    let only_listed = args
+        .only_listed
+        .unwrap_or_else(|| installed.contains(ONLY_LISTED_FLAG.trim()));
+    let only_listed = if only_listed { ONLY_LISTED_FLAG } else { "" };
+    let command = &hooks.command(target, &format!("{EPISODES_FLAG}{only_listed}{curator}"));
     let is_earlier = args.check && curator.is_empty() && installed == hooks.command(target, "");
     if is_earlier {
         line.warnings

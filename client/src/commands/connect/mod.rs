@@ -45,6 +45,9 @@ pub struct Connect {
     /// Configure the stdio bridge, `waggle mcp`, which reads the key from a file. For clients without HTTP support.
     #[arg(long)]
     bridge: bool,
+    /// Let hooks send nothing from folders that are not among your organisation's listed repositories. Default: as before.
+    #[arg(long, value_name = "true|false", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    only_listed: Option<bool>,
     #[command(flatten)]
     curator: curator::Choice,
     #[command(flatten)]

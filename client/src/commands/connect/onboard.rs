@@ -11,20 +11,24 @@ use crate::commands::login::{self, Login};
 use crate::context::{self, Context};
 use crate::failure::{self, Failure};
 use crate::output::print_error;
+use crate::responses::Me;
 
 /// Three lines. Only a credential that belongs to one person has personal memory.
-fn say_what_is_shared(is_personal: bool) {
-    let elsewhere = if is_personal {
-        "personal"
-    } else {
-        "shared too; `waggle whoami` says why"
-    };
+fn say_what_is_shared(me: &Me) {
     print_error(
-        "In a repository, your colleagues can read your prompts, the final answers, commands, errors, branches and file names.",
+        "In a shared repository, your colleagues can read your prompts, your replies to questions, approved plans, the final \
+         answers, commands, errors, branches and file names.",
     );
-    print_error(&format!(
-        "Outside a repository, conversations are {elsewhere}. Notes that an agent saves with a tool are shared from anywhere."
-    ));
+    print_error(&format!("For this key, {}.", crate::sharing::describe(me)));
+    if me.repositories.is_none() {
+        let elsewhere = match me.personal_project {
+            Some(_) => "personal",
+            None => "shared too; `waggle whoami` says why",
+        };
+        print_error(&format!(
+            "Outside a repository, conversations are {elsewhere}. Notes that an agent saves with a tool are shared from anywhere."
+        ));
+    }
     print_error(
         "Recording skips text between <private> and </private>, and folders whose .waggle.toml has `enabled = false`.",
     );
@@ -61,12 +65,7 @@ pub(super) fn run(mut args: Connect, url: &str) -> Result<()> {
             ))
             .into());
     }
-    say_what_is_shared(
-        args.client
-            .public()?
-            .get("/api/me")
-            .is_ok_and(|me| me["personal_project"].is_string()),
-    );
+    say_what_is_shared(&args.client.public()?.me().unwrap_or_default());
     if !args.yes && !curator::agrees(&format!("Connect {}? [y/N] ", names.join(", "))) {
         return Err(
             Failure::new(failure::USAGE, "no client was connected, because you did not agree")

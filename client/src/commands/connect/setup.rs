@@ -129,6 +129,7 @@ fn run(args: Setup) -> Result<()> {
             hooks: args.hooks == AUTO,
             dry_run: args.dry_run,
         },
+        only_listed: None,
         curator: super::curator::Choice::default(),
         check: false,
         yes: false,

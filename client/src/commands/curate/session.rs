@@ -128,7 +128,7 @@ impl Curator<'_> {
         let read = |request: &Value| patiently(|| self.client.post("/api/curation/turns", request));
         decode(&match read(&with_notes) {
             // A gateway of release 0.1 has no page.
-            Err(error) if error.to_string().contains("'notes'") => read(&place)?,
+            Err(error) if Failure::from_error(&error).is_about("notes") => read(&place)?,
             turns => turns?,
         })
     }

@@ -169,6 +169,7 @@ fn key_and_version(client: &Client) -> Vec<Check> {
     if !me.author.is_empty() {
         detail += &format!("; it {}", crate::commands::whoami::personal_memory(&me));
     }
+    let repositories = Check::ok("repositories", crate::sharing::describe(&me));
     let key = if let Some(end) = me
         .key_expires_at
         .filter(|_| me.warnings.iter().any(|warning| warning.starts_with("key_expiring")))
@@ -210,7 +211,7 @@ fn key_and_version(client: &Client) -> Vec<Check> {
             "use the same release on both sides",
         )
     };
-    vec![key, version]
+    vec![key, version, repositories]
 }
 
 fn tools(client: &Client) -> Check {

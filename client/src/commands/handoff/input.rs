@@ -28,7 +28,7 @@ use super::{Args, InputFormat, Overrides};
 use crate::client::Client;
 use crate::client::variable_text;
 use crate::project::Project;
-use crate::prompt_author;
+use crate::{prompt_author, sharing};
 
 /// Longest line: a message of the largest size with every letter escaped, and its other members.
 const LINE_BYTES_MAX: u64 = 8 * 1024 * 1024;
@@ -349,14 +349,14 @@ impl Input {
                 self.skipped.leave_out("conversations_that_opted_out");
                 continue;
             };
-            if named.is_none() && projects.first().is_some_and(|first| first.is_personal) {
-                self.personal.push(kept.len());
-            }
             // A worktree that has been removed cannot name its repository any more.
             let is_gone =
                 |directory: &&String| !Path::new(directory).exists() && !Project::is_named(Path::new(directory));
             let remote = one.directories.first().filter(is_gone);
             let remote = remote.and_then(|_| Project::name_of_remote(&self.repository_url));
+            if named.is_none() && remote.is_none() && projects.first().is_none_or(|first| first.is_personal) {
+                self.personal.push(kept.len());
+            }
             match named.or(remote.as_deref()).or_else(|| Some(&projects.first()?.name)) {
                 Some(name) => name.clone_into(&mut one.project),
                 None if matches!(self.format, Format::ClaudeCode | Format::Codex) => {}
@@ -374,6 +374,19 @@ impl Input {
 
     /// Moves the conversations from outside a repository into the caller's personal project, as hooks do.
     pub(super) fn use_personal_project(&mut self, client: &Client) -> anyhow::Result<()> {
+        if self.format.is_client_log() && sharing::sends_only_listed() {
+            let (me, personal, mut positions) = (client.me()?, std::mem::take(&mut self.personal), 0..);
+            let mut is_listed = |one: &mut Conversation| {
+                sharing::is_listed(
+                    &me,
+                    &one.project,
+                    positions.next().is_some_and(|at| !personal.contains(&at)),
+                )
+            };
+            for _ in self.conversations.extract_if(.., |one| !is_listed(one)) {
+                self.skipped.leave_out("unlisted_conversations");
+            }
+        }
         for at in std::mem::take(&mut self.personal) {
             let project = &mut self.conversations[at].project;
             *project = client.personal_project_or(project)?;

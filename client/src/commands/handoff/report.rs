@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use serde_json::{Map, Value, json};
+use waggle_domain::base::owner::{PERSONAL, person_of};
 use waggle_formats::foreign::Skipped;
 
 use super::input::Input;
@@ -29,6 +30,7 @@ pub(super) struct Report {
     pub(super) skipped: Skipped,
     /// Trailing blocks of the conversations before the current one.
     earlier_trailing: u64,
+    is_one_conversation: bool,
 }
 
 /// Files that the export wrote.
@@ -63,6 +65,7 @@ impl Report {
             warnings: input.warnings(),
             skipped: input.skipped.clone(),
             earlier_trailing: 0,
+            is_one_conversation: input.conversations.len() == 1,
         }
     }
 
@@ -76,6 +79,13 @@ impl Report {
         for name in SUMS {
             let sum = number(self.fields.get(name)) + number(answer.get(name));
             self.fields.insert(name.to_owned(), json!(sum));
+        }
+        // The server may have chosen another project.
+        if let Some((scope, project)) = self.fields.get_mut("scope").zip(answer["scope"]["project"].as_str())
+            && (scope["project"] != PERSONAL || person_of(project).is_none())
+            && self.is_one_conversation
+        {
+            scope["project"] = json!(project);
         }
         let trailing = self.earlier_trailing + number(answer.get(TRAILING));
         self.fields.insert(TRAILING.to_owned(), json!(trailing));

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::{Map, Value, json};
 use waggle_domain::base::kind::Role;
-use waggle_formats::foreign::{Conversation, MessageIds, counted_role};
+use waggle_formats::foreign::{Conversation, MessageIds, PrivateWords, counted_role};
 use waggle_formats::handoff::Message;
 
 use super::failure::Failed;
@@ -230,7 +230,7 @@ fn in_parts(
     size: Size,
     mut send: impl FnMut(&Part) -> Result<(), Failed>,
 ) -> Result<(), Failed> {
-    let (mut part, mut ids) = (Part::default(), MessageIds::default());
+    let (mut part, mut ids, mut secrets) = (Part::default(), MessageIds::default(), PrivateWords::default());
     input.each(conversation, |mut message| {
         if source != Ids::Logged {
             let role = if source == Ids::Episodes {
@@ -242,6 +242,10 @@ fn in_parts(
                 return Ok(());
             };
             (message.content, message.message_id) = recorded;
+            if counted_role(message.role) == Role::User {
+                secrets.note_secrets(&message.content);
+            }
+            message.content = crate::sharing::masked(message.role, &message.content, &secrets);
         }
         if part.ends_before(&message, size) {
             send(&part)?;

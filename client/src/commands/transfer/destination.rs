@@ -46,7 +46,15 @@ impl Destination {
         let is_rules = path.is_file() && is_rule_file(&path.file_stem().unwrap_or_default().to_string_lossy());
         let project = match format {
             _ if per_user => Some(MEM0_PROJECT.to_owned()),
-            Some(format) if PERSONAL_FORMATS.contains(&format) => client.me()?.personal_project,
+            Some(format) if PERSONAL_FORMATS.contains(&format) => {
+                // Without a project, an application's end users would read it.
+                Some(
+                    client
+                        .me()?
+                        .personal_project
+                        .unwrap_or_else(|| format.word().to_owned()),
+                )
+            }
             _ if upload.is_some_and(|upload| upload.format == "vault")
                 && (is_rules || !vault::names_projects(path)) =>
             {
@@ -84,7 +92,12 @@ impl Destination {
     }
 
     pub(super) fn readers(&self, report: &Value) -> String {
-        let readers = match self.project.as_deref().or(report["scope"]["project"].as_str()) {
+        let readers = match report["scope"]["project"]
+            .as_str()
+            .filter(|stored| person_of(stored).is_some() || report["conversation_count"] == 1)
+            .or(self.project.as_deref())
+            .or(report["scope"]["project"].as_str())
+        {
             Some(project) if self.per_user => format!("each user their own, and the keys that read {project}/users"),
             Some(project) if project == PERSONAL || person_of(project).is_some() => "only you".to_owned(),
             Some(project) if is_end_user(project) => format!("that end user, and the keys that read {project}"),

@@ -100,6 +100,12 @@ pub(super) fn turn(tx: &mut Transaction<'_>, turn: &Turn, message: Option<Messag
                 message.identity,
                 message.content,
             )));
+            if tx.format >= FormatVersion::FIFTH {
+                tx.delete(TenantKey::Erased(ErasedId::of_conversation_message(
+                    name,
+                    message.identity,
+                )));
+            }
         }
     }
     turns::insert(tx, turn, position, message, &draft(vector));

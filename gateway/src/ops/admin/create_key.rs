@@ -1,11 +1,15 @@
 use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::TenantId;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::KeyScopes;
 use waggle_domain::cluster::people::PersonKind;
+use waggle_domain::governance::audit::Chain;
 use waggle_domain::governance::permissions::Permissions;
 
 use super::keys::Key;
+use crate::audit::recorder::Group;
 use crate::keys::ApiKeyText;
+use crate::ops::people::find;
 use crate::ops::prelude::*;
 
 const LIFETIME_DAYS_DEFAULT: u32 = 90;
@@ -18,7 +22,7 @@ pub(crate) struct CreateKey {
     name: Name<NAME_BYTES_MAX>,
     #[schemars(extend("default" = ["graph:read", "graph:write"], "items" = {"type": "string", "enum": KeyScopes::ALL.words()}))]
     scopes: Vec<String>,
-    /// Rules such as read=team/*, write=team/pay or transcripts=team/pay. Default: those of the caller
+    /// Rules such as read=team/*, write=team/pay or transcripts=team/pay. Default: those of `person`, or else of the caller
     #[schemars(extend("x-keep-empty" = true))]
     permissions: Option<Vec<String>>,
     expires_at: Option<Time>,
@@ -71,13 +75,21 @@ impl Operation for CreateKey {
             .reduce(KeyScopes::with);
         let example = "field 'scopes' must be a list such as [\"graph:read\", \"graph:write\"]";
         let scopes = scopes.ok_or_else(|| Fault::validation("scopes", example))?;
+        let tenant = cx.admin_tenant(&self.tenant_id.0)?;
+        let of_person = match &self.person {
+            Some(person) => permissions_of(cx, &tenant, person, self.permissions.is_none()).await?,
+            None => None,
+        };
         let permissions = match &self.permissions {
             Some(rules) => Some(
                 Permissions::parse(rules)
                     .map_err(|why| Fault::validation("permissions", format!("field 'permissions': {why}")))?,
             ),
-            None => cx.caller.permissions.clone(),
+            None => of_person.clone().or_else(|| cx.caller.permissions.clone()),
         };
+        let widens = of_person
+            .zip(permissions.as_ref())
+            .is_some_and(|(had, given)| !had.includes(given));
         if permissions.is_some() {
             cx.require_format_2().await?;
         }
@@ -103,6 +115,18 @@ impl Operation for CreateKey {
                 ..request
             })
             .await?;
+        cx.app.sharing.forget(Some(&tenant));
+        if widens {
+            let group = Group {
+                actor: cx.principal(),
+                operation: cx.entry.name,
+                event_type: "person.permissions.widened",
+                resource_type: "person",
+                status: "ok",
+                error_code: "",
+            };
+            cx.app.audit.note(&tenant, Chain::Control, group, cx.now, []);
+        }
         tracing::info!(
             key = info.key_id,
             tenant = info.tenant_id,
@@ -120,7 +144,7 @@ impl CreateKey {
             (None, true, false) => Ok(PersonKind::Service),
             (None, false, true) => cx.caller.require_operator().map(|()| PersonKind::Restore),
             (Some(_), false, false) => {
-                cx.caller.require_operation("update_person")?;
+                cx.caller.require_reach("update_person", crate::ops::Reach::Tenant)?;
                 cx.require_format(FormatVersion::FOURTH)
                     .await
                     .map(|()| PersonKind::Person)
@@ -131,6 +155,66 @@ impl CreateKey {
             )),
         }
     }
+}
+
+/// What a person's keys allow together; without a valid one, what the latest allowed. `None` if that is everything, or if they
+/// never had a key.
+async fn permissions_of(
+    cx: &Context<'_>,
+    tenant: &TenantId,
+    person: &str,
+    inherits: bool,
+) -> Result<Option<Permissions>, Fault> {
+    let mut request = wire::ListKeysRequest {
+        tenant_id: tenant.to_string(),
+        ..Default::default()
+    };
+    let mut keys = Vec::new();
+    loop {
+        let page = cx.send_meta(request.clone()).await?;
+        let last = page
+            .keys
+            .last()
+            .filter(|_| page.truncated)
+            .map(|key| (key.tenant_id.clone(), key.key_id.clone()));
+        keys.extend(
+            page.keys
+                .into_iter()
+                .filter(|key| key.owner.as_ref().is_some_and(|owner| owner.id == person)),
+        );
+        let Some(last) = last else { break };
+        (request.after_tenant, request.after_key) = last;
+    }
+    if keys.is_empty()
+        && inherits
+        && cx.app.auth.has_restricted_groups()
+        && !find(cx, tenant, person).await?.credentials.is_empty()
+    {
+        let what = "this person's permissions come from their groups, which a key does not have; name its permissions, or write=* and \
+                    transcripts=* for all";
+        return Err(Fault::validation("permissions", what));
+    }
+    // A removal ends all keys at one moment.
+    let end = |key: &wire::KeyInfo| {
+        key.revoked_at
+            .into_iter()
+            .chain(key.expires_at)
+            .fold(cx.now.0, i64::min)
+    };
+    let latest = keys.iter().map(end).max();
+    let own = keys.iter().filter(|key| Some(end(key)) == latest);
+    let writes = |key: &wire::KeyInfo| key.granted_scopes().contains(KeyScopes::GRAPH_WRITE);
+    // Beside a key that writes, an unrestricted one that only reads adds no right to write.
+    let reading = Permissions::parse(&["transcripts=*".to_owned()])
+        .ok()
+        .filter(|_| own.clone().any(writes));
+    let rules_of = |key: &wire::KeyInfo| {
+        key.permissions()
+            .map(|own| own.or(reading.clone().filter(|_| !writes(key))))
+    };
+    let rules: Result<Option<Vec<Permissions>>, _> = own.map(rules_of).collect();
+    let rules = rules.map_err(|_| Fault::internal())?;
+    Ok(rules.and_then(|rules| rules.into_iter().reduce(|all, one| all.union(&one))))
 }
 
 /// Generates a key with the attributes of `info` if the caller may have it, and the request that stores it.

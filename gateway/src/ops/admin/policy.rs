@@ -79,6 +79,7 @@ async fn administer(cx: &Context<'_>, mut request: wire::PolicyRequest) -> Resul
     request.principal = cx.principal();
     request.tenant = cx.selected_tenant.as_ref().map(ToString::to_string).unwrap_or_default();
     let reply = cx.send_meta_within(TIMEOUT, request).await?;
+    cx.app.sharing.forget(cx.selected_tenant.as_ref());
     let settings = reply.settings.into_iter().map(|setting| PolicySetting {
         name: setting.name,
         value: setting.value,

@@ -46,7 +46,7 @@ impl Operation for RotateKey {
             .as_ref()
             .is_some_and(|owner| owner.kind == PersonKind::Person as u32);
         if is_personal && !cx.caller.is_own(&old.created_by) && !cx.caller.is_own(&format!("key:{}", old.key_id)) {
-            cx.caller.require_operation("update_person")?;
+            cx.caller.require_reach("update_person", crate::ops::Reach::Tenant)?;
         }
         let info = wire::KeyInfo {
             created_by: cx.principal(),

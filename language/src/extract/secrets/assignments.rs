@@ -178,7 +178,8 @@ fn spaced<'a>(site: Site<'a>, name: Name, mut rest: &'a str) -> Candidate<'a> {
         (rest, is_linked) = (spaces(rest.get(word.len() + 1..)?), true);
     }
     let mut value = Value::read(rest);
-    let is_password = name.strength == Strength::Password && !name.is_everyday;
+    // "A single-pass scan" names no password.
+    let is_password = name.strength == Strength::Password && !name.is_everyday && !site.word.ends_with("-pass");
     if !is_password {
         // Quotes in a sentence mark any term.
         value.quote = "";

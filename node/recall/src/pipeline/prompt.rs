@@ -9,13 +9,14 @@ use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::curation::is_extracted;
 use waggle_language::dialogue::{asserts, explains, is_question, subject_size, without_success_reports};
 use waggle_language::extract::is_mostly_english;
+use waggle_language::text::{is_unspaced, word_terms};
 
 use super::episodes::episode;
 use super::exchange::is_filler;
 use super::order::start_of;
 use super::request::Context;
 use super::result::{Body, Entry, TurnHit};
-use super::stretch::{Stretch, knob};
+use super::stretch::Stretch;
 use super::thread::{Outcome, Thread};
 use crate::briefing::is_worth_telling;
 use crate::durability::Rating;
@@ -31,16 +32,16 @@ const LATER_QUESTION: f32 = 0.5;
 const LATER_ORDER: f32 = 0.65;
 /// A further line must be almost as close as the best.
 const BEST_SHARE: f32 = 0.7;
-/// Raises a keyword match that stands alone. Outside English, stop words and endings keep it far from full.
-const WORDS_ALONE_EXPONENT: f32 = 0.6;
+/// A word of this length is rarely a stop word, in any language.
+const LONG_WORD_CHARS: usize = 5;
+const COMPARED_BYTES_MAX: usize = 3_000;
 /// An order gets a cut of a longer text only if that is as close as this.
 const LOOSE_CUT_BYTES: usize = 700;
 const CUT_FOR_ORDER: f32 = 0.5;
-/// A conversation matches clearly with this share of a first or a later prompt's weight, this many of its terms, and this
-/// many times the score of the fifth.
-const CONVERSATION_SHARES: (f32, f32) = (0.15, 0.4);
+/// A conversation matches clearly with this share of a prompt's weight, and this many times the score of the fifth.
+const FIRST_CONVERSATION: (f32, f32) = (0.15, 1.8);
+const LATER_CONVERSATION: (f32, f32) = (0.4, 3.0);
 const CONVERSATION_TERMS_MIN: usize = 4;
-const CONVERSATION_LEAD: f32 = 1.8;
 const CONVERSATIONS_COMPARED: usize = 5;
 /// Among as few conversations as this, even common words are rare, and the share must be this. It falls with more.
 const FEW_CONVERSATIONS: (f32, f32) = (10.0, 0.5);
@@ -62,9 +63,32 @@ fn closeness(cx: &Context<'_>, hit: &Hit) -> f32 {
     let words = hit.bm25.min(1.0);
     match hit.cosine {
         Some(cosine) if cx.is_readable => cosine.midpoint(words),
-        Some(_) => words.powf(knob("K_ALONE", WORDS_ALONE_EXPONENT)),
-        None => words,
+        _ if !cx.is_readable && words.sqrt() >= BEST_SHARE * FIRST_QUESTION && shares_subject(cx, hit.item) => {
+            words.sqrt()
+        }
+        _ => words,
     }
+}
+
+/// Whether an item has one long word of the prompt, or two of its pairs of characters. Outside English, stop words and endings
+/// keep a good keyword match far from full, and short words make a poor one look better.
+fn shares_subject(cx: &Context<'_>, item: Item) -> bool {
+    let text = match item {
+        Item::Turn(id) => cx.rows.turn(id).map(|turn| turn.text),
+        Item::Memory(id) => cx.rows.memory(id).map(|memory| memory.content),
+    };
+    let text = text.unwrap_or_default();
+    let own = word_terms(&text[..text.floor_char_boundary(COMPARED_BYTES_MAX)]);
+    let weight = |term: &String| match term.chars().count() {
+        LONG_WORD_CHARS.. => 2,
+        length => usize::from(length > 1 && term.starts_with(is_unspaced)),
+    };
+    cx.terms
+        .iter()
+        .filter(|term| own.contains(*term))
+        .map(weight)
+        .sum::<usize>()
+        >= 2
 }
 
 /// The closeness that a hit needs. `None` if no hit has it, or the prompt says too little.
@@ -142,8 +166,7 @@ pub(super) fn keep_useful(cx: &Context<'_>, entries: &mut Vec<Entry>) {
                     !is_bare && !is_repeat && is_worth_telling(cx.source, &hit.memory)
                 }
                 Body::Turn(hit, other) => {
-                    let is_loose = hit.turn.text.len() > LOOSE_CUT_BYTES
-                        && closeness(cx, &entry.hit) < knob("K_CUT", CUT_FOR_ORDER);
+                    let is_loose = hit.turn.text.len() > LOOSE_CUT_BYTES && closeness(cx, &entry.hit) < CUT_FOR_ORDER;
                     let teaches = |hit: &TurnHit, other: Option<&TurnHit>| {
                         has_lesson(&hit.turn)
                             || other.is_some_and(|other| has_lesson(&other.turn))
@@ -167,7 +190,7 @@ fn goes_on(cx: &Context<'_>, turn: TurnId) -> bool {
             .get(stretch.matched + 1)
             .is_some_and(|next| next.is_on_subject)
     };
-    cx.request.thread_bytes > 0 && knob("K_GOES", 1.0) > 0.0 && Stretch::around(cx, turn).is_some_and(continues)
+    cx.request.thread_bytes > 0 && Stretch::around(cx, turn).is_some_and(continues)
 }
 
 /// The best stretch of the one conversation that clearly matches, if there is one.
@@ -195,23 +218,12 @@ fn clear_match(cx: &Context<'_>, is_first: bool) -> Option<Stretch> {
         hits.get(CONVERSATIONS_COMPARED - 1).map_or(0.0, |hit| hit.score),
     );
     let among_few = FEW_CONVERSATIONS.1 * (FEW_CONVERSATIONS.0 / count as f32).sqrt().min(1.0);
-    let share = among_few.max(if is_first {
-        knob("K_SHARE", CONVERSATION_SHARES.0)
+    let (share, lead) = if is_first {
+        FIRST_CONVERSATION
     } else {
-        knob("K_LATER", CONVERSATION_SHARES.1)
-    });
-    if knob("K_LOG", 0.0) > 0.0 {
-        eprintln!(
-            "CLEAR first={is_first} best={:.2} lead={:.2} terms={}/{} n={count} {:?}",
-            best.score,
-            best.score / fifth,
-            best.terms,
-            terms.len(),
-            &prompt[..prompt.floor_char_boundary(60)]
-        );
-    }
-    let is_clear =
-        best.score >= share.max(knob("K_LEAD", CONVERSATION_LEAD) * fifth) && best.terms >= CONVERSATION_TERMS_MIN;
+        LATER_CONVERSATION
+    };
+    let is_clear = best.score >= among_few.max(share).max(lead * fifth) && best.terms >= CONVERSATION_TERMS_MIN;
     let stretch = Stretch::around(cx, Some(best.turn).filter(|_| is_clear)?)?;
     // In a long conversation, the terms may be spread over unrelated work.
     let is_together = 2 * terms.iter().filter(|term| stretch.subject.has(term)).count() > best.terms;

@@ -23,13 +23,6 @@ const GAP_MAX: usize = 5;
 /// The terms of a usual turn.
 const TURN_TERMS: f32 = 40.0;
 
-pub(super) fn knob(name: &str, default: f32) -> f32 {
-    std::env::var(name)
-        .ok()
-        .and_then(|value| value.parse().ok())
-        .unwrap_or(default)
-}
-
 /// Terms, each with its weight and the number of turns that have it. One that no other text has says nothing here.
 #[derive(Clone, Default)]
 pub(super) struct Terms(BTreeMap<String, (f32, u32)>);
@@ -155,7 +148,7 @@ impl Stretch {
         let mut exchanges = follow(cx, &mut subject, before);
         // A later exchange may have named the terms of one in a gap.
         for gap in later.iter_mut().filter(|exchange| !exchange.is_on_subject) {
-            gap.is_on_subject = gap.terms.cohesion(&subject) >= knob("K_COHESION", COHESION_MIN);
+            gap.is_on_subject = gap.terms.cohesion(&subject) >= COHESION_MIN;
         }
         exchanges.reverse();
         let next = groups.get(own + later.len() + 1);
@@ -203,7 +196,7 @@ fn follow<'t>(cx: &Context<'_>, subject: &mut Terms, groups: impl Iterator<Item 
     let (mut exchanges, mut length) = (Vec::new(), 0);
     for turns in groups {
         let mut exchange = Exchange::read(cx, turns);
-        exchange.is_on_subject = exchange.terms.cohesion(subject) >= knob("K_COHESION", COHESION_MIN);
+        exchange.is_on_subject = exchange.terms.cohesion(subject) >= COHESION_MIN;
         if exchange.is_on_subject {
             subject.add(&exchange.terms);
             length = exchanges.len() + 1;

@@ -14,7 +14,7 @@ use waggle_language::passage::PassageFinder;
 
 use super::request::Context;
 use super::result::{Body, Entry, TurnHit};
-use super::stretch::{Exchange, Stretch, Terms, knob};
+use super::stretch::{Exchange, Stretch, Terms};
 use super::{excerpt, exchange, order};
 use crate::index::{Filter, Items};
 
@@ -154,7 +154,7 @@ fn amendments(cx: &Context<'_>, own: &Stretch) -> Vec<Stretch> {
         .into_iter()
         .filter(|hit| 3 * hit.terms >= terms.len() && cx.rows.turn_row(hit.turn).is_some_and(|turn| is_other(&turn)))
         .filter_map(|hit| Stretch::around(cx, hit.turn))
-        .filter(|other| other.subject.cosine(&own.subject) >= knob("K_AMEND", AMENDMENT_COSINE))
+        .filter(|other| other.subject.cosine(&own.subject) >= AMENDMENT_COSINE)
         .collect();
     found.sort_by_key(|other| std::cmp::Reverse(other.turn.observed_at));
     found.truncate(AMENDMENTS_MAX);

@@ -77,6 +77,13 @@ impl Site {
                 let why = format!("refused; the installed policy stays in force:\n{}", problems.join("\n"));
                 CallError::invalid("policy", why)
             })?;
+            // A gateway of an earlier release would go on sharing everything.
+            if file
+                .policy
+                .has_section(waggle_domain::governance::repositories::SECTION)
+            {
+                self.engine.require_format(FormatVersion::FIFTH)?;
+            }
             file.apply_to(policy);
             reply.warnings.clone_from(&file.warnings);
             reply.due = Some(self.preview(tenant.as_ref(), policy).await);

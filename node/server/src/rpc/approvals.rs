@@ -64,6 +64,14 @@ async fn decide(engine: &Arc<Engine>, mut request: DecideApprovalRequest) -> Res
     if request.approve {
         crate::guards::approvals::check_rules(&call, id).await?;
         let held = call.read(move |_, rows| Ok(rows.held(id))).await?;
+        // Apply knows credentials, and not whose they are.
+        if held
+            .as_ref()
+            .is_some_and(|held| held.principal != call.principal && call.is_own(&held.principal))
+        {
+            let why = "a write cannot be approved by its requester, under any credential; ask another administrator";
+            return Err(CallError::invalid("id", why));
+        }
         call.propose(command).await?;
         if let Some(Entry {
             principal,

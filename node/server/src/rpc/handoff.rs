@@ -3,6 +3,7 @@
 //! by sending it again.
 
 mod extraction;
+pub(super) mod home;
 mod input;
 mod sequence;
 
@@ -64,6 +65,9 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: HandoffRequest) -> Res
         },
     };
     handoff.call.linearize().await?;
+    if let Some(home) = home::elsewhere(&handoff.call, &handoff.scope).await? {
+        (handoff.scope.project, handoff.reply.is_elsewhere) = (home, true);
+    }
     let continues = !handoff.scope.session_id.is_empty() || request.first_position > 0;
     let mut sequence = Sequence::read(&handoff.call, &handoff.scope, &messages, continues).await?;
     if handoff.episodes {

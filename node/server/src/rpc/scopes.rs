@@ -23,9 +23,14 @@ const LOOKED_AT_MAX: usize = 20_000;
 /// How far ahead a client's clock may be.
 const CLOCK_SKEW: i64 = 5 * 60 * Millis::SECOND;
 
-pub(super) async fn handle(engine: &Arc<Engine>, request: ListScopesRequest) -> Result<ListScopesReply, CallError> {
+pub(super) async fn handle(engine: &Arc<Engine>, mut request: ListScopesRequest) -> Result<ListScopesReply, CallError> {
     let call = Call::new(engine, request.context.clone())?;
     call.linearize().await?;
+    if let Some(scope) = request.home_of.take() {
+        let scope = waggle_proto::wire::scope_of(Some(scope))?;
+        let home = super::handoff::home::elsewhere(&call, &scope).await?;
+        (request.project, request.project_only) = (home.unwrap_or(scope.project), true);
+    }
     call.read(move |_, rows| Ok(listed(rows, &request))).await
 }
 
@@ -37,6 +42,12 @@ fn listed(rows: TenantRows<'_>, request: &ListScopesRequest) -> ListScopesReply 
         Some(_) => rows.project(project).into_iter().collect(),
         None => rows.projects(LOOKED_AT_MAX),
     };
+    if request.project_only {
+        return ListScopesReply {
+            projects: projects.into_iter().map(project_info).collect(),
+            ..ListScopesReply::default()
+        };
+    }
     projects.sort_by_key(|project| std::cmp::Reverse(project.last_used_at));
     let mut sessions: Vec<Session> = rows.sessions(chosen, LOOKED_AT_MAX);
     let mut agents = rows.agents(LOOKED_AT_MAX);

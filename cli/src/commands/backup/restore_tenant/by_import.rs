@@ -243,9 +243,7 @@ impl<'a> TemporaryKey<'a> {
         privileged["restore"] = json!(true);
         let key = match admin.post("/api/admin/keys", &privileged) {
             // A gateway of release 0.1 has no personal projects.
-            Err(error) if format!("{error:#}").contains("unknown field 'restore'") => {
-                admin.post("/api/admin/keys", &body)?
-            }
+            Err(error) if Failure::from_error(&error).is_about("restore") => admin.post("/api/admin/keys", &body)?,
             key => key?,
         };
         let text = |name: &str| key[name].as_str().unwrap_or_default();

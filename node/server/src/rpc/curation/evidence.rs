@@ -8,7 +8,7 @@ use waggle_domain::state::command::{NewEvidence, NewSpan};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::deleted::deleted_spans;
 use waggle_language::extract::secrets::find_secrets;
-use waggle_language::overlap::is_worded_from;
+use waggle_language::overlap::{is_worded_from, reverses};
 use waggle_language::quotation::{borrows, copies, is_mostly_kept, typed, unquoted};
 use waggle_language::text::cues::informative_terms;
 use waggle_recall::episode::is_of_episode;
@@ -72,7 +72,7 @@ impl Quote {
             _ => append(&mut own, &self.turn.text),
         }
         // The quote may be from the middle of a long message.
-        is_worded_from(note, &format!("{own}{}", self.evidence.text))
+        is_worded_from(note, &format!("{own}{}", self.evidence.text)) && !reverses(note, &self.turn.text)
     }
 }
 

@@ -25,6 +25,8 @@ pub(super) struct Given {
     pub(super) content: Fingerprint,
     /// The content of a prompt under the other of the roles `user` and `system`.
     pub(super) as_other_prompt: Option<Fingerprint>,
+    /// Its content before masking, if a hook or an import derived its ID from that. Any text under that ID is the same message.
+    pub(super) unmasked: Option<Fingerprint>,
     pub(super) role: Role,
     pub(super) text: String,
     pub(super) observed_at: Millis,
@@ -71,6 +73,17 @@ pub(super) fn checked(
     Ok((given, repeated))
 }
 
+/// `ROLE HASH COUNT`
+fn derived_from(id: &str) -> Option<Fingerprint> {
+    let parts: Vec<&str> = id.trim_end_matches('+').split(' ').collect();
+    match parts.as_slice() {
+        [role, hash, count] if role.parse::<Role>().is_ok() && hash.len() == 16 && count.parse::<u64>().is_ok() => {
+            u64::from_str_radix(hash, 16).ok().map(Fingerprint)
+        }
+        _ => None,
+    }
+}
+
 fn check_one(index: usize, message: HandoffMessage, first_position: u64, now: Millis) -> Result<Given, CallError> {
     let wrong = |field: &str, why: String| Err(CallError::invalid(&format!("messages[{index}].{field}"), why));
     let role = u8::try_from(message.role).ok().and_then(Role::from_number);
@@ -113,6 +126,7 @@ fn check_one(index: usize, message: HandoffMessage, first_position: u64, now: Mi
         index,
         identity: identity_of(named, role, &text),
         content: content_of(role, &text),
+        unmasked: derived_from(&id),
         as_other_prompt: match role {
             Role::User => Some(content_of(Role::System, &text)),
             Role::System => Some(content_of(Role::User, &text)),

@@ -55,7 +55,13 @@ impl Sequence {
                 .iter()
                 .map(|one| {
                     let other = one.as_other_prompt.filter(|_| is_episode).unwrap_or(one.content);
-                    (one.index, one.identity, [one.content, other], one.role)
+                    (
+                        one.index,
+                        one.identity,
+                        [one.content, other],
+                        one.role,
+                        one.unmasked.filter(|_| is_episode),
+                    )
                 })
                 .collect();
             let (project, session) = (project.clone(), scope.session_id.clone());
@@ -63,17 +69,22 @@ impl Sequence {
                 .read(move |_, rows| {
                     asked
                         .into_iter()
-                        .map(|(index, identity, contents, role)| {
+                        .map(|(index, identity, contents, role, unmasked)| {
                             let turn = rows.message(&project, &session, identity);
                             let message = turn.and_then(|turn| rows.message_of(turn));
-                            if message.is_some_and(|message| !contents.contains(&message.content)) {
+                            if message.is_some_and(|message| unmasked.is_none() && !contents.contains(&message.content))
+                            {
                                 return Err(CallError::message_id_reused(index));
                             }
                             let mark = |content| ErasedId::of_message(&project, &session, identity, content);
-                            let erased =
-                                message.is_none() && contents.into_iter().any(|content| rows.is_erased(mark(content)));
+                            // Other IDs, such as numbers, recur in other people's conversations.
+                            let anywhere = unmasked.map(|_| ErasedId::of_conversation_message(&session, identity));
+                            let mut marks = contents.into_iter().chain(unmasked).map(mark).chain(anywhere);
+                            let erased = message.is_none() && marks.any(|mark| rows.is_erased(mark));
                             // Nothing is extracted from a prompt that is stored as a program's.
-                            let is_other = message.is_some_and(|message| message.content != contents[0]);
+                            let is_other = message.is_some_and(|message| {
+                                message.content != contents[0] && message.content == contents[1]
+                            });
                             Ok(Place {
                                 role: if is_other { Role::System } else { role },
                                 turn: message.and(turn),

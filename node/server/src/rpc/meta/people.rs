@@ -1,12 +1,17 @@
 //! Changes and reads the people of a tenant.
 
+use std::collections::BTreeSet;
+
 use waggle_domain::base::format::FormatVersion;
-use waggle_domain::base::id::Principal;
+use waggle_domain::base::id::{Principal, TenantId};
 use waggle_domain::cluster::meta::{ApiKey, ShardId};
 use waggle_domain::cluster::people::{ChangePeople, KeyOwner, PeopleChange, Person, PersonKind};
+use waggle_domain::cluster::sign_in::SignInRecord;
+use waggle_domain::governance::policy::Policies;
+use waggle_domain::governance::repositories::Repositories;
 use waggle_domain::query::people::People;
 use waggle_domain::state::command::Command;
-use waggle_domain::state::tables::ReadTables;
+use waggle_domain::state::tables::{Key, ReadTables, ShardKey, typed};
 use waggle_proto::log::decode_people;
 use waggle_proto::wire::{self, KeyInfo, PeopleReply, PeopleRequest, PersonInfo, person_info};
 
@@ -17,6 +22,8 @@ use crate::error::CallError;
 const PEOPLE_PER_PAGE: usize = 1_000;
 /// Credentials that travel with a person who was not asked for by ID.
 const CREDENTIALS_MAX: usize = 64;
+/// People among whom equal names are told apart.
+const NAMES_COMPARED_MAX: usize = 10_000;
 
 pub(super) async fn handle(calls: &MetaCalls, request: PeopleRequest) -> Result<PeopleReply, CallError> {
     let (engine, tenant) = (&calls.engine, tenant_of(&request.tenant)?);
@@ -28,7 +35,7 @@ pub(super) async fn handle(calls: &MetaCalls, request: PeopleRequest) -> Result<
         calls
             .propose(request.principal.clone(), Command::ChangePeople(Box::new(change)))
             .await?;
-    } else if request.authors.is_empty() || engine.shard(ShardId::META)?.status().is_led {
+    } else if (request.authors.is_empty() && !request.sharing) || engine.shard(ShardId::META)?.status().is_led {
         // Without a leader nobody can be removed, so a replica may say who is who.
         calls.linearize().await?;
         let format = engine.placement.load().format;
@@ -37,7 +44,10 @@ pub(super) async fn handle(calls: &MetaCalls, request: PeopleRequest) -> Result<
             .await?;
     }
     calls
-        .read(move |tables| read(People::new(tables, &tenant), request))
+        .read(move |tables| PeopleReply {
+            sharing: request.sharing.then(|| sharing(tables, &tenant)),
+            ..read(People::new(tables, &tenant), request)
+        })
         .await
 }
 
@@ -57,6 +67,34 @@ fn read(people: People<'_>, request: PeopleRequest) -> PeopleReply {
         .chain(named.map(|person| info(people, person, usize::MAX)))
         .collect(),
         owners: request.authors.into_iter().filter_map(owner).collect(),
+        sharing: None,
+    }
+}
+
+fn sharing(tables: &dyn ReadTables, tenant: &TenantId) -> wire::Sharing {
+    let policies = Policies {
+        tenant: typed::tenant_policy(tables, tenant),
+        cluster: typed::cluster_policy(tables),
+    };
+    let (list, mut names) = (Repositories::of(&policies), BTreeSet::new());
+    let created_at = typed::tenant_info(tables, tenant).map(|info| info.created_at);
+    let people = People::new(tables, tenant).after("", NAMES_COMPARED_MAX).into_iter();
+    let repeated = people
+        .map(|person| person.name.to_lowercase())
+        .filter(|name| !names.insert(name.clone()));
+    let absence = |person: &str| {
+        Key::Shard(ShardKey::SignIn(SignInRecord::key(
+            "absence",
+            &format!("{tenant} {person}"),
+        )))
+    };
+    wire::Sharing {
+        common_names: repeated.collect::<BTreeSet<_>>().into_iter().collect(),
+        has_readmitted: !tables.scan(&absence(""), &absence("~"), 1).is_empty(),
+        has_list: list.shared.is_some(),
+        repositories: list.shared.unwrap_or_default(),
+        aliases: list.aliases,
+        refuses_other_case: policies.refuses_other_case(typed::format(tables), created_at.unwrap_or_default()),
     }
 }
 

@@ -97,7 +97,7 @@ impl Import {
         if call.permissions.is_some() {
             return Err(crate::guards::permissions::needs_unrestricted());
         }
-        let reader = Reader::new(&head, &call.principal)?;
+        let reader = Reader::new(&head, &call.principal, &call.viewer)?;
         Ok(Self {
             batch: Batch::default(),
             tried: Vec::new(),

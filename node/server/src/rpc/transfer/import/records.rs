@@ -1,10 +1,14 @@
 //! From encoded records to records that may be proposed: read, checked, and decided about.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use parking_lot::Mutex;
 use waggle_domain::base::id::{ErasedId, MemoryId, Principal};
-use waggle_domain::base::scope::Scope;
+use waggle_domain::base::owner::person_of;
+use waggle_domain::base::scope::{Scope, name_key};
+use waggle_domain::governance::repositories::Repositories;
+use waggle_domain::governance::viewer::Viewer;
 use waggle_domain::graph::memory::Memory;
 use waggle_domain::graph::record::Record;
 use waggle_domain::query::erased::without_erased;
@@ -46,6 +50,9 @@ pub(super) struct Reader {
     accepts_unsearched: bool,
     /// The memories that an erasure has named, whose later parts do not show it.
     named: Mutex<BTreeSet<MemoryId>>,
+    importer: Arc<Viewer>,
+    /// The importer has chosen that everything applies to every repository.
+    is_for_all: bool,
 }
 
 /// Records with their sizes.
@@ -57,7 +64,7 @@ pub(super) struct Read {
 }
 
 impl Reader {
-    pub(super) fn new(head: &ImportHead, importer: &Principal) -> Result<Self, CallError> {
+    pub(super) fn new(head: &ImportHead, importer: &Principal, viewer: &Arc<Viewer>) -> Result<Self, CallError> {
         if let Some(project) = &head.project
             && (project.len() > Scope::FIELD_BYTES_MAX || project.contains('\0'))
         {
@@ -94,6 +101,8 @@ impl Reader {
             accepts_unsearched: head.accept_unsearched,
             named: Mutex::default(),
             undelete: head.undelete.then(Mutex::default),
+            importer: Arc::clone(viewer),
+            is_for_all: head.project.as_deref() == Some(""),
         })
     }
 
@@ -113,6 +122,7 @@ impl Reader {
             erased: Vec::new(),
             renamed: Vec::new(),
         };
+        let list = Repositories::of(&rows.policies());
         for bytes in encoded {
             let mut record = decode_record(&bytes)
                 .map_err(|malformed| CallError::invalid("records", format!("a record cannot be read: {malformed}")))?;
@@ -135,7 +145,12 @@ impl Reader {
                     to: to.bytes().to_vec(),
                 });
             }
-            let Some(record) = self.still_known(rows, record, &mut read.erased) else {
+            let personal = Preparation {
+                project: self.personal_project(&list, &record)?,
+                ..Preparation::default()
+            };
+            let moves = self.preparation.project.is_some() || personal.project.is_some();
+            let Some(record) = self.still_known(rows, record, moves, &mut read.erased) else {
                 continue;
             };
             if let Record::Memory(record) = &record
@@ -149,7 +164,11 @@ impl Reader {
                 });
             }
             let record = self.claimed(record)?;
-            let Some(mut record) = self.preparation.prepare(record) else {
+            let Some(mut record) = self
+                .preparation
+                .prepare(record)
+                .and_then(|record| personal.prepare(record))
+            else {
                 continue;
             };
             let masked = pass.masked();
@@ -165,6 +184,34 @@ impl Reader {
             }
         }
         Ok(read)
+    }
+
+    /// Where a record goes that was personal, or whose project the tenant has not listed: into the importer's personal memory.
+    fn personal_project(&self, list: &Repositories, record: &Record) -> Result<Option<String>, CallError> {
+        let project = match record {
+            _ if self.importer.is_privileged => return Ok(None),
+            Record::Session(session) => &session.project,
+            Record::Turn(turn, _) => &turn.scope.project,
+            Record::Memory(record) => &record.memory.scope.project,
+            Record::Link(_) | Record::Redirect(_) | Record::Tombstone(..) => return Ok(None),
+        };
+        let chosen = if self.is_for_all {
+            Some("")
+        } else {
+            self.preparation.project.as_deref()
+        };
+        match &self.importer.person {
+            Some(person) => {
+                let placed = list.imported(person, project, chosen);
+                Ok((placed != chosen.unwrap_or(project)).then_some(placed))
+            }
+            None if person_of(&name_key(project)).is_some() => {
+                let why =
+                    "the file has somebody's personal memory, which only a credential with personal memory can import";
+                Err(CallError::rejected("authorization_failed", why))
+            }
+            None => Ok(None),
+        }
     }
 
     /// Whether an erasure by author, session or project has named a part of the record, or took the end of a link.
@@ -183,9 +230,14 @@ impl Reader {
 
     /// A record without what was erased here. Apply leaves that out itself, unless the record gets another id or project
     /// before.
-    fn still_known(&self, rows: TenantRows<'_>, record: Record, erased: &mut Vec<MemoryId>) -> Option<Record> {
-        let moves = matches!(record, Record::Session(_)) && self.preparation.project.is_some();
-        let is_renamed = self.preparation.new_ids || moves;
+    fn still_known(
+        &self,
+        rows: TenantRows<'_>,
+        record: Record,
+        moves: bool,
+        erased: &mut Vec<MemoryId>,
+    ) -> Option<Record> {
+        let is_renamed = self.preparation.new_ids || (moves && matches!(record, Record::Session(_)));
         if !is_renamed {
             return Some(record);
         }

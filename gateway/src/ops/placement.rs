@@ -1,0 +1,150 @@
+//! Decides which project a call means, and so who can read what it stores.
+
+use std::time::Duration;
+
+use waggle_config::limits::SCOPE_PART_BYTES_MAX;
+use waggle_domain::base::owner::is_end_user;
+use waggle_domain::base::scope::name_key;
+use waggle_domain::governance::repositories::{ALL, personal_project};
+use waggle_proto::wire;
+
+use super::operation::ProjectUse;
+use crate::auth::Caller;
+use crate::fault::Fault;
+use crate::route::Call;
+use crate::sharing::not_listed;
+use crate::state::App;
+
+/// How long a read that needs no leader waits for one to look a name up.
+const BOUNDED_LOOKUP_TIME: Duration = Duration::from_millis(500);
+
+#[derive(Default)]
+pub(super) struct Placed {
+    /// `None` if the call has no project.
+    pub(super) project: Option<String>,
+    pub(super) warning: Option<String>,
+}
+
+impl From<String> for Placed {
+    fn from(project: String) -> Self {
+        Self {
+            project: Some(project),
+            warning: None,
+        }
+    }
+}
+
+pub(super) async fn place(
+    app: &App,
+    caller: &Caller,
+    purpose: ProjectUse,
+    given: Option<String>,
+) -> Result<Placed, Fault> {
+    let mut project = given.clone().unwrap_or_default();
+    caller.resolve_project(&mut project)?;
+    let key = name_key(&project);
+    let removes = purpose == ProjectUse::Removes;
+    if key == ALL && removes {
+        return Err(Fault::validation(
+            "project",
+            "`.all` is no project, so delete its memories one by one",
+        ));
+    }
+    if key == ALL {
+        return Ok(String::new().into());
+    }
+    let unchanged = |project: String| Placed {
+        project: (given.is_some() || !project.is_empty()).then_some(project),
+        warning: None,
+    };
+    // Validation refuses a name that is too long.
+    if (key.is_empty() && !matches!(purpose, ProjectUse::Stores | ProjectUse::Imports))
+        || purpose == ProjectUse::Groups
+        || project.len() > SCOPE_PART_BYTES_MAX
+    {
+        return Ok(unchanged(project));
+    }
+    let sharing = app.sharing.of(app, &caller.tenant).await?;
+    if is_end_user(&key) {
+        let warning = other_case(app, caller, purpose, &project).await?;
+        if let Some(what) = warning.as_ref().filter(|_| sharing.refuses_other_case) {
+            return Err(Fault::validation("project", what.clone()));
+        }
+        return Ok(Placed {
+            project: Some(project),
+            warning: warning.map(|what| format!("user_id_case: {what}")),
+        });
+    }
+    let (list, person) = (&sharing.repositories, caller.person());
+    let resolved = list.resolve(&project).to_owned();
+    let is_stored = async |name: &str| Ok::<_, Fault>(stored_name(app, caller, purpose, name).await?.is_some());
+    let own = person.as_ref().filter(|_| !list.admits(&resolved));
+    let own = own.map(|person| personal_project(person, &resolved));
+    // A removal never takes another project than the one that is stored under its name.
+    if removes && (own.is_some() || resolved != project) && is_stored(&project).await? {
+        let warning = match own {
+            Some(own) if is_stored(&own).await? => {
+                Some(format!("this was the shared project; your personal one is {own}"))
+            }
+            _ => None,
+        };
+        return Ok(Placed {
+            project: Some(project),
+            warning,
+        });
+    }
+    let stores = matches!(purpose, ProjectUse::Stores | ProjectUse::Imports);
+    match own {
+        // The node places each record of the file.
+        Some(_) if purpose == ProjectUse::Imports && given.is_none() => Ok(Placed::default()),
+        // What was shared under this name before there was a list stays within reach.
+        Some(own) if !stores && !is_stored(&own).await? && is_stored(&resolved).await? => Ok(resolved.into()),
+        Some(own) => Ok(own.into()),
+        None if stores && caller.is_unclaimed() && !list.admits(&resolved) => Err(not_listed()),
+        None => Ok(unchanged(resolved)),
+    }
+}
+
+/// The spelling under which a project is stored.
+async fn stored_name(app: &App, caller: &Caller, purpose: ProjectUse, project: &str) -> Result<Option<String>, Fault> {
+    let request = wire::ListScopesRequest {
+        project: project.to_owned(),
+        project_only: true,
+        ..Default::default()
+    };
+    let is_bounded = purpose == ProjectUse::SelectsBounded;
+    let time = if is_bounded {
+        BOUNDED_LOOKUP_TIME
+    } else {
+        app.limits.call_time_default()
+    };
+    let call = Call::new(
+        uuid::Uuid::now_v7().to_string(),
+        0,
+        tokio::time::Instant::now() + time,
+        false,
+    );
+    match Box::pin(app.cluster.call(caller, &call, request)).await {
+        Ok(found) => Ok(found.projects.into_iter().next().map(|project| project.name)),
+        Err(_) if is_bounded => Ok(None),
+        Err(fault) => Err(fault),
+    }
+}
+
+/// What is wrong, if an end user is stored whose ID differs only in case. Project names ignore case, so the two would be one.
+async fn other_case(app: &App, caller: &Caller, purpose: ProjectUse, project: &str) -> Result<Option<String>, Fault> {
+    let id = |name: &str| name.trim().rsplit('/').next().unwrap_or_default().to_owned();
+    let (own, key) = (id(project), (caller.tenant.clone(), name_key(project)));
+    let has_no_case = own.to_lowercase() == own.to_uppercase();
+    if purpose == ProjectUse::Erases || has_no_case || app.sharing.end_users.get(&key).is_some_and(|known| known == own)
+    {
+        return Ok(None);
+    }
+    let Some(stored) = stored_name(app, caller, purpose, project).await?.map(|name| id(&name)) else {
+        return Ok(None);
+    };
+    app.sharing.end_users.insert(key, stored.clone());
+    let what = "an end user is stored whose ID differs from this one only in case; use that spelling for the same user, and \
+                for another user encode IDs in one case, for example as hexadecimal digits";
+    Ok((stored != own).then(|| what.to_owned()))
+}

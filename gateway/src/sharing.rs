@@ -1,0 +1,153 @@
+//! What a gateway knows of a tenant's rules on who may read a write.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use moka::sync::Cache;
+use serde::{Deserialize, Serialize};
+use waggle_config::limits::KEYS_CACHED_MAX;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::people::PersonKind;
+use waggle_domain::governance::repositories::Repositories;
+use waggle_proto::wire::PeopleRequest;
+
+use crate::auth::Caller;
+use crate::fault::Fault;
+use crate::oauth::store::{Kind, Stored};
+use crate::state::App;
+
+/// How long they are used without asking again. While the meta shard does not respond, the last known ones stay.
+const FRESH: Duration = Duration::from_secs(3);
+const REFRESH_TIME_MAX: Duration = Duration::from_secs(1);
+/// How long a stored end user's spelling is trusted.
+const SPELLING_KEPT: Duration = Duration::from_secs(60);
+/// Absences of one person that are kept, and for how long.
+const ABSENCES_MAX: usize = 32;
+const ABSENCE_KEPT: i64 = 3_650 * Millis::DAY;
+
+#[derive(Default)]
+pub(crate) struct Sharing {
+    pub(crate) repositories: Repositories,
+    pub(crate) refuses_other_case: bool,
+    /// In lower case, the names that more than one person has.
+    pub(crate) common_names: BTreeSet<String>,
+    absences: Vec<Stored<Absences>>,
+}
+
+/// The periods in which a readmitted person was removed.
+#[derive(Default, Serialize, Deserialize)]
+struct Absences(Vec<(i64, i64)>);
+
+impl Kind for Absences {
+    const NAME: &str = "absence";
+    const KEPT_MAX: u64 = 100_000;
+}
+
+impl Sharing {
+    pub(crate) fn was_absent(&self, person: &str, at: Millis) -> bool {
+        let own = self.absences.iter().filter(|stored| stored.name.ends_with(person));
+        own.flat_map(|stored| &stored.value.0)
+            .any(|(from, to)| (*from..*to).contains(&at.0))
+    }
+}
+
+pub(crate) struct SharingCache {
+    tenants: Cache<TenantId, (Duration, Arc<Sharing>)>,
+    /// The stored spelling of an end user's ID, by the key of their project.
+    pub(crate) end_users: Cache<(TenantId, String), String>,
+}
+
+impl SharingCache {
+    pub(crate) fn new() -> Self {
+        Self {
+            tenants: Cache::new(KEYS_CACHED_MAX as u64),
+            end_users: Cache::builder()
+                .max_capacity(KEYS_CACHED_MAX as u64)
+                .time_to_live(SPELLING_KEPT)
+                .build(),
+        }
+    }
+
+    /// Fails only if the meta shard does not respond and the tenant is new to this gateway: a guess could share private text.
+    pub(crate) async fn of(&self, app: &App, tenant: &TenantId) -> Result<Arc<Sharing>, Fault> {
+        // Its format says whether there can be a list.
+        let deadline = tokio::time::Instant::now() + app.limits.call_time_default();
+        app.cluster.placement(deadline).await?;
+        let now = app.clock.monotonic();
+        let sharing = match self.tenants.get(tenant) {
+            _ if !app.auth.people.are_kept() => return Ok(Arc::default()),
+            Some((at, known)) if now.saturating_sub(at) < FRESH => return Ok(known),
+            Some((_, known)) => {
+                // Other calls go on with what is known.
+                self.tenants.insert(tenant.clone(), (now, Arc::clone(&known)));
+                let fetched = tokio::time::timeout(REFRESH_TIME_MAX, Box::pin(fetch(app, tenant))).await;
+                fetched.ok().and_then(Result::ok).unwrap_or(known)
+            }
+            None => Box::pin(fetch(app, tenant)).await?,
+        };
+        self.tenants.insert(tenant.clone(), (now, Arc::clone(&sharing)));
+        Ok(sharing)
+    }
+
+    /// After a change through this gateway. `None` stands for every tenant.
+    pub(crate) fn forget(&self, tenant: Option<&TenantId>) {
+        match tenant {
+            Some(tenant) => self.tenants.invalidate(tenant),
+            None => self.tenants.invalidate_all(),
+        }
+    }
+}
+
+impl Caller {
+    /// Whether nobody has said if this is a person's credential or a service's.
+    pub(crate) fn is_unclaimed(&self) -> bool {
+        self.kind().is_none_or(|kind| kind == PersonKind::Unclaimed)
+    }
+}
+
+pub(crate) fn not_listed() -> Fault {
+    let what = "your organisation has not listed this project, and this key has no personal memory to keep it in; if the key is \
+                yours alone, run `waggle whoami --claim`";
+    Fault::new("repository_not_listed", what).with_field("project")
+}
+
+async fn fetch(app: &App, tenant: &TenantId) -> Result<Arc<Sharing>, Fault> {
+    let request = PeopleRequest {
+        tenant: tenant.to_string(),
+        sharing: true,
+        ..PeopleRequest::default()
+    };
+    let found = app.auth.people.send(request).await?.sharing.unwrap_or_default();
+    let absences = match found.has_readmitted {
+        true => Stored::between(app, &format!("{tenant} "), &format!("{tenant} ~")).await?,
+        false => Vec::new(),
+    };
+    Ok(Arc::new(Sharing {
+        repositories: Repositories::new(found.has_list.then_some(found.repositories), found.aliases),
+        refuses_other_case: found.refuses_other_case,
+        common_names: found.common_names.into_iter().collect(),
+        absences,
+    }))
+}
+
+/// Notes that a person was removed from then until now.
+pub(crate) async fn note_absence(app: &App, tenant: &TenantId, person: &str, removed_at: i64) -> Result<(), Fault> {
+    let (name, now) = (format!("{tenant} {person}"), app.clock.wall());
+    let mut stored = Stored::get(app, &name)
+        .await?
+        .unwrap_or_else(|| Stored::new(name, Absences::default(), now));
+    let periods = &mut stored.value.0;
+    periods.retain(|(from, _)| *from != removed_at);
+    periods.push((removed_at, now.0));
+    periods.drain(..periods.len().saturating_sub(ABSENCES_MAX));
+    stored.expires_at = now.plus(ABSENCE_KEPT);
+    match stored.save(app, None).await? {
+        true => Ok(()),
+        false => Err(Fault::new(
+            "version_conflict",
+            "somebody else is readmitting this person; try again",
+        )),
+    }
+}
