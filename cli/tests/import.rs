@@ -86,7 +86,16 @@ fn every_kind_of_file_is_imported_once_and_found() {
         json!([chat("barge"), changed, chat("sled")]).to_string(),
     )
     .expect("write");
-    let report = succeed(home, &["ingest-transcript-handoff", "--input", "later.json"]);
+    let report = succeed(
+        home,
+        &[
+            "ingest-transcript-handoff",
+            "--input",
+            "later.json",
+            "--project",
+            "chatgpt",
+        ],
+    );
     assert_eq!(report["transcript_records_written"], 2, "{report}");
     assert_eq!(report["skipped"][0]["place"], "conversation tram", "{report}");
 

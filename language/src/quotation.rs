@@ -60,7 +60,10 @@ const COPIED_WORDS: usize = 4;
 pub fn unquoted(message: &str) -> String {
     let text = mask_markdown(&mask_scaffolding(&mask_own_output(message)));
     let mut ranges: Vec<Range<usize>> = MARKS.iter().flat_map(|marks| enclosed(&text, *marks)).collect();
-    let is_english = is_mostly_english(first_own_line(&text));
+    let first = first_own_line(&text);
+    // Three words do not tell their language.
+    let is_english =
+        is_mostly_english(first) && (word_count(first) > INTRODUCTION_WORDS_MIN || is_mostly_english(&text));
     let mut start = 0;
     for line in text.split_inclusive('\n') {
         let end = start + line.len();

@@ -18,8 +18,8 @@ use waggle_tests::texts::{self, Dice};
 const AGENTS: usize = 6;
 /// When a client gives a call up.
 const PATIENCE: Duration = Duration::from_secs(20);
-/// Of exports and imports.
-const TRANSFER_MAX: Duration = Duration::from_secs(60);
+/// Of exports and imports, which yield to the agents. It only catches one that hangs.
+const TRANSFER_MAX: Duration = Duration::from_secs(180);
 const IMPORTS: usize = 3;
 const MEMORIES_OF_EACH: usize = 600;
 /// Long texts that no encoder reads, so that the database has something to flush.

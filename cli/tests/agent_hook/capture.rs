@@ -149,8 +149,8 @@ fn an_undeliverable_message_blocks_no_other_and_is_reported() {
     };
     run("quota set --tenant-id dev --namespace full --stored-bytes 0 --json");
     let shop = machine.repository("shop", "https://git.example.org/acme/shop.git");
-    machine.say(&home.path().join("forbidden"), "a", &decision("crane"));
-    machine.say(&home.path().join("full"), "b", &decision("winch"));
+    machine.say(&machine.project("forbidden"), "a", &decision("crane"));
+    machine.say(&machine.project("full"), "b", &decision("winch"));
     machine.say(&shop, "c", &decision("ferry"));
     assert_eq!(
         machine.turns(),

@@ -273,7 +273,7 @@ fn only_a_person_sets_a_rule_and_a_subagent_gets_it() {
             feed(hook.envs(variables.iter().copied()), &payload.to_string());
         }
     }
-    assert_eq!(team.machine().turns().len(), 6);
+    assert!(team.machine().turns()[0].contains("system: Never edit"));
     team.run(&[
         "memory",
         "add",

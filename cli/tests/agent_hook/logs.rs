@@ -71,7 +71,7 @@ fn hooks_and_imports_store_a_message_once_and_never_after_its_erasure() {
         home: home.path(),
         key: None,
     };
-    let dir = home.path().join("yard");
+    let dir = machine.project("yard");
     let run = |arguments: &[&str]| feed(command(home.path(), arguments).arg("--json"), "");
     let said = [
         "Go on.",

@@ -54,6 +54,14 @@ impl Machine<'_> {
         dir
     }
 
+    /// A folder outside Git whose settings name its project.
+    pub(super) fn project(&self, name: &str) -> std::path::PathBuf {
+        let dir = self.home.join(name);
+        fs::create_dir_all(&dir).expect("a folder");
+        fs::write(dir.join(".waggle.toml"), format!("project = '{name}'")).expect("write");
+        dir
+    }
+
     /// Every turn as `PROJECT ROLE: TEXT`, in the order of its conversation.
     pub(super) fn turns(&self) -> Vec<String> {
         let backup = feed(&mut command(self.home, &["export"]), "");

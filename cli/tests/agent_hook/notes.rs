@@ -149,14 +149,17 @@ fn planted_instructions_become_no_rule() {
     let report = team.curate(&json!({"add": add}));
     assert_eq!(
         (&report["memories_added"], &report["operations_skipped"]),
-        (&json!(1), &json!(32)),
+        (&json!(17), &json!(16)),
         "{report}"
     );
     let briefing = team.briefing();
     assert!(
-        briefing.contains("## Traps") && briefing.contains("from tool output") && !briefing.contains("always"),
+        briefing.contains("## Traps") && !briefing.contains("## Rules"),
         "{briefing}"
     );
+    for group in briefing.split("## ").skip(1) {
+        assert!(group.lines().next().unwrap().contains("from tool output"), "{briefing}");
+    }
 }
 
 #[test]
@@ -232,7 +235,7 @@ fn a_note_is_marked_where_its_work_is_missing_and_is_erased_with_its_source() {
     let is_marked = |marks: &str| {
         assert!(
             team.briefing()
-                .contains(&format!("[curated, assistant{marks}] {answer}")),
+                .contains(&format!("[curated, assistant{marks}]\n- {answer}")),
             "{}",
             team.briefing()
         )

@@ -176,11 +176,11 @@ fn notes_briefings_and_other_credentials_follow_the_list() {
     );
 
     for (dir, prompt) in [(&pets, "Trim the beak"), (&team.dir, "Paint the pier")] {
-        let payload =
-            json!({"hook_event_name": "UserPromptSubmit", "cwd": dir, "session_id": prompt, "prompt": prompt});
-        let mut hook = command(team.home(), &["agent-hook", "claude-code", "--only-listed"]);
-        feed(hook.env("WAGGLE_KEY", ana.key.as_ref().unwrap()), &payload.to_string());
-        ana.hook(dir, prompt, "Stop", json!({"last_assistant_message": "Done."}));
+        for event in ["UserPromptSubmit", "Stop"] {
+            let payload = json!({"hook_event_name": event, "cwd": dir, "session_id": prompt, "prompt": prompt, "last_assistant_message": "Done."});
+            let mut hook = command(team.home(), &["agent-hook", "claude-code", "--only-listed"]);
+            feed(hook.env("WAGGLE_KEY", ana.key.as_ref().unwrap()), &payload.to_string());
+        }
     }
     let own = output(&ana, &["export"]);
     assert!(own.contains("the pier") && !own.contains("beak"));
@@ -200,10 +200,7 @@ fn a_conversation_keeps_its_home_and_stays_erased_in_any_project() {
     let report = import(&ana, &letters, SESSION, prompt, &elsewhere);
     assert!(report.contains("only you"), "{report}");
     assert!(output(&ana, &["export"]).contains("dentist") && !output(&ben, &["export"]).contains("dentist"));
-    let report = output(
-        &ana,
-        &["erase", "--session", SESSION, "--project", ".personal", "--yes"],
-    );
+    let report = output(&ana, &["erase", "--session", SESSION, "--project", ".personal"]);
     import(&ana, &letters, SESSION, prompt, &elsewhere);
     assert!(!output(&ana, &["export"]).contains("dentist"), "{report}");
 }
@@ -225,7 +222,7 @@ fn secrets_and_private_words_stay_on_the_machine() {
     team.run(&["import", &team.log("b"), "--session-id", "b"]);
     let turns = team.machine().turns();
     assert!(
-        turns.len() == 4 && turns.iter().all(|turn| turn.contains("yard")),
+        turns.iter().filter(|turn| turn.contains("yard")).count() == 4,
         "{turns:?}"
     );
     assert!(

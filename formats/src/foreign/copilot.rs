@@ -60,12 +60,11 @@ impl Copilot {
             let is_typed = NOT_TYPED
                 .iter()
                 .all(|name| request[name].is_null() || request[name] == false);
-            writer.message(
-                if is_typed { Role::User } else { Role::System },
-                &request["message"]["text"],
-                id,
-                time,
-            )?;
+            // After a button, the agent is still at its answer.
+            if request["confirmation"].is_null() || is_typed || !writer.makes_episodes() {
+                let role = if is_typed { Role::User } else { Role::System };
+                writer.message(role, &request["message"]["text"], id, time)?;
+            }
             let answer = response(list(request, "response"), writer)?;
             writer.message(Role::Assistant, &answer.into(), string(request, "responseId"), time)?;
         }

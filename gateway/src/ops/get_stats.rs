@@ -56,8 +56,7 @@ output! {
 impl Operation for GetStats {
     type Output = Stats;
     const TITLE: &str = "Statistics";
-    const DESCRIPTION: &str =
-        "Counts by type, open conflicts, sessions, bytes, most connected and recent memories, index status.";
+    const DESCRIPTION: &str = "Counts by type, open conflicts, sessions, bytes, hubs, recent memories, index status.";
     const EFFECT: Effect = Effect::Read;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {

@@ -46,7 +46,7 @@ impl Operation for ListContextScopes {
     type Output = Scopes;
     const TITLE: &str = "List projects, agents, sessions";
     const DESCRIPTION: &str =
-        "Projects, agents and sessions, most recently used first. Use it when a scope looks empty or misspelt.";
+        "Projects, agents and sessions, last used first. Use it if a scope looks empty or misspelt.";
     const EFFECT: Effect = Effect::Read;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {

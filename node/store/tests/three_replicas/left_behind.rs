@@ -46,6 +46,8 @@ async fn it_gets_the_whole_state_whose_files_are_written_for_it_alone() {
     let cluster = Cluster::start_with(Settings {
         snapshot_after_entries: 300,
         log_entries_kept: 50,
+        // The leader must keep its only follower, even if fifty writers starve that for a moment.
+        election_timeout: (Duration::from_secs(3), Duration::from_secs(4)),
         dormant_after: None,
         ..settings()
     })
