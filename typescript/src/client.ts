@@ -16,7 +16,7 @@ import type {
     Erased,
     Filters,
     Id,
-    Kind,
+    KindOrAlias,
     ListOptions,
     Memory,
     MemoryHit,
@@ -63,7 +63,7 @@ export class Client {
     }
 
     /** A duplicate is merged into the existing memory. */
-    async add(content: Content, options: Details & { kind?: Kind } = {}): Promise<Memory> {
+    async add(content: Content, options: Details & { kind?: KindOrAlias } = {}): Promise<Memory> {
         if (content == null) throw new TypeError("content must be text, but is missing");
         return this.#store(this.project, content, options);
     }
@@ -234,7 +234,7 @@ export class Client {
         return result ?? fallback.unsupported(`${action}User`);
     }
 
-    async #store(project: string, content: Content, options: Details & { kind?: Kind }): Promise<Memory> {
+    async #store(project: string, content: Content, options: Details & { kind?: KindOrAlias }): Promise<Memory> {
         const memory = { ...fieldsOf(content, options), node_type: options.kind ?? "fact" };
         return described(await this.#api(options).tool("store_node", { ...memory, project, agent_id: this.#agentId }));
     }

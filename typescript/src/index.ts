@@ -9,6 +9,7 @@ export type {
     Filters,
     Id,
     Kind,
+    KindOrAlias,
     ListOptions,
     Memory,
     MemoryHit,

@@ -3,8 +3,8 @@
 // 1c9a54e99c979fa8 get_node
 // 5af9e19420674548 get_node_history
 // 2b5bccbbb4ca993d prime_context
-// 3746702d6d0f001a query_graph
-// 29fb76d1240f9208 store_node
+// 8441bcdfe769caa7 query_graph
+// 0ca6e8352a8e2a50 store_node
 // 344ca68c427a183c update_node
 export interface paths {
     "/api/graph/nodes/{node_id}": {
@@ -789,7 +789,7 @@ export interface operations {
                     known_at?: string | null;
                     max_depth?: number;
                     max_nodes?: number;
-                    node_types?: ("fact" | "entity" | "concept" | "preference" | "decision" | "question" | "note")[];
+                    node_types?: ("fact" | "entity" | "concept" | "preference" | "decision" | "question" | "note" | "rule" | "trap")[];
                     order?: "relevance" | "oldest" | "newest";
                     project?: string;
                     queries?: string[] | null;
@@ -835,7 +835,7 @@ export interface operations {
                     content: string;
                     label: string;
                     metadata?: Record<string, never> | null;
-                    node_type: "fact" | "entity" | "concept" | "preference" | "decision" | "question" | "note";
+                    node_type: "fact" | "entity" | "concept" | "preference" | "decision" | "question" | "note" | "rule" | "trap";
                     project?: string;
                     session_id?: string;
                     source_prompt?: string;

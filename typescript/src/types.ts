@@ -3,7 +3,9 @@ import type { Speaker } from "./content.js";
 import type { components, operations } from "./openapi.js";
 
 export type Schemas = components["schemas"];
-export type Kind = operations["store_node"]["requestBody"]["content"]["application/json"]["node_type"];
+/** A kind, or one of the words that stand for a kind with a tag. */
+export type KindOrAlias = operations["store_node"]["requestBody"]["content"]["application/json"]["node_type"];
+export type Kind = Exclude<KindOrAlias, "rule" | "trap">;
 export type Id = string | number | bigint;
 /** Text is ISO 8601, and keeps its offset. */
 export type Time = Date | string;
@@ -36,7 +38,7 @@ export interface Details extends CallOptions {
 export interface Filters extends CallOptions {
     tags?: string | readonly string[];
     metadata?: Metadata;
-    kinds?: Kind | readonly Kind[];
+    kinds?: KindOrAlias | readonly KindOrAlias[];
 }
 
 export interface ListOptions extends Filters {
