@@ -252,6 +252,22 @@ fn a_prompt_gets_what_came_of_a_proposal_and_its_later_amendment() {
 }
 
 #[test]
+fn a_question_in_a_script_that_the_model_cannot_read_goes_by_its_words() {
+    let team = Team::start("--episodes");
+    team.episode(
+        "a",
+        "修好渡轮时刻表",
+        &[],
+        "渡轮时刻表出错，是因为潮汐数据用了别的时区。",
+    );
+    team.episode("b", "清理码头日志", &[], "码头日志太大，是因为每条消息写了两遍。");
+    await_text("潮汐", || {
+        team.hook("", "UserPromptSubmit", "为什么今天早上的渡轮时刻表这么奇怪？")
+    });
+    assert_eq!(team.hook("", "UserPromptSubmit", "食堂的菜单在哪里？"), "");
+}
+
+#[test]
 fn only_a_person_sets_a_rule_and_a_subagent_gets_it() {
     let team = Team::start("--episodes");
     for (session, variables, prompt) in [

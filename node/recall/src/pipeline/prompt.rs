@@ -50,12 +50,12 @@ const BESIDE_CONVERSATION: f32 = 0.55;
 /// A note's line.
 const NOTE_BYTES_MAX: usize = 800;
 
-/// Whether the cosine says anything. To the built-in model, all texts of another language are alike.
+/// Whether the cosine says anything. To the built-in model, all texts of another language are alike, and some have no vector.
 pub(super) fn is_readable(request: &super::Request) -> bool {
     let is_built_in = request
         .vector
         .as_ref()
-        .is_some_and(|vector| vector.model.starts_with(MODEL));
+        .is_none_or(|vector| vector.model.starts_with(MODEL));
     !is_built_in || is_mostly_english(&request.query)
 }
 
