@@ -377,7 +377,8 @@ describe("sign-in", { concurrency: 4 }, () => {
     ok(await api(`${withProvider}/api/graph/nodes`, tokens.access_token));
     await eventually("the person is listed", async () => JSON.stringify(await admin("people?tenant_id=dev")).includes('"Noor"'), 20);
     await person("remove", "Noor");
-    await hasEnded(flow, tokens);
+    // The token can be refused for its grant while this gateway still trusts what it knew of the person, for 3 s.
+    await Promise.all([hasEnded(flow, tokens), sleep(3100)]);
     const again = await atProvider(account);
     refused(await again.flow.browser.open(again.callback), "access_denied", 403);
   });
