@@ -18,7 +18,7 @@ use waggle_tests::texts::{self, Dice};
 const AGENTS: usize = 6;
 /// When a client gives a call up.
 const PATIENCE: Duration = Duration::from_secs(20);
-/// Of exports and imports, which yield to the agents. It only catches one that hangs.
+/// Of exports and imports. It only catches one that hangs.
 const TRANSFER_MAX: Duration = Duration::from_secs(180);
 const IMPORTS: usize = 3;
 const MEMORIES_OF_EACH: usize = 600;
@@ -259,10 +259,11 @@ async fn agents_work_on_beside_exports_imports_and_flushes() -> Result<()> {
                 "not every node was busy: {before:?}, then {now:?}"
             );
         }
+        // The remaining imports get the cores.
+        stop.store(true, Ordering::Relaxed);
         Ok(())
     };
     tokio::try_join!(imports, exports)?;
-    stop.store(true, Ordering::Relaxed);
     let mut ids = Vec::new();
     while let Some(ended) = agents.join_next().await {
         ids.extend(ended.context("an agent")??);
