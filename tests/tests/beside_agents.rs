@@ -18,8 +18,8 @@ use waggle_tests::texts::{self, Dice};
 const AGENTS: usize = 6;
 /// When a client gives a call up.
 const PATIENCE: Duration = Duration::from_secs(20);
-/// Of exports and imports. It only catches one that hangs.
-const TRANSFER_MAX: Duration = Duration::from_secs(180);
+/// Of exports and imports.
+const TRANSFER_MAX: Duration = Duration::from_secs(60);
 const IMPORTS: usize = 3;
 const MEMORIES_OF_EACH: usize = 600;
 /// Long texts that no encoder reads, so that the database has something to flush.
@@ -259,11 +259,10 @@ async fn agents_work_on_beside_exports_imports_and_flushes() -> Result<()> {
                 "not every node was busy: {before:?}, then {now:?}"
             );
         }
-        // The remaining imports get the cores.
-        stop.store(true, Ordering::Relaxed);
         Ok(())
     };
     tokio::try_join!(imports, exports)?;
+    stop.store(true, Ordering::Relaxed);
     let mut ids = Vec::new();
     while let Some(ended) = agents.join_next().await {
         ids.extend(ended.context("an agent")??);
