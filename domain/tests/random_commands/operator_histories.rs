@@ -122,6 +122,26 @@ impl History {
         has_more
     }
 
+    /// Whether a site has dropped its copy after a change that only some of the others have. Without transit, nobody passes that on.
+    fn has_stranded_change(&self, id: MemoryId) -> bool {
+        let sites = 0..self.allowed.len();
+        let (holders, others): (Vec<_>, Vec<_>) = sites.partition(|site| self.sites.rows(*site).memory(id).is_some());
+        let parts = [
+            RecordKey::Memory(id),
+            RecordKey::Attributes(id),
+            RecordKey::Validity(id),
+        ];
+        parts.into_iter().any(|key| {
+            let records = Vec::from_iter(holders.iter().map(|site| self.sites.rows(*site).record(key)));
+            records.iter().flatten().flat_map(|record| &record.heads).any(|head| {
+                others.iter().any(|site| name(*site) == head.id.site)
+                    && records
+                        .iter()
+                        .any(|record| record.as_ref().is_none_or(|record| !record.knows(&head.id)))
+            })
+        })
+    }
+
     fn settle(&mut self) {
         let count = self.allowed.len();
         for _ in 0..12 {
@@ -200,6 +220,7 @@ fn run(count: usize, is_hub: bool, events: &[(usize, Event)]) {
         }
         for memory in history.sites.memories(site) {
             let first = history.sites.rows(0).memory(memory.id);
+            let first = first.filter(|_| is_hub || !history.has_stranded_change(memory.id));
             assert!(
                 first.is_none_or(|first| shown(first) == shown(memory.clone())),
                 "{memory:?}"

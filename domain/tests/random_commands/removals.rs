@@ -541,3 +541,25 @@ fn each_planted_fault_is_found() {
         );
     }
 }
+
+#[test]
+fn a_lost_edit_goes_with_its_author_after_the_first_author_was_erased() {
+    use Op::*;
+    let mut run = Run::new(Fault::None, [false, true]);
+    run.erases_authors = true;
+    let history = [
+        (Curate, 0, 24),
+        (Store, 0, 0),
+        (EraseAuthor, 0, 1),
+        (Edit, 1, 6),
+        (Edit, 0, 12),
+        (Store, 0, 0),
+        (Store, 0, 0),
+        (EraseAuthor, 0, 44),
+        (EraseAuthor, 0, 186),
+    ];
+    for (op, site, n) in history {
+        run.step(op, site, n).unwrap();
+    }
+    run.finish().unwrap();
+}

@@ -12,7 +12,7 @@ use crate::graph::memory::{Evidence, Memory};
 use crate::query::erasure::contribution::{is_own_alias, is_own_change, quotes, without};
 use crate::query::erasure::notes::{retraction, rewordings};
 use crate::query::erasure::{derived, residue, until_format_4};
-use crate::query::ownership::{Source, Sources};
+use crate::query::ownership::{Act, Source, Sources};
 use crate::state::tables::typed::TenantRows;
 
 /// The longest chain of replacements that is followed.
@@ -24,14 +24,22 @@ impl Search<'_> {
         let Some(sources) = Sources::read(rows, id) else { return };
         let own = self.own_targets(rows, &sources);
         let kept = match own.last().filter(|_| rows.format() >= FormatVersion::FIFTH) {
-            Some(Target::Memory(_)) => String::new(),
+            Some(Target::Memory(_)) => {
+                let leaves = |source: &Source| {
+                    source.act == Act::Edit && source.leaves(&|scope, author| self.origin(scope, author))
+                };
+                self.lost_edits(rows, &sources, &leaves, found);
+                String::new()
+            }
             Some(Target::Contribution(erased)) => {
                 let left = without(rows, &sources, erased);
                 found.review.extend(left.needs_review.then_some(id));
-                for copy in conflict_copies(rows, &sources, erased) {
-                    // It names the original's author, but its first wording is the erased edit.
-                    found.add(self.contribution(&copy, true));
-                }
+                self.lost_edits(
+                    rows,
+                    &sources,
+                    &|source| erased.evidence.contains(&source.evidence.id),
+                    found,
+                );
                 left.memory.content
             }
             _ => {
@@ -47,6 +55,13 @@ impl Search<'_> {
             }
         }
         found.add(own);
+    }
+
+    fn lost_edits(&self, rows: TenantRows<'_>, sources: &Sources, leaves: &dyn Fn(&Source) -> bool, found: &mut Found) {
+        for copy in conflict_copies(rows, sources, leaves) {
+            // It names the original's author, but its first wording is the erased edit.
+            found.add(self.contribution(&copy, true));
+        }
     }
 
     /// Whether it is the copy of a concurrent edit whose original is gone, and with it the evidence of who made that edit.
@@ -223,7 +238,11 @@ impl Search<'_> {
 }
 
 /// An edit that lost to a concurrent one at another site lives on as a memory of its own, without evidence.
-fn conflict_copies(rows: TenantRows<'_>, sources: &Sources, erased: &Contribution) -> impl Iterator<Item = Sources> {
+fn conflict_copies(
+    rows: TenantRows<'_>,
+    sources: &Sources,
+    leaves: &dyn Fn(&Source) -> bool,
+) -> impl Iterator<Item = Sources> {
     let id = sources.memory.id;
     let revisions = rows
         .record(RecordKey::Memory(id))
@@ -238,7 +257,7 @@ fn conflict_copies(rows: TenantRows<'_>, sources: &Sources, erased: &Contributio
                     .map_or(&copy.memory.content, |first| &first.content),
             )
         });
-        writers.any(|source| erased.evidence.contains(&source.evidence.id))
+        writers.any(leaves)
     };
     let linked = rows
         .links_at(id, usize::MAX)
