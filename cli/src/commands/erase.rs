@@ -105,7 +105,8 @@ pub(super) fn person(client: &Client, tenant: &str, person: &Person) -> Result<V
         .credentials
         .first()
         .map(|first| json!({"tenant_id": tenant, "author": first.author}));
-    for body in std::iter::once(project).chain(written) {
+    // The projects below their own lose their names once they are empty.
+    for body in written.into_iter().chain([project]) {
         scan(client, PATH, body, &mut report)?;
     }
     add_status(client, tenant, WAIT_SECONDS, &mut report)?;

@@ -2,33 +2,41 @@
 
 use super::clear::mark;
 use super::transaction::Transaction;
+use crate::base::format::FormatVersion;
 use crate::base::id::ErasedId;
+use crate::base::owner::{PERSONAL, person_of};
 use crate::base::scope::Scope;
 use crate::governance::erasure::ProjectName;
 use crate::state::tables::{Row, TenantKey};
 
 const PLACEHOLDER: &str = "(erased)";
 
-fn placeholder() -> Scope {
+/// A person's own project has an opaque name, and keeps these rows hidden from others.
+fn placeholder(tx: &Transaction<'_>, key: &str) -> Scope {
+    let person = person_of(key).filter(|_| tx.format >= FormatVersion::FIFTH);
     Scope {
-        project: PLACEHOLDER.to_owned(),
+        project: person.map_or_else(|| PLACEHOLDER.to_owned(), |person| format!("{PERSONAL}/{person}")),
         ..Scope::default()
     }
 }
 
 pub(super) fn erase(tx: &mut Transaction<'_>, name: &ProjectName) {
     let key = &name.project_key;
+    let placeholder = placeholder(tx, key);
     for id in &name.tombstones {
         // What was deleted before the erasure must not be undeleted.
         mark(tx, ErasedId::on_request(*id));
         if let Some(mut tombstone) = tx.rows().tombstone(*id) {
-            tombstone.of.iter_mut().for_each(|erased| erased.scope = placeholder());
+            tombstone
+                .of
+                .iter_mut()
+                .for_each(|erased| erased.scope = placeholder.clone());
             tx.put(TenantKey::Tombstone(*id), Row::Tombstone(tombstone));
         }
     }
     for number in &name.changes {
         if let Some(mut change) = tx.rows().change(*number) {
-            change.scope = placeholder();
+            change.scope = placeholder.clone();
             tx.put(TenantKey::Change(*number), Row::Change(Box::new(change)));
         }
     }

@@ -279,3 +279,30 @@ async fn the_scan_and_later_rules_cover_the_trash() -> Result<()> {
         .await?;
     team.dev.stop()
 }
+
+#[tokio::test]
+async fn erasing_a_person_leaves_no_name_of_their_folders() -> Result<()> {
+    let team = Team::start().await?;
+    team.policy("[repositories]\nshared = [\"p\"]\n").await?;
+    team.leaver
+        .store("job-search", "fact", "The interview is on Monday.")
+        .await?;
+    team.leaver.say("side-project", "Add a landing page.").await?;
+    let operator = waggle_tests::operator::Operator::of_cluster(&team.dev)?;
+    for words in ["remove Leaver --erase", "edit Leaver --readmit"] {
+        let (code, report, errors) = operator.attempt(&format!("person {words} --tenant-id dev"), "").await?;
+        assert_eq!(code, Some(0), "{report} {errors}");
+    }
+    let key = json!({"name": "again", "scopes": super::GRAPH, "person": team.leaver.id()});
+    let returned = team.operator.issue(key).await?;
+    for (member, is_own) in [(&returned, true), (&team.stayer, false)] {
+        let seen = member.tool("list_context_scopes", json!({})).await?.to_string()
+            + &member.tool("graph_diff", json!({"since": "1h"})).await?.to_string();
+        assert!(!seen.contains("job-search") && !seen.contains("side-project"), "{seen}");
+        assert!(
+            is_own || !(seen.contains(".personal") || seen.contains("(erased)")),
+            "{seen}"
+        );
+    }
+    Ok(())
+}

@@ -8,17 +8,15 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::owner::person_of;
-use waggle_domain::base::scope::Scope;
 use waggle_domain::cluster::unit::Unit;
-use waggle_domain::governance::erasure::{ProjectName, Step, Target};
+use waggle_domain::governance::erasure::{Step, Target};
 use waggle_domain::query::erasure::search::Found;
 use waggle_domain::query::erasure::select::{Cursor, memory_with_turns};
-use waggle_domain::state::moving::MovedRow;
 use waggle_domain::state::tables::typed::TenantRows;
-use waggle_domain::state::tables::{Row, TenantKey};
 use waggle_proto::wire::{EraseReply, EraseRequest};
 
 use super::command;
+use super::project_names::ProjectNames;
 use super::selection::{self, Selection};
 use crate::call::Call;
 use crate::error::CallError;
@@ -136,16 +134,9 @@ async fn search(
     mut reply: EraseReply,
 ) -> Result<EraseReply, CallError> {
     let (shard, unit) = (call.shard, Unit::Tenant(call.tenant.clone()));
-    // The name of a personal project is an opaque ID, and keeps its tombstones hidden.
-    let mut name = selection
-        .project()
-        .filter(|key| person_of(key).is_none())
-        .map(|key| ProjectName {
-            project_key: key.to_owned(),
-            ..ProjectName::default()
-        });
-    let (reply, name) = call
+    let (reply, names) = call
         .read(move |engine, rows| {
+            let mut names = ProjectNames::of(rows, selection.project());
             let searched = selection.with_search(|selector| {
                 let view = engine.database.view(shard);
                 loop {
@@ -156,9 +147,7 @@ async fn search(
                         }
                     }
                     place = page.cursor;
-                    let is_full = name
-                        .as_mut()
-                        .is_some_and(|name| note_mentions(name, &page.rows) >= TARGETS_PER_COMMAND);
+                    let is_full = names.note_mentions(&page.rows) >= TARGETS_PER_COMMAND;
                     if !page.at_end && (is_full || Instant::now() >= deadline) {
                         reply.next_cursor = format!("{RESIDUE}{}", URL_SAFE_NO_PAD.encode(&place));
                     }
@@ -168,35 +157,15 @@ async fn search(
                 }
             });
             let failed = |fault: waggle_store::Fault| CallError::unreadable("search for residue", &fault);
-            searched.map_err(failed).map(|()| (reply, name))
+            let targets = names.into_targets(reply.next_cursor.is_empty());
+            searched.map_err(failed).map(|()| (reply, targets))
         })
         .await?;
-    if let Some(name) =
-        name.filter(|name| reply.next_cursor.is_empty() || name.tombstones.len() + name.changes.len() > 0)
-    {
-        call.propose_always(command(&call.tenant, Step::Remove(vec![Target::ProjectName(name)])))
+    for targets in names.chunks(TARGETS_PER_COMMAND) {
+        call.propose_always(command(&call.tenant, Step::Remove(targets.to_vec())))
             .await?;
     }
     Ok(reply)
-}
-
-/// Adds the rows that name the project, and returns how many there are now.
-fn note_mentions(name: &mut ProjectName, rows: &[MovedRow]) -> usize {
-    let is_named = |scope: &Scope| scope.project_key() == name.project_key;
-    for stored in rows {
-        match (&stored.key, &stored.row) {
-            (TenantKey::Tombstone(id), Some(Row::Tombstone(tombstone)))
-                if tombstone.of.as_ref().is_some_and(|of| is_named(&of.scope)) =>
-            {
-                name.tombstones.push(*id);
-            }
-            (TenantKey::Change(number), Some(Row::Change(change))) if is_named(&change.scope) => {
-                name.changes.push(*number)
-            }
-            _ => {}
-        }
-    }
-    name.tombstones.len() + name.changes.len()
 }
 
 fn count(reply: &mut EraseReply, targets: &[Target]) {
