@@ -23,7 +23,7 @@ TARGETS = (
     "aarch64-unknown-linux-musl",
     "x86_64-unknown-linux-musl",
 )
-FRAMEWORKS = {"core-foundation-sys": "CoreFoundation", "security-framework-sys": "Security"}
+FRAMEWORKS = {"core-foundation-sys": "CoreFoundation", "security-framework-sys": "Security", "system-configuration-sys": "SystemConfiguration"}
 LICENCE_FILE = re.compile(r"(licen[cs]e|copying|copyright|notice|unlicense)(?!.*\.rs$)", re.IGNORECASE)
 
 

@@ -4,9 +4,11 @@ mod args;
 mod credential;
 mod http;
 mod me;
+mod network;
 mod pages;
 pub(crate) mod recall;
 mod refusal;
+pub(crate) mod sign_in;
 mod url;
 
 use std::env;
@@ -21,12 +23,14 @@ use serde_json::{Value, json};
 
 use crate::failure::{self, Failure};
 pub use args::ClientArgs;
-pub(crate) use args::{Known, no_credential};
-pub(crate) use credential::{Credential, SignIn, finish_refresh};
+pub(crate) use args::{Known, NO_CREDENTIAL, no_credential};
+pub(crate) use credential::{Credential, renew_in_background};
 pub use http::http_for_third_party;
 pub(crate) use http::{http, tls_advice, unreachable};
+pub(crate) use network::Network;
 pub use pages::percent;
 use refusal::refused;
+pub(crate) use sign_in::SignIn;
 pub(crate) use url::check_scheme;
 pub use url::{is_loopback, without_mcp};
 
@@ -69,12 +73,7 @@ impl Client {
     /// Posts, and gives status and body of whatever the gateway answers.
     pub(crate) fn exchange(&self, path: &str, body: &Value) -> Result<(u16, Value)> {
         block_on(async {
-            let request = self
-                .http
-                .post(self.address(path))
-                .json(body)
-                .bearer_auth(self.credential.bearer().await?);
-            let response = request.send().await.map_err(|error| self.unreachable(&error))?;
+            let response = self.authorized(self.http.post(self.address(path)).json(body)).await?;
             let status = response.status().as_u16();
             let text = response.text().await.map_err(|error| self.unreachable(&error))?;
             Ok((status, serde_json::from_str(&text).unwrap_or(Value::Null)))
@@ -125,8 +124,7 @@ impl Client {
     pub fn download(&self, path: &str, query: &[(&str, String)], out: &mut dyn Write) -> Result<()> {
         block_on(async {
             let request = self.http.get(self.address_with(path, query)).timeout(TRANSFER_TIME_MAX);
-            let sent = request.bearer_auth(self.credential.bearer().await?).send().await;
-            let mut response = sent.map_err(|error| self.unreachable(&error))?;
+            let mut response = self.authorized(request).await?;
             let status = response.status().as_u16();
             if !(200..300).contains(&status) {
                 let text = response.text().await.map_err(|error| self.unreachable(&error))?;
@@ -207,12 +205,16 @@ impl Client {
         format!("{}{path}", self.base)
     }
 
+    async fn authorized(&self, request: reqwest::RequestBuilder) -> Result<reqwest::Response> {
+        Ok(self
+            .credential
+            .send(request)
+            .await?
+            .map_err(|error| self.unreachable(&error))?)
+    }
+
     async fn send(&self, request: reqwest::RequestBuilder) -> Result<Value> {
-        let response = request
-            .bearer_auth(self.credential.bearer().await?)
-            .send()
-            .await
-            .map_err(|error| self.unreachable(&error))?;
+        let response = self.authorized(request).await?;
         let status = response.status().as_u16();
         let text = response.text().await.map_err(|error| self.unreachable(&error))?;
         let body: Value = serde_json::from_str(&text).unwrap_or(Value::Null);

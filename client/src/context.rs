@@ -114,10 +114,19 @@ pub(crate) fn config_home() -> Option<PathBuf> {
         .or_else(|| crate::platform::home().map(|dir| dir.join(".config/waggle")))
 }
 
+fn file_for(folder: &str, url: &str) -> Option<PathBuf> {
+    let digest = <sha2::Sha256 as sha2::Digest>::digest(crate::client::without_mcp(url));
+    Some(config_home()?.join(folder).join(hex::encode(&digest[..8])))
+}
+
 /// Where `waggle connect` keeps the API key for exactly this gateway.
 pub(crate) fn saved_key(url: &str) -> Option<PathBuf> {
-    let digest = <sha2::Sha256 as sha2::Digest>::digest(crate::client::without_mcp(url));
-    Some(config_home()?.join(KEYS).join(hex::encode(&digest[..8])))
+    file_for(KEYS, url)
+}
+
+/// Where its proxy and CA files are noted.
+pub(crate) fn saved_network(url: &str) -> Option<PathBuf> {
+    file_for("networks", url)
 }
 
 /// Where `waggle login` keeps its tokens for this gateway.

@@ -88,13 +88,15 @@ impl Callback {
         let late = || Failure::new(failure::TIME_OUT, format!("nobody signed in within {seconds} s"));
         let mut answer: Parameters = answer.ok_or_else(late)?;
         let Some(code) = answer.remove("code") else {
+            let code = answer.get("error").cloned();
             let reasons = ["error", "error_description"]
                 .into_iter()
                 .filter_map(|name| answer.remove(name));
             let why = reasons
                 .reduce(|error, description| format!("{error}: {description}"))
                 .unwrap_or_else(|| "no reason given".to_owned());
-            return Err(Failure::new(failure::PERMISSION, format!("the sign-in was refused: {why}")).into());
+            let failure = Failure::new(failure::PERMISSION, format!("the sign-in was refused: {why}"));
+            return Err(Failure { code, ..failure }.into());
         };
         let redirect = self.redirect;
         Ok(Code {

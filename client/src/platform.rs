@@ -2,7 +2,7 @@
 
 use std::env;
 use std::path::PathBuf;
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, Stdio};
 
 /// On Windows only Git Bash sets `HOME`, and a client started from the desktop must find the same files.
 pub(crate) fn home() -> Option<PathBuf> {
@@ -63,7 +63,7 @@ pub(crate) fn shell(script: &str) -> Command {
 }
 
 /// Starts a process that outlives this one. A coding client ends its hook's process group, and waits for its pipes to close.
-pub(crate) fn detach(command: &mut Command) -> std::io::Result<()> {
+pub(crate) fn detach(command: &mut Command) -> std::io::Result<Child> {
     #[cfg(unix)]
     std::os::unix::process::CommandExt::process_group(command, 0);
     #[cfg(windows)]
@@ -88,7 +88,7 @@ pub(crate) fn detach(command: &mut Command) -> std::io::Result<()> {
         }
         std::os::windows::process::CommandExt::creation_flags(command, NEW_GROUP_WITHOUT_WINDOW);
     }
-    quiet(command).spawn().map(drop)
+    quiet(command).spawn()
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! What the program for laptops says when something is wrong.
 
+mod renewal;
+
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;
 use std::path::Path;

@@ -88,6 +88,7 @@ pub struct GatewayConfig {
     https: Option<access::HttpsConfig>,
     oidc: Option<access::OidcConfig>,
     sign_in: Option<sign_in::SignInConfig>,
+    warnings: Vec<String>,
     downloads: Option<PathBuf>,
     metrics: MetricsConfig,
     tls: TlsFiles,
@@ -202,6 +203,11 @@ impl GatewayConfig {
     /// `None` unless the gateway issues tokens itself.
     pub fn sign_in(&self) -> Option<&sign_in::SignInConfig> {
         self.sign_in.as_ref()
+    }
+
+    /// Settings with which the gateway starts, but which cannot do what they say.
+    pub fn warnings(&self) -> &[String] {
+        &self.warnings
     }
 
     pub fn downloads(&self) -> Option<&Path> {
@@ -330,6 +336,7 @@ pub fn gateway(raw: &Raw) -> Result<GatewayConfig, Problems> {
         https: access::https(&mut reader),
         oidc: access::oidc(&mut reader),
         sign_in: sign_in::read(&mut reader),
+        warnings: sign_in::warnings(&mut reader),
         downloads: reader.optional_path("gateway.downloads"),
         metrics: monitoring::read(&mut reader, ["gateway.listen", "gateway.admin_listen"]),
         tls: tls(&mut reader),

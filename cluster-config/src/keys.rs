@@ -273,6 +273,10 @@ pub const ALL: &[Key] = &[
         "Domains of the verified e-mail addresses that may sign in. Empty: any. Required with Google."),
     key("sign_in.recheck_interval", GATEWAY, Kind::Time { min: ms(1_000), max: ms(86_400_000) }, Default::Time(ms(3_600_000)),
         "A renewal asks the provider about the person again once its last word is this old."),
+    key("sign_in.outage_time_max", GATEWAY, Kind::Time { min: ms(0), max: ms(86_400_000) }, Default::Time(ms(14_400_000)),
+        "How long renewals go on after the provider has first failed to confirm a person. 0s: not at all."),
+    key("sign_in.client_documents", GATEWAY, Kind::Word(&["fetch", "off"]), Default::Text("fetch"),
+        "`off`: the gateway fetches no client ID metadata document, and tells clients to register instead."),
 
     key("limits.body_bytes_max", GATEWAY, Kind::Bytes { min: 64 * 1024, max: 15 * MIB },
         Default::Number(limits::BODY_BYTES_MAX as u64), "Maximum request body size."),

@@ -366,3 +366,16 @@ tests:
             exp_annotations:
               summary: "API keys that expire within 14 days: 2"
               runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglekeysexpiring
+  - interval: 1m
+    input_series:
+      - { series: 'waggle_auth_provider_requests_total{job="waggle-gateway",site="a",instance="g1",outcome="ok"}', values: 0+1x40 40+0x80 }
+      - { series: 'waggle_auth_provider_requests_total{job="waggle-gateway",site="a",instance="g1",outcome="error"}', values: 0+1x120 }
+    alert_rule_test:
+      - { alertname: WaggleIdentityProviderFailing, eval_time: 40m }
+      - alertname: WaggleIdentityProviderFailing
+        eval_time: 110m
+        exp_alerts:
+          - exp_labels: { site: a, severity: page }
+            exp_annotations:
+              summary: "Requests to the identity provider fail"
+              runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#waggleidentityproviderfailing

@@ -168,6 +168,17 @@ groups:
         annotations:
           summary: "API keys that expire within 14 days: {{ $value }}"
           runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglekeysexpiring
+      - alert: WaggleIdentityProviderFailing
+        expr: >-
+          (sum by (site) (increase(waggle_auth_provider_requests_total{outcome="error"}[20m])) > 0
+            unless sum by (site) (increase(waggle_auth_provider_requests_total{outcome="ok"}[20m])) > 0)
+          or (sum by (site) (increase(waggle_auth_jwks_fetches_total{outcome="error"}[10m])) > 0
+            unless sum by (site) (increase(waggle_auth_jwks_fetches_total{outcome="ok"}[10m])) > 0)
+        for: 10m
+        labels: { severity: page }
+        annotations:
+          summary: "Requests to the identity provider fail"
+          runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#waggleidentityproviderfailing
       - alert: WagglePeerDisconnected
         expr: max by (site, peer) (waggle_federation_connected) == 0
         for: 10m

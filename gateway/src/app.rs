@@ -134,6 +134,7 @@ impl Gateway {
             downloads: OnceLock::new(),
             pepper: options.pepper,
             public_url: OnceLock::new(),
+            warnings: OnceLock::new(),
             environment: options.environment,
             metrics: options.metrics,
             process: metrics_process::Collector::default(),
@@ -155,6 +156,14 @@ impl Gateway {
     #[must_use]
     pub fn with_public_url(self, url: &str) -> Self {
         self.app.public_url.get_or_init(|| url.trim_end_matches('/').to_owned());
+        self.app.public_guard.allow_own_pages(url);
+        self
+    }
+
+    /// Sets the warnings about its configuration, which it logs at the start and shows in its status.
+    #[must_use]
+    pub fn with_warnings(self, warnings: &[String]) -> Self {
+        self.app.warnings.get_or_init(|| warnings.to_vec());
         self
     }
 
@@ -266,6 +275,7 @@ impl Gateway {
         let watch = async {
             tokio::join!(
                 app.auth.watch_provider(&end.stop),
+                end.stop.run_until_cancelled(Box::pin(crate::oauth::log_warnings(&app))),
                 app.cluster.watch(&end.stop),
                 app.cluster.watch_loss(&end.stop),
                 app.cluster.watch_detours(&end.stop)
@@ -275,6 +285,7 @@ impl Gateway {
         let served = CancellationToken::new();
         let serve = async {
             tokio::join!(announce, public, admin, sweep, watch);
+            crate::oauth::finish_checks(&app, self.drain_time).await;
             served.cancel();
         };
         let share = Box::pin(share_rates(&app.rates, &app.cluster, &served));

@@ -1,6 +1,8 @@
 //! Which names a request may be sent to, and which web pages may send one: the guard against DNS rebinding, on every
 //! listener. Also the CORS answers for the pages that may.
 
+use std::sync::OnceLock;
+
 use http::header::{
     ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN,
     ACCESS_CONTROL_EXPOSE_HEADERS, ACCESS_CONTROL_MAX_AGE, HOST, ORIGIN, VARY,
@@ -35,6 +37,8 @@ pub(crate) struct OriginRule {
 pub(crate) struct HostOrigin {
     hosts: Vec<HostRule>,
     origins: Vec<OriginRule>,
+    /// That of the public URL. A proxy may replace the Host header, by which own pages are known otherwise.
+    own: OnceLock<OriginRule>,
 }
 
 /// The Origin header, checked.
@@ -57,7 +61,18 @@ impl HostOrigin {
         }
         // Wrong origins were reported when the options were checked.
         let origins = origins.iter().filter_map(|origin| parse_origin(origin).ok()).collect();
-        Self { hosts: rules, origins }
+        Self {
+            hosts: rules,
+            origins,
+            own: OnceLock::new(),
+        }
+    }
+
+    pub(crate) fn allow_own_pages(&self, public_url: &str) {
+        let origin = url::Url::parse(public_url).map(|url| url.origin().ascii_serialization());
+        if let Ok(Ok(origin)) = origin.as_deref().map(parse_origin) {
+            self.own.get_or_init(|| origin);
+        }
     }
 
     pub(crate) fn check(&self, uri: &Uri, headers: &HeaderMap) -> Result<PageOrigin, Fault> {
@@ -84,7 +99,8 @@ impl HostOrigin {
         match origin {
             Some(origin)
                 if headers.get_all(ORIGIN).iter().count() == 1
-                    && (self.origins.contains(&origin) || is_own(&origin, named.as_ref())) =>
+                    && (self.origins.iter().chain(self.own.get()).any(|known| *known == origin)
+                        || is_own(&origin, named.as_ref())) =>
             {
                 Ok(PageOrigin::Allowed(value.clone()))
             }

@@ -50,6 +50,10 @@ pub(crate) fn describe() {
         "waggle_auth_jwks_fetches_total",
         "Fetches of the identity provider's signing keys, by outcome."
     );
+    describe_counter!(
+        "waggle_auth_provider_requests_total",
+        "Requests to the identity provider for a sign-in or a renewal, by outcome."
+    );
     describe_gauge!(
         "waggle_auth_key_cache_age_seconds",
         "Age of the key row that answered the last credential check."

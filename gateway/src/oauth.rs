@@ -9,13 +9,18 @@ mod device;
 mod exchange;
 pub(crate) mod grants;
 pub(crate) mod invitations;
+mod known_clients;
+mod login;
 mod page;
 mod provider;
+mod recheck;
 mod refusal;
 mod routes;
 pub(crate) mod store;
 mod token;
 mod tokens;
+mod user_info;
+mod warnings;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,6 +28,7 @@ use std::time::Duration;
 use http::request::Parts;
 use moka::sync::Cache;
 use parking_lot::Mutex;
+use tokio_util::task::TaskTracker;
 use waggle_config::checked::sign_in::SignInConfig;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::KeyScopes;
@@ -32,7 +38,9 @@ use crate::options::Secret;
 use crate::state::App;
 
 pub(crate) use access::check;
+pub(crate) use recheck::finish_checks;
 pub(crate) use routes::routes;
+pub(crate) use warnings::{log_warnings, warnings};
 
 pub(crate) const ACCESS_PREFIX: &str = "wga_";
 /// The client ID of `waggle login` and Studio.
@@ -50,10 +58,22 @@ pub(crate) struct Server {
     /// Metadata documents by URL.
     documents: Cache<String, clients::Client>,
     rates: Cache<String, Arc<Mutex<Bucket>>>,
+    /// Turns the gateway's monotonic clock into the instants that rate limits take.
+    started: tokio::time::Instant,
+    /// Checks with the provider, which outlive the request that began them.
+    checks: TaskTracker,
+    /// Why the last request to the provider failed, if it did.
+    provider_failure: Mutex<Option<String>>,
 }
 
 impl Server {
     pub(crate) fn new(config: SignInConfig, provider_secret: Option<Secret>, key: [u8; 32]) -> Self {
+        if !config.provider_client_id.is_empty() {
+            // Prometheus sees no increase in a counter's first sample.
+            ["ok", "refused", "error"]
+                .into_iter()
+                .for_each(|outcome| provider::requests(outcome).increment(0));
+        }
         Self {
             config,
             provider_secret,
@@ -61,6 +81,9 @@ impl Server {
             callers: cache(100_000, 3_600),
             documents: cache(1_000, 300),
             rates: cache(100_000, 3_600),
+            started: tokio::time::Instant::now(),
+            checks: TaskTracker::new(),
+            provider_failure: Mutex::default(),
         }
     }
 }
@@ -81,6 +104,14 @@ pub(crate) fn issuer(app: &App, parts: &Parts) -> Option<String> {
         .get()
         .filter(|_| app.cluster.known_placement().is_none() || app.auth.people.are_kept())?;
     Some(crate::http::request::base_url(app, parts)).filter(|url| waggle_config::checked::access::is_secure_url(url))
+}
+
+/// The path of `gateway.public_url`, without a trailing slash.
+pub(crate) fn path_prefix(app: &App) -> &str {
+    let address = app.public_url.get().and_then(|url| url.split_once("://"));
+    address
+        .and_then(|(_, rest)| Some(&rest[rest.find('/')?..]))
+        .unwrap_or_default()
 }
 
 fn millis(time: Duration) -> i64 {

@@ -45,6 +45,8 @@ pub(crate) struct App {
     pub(crate) secret_marks: Vec<u8>,
     /// Without a trailing slash; empty if not configured.
     pub(crate) public_url: OnceLock<String>,
+    /// About the configuration.
+    pub(crate) warnings: OnceLock<Vec<String>>,
     pub(crate) environment: String,
     pub(crate) metrics: Option<PrometheusHandle>,
     pub(crate) process: metrics_process::Collector,

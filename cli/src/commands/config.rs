@@ -10,7 +10,7 @@ use waggle_client::output::{OutputArgs, cell, table};
 use waggle_config::keys::{self, Role};
 use waggle_config::problem::{Problem, Problems};
 use waggle_config::raw::Raw;
-use waggle_config::{checked, explain};
+use waggle_config::{GatewayConfig, checked, explain, identity};
 
 use crate::config_file::{load, variables};
 
@@ -94,11 +94,13 @@ fn check(args: &Check) -> Result<()> {
         Some(role) => vec![role],
         None => vec![Role::Node, Role::Gateway],
     };
-    let mut problems: Vec<Problem> = Vec::new();
+    let (mut problems, mut warnings): (Vec<Problem>, Vec<String>) = Default::default();
     for role in &roles {
         let found = match role {
             Role::Node => checked::node(&raw).err(),
-            Role::Gateway => checked::gateway(&raw).err(),
+            Role::Gateway => checked::gateway(&raw)
+                .map(|config| warnings = warnings_of(&config))
+                .err(),
         };
         for problem in found.into_iter().flat_map(|found| found.0) {
             if !problems.contains(&problem) {
@@ -111,8 +113,20 @@ fn check(args: &Check) -> Result<()> {
     }
     let words: Vec<_> = roles.iter().map(|role| role.word()).collect();
     eprintln!("{} is valid for a {}", args.file.display(), words.join(" and a "));
-    args.output
-        .show(&json!({"file": args.file, "roles": words, "problems": []}), String::new)
+    warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));
+    let report = json!({"file": args.file, "roles": words, "problems": [], "warnings": warnings});
+    args.output.show(&report, String::new)
+}
+
+/// The file may be checked on another machine than the gateway's, so an unreadable secret is no error.
+fn warnings_of(config: &GatewayConfig) -> Vec<String> {
+    let secret = config
+        .sign_in()
+        .and_then(|sign_in| sign_in.provider_secret_file.as_deref());
+    let unreadable = secret.and_then(|file| identity::read_key(file).err());
+    let unreadable =
+        unreadable.map(|error| format!("sign_in.provider_secret_file: {error}; the gateway cannot start without it"));
+    config.warnings().iter().cloned().chain(unreadable).collect()
 }
 
 fn show(args: &Show) -> Result<()> {

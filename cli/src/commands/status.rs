@@ -26,6 +26,7 @@ struct Status {
     draining: bool,
     degraded: Vec<String>,
     under_replicated: Option<String>,
+    warnings: Vec<String>,
     nodes: Vec<Node>,
 }
 
@@ -129,6 +130,9 @@ fn screen(status: &Status) -> String {
     }
     if let Some(reason) = &status.under_replicated {
         let _ = writeln!(text, "\nunder-replicated: {reason}; add or replace nodes");
+    }
+    for warning in &status.warnings {
+        let _ = writeln!(text, "\nwarning: {warning}");
     }
     for node in answering {
         for reason in &node.degraded {

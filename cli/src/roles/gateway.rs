@@ -95,6 +95,7 @@ async fn serve(
     })
     .await?
     .with_public_url(config.public_url())
+    .with_warnings(config.warnings())
     .with_downloads(config.downloads().map(downloads).transpose()?)
     .with_follower_reads(config.follower_reads());
     super::hooks::load_and_watch(gateway.hooks(), config.hooks_file().map(Path::to_owned), &tasks)?;

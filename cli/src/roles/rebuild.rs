@@ -1,18 +1,21 @@
 //! Like `waggle cluster init`, but the new cluster starts with the rows of an earlier one. Restore and recovery share it.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, anyhow, bail};
 use serde_json::{Value, json};
 use waggle_client::failure::{self, Failure};
-use waggle_client::output::OutputArgs;
+use waggle_client::output::{OutputArgs, cell, table};
 use waggle_config::certificates::Role;
 use waggle_config::checked::{self, LogFormat};
 use waggle_config::identity::{self, Access};
 use waggle_config::limits::DRAIN_TIME_MAX;
 use waggle_config::peer_tls::PeerTls;
 use waggle_config::runtime::clock::{Clock, System};
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::TenantId;
 use waggle_domain::cluster::meta::{NodeId, NodeInfo};
 use waggle_gateway::secret_marks;
 use waggle_node::{ClusterOrigin, NoPeers, Node, NodeOptions, Rebuild, Shape, Start, StoreOptions};
@@ -178,8 +181,10 @@ impl NewCluster {
             secret_marks: secret_marks(pepper.as_bytes(), secret.as_bytes()),
             ..old
         };
+        let has_sign_ins = shape.format >= FormatVersion::FOURTH;
         let mut rebuild = Rebuild::create(&options, shape, clock.wall())?;
         fill(&mut rebuild)?;
+        let invited = rebuild.invited()?;
         for (path, text) in [(dir.pepper(), pepper), (dir.cluster_secret(), secret)] {
             identity::write(&path, format!("{text}\n").as_bytes(), Access::Owner)?;
         }
@@ -207,6 +212,7 @@ impl NewCluster {
             "revoked_keys": counts.revoked_keys,
             "deleted_tenants": counts.deleted_tenants,
             "paused_peers": counts.paused_peers,
+            "need_invitations": Vec::from_iter(invited.iter().map(|(tenant, name)| json!({"tenant_id": tenant.as_str(), "name": name}))),
             "operator_key_file": dir.operator_key(),
             "pepper_file": dir.pepper(),
             "cluster_secret_file": dir.cluster_secret(),
@@ -219,6 +225,11 @@ impl NewCluster {
             0 => "",
             _ => "Federation is paused. Once the old cluster is gone, run `waggle site resume PEER`.\n",
         };
+        let sign_ins = if has_sign_ins {
+            sign_in_notice(&invited)
+        } else {
+            String::new()
+        };
         let next = match &self.config {
             Some(config) => format!(
                 "run `waggle node --config {}`, restart the gateways, and join more nodes from empty directories",
@@ -229,7 +240,7 @@ impl NewCluster {
         let text = format!(
             "Created cluster {} on node {} with {shards} data shards: {} tenants, {} memories.\n\
              Later erasures removed {} memories and revoked {} keys.{deleted}\n\
-             A new operator key is in {}, beside the pepper and the cluster secret.\n{peers}\nNext: {next}.\n",
+             A new operator key is in {}, beside the pepper and the cluster secret.\n{peers}{sign_ins}\nNext: {next}.\n",
             claimed.identity.cluster,
             id.0,
             counts.tenants,
@@ -240,6 +251,22 @@ impl NewCluster {
         );
         Ok(Built { fields, text })
     }
+}
+
+fn sign_in_notice(invited: &BTreeSet<(TenantId, String)>) -> String {
+    let rows: Vec<_> = invited
+        .iter()
+        .map(|(tenant, name)| vec![tenant.to_string(), cell(&json!(name))])
+        .collect();
+    format!(
+        "\nAll sign-ins and open invitations have ended. Whoever has neither an API key nor a work account needs a new invitation:\n\
+         `waggle person invite NAME --again --tenant-id TENANT`. Those whom release 0.2 invited are only in `waggle person list`.\n{}",
+        if rows.is_empty() {
+            String::new()
+        } else {
+            table(&["TENANT", "INVITED"], &rows)
+        }
+    )
 }
 
 /// The report on a new cluster.

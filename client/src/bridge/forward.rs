@@ -54,22 +54,21 @@ impl Gateway {
 
     /// True when the request got its answer.
     async fn exchange(&self, message: &Message, answers: &Sender<Value>) -> Result<bool, Refusal> {
-        let bearer = self.credential.bearer().await.map_err(|error| {
-            let failure = Failure::from_error(&error);
-            failure
-                .next
-                .map_or(failure.what.clone(), |next| format!("{}; {next}", failure.what))
-        })?;
         let mut request = self
             .http
             .post(&self.url)
-            .bearer_auth(bearer)
             .header("accept", "application/json, text/event-stream")
             .json(&message.body);
         for (name, value) in message.headers(self.version.get().map(String::as_str)) {
             request = request.header(name, value);
         }
-        let response = request.send().await.map_err(|error| self.unreachable(&error))?;
+        let sent = self.credential.send(request).await.map_err(|error| {
+            let failure = Failure::from_error(&error);
+            failure
+                .next
+                .map_or(failure.what.clone(), |next| format!("{}; {next}", failure.what))
+        })?;
+        let response = sent.map_err(|error| self.unreachable(&error))?;
         let status = response.status().as_u16();
         let kind = response.headers().get("content-type");
         let streams = kind.is_some_and(|kind| kind.as_bytes().starts_with(b"text/event-stream"));

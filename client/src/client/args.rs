@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Result;
 
 use super::http::{ca_file_variable, http_trusting};
-use super::{Client, Credential, SignIn, check_scheme, variable_text, without_mcp};
+use super::{Client, Credential, Network, SignIn, check_scheme, variable_text, without_mcp};
 use crate::context::{self, Context};
 use crate::failure::{self, Failure};
 use crate::program;
@@ -54,8 +54,11 @@ impl Known {
     }
 }
 
+pub(crate) const NO_CREDENTIAL: &str = "no_credential";
+
 pub(crate) fn no_credential() -> Failure {
     Failure::new(failure::USAGE, "no API key is configured")
+        .code(NO_CREDENTIAL)
         .next("pass --key-file, set WAGGLE_KEY, or run `waggle login`")
 }
 
@@ -108,12 +111,16 @@ impl ClientArgs {
     }
 
     pub fn ca_file(&self) -> Option<PathBuf> {
-        // A sign-in remembers the one that `waggle login` was given.
-        let of_sign_in = || match self.known().ok()?.credential? {
-            Credential::SignIn(file) => SignIn::load(&file).ok()?.ca_file,
-            Credential::Key(_) => None,
+        // `waggle login` and `waggle connect` remember the one that they were given.
+        let saved = || {
+            let known = self.known().ok()?;
+            let of_sign_in = match known.credential {
+                Some(Credential::SignIn(file)) => SignIn::load(&file).ok()?.ca_file,
+                Some(Credential::Key(_)) | None => None,
+            };
+            of_sign_in.or_else(|| Network::load(&known.base).ca_file())
         };
-        self.ca_file.clone().or_else(ca_file_variable).or_else(of_sign_in)
+        self.ca_file.clone().or_else(ca_file_variable).or_else(saved)
     }
 
     /// For calls to one address, trusting `--ca-file`.

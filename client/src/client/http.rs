@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use waggle_config::certificates::https::read_authorities;
 
+use super::network::{Network, certificates};
 use super::{is_loopback, variable_text};
 use crate::failure::{self, Failure};
 use crate::program;
@@ -32,18 +32,13 @@ fn http_builder(base: &str) -> reqwest::ClientBuilder {
     let builder = reqwest::Client::builder()
         .timeout(ANSWER_TIME_MAX)
         .connect_timeout(Duration::from_secs(5));
-    // A proxy of the environment cannot reach this machine's loopback.
-    if is_loopback(base) { builder.no_proxy() } else { builder }
+    Network::load(base).apply(builder, base)
 }
 
 pub(super) fn http_trusting(base: &str, ca_file: Option<&Path>) -> Result<reqwest::Client> {
     let mut builder = http_builder(base);
     if let Some(path) = ca_file {
-        let mut roots = Vec::new();
-        for der in read_authorities(path).context("read the CA file")? {
-            roots.push(reqwest::Certificate::from_der(&der).context("read the CA file")?);
-        }
-        builder = builder.tls_certs_only(roots);
+        builder = builder.tls_certs_only(certificates(path)?);
     } else if base.starts_with("http://") && is_loopback(base) {
         // On Linux, reading the system's certificates would be much of a hook's work.
         builder = builder.tls_certs_only([]);

@@ -7,13 +7,14 @@ pub(super) mod background;
 mod context;
 mod conversation;
 mod log;
+mod notices;
 mod recorder;
 pub(super) mod spool;
 mod work_tree;
 
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
-use std::sync::mpsc;
+use std::sync::{LazyLock, mpsc};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, anyhow, ensure};
@@ -27,7 +28,7 @@ use waggle_formats::foreign::typed_text;
 use waggle_formats::json_text::replace_lone_surrogates;
 
 use super::curate::{self, DAILY_TOKENS, DISABLING_VARIABLE, Preset};
-use crate::client::{ClientArgs, finish_refresh, variable_text};
+use crate::client::{ClientArgs, block_on, no_credential, renew_in_background, variable_text};
 use crate::connect::hooks::{Event, Hooks};
 use crate::failure::Failure;
 use crate::output::{print, print_error};
@@ -41,9 +42,10 @@ use recorder::Recorder;
 use spool::Spool;
 use work_tree::WorkTree;
 
-/// With the default timeout, this stays below the 15 s after which a client stops a hook.
-const REFRESH_TIME_MAX: Duration = Duration::from_secs(10);
 const PAYLOAD_BYTES_MAX: usize = 16 * 1024 * 1024;
+
+/// The first request to the gateway. All requests of a hook share one timeout.
+static BEGAN: LazyLock<Instant> = LazyLock::new(Instant::now);
 
 #[derive(clap::Args)]
 pub struct Args {
@@ -84,15 +86,22 @@ pub struct Args {
     /// Be the curator's background process.
     #[arg(long, hide = true, requires = "curator")]
     worker: bool,
+    /// Be the background process that renews a provider's token.
+    #[arg(long, hide = true)]
+    renew: bool,
     #[command(flatten)]
     client: ClientArgs,
 }
 
 pub fn run(args: &Args) -> Result<()> {
+    if args.renew {
+        return block_on(args.client.known()?.credential.ok_or_else(no_credential)?.renew());
+    }
     if let Some(preset) = args.curator.filter(|_| args.worker) {
         let spool = Spool::open(&args.client.known()?)?;
         return Queue::of(&spool, preset).work(&args.client.public()?, args.curator_tokens);
     }
+    renew_in_background();
     let output = respond(args).unwrap_or_else(|error| {
         warn(&error);
         json!({})
@@ -130,22 +139,28 @@ fn respond(args: &Args) -> Result<Value> {
         && let Err(error) = handle(args, hooks, event, &payload, &mut reply)
     {
         warn(&error);
-        if event == Event::Start {
+        if event == Event::Start && reply.sign_in.is_none() {
             reply.problems.push(format!("{error:#}"));
         }
     }
     let notice =
         (!reply.problems.is_empty()).then(|| format!("Waggle: {}. Run `waggle doctor`.", reply.problems.join("; ")));
+    let notice = reply
+        .sign_in
+        .into_iter()
+        .chain(notice)
+        .reduce(|one, other| format!("{one}\n{other}"));
     let context: Vec<&str> = reply.context.iter().chain(&notice).map(String::as_str).collect();
     let context = Some(context.join("\n")).filter(|context| !context.is_empty());
     Ok(hooks.output(name, context.as_deref(), notice.as_deref()))
 }
 
-/// What a hook tells the model, and at the start of a conversation the user.
+/// What a hook tells the model, and the user.
 #[derive(Default)]
 struct Reply {
     context: Vec<String>,
     problems: Vec<String>,
+    sign_in: Option<String>,
 }
 
 fn read_payload() -> Result<Value> {
@@ -185,7 +200,8 @@ fn directory(payload: &Value) -> PathBuf {
 fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut Reply) -> Result<()> {
     let dir = directory(payload);
     let here = Project::of(&dir)?;
-    let spool = Spool::open(&args.client.known()?)?;
+    let known = args.client.known()?;
+    let spool = Spool::open(&known)?;
     let session = prefix(
         string(payload, &["conversation_id", "session_id"]),
         SCOPE_PART_BYTES_MAX,
@@ -317,7 +333,7 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
     } else {
         project.name.clone()
     };
-    let (mut result, mut readers) = (Ok(()), String::new());
+    let (mut result, mut readers, mut notice) = (Ok(()), String::new(), None);
     if conversation.may_wait(event) {
         let wanted = Wanted {
             projects: names,
@@ -337,6 +353,9 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
                     pages.is_empty() || pages.iter().any(|page| context::warns(page, "index_warming"));
                 introduced = name.filter(|name| *name == project.name).unwrap_or(introduced);
                 let warnings = recalled.iter().take(1).flat_map(|page| &page.warnings);
+                notice = warnings
+                    .clone()
+                    .find_map(|warning| notices::of_warning(&known, warning));
                 reply
                     .problems
                     .extend(warnings.filter_map(|warning| Some(warning.strip_prefix("key_expiring: ")?.to_owned())));
@@ -369,12 +388,14 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
             }
         }
     }
-    let is_refused = result.as_ref().is_err_and(|error| {
-        matches!(
-            Failure::from_error(error).code.as_deref(),
-            Some("authentication_failed")
-        )
-    });
+    let failure = result.as_ref().err().map(Failure::from_error);
+    let is_refused = failure.as_ref().is_some_and(notices::is_refusal);
+    if let Some(notice) = notice.or_else(|| notices::of_failure(&known, &failure?))
+        && hooks.takes_context(event)
+        && (conversation.notices.insert(notice.kind.to_owned()) || session.is_empty() && event == Event::Start)
+    {
+        reply.sign_in = Some(notice.text);
+    }
     if is_briefing && !is_refused {
         reply.context.insert(0, context::introduction(&introduced, &readers));
     }
@@ -394,7 +415,8 @@ fn is_listed(args: &Args, spool: &Spool, project: &Project, event: Event) -> Res
     if event == Event::Start || !file.exists() {
         let (client, (sender, fetched)) = (args.client.public()?, mpsc::sync_channel(1));
         std::thread::spawn(move || drop(sender.send(client.get("/api/me"))));
-        let me = fetched.recv_timeout(Duration::from_secs(args.timeout_seconds.into()) / 2);
+        let me = fetched
+            .recv_timeout((Duration::from_secs(args.timeout_seconds.into()) / 2).saturating_sub(BEGAN.elapsed()));
         if let Some(me) = me.ok().and_then(Result::ok).filter(|me| me["author"].is_string()) {
             identity::write(&file, me.to_string().as_bytes(), Access::Owner)?;
         }
@@ -483,7 +505,5 @@ fn call_gateway(args: &Args, spool: Spool, event: Event, mut wanted: Wanted) -> 
         };
         drop(sender.send(recall()));
     });
-    let recalled = result.recv_timeout(timeout).ok();
-    finish_refresh(REFRESH_TIME_MAX);
-    Ok(recalled)
+    Ok(result.recv_timeout(timeout.saturating_sub(BEGAN.elapsed())).ok())
 }

@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::client::{Client, ClientArgs, SignIn, block_on, variable_text, without_mcp};
+use crate::client::{Client, ClientArgs, Network, SignIn, block_on, variable_text, without_mcp};
 use crate::commands::connect::mcp_url;
 use crate::context::{self, Context};
 use crate::failure::{self, Failure};
@@ -117,7 +117,8 @@ pub(crate) fn sign_in(args: &Login) -> Result<(Context, Capabilities)> {
     let ca_file = args
         .ca_file
         .clone()
-        .or_else(|| variable_text("WAGGLE_CA_FILE").map(PathBuf::from));
+        .or_else(|| variable_text("WAGGLE_CA_FILE").map(PathBuf::from))
+        .or_else(|| Network::load(&gateway).ca_file());
     let mut sign_in = SignIn {
         gateway: gateway.clone(),
         ca_file: ca_file.map(std::path::absolute).transpose()?,
@@ -132,6 +133,7 @@ pub(crate) fn sign_in(args: &Login) -> Result<(Context, Capabilities)> {
     let user: Capabilities = decode(&who(&client)?)?;
     sign_in.user = json!([user.tenant_id, user.author]).to_string();
     sign_in.save(&file)?;
+    Network::save(&gateway, sign_in.ca_file.as_deref())?;
     let context = Context {
         admin_url: args
             .admin_url
@@ -216,13 +218,21 @@ async fn authenticate(args: &Login, sign_in: &mut SignIn) -> Result<()> {
         .collect();
     match authorize(args, sign_in, &settings, &provider, &scopes).await {
         // Keycloak lists the scope for the whole realm, and refuses it to a client that lacks it.
-        Err(error) if scopes.contains(&"offline_access") && format!("{error:#}").contains("invalid_scope") => {
+        Err(error) if scopes.contains(&"offline_access") && refuses_scope(&error) => {
             print_error("The provider refused the scopes; trying again without offline_access.");
             let fewer: Vec<&str> = scopes.into_iter().filter(|scope| *scope != "offline_access").collect();
             authorize(args, sign_in, &settings, &provider, &fewer).await
         }
         outcome => outcome,
     }
+}
+
+/// The codes of the authorisation endpoint and of Keycloak's token endpoint.
+fn refuses_scope(error: &anyhow::Error) -> bool {
+    matches!(
+        Failure::from_error(error).code.as_deref(),
+        Some("invalid_scope" | "not_allowed")
+    )
 }
 
 async fn authorize(
@@ -370,7 +380,11 @@ pub fn logout() -> Result<()> {
         }
         std::fs::remove_file(&context.key_file).with_context(|| format!("remove {}", context.key_file.display()))?;
     }
-    if let Some(copy) = context::saved_key(&context.mcp_url).filter(|copy| copy.exists()) {
+    let copies = [
+        context::saved_key(&context.mcp_url),
+        context::saved_network(&context.mcp_url),
+    ];
+    for copy in copies.into_iter().flatten().filter(|copy| copy.exists()) {
         std::fs::remove_file(&copy).with_context(|| format!("remove {}", copy.display()))?;
     }
     Context::remove(context::LOGIN).context("remove the context")?;

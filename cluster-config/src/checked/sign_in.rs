@@ -25,6 +25,8 @@ pub struct SignInConfig {
     pub provider_scopes: Vec<String>,
     pub allowed_domains: Vec<String>,
     pub recheck_interval: Duration,
+    pub outage_time_max: Duration,
+    pub fetches_client_documents: bool,
 }
 
 impl Default for SignInConfig {
@@ -76,6 +78,36 @@ pub(super) fn read(reader: &mut Reader<'_>) -> Option<SignInConfig> {
     (is_on && (issuer.is_empty() || has_client)).then_some(config)
 }
 
+/// Why sign-in cannot work although it is on. Released gateways start with these settings, so they are no errors.
+pub(super) fn warnings(reader: &mut Reader<'_>) -> Vec<String> {
+    let [mode, url, issuer, client] = [
+        "sign_in.mode",
+        "gateway.public_url",
+        "oidc.issuer",
+        "sign_in.provider_client_id",
+    ]
+    .map(|key| reader.text(key));
+    let scopes = reader.list("sign_in.provider_scopes");
+    let needs_address = !reader.list("sign_in.allowed_domains").is_empty() && issuer != GOOGLE;
+    let found = [
+        (
+            !url.is_empty() && !is_secure_url(&url),
+            "nobody can sign in, because gateway.public_url is neither https nor on loopback; serve HTTPS at that URL",
+        ),
+        (
+            !issuer.is_empty() && client.is_empty(),
+            "the gateway's own sign-in is off, because oidc.issuer is set without sign_in.provider_client_id; set that too, \
+             or set sign_in.mode = \"off\" to use only the provider's tokens",
+        ),
+        (
+            needs_address && !scopes.is_empty() && !scopes.iter().any(|scope| scope == "email"),
+            "sign_in.allowed_domains needs a verified address, which sign_in.provider_scopes does not ask for; add email",
+        ),
+    ];
+    let found = found.into_iter().filter(|(holds, _)| *holds && mode == "on");
+    found.map(|(_, warning)| warning.to_owned()).collect()
+}
+
 fn values(reader: &mut Reader<'_>) -> SignInConfig {
     let mut clients = BTreeMap::new();
     for entry in reader.list("sign_in.clients") {
@@ -107,5 +139,36 @@ fn values(reader: &mut Reader<'_>) -> SignInConfig {
         provider_scopes: reader.list("sign_in.provider_scopes"),
         allowed_domains: reader.list("sign_in.allowed_domains"),
         recheck_interval: reader.time("sign_in.recheck_interval"),
+        outage_time_max: reader.time("sign_in.outage_time_max"),
+        fetches_client_documents: reader.text("sign_in.client_documents") == "fetch",
+    }
+}
+
+#[test]
+fn settings_that_keep_everybody_out_get_a_warning() {
+    let provider =
+        "oidc.issuer = 'https://id.example'\nsign_in.provider_client_id = 'a'\nsign_in.allowed_domains = ['a']";
+    for (text, expected) in [
+        ("gateway.public_url = 'https://memory.example'", ""),
+        ("gateway.public_url = 'http://memory.example'", "https"),
+        ("oidc.issuer = 'https://id.example'", "provider_client_id"),
+        (provider, ""),
+        (
+            &format!("{provider}\nsign_in.provider_scopes = ['groups']"),
+            "add email",
+        ),
+    ] {
+        for mode in ["on", "off"] {
+            let raw = Raw::parse(
+                &format!("sign_in.mode = '{mode}'\n{text}"),
+                std::path::Path::new("gateway.toml"),
+            );
+            let found = warnings(&mut Reader::new(&raw, Role::Gateway)).concat();
+            let expected = if mode == "on" { expected } else { "" };
+            assert!(
+                found.contains(expected) && found.is_empty() == expected.is_empty(),
+                "{text}: {found}"
+            );
+        }
     }
 }

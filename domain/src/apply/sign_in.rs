@@ -73,3 +73,44 @@ pub(super) fn apply(tables: &mut dyn Tables, change: &ChangeSignIn, now: Millis)
     );
     Ok(Outcome::Done)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::state::tables::model::Model;
+
+    fn put(model: &mut Model, kind: &str, name: &str, expires_at: i64, now: i64) {
+        let change = ChangeSignIn {
+            kind: kind.to_owned(),
+            name: name.to_owned(),
+            expected: None,
+            value: Some(SignInRecord {
+                version: 1,
+                expires_at: Millis(expires_at),
+                value: String::new(),
+            }),
+            kept_max: 3,
+            event: None,
+        };
+        assert_eq!(apply(model, &change, Millis(now)), Ok(Outcome::Done));
+    }
+
+    fn names(model: &Model, kind: &str) -> String {
+        let is_stored = |name: &char| read(model, &row_key(SignInRecord::key(kind, &name.to_string()))).is_some();
+        ('a'..='z').filter(is_stored).collect()
+    }
+
+    #[test]
+    fn a_kind_keeps_the_records_that_expire_last_and_drops_expired_ones() {
+        let mut model = Model::default();
+        put(&mut model, "other", "z", 10, 0);
+        for (name, expires_at) in [("a", 300), ("b", 100), ("c", 200), ("c", 250)] {
+            put(&mut model, "grant", name, expires_at, 0);
+        }
+        assert_eq!(names(&model, "grant"), "abc");
+        put(&mut model, "grant", "d", 400, 0);
+        assert_eq!(names(&model, "grant"), "acd");
+        put(&mut model, "grant", "e", 500, 300);
+        assert_eq!([names(&model, "grant"), names(&model, "other")], ["de", "z"]);
+    }
+}

@@ -358,6 +358,9 @@ pub struct ApiKey {
 }
 
 impl ApiKey {
+    /// The hash of a key that stands behind an invitation. No secret has it.
+    pub const NO_SECRET: [u8; 32] = [0xff; 32];
+
     /// The author of everything done with it.
     pub fn principal(&self) -> Principal {
         Principal(format!("key:{}", self.id))

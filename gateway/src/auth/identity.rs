@@ -28,6 +28,8 @@ pub(crate) struct Identity {
     pub(crate) is_privileged: bool,
     /// The grant of a token that this cluster issued.
     pub(crate) grant: Option<Arc<str>>,
+    /// When the notice that this grant will end is due, and when it ends.
+    pub(crate) grant_end: Option<(Millis, Millis)>,
 }
 
 pub(super) fn end_user(headers: &HeaderMap) -> Result<Option<String>, Fault> {
@@ -112,14 +114,19 @@ impl Caller {
     }
 
     /// An end user is not told: they can do nothing about it.
-    pub(crate) fn expiry_warning(&self, now: Millis) -> Option<String> {
-        let end = self
-            .identity
-            .key_expires_at
-            .filter(|end| end - now.0 < EXPIRY_NOTICE && self.identity.end_user.is_none())?;
-        Some(format!(
-            "key_expiring: this key expires at {}; ask an administrator to rotate it",
-            Millis(end)
-        ))
+    pub(crate) fn expiry_warnings(&self, now: Millis) -> impl Iterator<Item = String> {
+        let key = self.identity.key_expires_at.filter(|end| end - now.0 < EXPIRY_NOTICE);
+        let key = key.map(|end| {
+            format!(
+                "key_expiring: this key expires at {}; ask an administrator to rotate it",
+                Millis(end)
+            )
+        });
+        let grant = self.identity.grant_end.filter(|(due, _)| *due <= now);
+        let grant =
+            grant.map(|(_, end)| format!("sign_in_expiring: your sign-in ends at {end}; sign in again before then"));
+        key.into_iter()
+            .chain(grant)
+            .filter(|_| self.identity.end_user.is_none())
     }
 }

@@ -1,7 +1,6 @@
 //! The identity provider's signing keys: discovery, and a cache that follows rotation and outlasts outages.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
@@ -31,7 +30,8 @@ pub(crate) struct SigningKeys {
     discovery: ArcSwapOption<Value>,
     clock: Arc<dyn Clock>,
     current: ArcSwapOption<KeySet>,
-    last_fetch_failed: AtomicBool,
+    /// Why the last fetch failed, if it did.
+    failure: ArcSwapOption<String>,
     /// Held during every fetch. Holds the time of the last one that a token caused.
     fetching: Mutex<Option<Duration>>,
     /// Ends the pause between two periodic refreshes.
@@ -82,7 +82,7 @@ impl SigningKeys {
             clock,
             current: ArcSwapOption::empty(),
             discovery: ArcSwapOption::empty(),
-            last_fetch_failed: AtomicBool::new(false),
+            failure: ArcSwapOption::empty(),
             fetching: Mutex::new(None),
             refresh_now: Notify::new(),
         })
@@ -105,7 +105,7 @@ impl SigningKeys {
         }
         match self.cached(id, algorithm) {
             Some(key) => Ok(key),
-            None if self.last_fetch_failed.load(Ordering::Relaxed) => Err(TokenError::Unavailable),
+            None if self.failure().is_some() => Err(TokenError::Unavailable),
             None => Err(TokenError::invalid(
                 "unknown",
                 "the identity provider does not publish the token's signing key; sign in again",
@@ -119,7 +119,7 @@ impl SigningKeys {
             let fetching = self.fetching.lock().await;
             self.refresh().await;
             drop(fetching);
-            let pause = if self.last_fetch_failed.load(Ordering::Relaxed) {
+            let pause = if self.failure().is_some() {
                 self.refresh_interval.min(REFETCH_INTERVAL)
             } else {
                 self.refresh_interval
@@ -139,6 +139,10 @@ impl SigningKeys {
         self.discovery.load_full()
     }
 
+    pub(crate) fn failure(&self) -> Option<Arc<String>> {
+        self.failure.load_full()
+    }
+
     fn cached(&self, id: Option<&str>, algorithm: &str) -> Option<DecodingKey> {
         let set = self.current.load_full()?;
         if self.clock.monotonic().saturating_sub(set.fetched_at) >= KEYS_AGE_MAX {
@@ -152,7 +156,7 @@ impl SigningKeys {
             Ok(fetched) => fetched,
             Err(_) => Err(format!("no response within {FETCH_TIMEOUT:?}")),
         };
-        self.last_fetch_failed.store(fetched.is_err(), Ordering::Relaxed);
+        self.failure.store(fetched.as_ref().err().cloned().map(Arc::new));
         let outcome = match fetched {
             Ok(keys) => {
                 let fetched_at = self.clock.monotonic();
@@ -255,7 +259,7 @@ mod tests {
             clock: Arc::new(System::new()),
             current: ArcSwapOption::empty(),
             discovery: ArcSwapOption::empty(),
-            last_fetch_failed: AtomicBool::new(false),
+            failure: ArcSwapOption::empty(),
             fetching: Mutex::new(None),
             refresh_now: Notify::new(),
         };

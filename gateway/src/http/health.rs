@@ -289,6 +289,7 @@ async fn status(State(app): State<Arc<App>>) -> Response<Body> {
         "placement_version": placement.as_ref().map(|placement| placement.version),
         "degraded": unreached.as_slice(),
         "under_replicated": placement.as_deref().and_then(under_replicated),
+        "warnings": crate::oauth::warnings(&app),
         "nodes": nodes,
     });
     json_response(StatusCode::OK, &body)

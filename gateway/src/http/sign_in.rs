@@ -52,7 +52,7 @@ fn authority(app: &App, parts: &Parts) -> Option<Authority> {
 /// Adds sign-in to the public router. Where nobody can sign in there is no metadata, because some clients then ignore their
 /// static key.
 pub(crate) fn extend(router: Router, app: &Arc<App>) -> Router {
-    let settings = |authority: Option<Authority>| {
+    let settings = |authority: Option<Authority>, _: &str| {
         let oidc = authority.map(|at| json!({"issuer": at.issuer, "client_id": at.client_id, "scopes": at.scopes, "resource": format!("{}/mcp", at.base_url)}));
         Some(json!({"oidc": oidc}))
     };
@@ -63,9 +63,18 @@ pub(crate) fn extend(router: Router, app: &Arc<App>) -> Router {
     for (suffix, path) in endpoints().map(|(path, _)| (path, path)).chain([("", "/mcp")]) {
         router = router.route(
             &format!("{METADATA_PATH}{suffix}"),
-            document(app, move |at| Some(metadata(&at?, path))),
+            document(app, move |at, _| Some(metadata(&at?, path))),
         );
     }
+    // With a path in the public URL, RFC 9728 puts it after the well-known name.
+    let start = format!("{METADATA_PATH}{}", oauth::path_prefix(app));
+    let prefixed = document(app, move |at, asked| {
+        let asked = Some(asked.strip_prefix(&start)?)
+            .filter(|rest| !rest.is_empty())
+            .unwrap_or("/mcp");
+        Some(metadata(&at?, endpoints().find(|(path, _)| *path == asked)?.0))
+    });
+    router = router.route(&format!("{METADATA_PATH}/{{*resource}}"), prefixed);
     router.layer(from_fn_with_state(Arc::clone(app), add_challenge))
 }
 
@@ -79,15 +88,18 @@ fn metadata(authority: &Authority, path: &str) -> Value {
     })
 }
 
-/// A JSON document that needs no credential.
+/// A JSON document that needs no credential. `body` also gets the path of the request.
 fn document(
     app: &Arc<App>,
-    body: impl Fn(Option<Authority>) -> Option<Value> + Clone + Send + Sync + 'static,
+    body: impl Fn(Option<Authority>, &str) -> Option<Value> + Clone + Send + Sync + 'static,
 ) -> MethodRouter {
     let app = Arc::clone(app);
     any(move |request: Request| {
         let (parts, rest) = request.into_parts();
-        let (body, request) = (body(authority(&app, &parts)), Request::from_parts(parts, rest));
+        let (body, request) = (
+            body(authority(&app, &parts), parts.uri.path()),
+            Request::from_parts(parts, rest),
+        );
         std::future::ready(body.map_or_else(
             || super::gate::no_such_path(&app, &request),
             |body| serve_document(&app, &request, &body),

@@ -17,6 +17,8 @@ use crate::state::App;
 const FRESH: Duration = Duration::from_secs(2);
 /// How long a known grant waits for the meta shard before asking whether that has a leader.
 const WAIT_MAX: Duration = Duration::from_millis(500);
+/// A person is told this long before their grant ends, or for the last quarter of a shorter one.
+const NOTICE_TIME_MAX: i64 = 7 * Millis::DAY;
 
 type Refused = (Fault, &'static str);
 
@@ -105,10 +107,10 @@ async fn check_again(
 }
 
 async fn resolve(app: &App, name: &str) -> Result<(Caller, String), Fault> {
-    let grant = Stored::<Grant>::get(app, name)
+    let stored = Stored::<Grant>::get(app, name)
         .await?
-        .ok_or_else(|| invalid("this sign-in has ended; sign in again"))?
-        .value;
+        .ok_or_else(|| invalid("this sign-in has ended; sign in again"))?;
+    let (grant, end) = (stored.value, stored.expires_at);
     if app
         .public_url
         .get()
@@ -118,5 +120,6 @@ async fn resolve(app: &App, name: &str) -> Result<(Caller, String), Fault> {
     }
     let mut caller = grant.subject.caller(app, &grant.terms.scope).await?;
     caller.identity.grant = Some(name.into());
+    caller.identity.grant_end = Some((end.plus(-NOTICE_TIME_MAX.min((end.0 - grant.created_at) / 4)), end));
     Ok((caller, grant.terms.path))
 }

@@ -7,10 +7,10 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::KeyScopes;
 
 use super::clients::{self, Client};
-use super::exchange::Exchange;
+use super::exchange::{Exchange, REPEATED};
 use super::grants::{self, Subject, Terms};
 use super::refusal::Refusal;
-use super::{DEFAULT_SCOPES, SIGN_IN_TIME, device, invitations, page, provider, scopes_in, tokens};
+use super::{DEFAULT_SCOPES, SIGN_IN_TIME, device, invitations, login, page, scopes_in, tokens};
 use crate::ops::ToolSet;
 
 const CODE_LIFETIME: i64 = 120 * Millis::SECOND;
@@ -48,19 +48,29 @@ impl Pending {
     }
 }
 
-/// The MCP path that the parameter `resource` names (RFC 8707).
+/// The MCP path that the parameters `resource` name (RFC 8707). Only a token for `/mcp` serves several endpoints.
 pub(super) fn resource(exchange: &Exchange<'_>, issuer: &str) -> Result<Option<(&'static str, ToolSet)>, Refusal> {
     let Some(given) = exchange.get("resource") else {
         return Ok(None);
     };
     let canonical = |url: &str| Url::parse(url.trim_end_matches('/')).ok();
-    let is_named =
-        |path: &str| canonical(given).is_some_and(|given| Some(given) == canonical(&format!("{issuer}{path}")));
-    let found = crate::mcp::endpoints().find(|(path, set)| is_named(path) || (*set == ToolSet::All && is_named("")));
-    found.map(Some).ok_or_else(|| {
+    let endpoint = |given: &str| {
+        let is_named =
+            |path: &str| canonical(given).is_some_and(|given| Some(given) == canonical(&format!("{issuer}{path}")));
+        crate::mcp::endpoints().find(|(path, set)| is_named(path) || (*set == ToolSet::All && is_named("")))
+    };
+    let named: Vec<_> = given
+        .split(REPEATED)
+        .map(endpoint)
+        .collect::<Option<_>>()
+        .unwrap_or_default();
+    let found = named
+        .iter()
+        .find(|one| one.1 == ToolSet::All || named.iter().all(|other| other.0 == one.0));
+    found.copied().map(Some).ok_or_else(|| {
         Refusal::new(
             "invalid_target",
-            format!("resource must be {issuer}/mcp or an endpoint below it"),
+            format!("resource must be {issuer}/mcp or one endpoint below it"),
         )
     })
 }
@@ -183,9 +193,9 @@ pub(super) async fn consent(exchange: &Exchange<'_>) -> Result<Response, Refusal
         };
     }
     if exchange.app.auth.oidc().is_some() {
-        return provider::start(exchange, pending).await;
+        return login::start(exchange, pending, true).await;
     }
-    match invitations::identify(exchange).await {
+    match invitations::identify(exchange, &tokens::digest(browser(exchange)?)).await {
         Ok(subject) => finish(exchange, &pending, subject).await,
         Err(fault) if fault.status == 401 => {
             note_refusal(fault.code);

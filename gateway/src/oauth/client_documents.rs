@@ -86,7 +86,16 @@ fn read(id: &str, document: &Value) -> Result<Client, String> {
 }
 
 pub(super) async fn find(exchange: &Exchange<'_>, id: &str) -> Result<Client, Refusal> {
-    if let Some(known) = exchange.server.documents.get(id) {
+    let fetches = exchange.server.config.fetches_client_documents;
+    // A publisher may have added an address since this release.
+    let suffices = |client: &Client| {
+        !fetches
+            || exchange
+                .get("redirect_uri")
+                .is_none_or(|uri| client.may_redirect_to(uri))
+    };
+    let built_in = super::known_clients::find(id).filter(suffices);
+    if let Some(known) = built_in.or_else(|| exchange.server.documents.get(id)) {
         return Ok(known);
     }
     let refused = |why: &str| {
@@ -95,6 +104,11 @@ pub(super) async fn find(exchange: &Exchange<'_>, id: &str) -> Result<Client, Re
             format!("the client's metadata document cannot be used: {why}"),
         )
     };
+    if !fetches {
+        return Err(refused(
+            "this gateway fetches none; ask your administrator to list the client in sign_in.clients",
+        ));
+    }
     let host = host_of(id).ok_or_else(|| refused("its URL needs https, a host name, no port and a path"))?;
     exchange.limit_address("documents", FETCHES_PER_MINUTE)?;
     let fetching = async {

@@ -26,6 +26,9 @@ struct Device {
     /// Also in the device code, because user codes come round again.
     nonce: String,
     decision: Decision,
+    /// The digest of the browser that decided, which may send its form again.
+    #[serde(default)]
+    decided_by: String,
 }
 
 #[derive(PartialEq, Serialize, Deserialize)]
@@ -58,6 +61,7 @@ pub(super) async fn start(exchange: &Exchange<'_>) -> Result<Value, Refusal> {
             terms,
             nonce: tokens::random()?,
             decision: Decision::Open,
+            decided_by: String::new(),
         },
         exchange.now().plus(SIGN_IN_TIME),
     );
@@ -104,18 +108,20 @@ pub(super) async fn activate(exchange: &Exchange<'_>) -> Result<Response, Refusa
 }
 
 pub(super) async fn decide(exchange: &Exchange<'_>, code: &str, grant: Option<String>) -> Result<Response, Refusal> {
-    let mut device = undecided(exchange, code).await?.ok_or_else(authorize::expired)?;
-    let title = if grant.is_some() {
-        "The device is signed in"
-    } else {
-        "The device was refused"
-    };
-    device.value.decision = grant.map_or(Decision::Denied, Decision::Granted);
-    device
-        .save(exchange.app, None)
+    let browser = tokens::digest(authorize::browser(exchange)?);
+    if let Some(mut device) = undecided(exchange, code).await? {
+        device.value.decision = grant.map_or(Decision::Denied, Decision::Granted);
+        device.value.decided_by.clone_from(&browser);
+        device.save(exchange.app, None).await?;
+    }
+    let decided = Stored::<Device>::get(exchange.app, code)
         .await?
-        .then(|| page::done(&exchange.issuer, title))
-        .ok_or_else(authorize::expired)
+        .filter(|device| device.value.decided_by == browser);
+    let title = match decided.ok_or_else(authorize::expired)?.value.decision {
+        Decision::Granted(_) => "The device is signed in",
+        Decision::Denied | Decision::Open => "The device was refused",
+    };
+    Ok(page::done(&exchange.issuer, title))
 }
 
 /// The name of the grant, once the person has made it.

@@ -9,7 +9,6 @@ use http::HeaderMap;
 use http::header::{COOKIE, SET_COOKIE};
 use http::request::Parts;
 use parking_lot::Mutex;
-use tokio::time::Instant;
 use waggle_domain::base::time::Millis;
 
 use super::Server;
@@ -20,9 +19,11 @@ use crate::state::App;
 
 /// A whole gateway admits this many times what one address may send.
 const ADDRESSES: u32 = 10;
+/// Separates the values of a repeated parameter.
+pub(super) const REPEATED: char = '\0';
 
 pub(super) struct Exchange<'a> {
-    pub(super) app: &'a App,
+    pub(super) app: &'a Arc<App>,
     pub(super) server: &'a Server,
     pub(super) issuer: String,
     pub(super) parts: Parts,
@@ -30,16 +31,19 @@ pub(super) struct Exchange<'a> {
     pub(super) cookies: Mutex<Vec<String>>,
 }
 
-/// A repeated parameter is refused, and an empty one counts as absent (RFC 6749, section 3.1).
+/// An empty parameter counts as absent, and only `resource` may be repeated (RFC 6749, section 3.1; RFC 8707).
 pub(super) fn parameters(form: &[u8]) -> Result<BTreeMap<String, String>, Refusal> {
-    let mut all = BTreeMap::new();
+    let mut all = BTreeMap::<String, String>::new();
     for (name, value) in url::form_urlencoded::parse(form)
         .into_owned()
         .filter(|(_, value)| !value.is_empty())
     {
-        if value.contains('\0') || all.insert(name, value).is_some() {
+        if value.contains(REPEATED) || (name != "resource" && all.contains_key(&name)) {
             return Err(Refusal::request("a parameter is repeated, or has a NUL"));
         }
+        all.entry(name)
+            .and_modify(|earlier| *earlier = format!("{earlier}{REPEATED}{value}"))
+            .or_insert(value);
     }
     Ok(all)
 }
@@ -124,7 +128,10 @@ impl Exchange<'_> {
     }
 
     pub(super) fn limit(&self, subject: String, per_minute: u32) -> Result<(), Fault> {
-        let (now, rate) = (Instant::now(), NonZeroU32::new(per_minute).unwrap_or(NonZeroU32::MIN));
+        let (now, rate) = (
+            self.server.started + self.app.clock.monotonic(),
+            NonZeroU32::new(per_minute).unwrap_or(NonZeroU32::MIN),
+        );
         let taken = self
             .server
             .rates

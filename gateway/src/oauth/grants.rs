@@ -30,17 +30,40 @@ pub(crate) struct Terms {
     pub(crate) path: String,
 }
 
+impl Terms {
+    /// Only a page of the gateway itself can get the code.
+    pub(crate) fn is_studio(&self) -> bool {
+        self.client_id == super::OWN_CLIENT && self.redirect_uri == format!("{}/studio/", self.issuer)
+    }
+
+    /// The grant of a browser that took an invitation has no client.
+    pub(super) fn is_browser(&self) -> bool {
+        self.client_id.is_empty()
+    }
+}
+
 /// How the person proved who they are.
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) enum Subject {
     /// The grant ends with this API key.
     Key(String),
-    /// The claims of the last ID token, and the provider's refresh token, sealed.
-    Provider {
-        claims: Value,
-        renewal: Option<String>,
-        checked_at: i64,
-    },
+    Provider(Account),
+}
+
+/// What the provider last said about a person.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Account {
+    /// Those of the last ID token, completed from UserInfo.
+    pub(super) claims: Value,
+    pub(super) from_user_info: Vec<String>,
+    /// The provider's refresh token, sealed.
+    pub(super) renewal: Option<String>,
+    pub(super) checked_at: i64,
+    /// When the check that is under way began.
+    pub(super) checking_since: Option<i64>,
+    /// When the first check since `checked_at` began.
+    pub(super) unconfirmed_since: Option<i64>,
 }
 
 impl Subject {
@@ -48,7 +71,7 @@ impl Subject {
     pub(super) async fn caller(&self, app: &App, scope: &str) -> Result<Caller, Fault> {
         let mut caller = match self {
             Self::Key(id) => Box::pin(app.auth.caller_of_key_id(id)).await?,
-            Self::Provider { claims, .. } => Box::pin(app.auth.caller_of_claims(claims, scopes_in(scope))).await?,
+            Self::Provider(account) => Box::pin(app.auth.caller_of_claims(&account.claims, scopes_in(scope))).await?,
         };
         caller.scopes = common(caller.scopes, scopes_in(scope));
         if caller.scopes == KeyScopes::default() {
@@ -66,7 +89,7 @@ pub(crate) struct Grant {
     pub(crate) terms: Terms,
     pub(super) subject: Subject,
     pub(super) author: String,
-    /// The number of the one refresh token that is valid. While it is 0, the code is.
+    /// The number of the newest refresh token. While it is 0, the code is valid.
     pub(crate) generation: u64,
     pub(crate) created_at: i64,
     pub(crate) renewed_at: i64,
@@ -103,8 +126,8 @@ pub(super) async fn create(
     let earlier = of(app, &caller.tenant, std::slice::from_ref(&caller.principal)).await?;
     if let Some(idle) = earlier
         .iter()
-        // A browser never renews its grant, which may be the only credential of an invited person.
-        .min_by_key(|grant| (grant.value.terms.client_id.is_empty(), grant.value.renewed_at))
+        // A browser's grant may be the only credential of an invited person.
+        .min_by_key(|grant| (grant.value.terms.is_browser(), grant.value.renewed_at))
         .filter(|_| earlier.len() >= PER_PERSON_MAX)
     {
         idle.end(app, "system", "grant.ended").await?;
@@ -135,11 +158,14 @@ impl Stored<Grant> {
         self.name.rsplit('/').next().unwrap_or_default()
     }
 
+    pub(super) fn tenant(&self) -> Option<TenantId> {
+        self.name.split('/').next()?.parse().ok()
+    }
+
     pub(crate) async fn end(&self, app: &App, actor: &str, event_type: &'static str) -> Result<(), Fault> {
-        let tenant = self.name.split('/').next().and_then(|tenant| tenant.parse().ok());
         self.remove(
             app,
-            tenant.map(|tenant| Audited {
+            self.tenant().map(|tenant| Audited {
                 tenant,
                 actor,
                 event_type,

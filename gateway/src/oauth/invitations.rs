@@ -7,19 +7,34 @@ use waggle_domain::cluster::meta::KeyScopes;
 use super::exchange::Exchange;
 use super::grants::{self, Grant, Subject, Terms};
 use super::store::{Kind, Stored};
-use super::tokens;
+use super::{SIGN_IN_TIME, millis, tokens};
 use crate::fault::Fault;
 use crate::state::App;
 
 const PREFIX: &str = "wgi_";
 const LIFETIME: i64 = 7 * Millis::DAY;
 const SESSION_COOKIE: &str = "session";
+/// The longest that browsers keep a cookie. Its grant decides how long it counts.
+const COOKIE_LIFETIME: i64 = 400 * Millis::DAY;
+/// A client extends its person's browsers this often during its life, so once a day by default.
+const EXTENSIONS: i64 = 90;
 
 /// It stands for a key whose secret nobody has. It is stored under its hash.
 #[derive(Serialize, Deserialize)]
 struct Invitation {
     key_id: String,
     is_used: bool,
+    #[serde(default)]
+    taken: Option<Taken>,
+}
+
+/// After a double click or a lost response, the browser has no session and sends the invitation again.
+#[derive(Serialize, Deserialize)]
+struct Taken {
+    /// The digest of its cookie.
+    browser: String,
+    session: String,
+    at: i64,
 }
 
 impl Kind for Invitation {
@@ -30,9 +45,17 @@ impl Kind for Invitation {
 /// Returns the invitation and when it expires.
 pub(crate) async fn create(app: &App, key_id: String) -> Result<(String, Millis), Fault> {
     let (text, until) = (PREFIX.to_owned() + &tokens::random()?, app.clock.wall().plus(LIFETIME));
-    Stored::new(tokens::digest(&text), Invitation { key_id, is_used: false }, until)
-        .save(app, None)
-        .await?;
+    Stored::new(
+        tokens::digest(&text),
+        Invitation {
+            key_id,
+            is_used: false,
+            taken: None,
+        },
+        until,
+    )
+    .save(app, None)
+    .await?;
     Ok((text, until))
 }
 
@@ -52,10 +75,44 @@ pub(super) async fn session(exchange: &Exchange<'_>) -> Result<Option<(Subject, 
         .await
         .ok()
         .and_then(|caller| caller.identity.owner);
+    set_session(exchange, name);
     Ok(owner.map(|owner| (subject, owner.name.clone())))
 }
 
-pub(super) async fn identify(exchange: &Exchange<'_>) -> Result<Subject, Fault> {
+fn set_session(exchange: &Exchange<'_>, name: &str) {
+    exchange.set_cookie(
+        SESSION_COOKIE,
+        &exchange.server.keys.sign(tokens::SESSION, name, 0),
+        COOKIE_LIFETIME,
+    );
+}
+
+/// While a client of an invited person renews its tokens, their browser can go on allowing clients.
+pub(super) async fn extend_sessions(exchange: &Exchange<'_>, client: &Stored<Grant>) -> Result<(), Fault> {
+    let (now, age_max, grant) = (
+        exchange.now(),
+        millis(exchange.server.config.grant_age_max),
+        &client.value,
+    );
+    let period = (age_max / EXTENSIONS).max(1);
+    let is_due = grant.generation == 0 || now.0 / period != grant.renewed_at / period;
+    let Some(tenant) = client
+        .tenant()
+        .filter(|_| is_due && matches!(grant.subject, Subject::Key(_)))
+    else {
+        return Ok(());
+    };
+    let all = grants::of(exchange.app, &tenant, std::slice::from_ref(&grant.author)).await?;
+    for mut session in all.into_iter().filter(|grant| grant.value.terms.is_browser()) {
+        (session.value.renewed_at, session.expires_at) = (now.0, now.plus(age_max + period));
+        // A conflict means that it was extended or ended just now.
+        session.save(exchange.app, None).await?;
+    }
+    Ok(())
+}
+
+/// `browser` is the digest of the cookie that ties the pages of this sign-in together.
+pub(super) async fn identify(exchange: &Exchange<'_>, browser: &str) -> Result<Subject, Fault> {
     let (app, refused) = (exchange.app, |what| Fault::new("authentication_failed", what));
     let Some(secret) = exchange.get("secret").map(str::trim) else {
         return Ok(session(exchange)
@@ -67,31 +124,44 @@ pub(super) async fn identify(exchange: &Exchange<'_>) -> Result<Subject, Fault> 
         return Ok(Subject::Key(Box::pin(app.auth.caller_of_key(secret)).await?.key_id));
     }
     let spent = || refused("this invitation is unknown, used or expired; ask your administrator for a new one");
-    let mut invitation = Stored::<Invitation>::get(app, &tokens::digest(secret))
-        .await?
-        .ok_or_else(spent)?;
-    if std::mem::replace(&mut invitation.value.is_used, true) {
-        return Err(spent());
+    let load = async || {
+        Stored::<Invitation>::get(app, &tokens::digest(secret))
+            .await?
+            .ok_or_else(spent)
+    };
+    let mut invitation = load().await?;
+    if !invitation.value.is_used {
+        take(exchange, invitation, browser).await?;
+        invitation = load().await?;
     }
-    // The person has no other secret for their next client. As a grant, the browser can be seen and ended like any client.
-    let (subject, lifetime) = (
-        Subject::Key(invitation.value.key_id.clone()),
-        super::millis(exchange.server.config.grant_age_max),
-    );
+    let is_ours = |taken: &Taken| taken.browser == browser && exchange.now().0 - taken.at < SIGN_IN_TIME;
+    let taken = invitation.value.taken.filter(is_ours).ok_or_else(spent)?;
+    let session = Stored::<Grant>::get(app, &taken.session).await?.ok_or_else(spent)?;
+    set_session(exchange, &session.name);
+    Ok(session.value.subject)
+}
+
+/// The person has no other secret for their next client. As a grant, the browser can be seen and ended like any client.
+async fn take(exchange: &Exchange<'_>, mut invitation: Stored<Invitation>, browser: &str) -> Result<(), Fault> {
+    let (app, subject) = (exchange.app, Subject::Key(invitation.value.key_id.clone()));
     let terms = Terms {
         client_name: "The browser that took your invitation".to_owned(),
         scope: KeyScopes::ALL.words().join(" "),
         ..Terms::default()
     };
-    let name = grants::create(app, terms, subject.clone(), 1, lifetime).await?;
+    let session = grants::create(app, terms, subject, 1, millis(exchange.server.config.grant_age_max)).await?;
+    let taken = Taken {
+        browser: browser.to_owned(),
+        session: session.clone(),
+        at: exchange.now().0,
+    };
+    (invitation.value.is_used, invitation.value.taken) = (true, Some(taken));
+    invitation.expires_at = exchange.now().plus(SIGN_IN_TIME);
     // Last, so that an outage does not use it up. Without the cookie, nobody can use the grant.
-    if !invitation.save(app, None).await? {
-        return Err(spent());
+    if !invitation.save(app, None).await?
+        && let Some(spare) = Stored::<Grant>::get(app, &session).await?
+    {
+        spare.end(app, "system", "grant.ended").await?;
     }
-    exchange.set_cookie(
-        SESSION_COOKIE,
-        &exchange.server.keys.sign(tokens::SESSION, &name, 0),
-        lifetime,
-    );
-    Ok(subject)
+    Ok(())
 }

@@ -27,6 +27,7 @@ fn page(issuer: &str, status: StatusCode, title: &str, body: &str) -> Response {
 <head>
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
+<meta name="referrer" content="same-origin">
 <title>{title}</title>
 <link rel="stylesheet" href="{issuer}/assets/page.css">
 </head>

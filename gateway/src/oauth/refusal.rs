@@ -33,6 +33,10 @@ impl Refusal {
         Self::new("invalid_grant", description)
     }
 
+    pub(super) fn ended() -> Self {
+        Self::grant("this sign-in has ended; sign in again")
+    }
+
     /// Whether the same request may succeed later. A client must keep its tokens then.
     pub(super) fn is_temporary(&self) -> bool {
         self.error == "temporarily_unavailable"

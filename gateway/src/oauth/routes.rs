@@ -7,14 +7,14 @@ use axum::Router;
 use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse as _, Response};
-use http::header::{ALLOW, RETRY_AFTER};
+use http::header::{ALLOW, ORIGIN, RETRY_AFTER};
 use http::{HeaderValue, Method, StatusCode};
 use serde_json::{Value, json};
 use waggle_domain::cluster::meta::KeyScopes;
 
 use super::exchange::{Exchange, parameters};
 use super::refusal::Refusal;
-use super::{authorize, clients, device, page, provider, token};
+use super::{authorize, clients, device, login, page, token};
 use crate::audit::recorder::Group;
 use crate::http::answer::{json_response, not_found, rest_fault};
 use crate::state::App;
@@ -25,6 +25,7 @@ const REQUEST_BYTES_MAX: usize = 16 * 1024;
 #[derive(Clone, Copy, PartialEq)]
 enum Step {
     Metadata,
+    Keys,
     Register,
     Token,
     Revoke,
@@ -36,10 +37,24 @@ enum Step {
 }
 
 /// With the requests that one address may send in a minute. Where there is no number, the grant has a limit.
-const ROUTES: [(&str, &str, Step, Option<u32>); 10] = [
+const ROUTES: [(&str, &str, Step, Option<u32>); 13] = [
     ("GET", "/.well-known/oauth-authorization-server", Step::Metadata, None),
     // Earlier releases of `waggle login` and some clients look only here.
     ("GET", "/.well-known/openid-configuration", Step::Metadata, None),
+    // With a path in the public URL, RFC 8414 puts it after the well-known name.
+    (
+        "GET",
+        "/.well-known/oauth-authorization-server/{*prefix}",
+        Step::Metadata,
+        None,
+    ),
+    (
+        "GET",
+        "/.well-known/openid-configuration/{*prefix}",
+        Step::Metadata,
+        None,
+    ),
+    ("GET", "/oauth/keys", Step::Keys, None),
     ("POST", "/oauth/register", Step::Register, Some(120)),
     ("POST", "/oauth/token", Step::Token, None),
     ("POST", "/oauth/revoke", Step::Revoke, None),
@@ -62,11 +77,22 @@ pub(crate) fn routes() -> Router<Arc<App>> {
 }
 
 async fn serve(
-    app: &App,
+    app: &Arc<App>,
     (method, path, step, rate): (&'static str, &'static str, Step, Option<u32>),
     request: Request,
 ) -> Response {
-    let (parts, body) = request.into_parts();
+    let (mut parts, body) = request.into_parts();
+    // A proxy's referrer policy can make a browser hide the origin. The form is bound to a cookie that no other site can send.
+    let header = |name| parts.headers.get(name).map(HeaderValue::as_bytes);
+    let is_foreign = header("sec-fetch-site").is_some_and(|site| site != b"same-origin");
+    if step == Step::Consent && header("origin") == Some(b"null") && !is_foreign {
+        parts.headers.remove(ORIGIN);
+    }
+    if let Some(name) = path.strip_suffix("/{*prefix}")
+        && parts.uri.path().strip_prefix(name) != Some(super::path_prefix(app))
+    {
+        return not_found("");
+    }
     let origin = match app.public_guard.check(&parts.uri, &parts.headers) {
         Ok(origin) => origin,
         Err(fault) => return rest_fault(&fault, ""),
@@ -139,7 +165,8 @@ async fn run(exchange: &mut Exchange<'_>, step: Step, body: Body) -> Result<Resp
     }
     let ok = |value: Value| json_response(StatusCode::OK, &value);
     match step {
-        Step::Metadata => Ok(ok(metadata(&exchange.issuer))),
+        Step::Metadata => Ok(ok(metadata(exchange))),
+        Step::Keys => Ok(ok(json!({"keys": []}))),
         Step::Register => Ok(json_response(
             StatusCode::CREATED,
             &clients::register(exchange, &input).await?,
@@ -150,7 +177,7 @@ async fn run(exchange: &mut Exchange<'_>, step: Step, body: Body) -> Result<Resp
         Step::Authorize => authorize::ask(exchange).await,
         Step::Activate => device::activate(exchange).await,
         Step::Consent => Box::pin(authorize::consent(exchange)).await,
-        Step::Callback => Box::pin(provider::callback(exchange)).await,
+        Step::Callback => Box::pin(login::callback(exchange)).await,
     }
 }
 
@@ -177,7 +204,8 @@ pub(super) fn audit_refusal(app: &App, operation: &'static str, error_code: &'st
     }
 }
 
-fn metadata(issuer: &str) -> Value {
+fn metadata(exchange: &Exchange<'_>) -> Value {
+    let issuer = &exchange.issuer;
     let at = |name| format!("{issuer}/oauth/{name}");
     json!({
         "issuer": issuer,
@@ -193,7 +221,11 @@ fn metadata(issuer: &str) -> Value {
         "code_challenge_methods_supported": ["S256"],
         "token_endpoint_auth_methods_supported": ["none"],
         "revocation_endpoint_auth_methods_supported": ["none"],
-        "client_id_metadata_document_supported": true,
+        "client_id_metadata_document_supported": exchange.server.config.fetches_client_documents,
         "authorization_response_iss_parameter_supported": true,
+        // The gateway signs no ID token, but clients require these three of a document that has OpenID Connect's name.
+        "jwks_uri": at("keys"),
+        "subject_types_supported": ["public"],
+        "id_token_signing_alg_values_supported": [],
     })
 }

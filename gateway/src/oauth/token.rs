@@ -1,15 +1,24 @@
-//! The token and revocation endpoints. A code and each refresh token work once; a second use ends the grant.
+//! The token and revocation endpoints. A code works once. A refresh token returns the same successor until that is used. Any
+//! other second use ends the grant.
+
+use std::time::Duration;
 
 use serde_json::{Value, json};
+use waggle_config::checked::sign_in::GOOGLE;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::KeyScopes;
+use waggle_domain::governance::audit::Chain;
 
 use super::exchange::Exchange;
 use super::grants::{Grant, Subject};
 use super::refusal::Refusal;
 use super::store::Stored;
-use super::{ACCESS_PREFIX, access, authorize, common, device, millis, provider, scopes_in, tokens};
+use super::{
+    ACCESS_PREFIX, Server, access, authorize, common, device, invitations, millis, provider, recheck, scopes_in, tokens,
+};
+use crate::audit::recorder::Group;
 use crate::auth::Caller;
+use crate::fault::Fault;
 use crate::state::App;
 
 pub(super) const DEVICE_GRANT: &str = "urn:ietf:params:oauth:grant-type:device_code";
@@ -17,6 +26,8 @@ pub(super) const GRANT_TYPES: [&str; 3] = ["authorization_code", "refresh_token"
 /// The age of a grant that cannot be checked again, because the provider issued no refresh token.
 const UNCHECKED_AGE_MAX: i64 = Millis::DAY;
 const PER_GRANT_AND_MINUTE: u32 = 60;
+/// Of saving a grant that other renewals and the provider's check change too.
+const ATTEMPTS_MAX: usize = 5;
 
 /// The grant of this name, if it is the calling client's. Each use has its own rate limit, so that a thief's renewals cannot
 /// keep the owner from ending the grant.
@@ -31,72 +42,118 @@ async fn load(exchange: &Exchange<'_>, name: &str, usage: &str) -> Result<Option
     }
 }
 
-pub(super) async fn issue(exchange: &Exchange<'_>) -> Result<Value, Refusal> {
-    let (app, server, now) = (exchange.app, exchange.server, exchange.now());
-    let presented = |prefix, parameter| {
-        let read = server
-            .keys
-            .verify(prefix, exchange.need(parameter)?)
-            .and_then(|(name, number)| Some((name.to_owned(), number.parse::<u64>().ok()?)));
-        read.ok_or_else(|| Refusal::grant(format!("the {parameter} is not valid")))
-    };
-    let (name, generation) = match exchange.need("grant_type")? {
-        "authorization_code" => presented(tokens::CODE, "code")?,
-        "refresh_token" => presented(tokens::REFRESH, "refresh_token")?,
-        DEVICE_GRANT => (device::poll(exchange).await?, 0),
+/// The name of the grant, and the generation of the code or refresh token.
+async fn presented(exchange: &Exchange<'_>) -> Result<(String, u64), Refusal> {
+    let (prefix, parameter) = match exchange.need("grant_type")? {
+        "authorization_code" => (tokens::CODE, "code"),
+        "refresh_token" => (tokens::REFRESH, "refresh_token"),
+        DEVICE_GRANT => return Ok((device::poll(exchange).await?, 0)),
         _ => {
-            return Err(Refusal::new(
-                "unsupported_grant_type",
-                format!("the grant types are {}", GRANT_TYPES.join(", ")),
-            ));
+            let what = format!("the grant types are {}", GRANT_TYPES.join(", "));
+            return Err(Refusal::new("unsupported_grant_type", what));
         }
     };
+    let read = exchange.server.keys.verify(prefix, exchange.need(parameter)?);
+    read.and_then(|(name, number)| Some((name.to_owned(), number.parse().ok()?)))
+        .ok_or_else(|| Refusal::grant(format!("the {parameter} is not valid")))
+}
+
+pub(super) async fn issue(exchange: &Exchange<'_>) -> Result<Value, Refusal> {
+    let (app, (name, generation)) = (exchange.app, presented(exchange).await?);
     let mut grant = load(exchange, &name, &generation.to_string())
         .await?
-        .ok_or_else(|| Refusal::grant("this sign-in has ended; sign in again"))?;
+        .ok_or_else(Refusal::ended)?;
     if generation == 0 {
         check_proof(exchange, &grant.value)?;
     }
-    if generation != grant.value.generation {
-        return Err(reused(app, &grant).await);
-    }
+    is_repeat(app, &grant, generation).await?;
     exchange.limit(format!("grant {name}"), PER_GRANT_AND_MINUTE)?;
     let wanted = wanted_scopes(exchange, &grant.value)?;
-    let scopes = match person(exchange, &mut grant.value).await {
-        Ok(caller) => common(caller.scopes, wanted),
-        Err(refusal) if refusal.is_temporary() => {
-            // The provider may have rotated its refresh token before the failure.
-            if matches!(grant.value.subject, Subject::Provider { .. }) {
-                grant.save(app, None).await?;
+    grant = Box::pin(recheck::confirm(exchange, grant)).await?;
+    for _ in 0..ATTEMPTS_MAX {
+        let is_repeat = is_repeat(app, &grant, generation).await?;
+        let scopes = common(person(exchange, &grant).await?.scopes, wanted);
+        if is_repeat {
+            audit_repeat(app, &grant);
+        }
+        if is_repeat || rotate(exchange, &mut grant).await? {
+            return Ok(response(exchange, &grant, scopes));
+        }
+        grant = Stored::get(app, &name).await?.ok_or_else(Refusal::ended)?;
+    }
+    Err(Fault::unavailable("this sign-in keeps changing; try again", Duration::from_secs(1)).into())
+}
+
+/// Whether this refresh token was used before, and its successor not yet. Any other old token ends the grant: two parties hold
+/// it, and nobody can tell which is the thief.
+async fn is_repeat(app: &App, grant: &Stored<Grant>, generation: u64) -> Result<bool, Refusal> {
+    match grant.value.generation.checked_sub(generation) {
+        Some(0) => Ok(false),
+        Some(1) if generation > 0 => Ok(true),
+        _ => {
+            grant.end(app, &grant.value.author, "grant.reused").await?;
+            Err(Refusal::grant(
+                "it was used before, so the sign-in has ended; sign in again",
+            ))
+        }
+    }
+}
+
+fn audit_repeat(app: &App, grant: &Stored<Grant>) {
+    if let Some(tenant) = grant.tenant() {
+        let group = Group {
+            actor: grant.value.author.clone(),
+            operation: "/oauth/token",
+            event_type: "grant.repeated",
+            resource_type: "grant",
+            status: "ok",
+            error_code: "",
+        };
+        app.audit.note(&tenant, Chain::Control, group, app.clock.wall(), []);
+    }
+}
+
+fn age_max(server: &Server, grant: &Grant) -> i64 {
+    let config = &server.config;
+    millis(config.grant_age_max).min(match &grant.subject {
+        Subject::Provider(account) if account.renewal.is_none() => {
+            // Studio asks Google for no refresh token, and must not outlast a check because of that.
+            if grant.terms.is_studio() && account.claims["iss"] == GOOGLE {
+                millis(config.recheck_interval + config.token_lifetime)
+            } else {
+                UNCHECKED_AGE_MAX
             }
-            return Err(refusal);
         }
-        Err(refusal) => {
-            grant.end(app, &grant.value.author, "grant.refused").await?;
-            return Err(Refusal::grant(refusal.description));
-        }
-    };
-    let is_unchecked = matches!(grant.value.subject, Subject::Provider { renewal: None, .. });
-    let age_max = millis(server.config.grant_age_max).min(if is_unchecked { UNCHECKED_AGE_MAX } else { i64::MAX });
-    (grant.value.generation, grant.value.renewed_at, grant.expires_at) =
-        (generation + 1, now.0, Millis(grant.value.created_at).plus(age_max));
+        Subject::Provider(_) | Subject::Key(_) => i64::MAX,
+    })
+}
+
+/// Returns false if somebody else has changed the grant.
+async fn rotate(exchange: &Exchange<'_>, grant: &mut Stored<Grant>) -> Result<bool, Refusal> {
+    let now = exchange.now();
+    grant.expires_at = Millis(grant.value.created_at).plus(age_max(exchange.server, &grant.value));
     if grant.expires_at <= now {
         return Err(Refusal::grant(
             "this sign-in has reached its maximum age; sign in again",
         ));
     }
-    if !grant.save(app, None).await? {
-        return Err(reused(app, &grant).await);
-    }
-    server.callers.invalidate(&name);
+    Box::pin(invitations::extend_sessions(exchange, grant)).await?;
+    (grant.value.generation, grant.value.renewed_at) = (grant.value.generation + 1, now.0);
+    let is_saved = grant.save(exchange.app, None).await?;
+    exchange.server.callers.invalidate(&grant.name);
+    Ok(is_saved)
+}
+
+fn response(exchange: &Exchange<'_>, grant: &Stored<Grant>, scopes: KeyScopes) -> Value {
+    let (server, now) = (exchange.server, exchange.now());
     let until = now.plus(millis(server.config.token_lifetime)).min(grant.expires_at);
-    Ok(json!({
-        "access_token": access::issue(server, &name, scopes, until),
+    json!({
+        "access_token": access::issue(server, &grant.name, scopes, until),
         "token_type": "Bearer",
-        "expires_in": (until.0 - now.0) / Millis::SECOND,
-        "refresh_token": server.keys.sign(tokens::REFRESH, &name, grant.value.generation),
+        "expires_in": (until.0 - now.0).max(0) / Millis::SECOND,
+        "refresh_token": server.keys.sign(tokens::REFRESH, &grant.name, grant.value.generation),
         "scope": scopes.words().join(" "),
-    }))
+    })
 }
 
 /// That the code is redeemed by whoever asked for it. A verifier without a challenge would be a downgrade (RFC 9700, 4.8).
@@ -140,17 +197,27 @@ fn wanted_scopes(exchange: &Exchange<'_>, grant: &Grant) -> Result<KeyScopes, Re
         .ok_or_else(|| Refusal::new("invalid_scope", format!("the grant has only {}", grant.terms.scope)))
 }
 
-async fn person(exchange: &Exchange<'_>, grant: &mut Grant) -> Result<Caller, Refusal> {
-    Box::pin(provider::check_again(exchange, &mut grant.subject)).await?;
-    Ok(grant.subject.caller(exchange.app, &grant.terms.scope).await?)
-}
-
-/// Two parties hold it, and nobody can tell which is the thief.
-async fn reused(app: &App, grant: &Stored<Grant>) -> Refusal {
-    let ended = grant.end(app, &grant.value.author, "grant.reused").await;
-    ended.map_or_else(Refusal::from, |()| {
-        Refusal::grant("it was used before, so the sign-in has ended; sign in again")
-    })
+/// Ends the grant of a person who is no longer admitted.
+async fn person(exchange: &Exchange<'_>, grant: &Stored<Grant>) -> Result<Caller, Refusal> {
+    let (
+        app,
+        Grant {
+            subject, terms, author, ..
+        },
+    ) = (exchange.app, &grant.value);
+    let admitted = async {
+        if let Subject::Provider(account) = subject {
+            provider::check_domain(&exchange.server.config.allowed_domains, &account.claims)?;
+        }
+        Ok::<_, Refusal>(subject.caller(app, &terms.scope).await?)
+    };
+    match admitted.await {
+        Err(refusal) if !refusal.is_temporary() => {
+            grant.end(app, author, "grant.refused").await?;
+            Err(Refusal::grant(refusal.description))
+        }
+        outcome => outcome,
+    }
 }
 
 /// RFC 7009. Either kind of token ends the whole grant, and an unknown one is no error.

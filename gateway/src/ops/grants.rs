@@ -106,6 +106,14 @@ impl Operation for EndGrant {
             .iter()
             .find(|grant| grant.id() == self.id.0)
             .ok_or_else(|| Fault::new("not_found", "you have no such sign-in"))?;
+        let is_person = match cx.caller.identity.grant.as_deref() {
+            Some(own) => all.iter().any(|one| one.name == own && one.value.terms.is_studio()),
+            None => cx.caller.principal.starts_with("key:"),
+        };
+        if !is_person && cx.caller.identity.grant.as_deref() != Some(&grant.name) {
+            let what = "an agent's token can end only its own sign-in; end others in Studio, or with your API key";
+            return Err(Fault::new("authorization_failed", what));
+        }
         let own = cx.caller.scopes.words();
         if !own.contains(&"graph:write") && !grant.value.terms.scope.split(' ').all(|scope| own.contains(&scope)) {
             return Err(Fault::new(
@@ -133,7 +141,7 @@ impl Operation for Invite {
         }
         cx.require_format(waggle_domain::base::format::FormatVersion::FOURTH)
             .await?;
-        let key = self.key.run(cx).await?.answer.complete().structured;
+        let key = self.key.create(cx, false).await?.answer.complete().structured;
         let [tenant_id, key_id] = ["tenant_id", "key_id"].map(|name| key[name].as_str().unwrap_or_default().to_owned());
         let (invitation, until) = invitations::create(cx.app, key_id.clone()).await?;
         Ok(Invitation {

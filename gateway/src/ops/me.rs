@@ -42,7 +42,7 @@ async fn describe(cx: &Context<'_>, caller: &Caller) -> Outcome<GetMe> {
         kind: caller.kind().map_or("", PersonKind::word),
         personal_project: caller.person().map(|id| id.project()),
         key_expires_at: caller.identity.key_expires_at.map(time),
-        warnings: caller.expiry_warning(cx.now).into_iter().collect(),
+        warnings: caller.expiry_warnings(cx.now).collect(),
     }))
 }
 

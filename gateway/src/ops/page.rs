@@ -218,7 +218,7 @@ impl Operation for GetPage {
                 .warnings
                 .iter()
                 .cloned()
-                .chain(cx.caller.expiry_warning(cx.now))
+                .chain(cx.caller.expiry_warnings(cx.now))
                 .collect(),
         };
         Ok(reply(context, shown.iter().filter_map(line)))

@@ -94,7 +94,7 @@ impl Operation for PrimeContext {
                 .warnings
                 .iter()
                 .cloned()
-                .chain(cx.caller.expiry_warning(cx.now))
+                .chain(cx.caller.expiry_warnings(cx.now))
                 .collect(),
             read_at: cx.read_at(found.read_at.as_ref()),
             ..Briefing::default()

@@ -57,9 +57,13 @@ test("an administrator's tokens rotate across a reload, an outage and a duplicat
         const [copy] = await Promise.all([page.waitForEvent("popup"), page.evaluate(() => void open(location.href))]);
         await expiry();
         await copy.reload();
-        await expect(button(copy, "Sign in")).toBeVisible();
+        await expect(copy.getByRole("table", { name: "People" })).toBeVisible();
+        await expiry();
+        await copy.reload();
+        await expect(copy.getByRole("table", { name: "People" })).toBeVisible();
         await copy.close();
 
+        await expiry();
         await page.route("**/oauth/token", (route) => route.fulfill({ status: 503 }));
         await openPage(page, "Sign-ins");
         await expect(page.getByRole("alert")).toContainText("could not be renewed");

@@ -49,9 +49,11 @@ before(async () => {
     WAGGLE__SIGN_IN__PROVIDER_SECRET_FILE: `${work}/secret`,
     WAGGLE__SIGN_IN__ALLOWED_DOMAINS: "example.org",
     WAGGLE__SIGN_IN__RECHECK_INTERVAL: "1s",
+    WAGGLE__SIGN_IN__OUTAGE_TIME_MAX: "0s",
   }));
   shortLived = await startGateway(() => ({
     WAGGLE__GATEWAY__PUBLIC_HOSTS: "127.0.0.1,memory.invalid",
+    WAGGLE__SIGN_IN__CLIENT_DOCUMENTS: "off",
     WAGGLE__SIGN_IN__TOKEN_LIFETIME: "1s",
     WAGGLE__SIGN_IN__GRANT_AGE_MAX: "6s",
   }));
@@ -213,6 +215,37 @@ describe("sign-in", { concurrency: 4 }, () => {
     await hasEnded(flow, third);
   });
 
+  test("repeat: a refresh token returns the same successor until that is used", async () => {
+    const flow = new Flow(base);
+    const first = await flow.signIn(dev.api_key);
+    const parallel = (await Promise.all([1, 2, 3].map(() => flow.renew(first)))).map(ok);
+    assert.equal(new Set([...parallel, ok(await flow.renew(first))].map((tokens) => tokens.refresh_token)).size, 1);
+    for (const tokens of parallel) await works(tokens);
+    await works(ok(await flow.renew(parallel[0])));
+  });
+
+  test("known clients: they sign in without a document, also where none may be fetched", async () => {
+    assert.equal(ok(await send(`${shortLived}/.well-known/oauth-authorization-server`)).client_id_metadata_document_supported, false);
+    for (const client_id of ["https://claude.ai/oauth/claude-code-client-metadata", "https://chatgpt.com/oauth/codex/client.json"]) {
+      await new Flow(shortLived, { client_id, redirect_uri: "http://localhost:4711/callback" }).signIn(dev.api_key);
+      refused(await send(new Flow(shortLived, { client_id, redirect_uri: REMOTE }).url), "invalid_request");
+    }
+    refused(await send(new Flow(shortLived, { client_id: "https://app.invalid/client.json" }).url), "invalid_client");
+  });
+
+  test("proxy: the public URL may have a path, and a proxy may hide the host and the origin", async () => {
+    const issuer = "https://memory.invalid/team";
+    const at = await startGateway(() => ({ WAGGLE__GATEWAY__PUBLIC_URL: issuer }));
+    assert.equal(ok(await send(`${at}/.well-known/oauth-authorization-server/team`)).issuer, issuer);
+    assert.equal(ok(await send(`${at}/.well-known/oauth-protected-resource/team/mcp/agent`)).resource, `${issuer}/mcp/agent`);
+    for (const path of ["oauth-authorization-server/other", "oauth-protected-resource/teams/mcp"]) {
+      assert.equal((await send(`${at}/.well-known/${path}`)).status, 404);
+    }
+    const consent = async (headers: Fields) => (await send(`${at}/oauth/consent`, { method: "POST", headers })).status;
+    assert.deepEqual([await consent({ origin: "https://memory.invalid" }), await consent({ origin: "null" })], [400, 400]);
+    assert.deepEqual([await consent({ origin: "https://app.invalid" }), await consent({ origin: "null", "sec-fetch-site": "cross-site" })], [403, 403]);
+  });
+
   test("renewal: the client, the scopes and the resource stay", async () => {
     const flow = new Flow(base, { scope: "graph:read" });
     const tokens = await flow.signIn(dev.api_key);
@@ -225,6 +258,9 @@ describe("sign-in", { concurrency: 4 }, () => {
 
   test("audience: a token works only for its resource", async () => {
     refused(await ask({ resource: "https://other.invalid/mcp" }), "invalid_target");
+    const twice = (first: string, second: string) => send(`${new Flow(base, { resource: base + first }).url}&resource=${base}${second}`);
+    ok(await twice("/mcp/core", "/mcp/core"));
+    refused(await twice("/mcp/core", "/mcp/research"), "invalid_target");
     const { access_token } = await new Flow(base, { resource: `${base}/mcp/core` }).signIn(dev.api_key);
     assert.equal(await status(access_token, `${base}/mcp/core`), 200);
     for (const url of [`${base}/mcp`, `${base}/api/graph/nodes`, `${withProvider}/mcp/core`]) {
@@ -300,6 +336,20 @@ describe("sign-in", { concurrency: 4 }, () => {
     assert.deepEqual(race.map((reply) => reply.status).sort(), [303, 400, 400]);
   });
 
+  test("double click: the same browser can repeat its consent", async () => {
+    const flow = new Flow(base);
+    const device = ok(await flow.post("device"));
+    for (const [name, url] of [["Ida", flow.url], ["Joy", `${device.verification_uri}?user_code=${device.user_code}`]]) {
+      const [{ invitation: secret }, page] = [await person("invite", name), await send(url)];
+      const headers = { cookie: page.headers.getSetCookie()[0].split(";")[0] };
+      const body = new URLSearchParams({ request: /name="request" value="([^"]+)"/.exec(page.text)![1], secret });
+      const click = () => send(`${base}/oauth/consent`, { method: "POST", headers, body });
+      for (const reply of [...(await Promise.all([click(), click()])), await click()]) {
+        assert.ok(reply.status < 400 && reply.headers.getSetCookie().some((line) => line.includes("session=")), reply.text);
+      }
+    }
+  });
+
   test("grants: a person lists and ends only their own, and a client revokes its own", async () => {
     const flow = new Flow(base);
     const [first, second] = [await flow.signIn((await person("invite", "Grace")).invitation), await flow.signIn("")];
@@ -307,6 +357,7 @@ describe("sign-in", { concurrency: 4 }, () => {
     assert.equal(grants.length, 3, "two clients and the browser");
     const url = `${base}/api/me/grants/${grants.find((grant: Fields) => grant.current).id}`;
     assert.equal((await api(url, dev.api_key, undefined, "DELETE")).status, 404);
+    assert.equal((await api(url, second.access_token, undefined, "DELETE")).status, 403, "another agent of hers");
     ok(await api(url, first.access_token, undefined, "DELETE"));
     await hasEnded(flow, first);
     await works(second);
@@ -377,10 +428,11 @@ describe("sign-in", { concurrency: 4 }, () => {
     ok(await api(`${withProvider}/api/graph/nodes`, tokens.access_token));
     await eventually("the person is listed", async () => JSON.stringify(await admin("people?tenant_id=dev")).includes('"Noor"'), 20);
     await person("remove", "Noor");
-    // The token can be refused for its grant while this gateway still trusts what it knew of the person, for 3 s.
-    await Promise.all([hasEnded(flow, tokens), sleep(3100)]);
-    const again = await atProvider(account);
-    refused(await again.flow.browser.open(again.callback), "access_denied", 403);
+    await hasEnded(flow, tokens);
+    await eventually("a new sign-in is refused", async () => {
+      const again = await atProvider(account);
+      return (await again.flow.browser.open(again.callback)).status === 403;
+    });
   });
 
   test("research: search finds memories and turns, and fetch reads them", async (t) => {
@@ -407,7 +459,7 @@ describe("sign-in", { concurrency: 4 }, () => {
 });
 
 test("audit: the tests above left events, and no secrets in the log", async () => {
-  const grants = ["created", "ended", "reused", "refused"].map((name) => `tenant_id=dev&type=grant.${name}`);
+  const grants = ["created", "ended", "repeated", "reused", "refused"].map((name) => `tenant_id=dev&type=grant.${name}`);
   for (const query of [...grants, "tenant_id=system&type=sign_in.refused"]) {
     await eventually(query, async () => (await admin(`audit-events?${query}`)).events.length > 0);
   }

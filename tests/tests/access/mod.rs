@@ -7,3 +7,4 @@ mod namespaces;
 mod oidc;
 mod provider;
 mod rotation;
+mod sign_in;

@@ -190,3 +190,31 @@ async fn peers_and_copies_keep_deleted_passages_hidden_and_erased_text_out() -> 
     here.lead.assert_has(&[SECRET], &[]).await?;
     here.dev.stop().and(there.dev.stop())
 }
+
+#[tokio::test]
+async fn a_restored_cluster_names_those_who_need_a_new_invitation() -> Result<()> {
+    let team = Team::start().await?;
+    let invite = |name| json!({"tenant_id": "dev", "name": name, "scopes": ["graph:read"]});
+    team.operator
+        .call("POST /api/admin/invitations", invite("Guest"))
+        .await?;
+    let withdrawn = team
+        .operator
+        .call("POST /api/admin/invitations", invite("Withdrawn"))
+        .await?;
+    let operator = Operator::of_cluster(&team.dev)?;
+    assert_eq!(
+        operator
+            .attempt(&format!("key revoke {}", super::text(&withdrawn, "/key_id")), "")
+            .await?
+            .0,
+        Some(0)
+    );
+    team.back_up("")?;
+    let (_, report) = team.recover_with_report().await?;
+    assert!(
+        report.contains("Guest") && !report.contains("Withdrawn") && !report.contains("Stayer"),
+        "{report}"
+    );
+    Ok(())
+}

@@ -56,7 +56,7 @@ impl Team {
     }
 
     pub(super) fn back_up(&self, flags: &str) -> Result<()> {
-        offline(&self.folder, &format!("backup create --data data --to backups {flags}"))
+        offline(&self.folder, &format!("backup create --data data --to backups {flags}")).map(drop)
     }
 
     /// The exit code and the report.
@@ -79,18 +79,22 @@ impl Team {
 
     /// Loses the cluster, and builds another from the backups.
     pub(super) async fn recover(self) -> Result<Self> {
+        Ok(self.recover_with_report().await?.0)
+    }
+
+    pub(super) async fn recover_with_report(self) -> Result<(Self, String)> {
         self.dev.stop()?;
         std::fs::rename(self.folder.path().join("data"), self.folder.path().join("lost"))?;
         let secrets = "--pepper-file lost/secrets/pepper --cluster-secret-file lost/secrets/cluster-secret";
-        offline(
+        let report = offline(
             &self.folder,
             &format!("backup restore --from backups --data data {secrets}"),
         )?;
-        Self::start_in(self.folder, " 2").await
+        Ok((Self::start_in(self.folder, " 2").await?, report))
     }
 }
 
-fn offline(folder: &tempfile::TempDir, words: &str) -> Result<()> {
+fn offline(folder: &tempfile::TempDir, words: &str) -> Result<String> {
     let done = std::process::Command::new(workspace::binary()?)
         .args(words.split_whitespace())
         .current_dir(folder)
@@ -100,7 +104,7 @@ fn offline(folder: &tempfile::TempDir, words: &str) -> Result<()> {
         "{words}: {}",
         String::from_utf8_lossy(&done.stderr)
     );
-    Ok(())
+    Ok(String::from_utf8(done.stdout)?)
 }
 
 impl Member {

@@ -204,7 +204,9 @@ impl<'a> Queue<'a> {
         }
         let mut worker = Command::new(std::env::current_exe()?);
         worker.args(std::env::args_os().skip(1)).arg("--worker");
-        crate::platform::detach(&mut worker).context("start the curator")
+        crate::platform::detach(&mut worker)
+            .map(drop)
+            .context("start the curator")
     }
 
     /// Works until only failed conversations are left. A later hook starts the worker again for those.

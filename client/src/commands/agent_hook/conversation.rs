@@ -37,6 +37,8 @@ pub(super) struct Conversation {
     pub(super) lacks_briefing: bool,
     /// The gateway has not delivered the whole page yet.
     pub(super) lacks_page: bool,
+    /// The kinds of notice that the person has been given.
+    pub(super) notices: BTreeSet<String>,
     pub(super) private: PrivateWords,
     pub(super) secrets: PrivateWords,
     /// Hashes of the sentences that the model has already read.

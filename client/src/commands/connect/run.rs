@@ -10,13 +10,13 @@ use waggle_config::runtime::clock::{Clock as _, System};
 
 use super::report::{self, Line};
 use super::{Connect, Disconnect, Which, hooks, places, rules, target};
-use crate::client::{ClientArgs, is_loopback};
+use crate::client::{ClientArgs, Network, is_loopback};
 use crate::connect::clients::{ALL, Client, claude_desktop};
-use crate::connect::diff;
 use crate::connect::file::{self, Change};
 use crate::connect::places::Places;
 use crate::connect::plan::{self, State};
 use crate::connect::target::{Target, Way};
+use crate::connect::{conflicts, diff};
 use crate::failure;
 
 pub(super) fn connect(args: &Connect) -> Result<()> {
@@ -50,11 +50,29 @@ pub(super) fn connect_clients(args: &Connect) -> Result<(Vec<Line>, String)> {
         if args.which.hooks && !args.which.dry_run {
             super::saved_key::keep_for_hooks(args, &mut lines)?;
         }
+        if !args.which.dry_run {
+            Network::save(&target.url, args.client.ca_file().as_deref())?;
+        }
         how_to_give_the_key(args, &target, &mut lines);
         hooks::connect(args, &places, &target, &mut lines);
         rules::connect(&args.which, &mut lines);
     }
+    note_conflicts(&places, &mut lines);
     Ok((lines, target.url))
+}
+
+/// Adds them to the last line of each connected client.
+fn note_conflicts(places: &Places, lines: &mut [Line]) {
+    let mut seen = std::collections::BTreeSet::new();
+    for line in lines
+        .iter_mut()
+        .rev()
+        .filter(|line| line.state == State::Connected && seen.insert(line.client.id))
+    {
+        let found = conflicts::find(line.client.id, places).into_iter();
+        line.warnings
+            .extend(found.map(|conflict| format!("{}; {}", conflict.what, conflict.next)));
+    }
 }
 
 pub fn disconnect(mut args: Disconnect) -> Result<()> {

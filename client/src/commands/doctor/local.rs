@@ -6,6 +6,8 @@ use waggle_config::identity::{self, DataDir};
 use super::{Check, Status};
 use crate::client::ClientArgs;
 use crate::commands::connect;
+use crate::connect::conflicts;
+use crate::connect::places::Places;
 use crate::connect::plan::State;
 
 /// Less than this of the disk is a warning, and less than a third of it a failure.
@@ -92,6 +94,22 @@ pub(super) fn clients(client: &ClientArgs) -> Vec<Check> {
     if lines.is_empty() {
         return vec![Check::ok("clients", "no supported client is installed")];
     }
+    let places = Places::here();
+    let connected = lines
+        .iter()
+        .filter(|line| matches!(line.state, State::Connected | State::ByHand));
+    let conflicts: Vec<Check> = connected
+        .flat_map(|line| {
+            let found = places.iter().flat_map(|places| conflicts::find(line.client.id, places));
+            found.map(|conflict| {
+                Check::warn(
+                    "clients",
+                    format!("{}: {}", line.client.name, conflict.what),
+                    conflict.next,
+                )
+            })
+        })
+        .collect();
     lines
         .into_iter()
         .map(|line| {
@@ -110,5 +128,6 @@ pub(super) fn clients(client: &ClientArgs) -> Vec<Check> {
                 _ => Check::warn("clients", what, next()),
             }
         })
+        .chain(conflicts)
         .collect()
 }

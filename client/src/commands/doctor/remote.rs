@@ -179,6 +179,12 @@ fn key_and_version(client: &Client) -> Vec<Check> {
             format!("{detail}; it expires at {end}"),
             "ask an administrator to run `waggle key rotate`",
         )
+    } else if let Some(notice) = me
+        .warnings
+        .iter()
+        .find_map(|warning| warning.strip_prefix("sign_in_expiring: "))
+    {
+        Check::warn("key", format!("{detail}; {notice}"), "run `waggle login`")
     } else if scopes.contains(&"graph:read") && scopes.contains(&"graph:write") {
         Check::ok("key", detail)
     } else {

@@ -136,7 +136,8 @@ impl Failed {
     /// No cluster or no key is known on this machine.
     pub(super) fn no_client(error: &anyhow::Error) -> Self {
         let failure = Failure::from_error(error);
-        let keyless = failure.exit == failure::CONFIGURATION || failure.what.contains("API key");
+        let keyless =
+            failure.exit == failure::CONFIGURATION || failure.code.as_deref() == Some(crate::client::NO_CREDENTIAL);
         let code = if keyless {
             "authentication_failed"
         } else {

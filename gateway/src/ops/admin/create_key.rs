@@ -1,7 +1,7 @@
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::base::time::Millis;
-use waggle_domain::cluster::meta::KeyScopes;
+use waggle_domain::cluster::meta::{ApiKey, KeyScopes};
 use waggle_domain::cluster::people::PersonKind;
 use waggle_domain::governance::audit::Chain;
 use waggle_domain::governance::permissions::Permissions;
@@ -61,6 +61,13 @@ impl Operation for CreateKey {
     const EFFECT: Effect = Effect::Write;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
+        self.create(cx, true).await
+    }
+}
+
+impl CreateKey {
+    /// An invitation's key has no secret.
+    pub(in crate::ops) async fn create(self, cx: &Context<'_>, has_secret: bool) -> Outcome<Self> {
         let tenant_id = cx.admin_tenant(&self.tenant_id.0)?.to_string();
         if self.name.0.trim().is_empty() {
             return Err(Fault::validation(
@@ -112,6 +119,11 @@ impl Operation for CreateKey {
             .send_meta(wire::CreateKeyRequest {
                 person,
                 new_person_kind,
+                secret_hash: if has_secret {
+                    request.secret_hash
+                } else {
+                    ApiKey::NO_SECRET.to_vec()
+                },
                 ..request
             })
             .await?;
@@ -135,9 +147,7 @@ impl Operation for CreateKey {
         );
         Ok(CreatedKey::new(info, &key).into())
     }
-}
 
-impl CreateKey {
     async fn new_owner(&self, cx: &Context<'_>) -> Result<PersonKind, Fault> {
         match (&self.person, self.service, self.restore) {
             (None, false, false) => Ok(PersonKind::Person),

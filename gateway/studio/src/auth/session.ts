@@ -4,32 +4,33 @@ import { renewTokens, revokeGrant, type Tokens } from "./oidc.ts";
 const ACCESS_KEY = "waggle-credential";
 const RENEWAL_KEY = "waggle-renewal";
 
+/** A duplicated tab shares the grant, which would end if that tab fell two renewals behind. */
+const tabs = new BroadcastChannel(RENEWAL_KEY);
+interface Renewed {
+    used: string;
+    next: Tokens;
+}
+
 export class Session {
     private renewing?: Promise<boolean>;
-    private listeners?: AbortController;
+    private isKept = false;
     onRejected: () => void = () => undefined;
 
     constructor(private tokens: Tokens) {}
 
     static restore(): Session | undefined {
         const access = sessionStorage.getItem(ACCESS_KEY);
-        return access ? new Session({ access, renewal: takeRenewal() }).keep() : undefined;
+        const renewal = JSON.parse(sessionStorage.getItem(RENEWAL_KEY) ?? "null") as Tokens["renewal"] | null;
+        return access ? new Session({ access, renewal: renewal ?? undefined }).keep() : undefined;
     }
 
-    /**
-     * A duplicated tab gets a copy of the storage, and a second use of a refresh token ends the grant. So that token is
-     * stored only between leaving the page and coming back.
-     */
     keep(): this {
+        this.isKept = true;
         sessionStorage.setItem(ACCESS_KEY, this.tokens.access);
-        if (this.listeners) return this;
-        this.listeners = new AbortController();
-        const handOver = () => {
-            if (this.tokens.renewal) sessionStorage.setItem(RENEWAL_KEY, JSON.stringify(this.tokens.renewal));
-            this.release();
-            addEventListener("pageshow", () => location.reload());
+        sessionStorage.setItem(RENEWAL_KEY, JSON.stringify(this.tokens.renewal ?? null));
+        tabs.onmessage = ({ data }: MessageEvent<Renewed>) => {
+            if (data.used === this.tokens.renewal?.token) this.replace(data.next);
         };
-        addEventListener("pagehide", handOver, { signal: this.listeners.signal });
         return this;
     }
 
@@ -49,30 +50,25 @@ export class Session {
         const { access, renewal } = this.tokens;
         if (!renewal) return false;
         const next = await renewTokens(renewal.token);
-        this.tokens = next ?? { access };
-        if (this.listeners) this.keep();
-        return !!next;
+        if (next) tabs.postMessage({ used: renewal.token, next } satisfies Renewed);
+        if (this.tokens.renewal === renewal) this.replace(next ?? { access });
+        return this.tokens.access !== access;
+    }
+
+    private replace(tokens: Tokens): void {
+        this.tokens = tokens;
+        if (this.isKept) this.keep();
     }
 
     /** Removes the credential from this tab. */
     forget(): void {
-        this.release();
+        this.isKept = false;
         sessionStorage.removeItem(ACCESS_KEY);
+        sessionStorage.removeItem(RENEWAL_KEY);
     }
 
     /** Ends the grant, if the gateway issued the token. */
     async revoke(): Promise<void> {
         if (this.tokens.access.startsWith("wga_")) await revokeGrant(this.tokens.access);
     }
-
-    private release(): void {
-        this.listeners?.abort();
-        this.listeners = undefined;
-    }
-}
-
-function takeRenewal(): Tokens["renewal"] {
-    const stored = sessionStorage.getItem(RENEWAL_KEY);
-    sessionStorage.removeItem(RENEWAL_KEY);
-    return stored ? (JSON.parse(stored) as Tokens["renewal"]) : undefined;
 }

@@ -16,9 +16,10 @@ use waggle_domain::apply::restore::{self, Replayed, Sweep};
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::base::time::{Millis, Stamp};
-use waggle_domain::cluster::meta::{NodeInfo, NodeState, Placement, ShardId};
+use waggle_domain::cluster::meta::{ApiKey, KeyId, NodeInfo, NodeState, Placement, ShardId};
 use waggle_domain::cluster::unit::Unit;
 use waggle_domain::governance::policy::Policy;
+use waggle_domain::query::people::People;
 use waggle_domain::state::tables::typed::{self, TenantRows};
 use waggle_domain::state::tables::{Area, Key, ReadTables, Row, ShardKey, Tables, TenantKey};
 use waggle_shard::Member;
@@ -108,6 +109,8 @@ pub struct Rebuild {
     installed: BTreeMap<TenantId, Policy>,
     to_sweep: BTreeSet<TenantId>,
     later: erasures::Later,
+    /// The keys behind invitations.
+    invitations: Vec<KeyId>,
     counts: Rebuilt,
 }
 
@@ -160,6 +163,7 @@ impl Rebuild {
             installed: BTreeMap::new(),
             to_sweep: BTreeSet::new(),
             later: erasures::Later::default(),
+            invitations: Vec::new(),
             counts: Rebuilt::default(),
         })
     }
@@ -167,6 +171,19 @@ impl Rebuild {
     /// The totals so far.
     pub const fn counts(&self) -> Rebuilt {
         self.counts
+    }
+
+    /// The tenant and name of each person who still had access by an invitation. No backup holds their sign-ins.
+    pub fn invited(&self) -> Result<BTreeSet<(TenantId, String)>, RebuildError> {
+        Ok(self.database.read(ShardId::META, |tables| {
+            let keys = self.invitations.iter().filter_map(|id| typed::api_key(tables, id));
+            keys.filter(|key| key.revoked_at.is_none() && key.expires_at.is_none_or(|end| end > self.stamp.wall))
+                .filter_map(|key| {
+                    let person = People::new(tables, &key.tenant).owner(&key.principal())?;
+                    person.removed_at.is_none().then_some((key.tenant, person.name))
+                })
+                .collect()
+        })?)
     }
 
     /// Loads the rows of one file of a backup.
@@ -184,6 +201,7 @@ impl Rebuild {
                 (_, Row::Stamp(stamp)) => self.stamp = self.stamp.max(*stamp),
                 (_, Row::TenantInfo(_)) => self.counts.tenants += 1,
                 (_, Row::Memory(_)) => self.counts.memories += 1,
+                (_, Row::ApiKey(key)) if key.secret_hash == ApiKey::NO_SECRET => self.invitations.push(key.id.clone()),
                 (_, Row::Sites(sites)) => self.counts.paused_peers = sites.peers.len(),
                 (Key::Tenant(tenant, TenantKey::Policy), Row::Policy(policy)) => {
                     self.installed.insert(tenant.clone(), policy.clone());

@@ -1,0 +1,122 @@
+//! How this machine reached a gateway when it was connected. Coding clients start the bridge and hooks without the shell's variables.
+
+use std::net::TcpStream;
+use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result};
+use reqwest::{Certificate, ClientBuilder, NoProxy, Proxy, Url};
+use serde::{Deserialize, Serialize};
+use waggle_config::certificates::https::read_authorities;
+use waggle_config::identity::{self, Access};
+
+use super::{is_loopback, variable_text};
+use crate::context;
+
+const PROBE_TIME_MAX: Duration = Duration::from_millis(500);
+
+#[derive(Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Network {
+    /// That of `--ca-file`.
+    ca_file: Option<PathBuf>,
+    /// That of `SSL_CERT_FILE`.
+    system_ca_file: Option<PathBuf>,
+    proxy: Option<String>,
+    no_proxy: Option<String>,
+}
+
+fn either_case(name: &str) -> Option<String> {
+    variable_text(name).or_else(|| variable_text(&name.to_lowercase()))
+}
+
+fn proxy_variable(url: &str) -> Option<String> {
+    either_case(if url.starts_with("http://") {
+        "HTTP_PROXY"
+    } else {
+        "HTTPS_PROXY"
+    })
+    .or_else(|| either_case("ALL_PROXY"))
+}
+
+pub(super) fn certificates(path: &Path) -> Result<Vec<Certificate>> {
+    let all = read_authorities(path).context("read the CA file")?;
+    all.iter()
+        .map(|der| Certificate::from_der(der).context("read the CA file"))
+        .collect()
+}
+
+impl Network {
+    pub(crate) fn load(gateway: &str) -> Self {
+        let saved = context::saved_network(gateway).and_then(|file| std::fs::read(file).ok());
+        saved
+            .and_then(|bytes| serde_json::from_slice(&bytes).ok())
+            .unwrap_or_default()
+    }
+
+    /// Saves what this process uses. Whatever it does not set stays as it was saved.
+    pub(crate) fn save(gateway: &str, ca_file: Option<&Path>) -> Result<()> {
+        let (earlier, is_remote) = (Self::load(gateway), !is_loopback(gateway));
+        let absolute = |path: &Path| std::path::absolute(path).ok();
+        let system_ca_file = variable_text("SSL_CERT_FILE").filter(|_| is_remote);
+        let proxy = proxy_variable(gateway).filter(|_| is_remote);
+        let network = Self {
+            ca_file: ca_file.and_then(absolute).or(earlier.ca_file),
+            system_ca_file: system_ca_file
+                .and_then(|file| absolute(file.as_ref()))
+                .or(earlier.system_ca_file),
+            no_proxy: if proxy.is_some() {
+                either_case("NO_PROXY")
+            } else {
+                earlier.no_proxy
+            },
+            proxy: proxy.or(earlier.proxy),
+        };
+        if let Some(file) = context::saved_network(gateway).filter(|_| network != Self::default()) {
+            // A proxy's URL may hold a password.
+            identity::write(&file, &serde_json::to_vec(&network)?, Access::Owner)?;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn ca_file(self) -> Option<PathBuf> {
+        self.ca_file.filter(|file| file.is_file())
+    }
+
+    /// For requests to `url`. The variables of this process come first.
+    pub(super) fn apply(self, mut builder: ClientBuilder, url: &str) -> ClientBuilder {
+        if is_loopback(url) {
+            // A proxy cannot reach this machine's loopback.
+            return builder.no_proxy();
+        }
+        if let Some(file) = self.system_ca_file.filter(|_| variable_text("SSL_CERT_FILE").is_none()) {
+            builder = builder.tls_certs_merge(certificates(&file).unwrap_or_default());
+        }
+        let Some(proxy) = self.proxy.filter(|_| proxy_variable(url).is_none()) else {
+            return builder;
+        };
+        // The laptop may have left the network of that proxy.
+        let reachable = LazyLock::new(move || reachable(&proxy));
+        let exceptions = NoProxy::from_env().or_else(|| NoProxy::from_string(self.no_proxy.as_deref()?));
+        builder.proxy(Proxy::custom(move |_| reachable.clone()).no_proxy(exceptions))
+    }
+}
+
+fn reachable(proxy: &str) -> Option<Url> {
+    let scheme = if proxy.contains("://") { "" } else { "http://" };
+    let url = Url::parse(&format!("{scheme}{proxy}")).ok()?;
+    let addresses = url.socket_addrs(|| None).ok()?;
+    addresses
+        .iter()
+        .any(|address| TcpStream::connect_timeout(address, PROBE_TIME_MAX).is_ok())
+        .then_some(url)
+}
+
+#[test]
+fn a_saved_proxy_counts_only_while_it_listens() {
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    assert_eq!(reachable(&address).unwrap().as_str(), format!("http://{address}/"));
+    assert_eq!(reachable("http://user:password@127.0.0.1:0"), None);
+}

@@ -1,0 +1,206 @@
+//! Sign-ins over months of a simulated clock. `WAGGLE_SEED` chooses other days. tests/mcp/oauth has the protocol's tests.
+
+mod provider;
+mod site;
+
+use std::sync::Arc;
+
+use anyhow::{Context as _, Result, bail, ensure};
+use futures::future::try_join_all;
+use serde_json::{Value, json};
+use tokio::task::JoinSet;
+use waggle_tests::site::eventually;
+use waggle_tests::texts::Dice;
+
+use provider::Provider;
+use site::{Ahead, Browser, Site};
+
+const MINUTE: u64 = 60;
+const HOUR: u64 = 60 * MINUTE;
+const DAY: u64 = 24 * HOUR;
+
+async fn with_provider(clock: &Arc<Ahead>, tasks: &mut JoinSet<()>) -> Result<(Site, Arc<Provider>)> {
+    let provider = Provider::start(clock, tasks).await?;
+    let settings = [
+        ("GATEWAY__PUBLIC_URL", "http://127.0.0.1"),
+        ("OIDC__ISSUER", &provider.issuer),
+        ("OIDC__GRANTS", "staff -> dev graph:read graph:write"),
+        ("SIGN_IN__PROVIDER_CLIENT_ID", "gateway"),
+        ("SIGN_IN__ALLOWED_DOMAINS", "example.org"),
+    ];
+    Ok((Site::start(clock, &settings).await?, provider))
+}
+
+async fn me(site: &Site, tokens: &Value) -> Result<(u16, Value)> {
+    site.get("/api/me", tokens["access_token"].as_str().context("an access token")?)
+        .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn in_120_days_no_sign_in_ends_unannounced_and_a_removal_still_counts_at_once() -> Result<()> {
+    let (clock, mut tasks) = (Arc::default(), JoinSet::new());
+    let (site, provider) = with_provider(&clock, &mut tasks).await?;
+    let mut dice = Dice::new(std::env::var("WAGGLE_SEED").map_or(Ok(1), |seed| seed.parse())?);
+    let mut tokens = site.sign_in(&mut Browser::new(), "").await?;
+    let (mut is_warned, mut sign_ins, mut bridged, mut confirmed_at) = (false, 1, 0, 0);
+    let mut first_failure = None;
+    while clock.seconds() < 120 * DAY {
+        clock.advance(match dice.roll() % 20 {
+            0 => DAY + dice.roll() % (3 * DAY),
+            1..=9 => 15 * MINUTE + dice.roll() % HOUR,
+            _ => HOUR + dice.roll() % (16 * HOUR),
+        });
+        let (now, is_down, is_lost) = (
+            clock.seconds(),
+            dice.roll().is_multiple_of(6),
+            dice.roll().is_multiple_of(5),
+        );
+        provider.switches.lock().expect("switches").is_down = is_down;
+        // Real seconds pass too, so a check may be due slightly earlier.
+        if is_down && now - confirmed_at + 5 * MINUTE >= HOUR {
+            first_failure.get_or_insert(now);
+        } else if now - confirmed_at >= HOUR {
+            (first_failure, confirmed_at) = (None, now);
+        }
+        let responses = try_join_all((0..=dice.roll() % 3).map(|_| site.renew(&tokens))).await?;
+        site.checks_have_ended().await?;
+        let (first, day) = (&responses[0], now / DAY);
+        ensure!(
+            responses
+                .iter()
+                .all(|one| one["refresh_token"] == first["refresh_token"]),
+            "day {day}: {responses:?}"
+        );
+        match first["error"].as_str() {
+            None if is_lost => {}
+            None => {
+                tokens = first.clone();
+                let (status, me) = me(&site, &tokens).await?;
+                is_warned = me["warnings"].to_string().contains("sign_in_expiring");
+                ensure!(status == 200 && (!is_warned || day >= 82), "day {day}: {me}");
+                bridged += u32::from(first_failure.is_some());
+            }
+            Some("temporarily_unavailable") if first_failure.is_some_and(|at| now - at + 5 * MINUTE >= 4 * HOUR) => {}
+            Some("invalid_grant") if is_warned && day >= 89 => {
+                provider.switches.lock().expect("switches").is_down = false;
+                tokens = site.sign_in(&mut Browser::new(), "").await?;
+                (is_warned, sign_ins, first_failure, confirmed_at) = (false, sign_ins + 1, None, now);
+            }
+            Some(_) => bail!("day {day}: {first}"),
+        }
+    }
+    ensure!(
+        sign_ins == 2 && bridged > 0,
+        "{sign_ins} sign-ins, {bridged} renewals in an outage"
+    );
+
+    provider.switches.lock().expect("switches").is_down = false;
+    tokens = site.renew(&tokens).await?;
+    let person = me(&site, &tokens).await?.1["person"]["id"].take();
+    let path = format!(
+        "/api/admin/people/{}?tenant_id=dev",
+        person.as_str().context("a person")?
+    );
+    provider.switches.lock().expect("switches").is_down = true;
+    eventually(async || site.admin("DELETE", &path, &json!({})).await).await?;
+    clock.advance(5);
+    ensure!(me(&site, &tokens).await?.0 == 401 && site.renew(&tokens).await?["error"] == "invalid_grant");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_outage_is_bridged_for_four_hours_and_a_refused_offline_scope_is_left_out() -> Result<()> {
+    let (clock, mut tasks) = (Arc::default(), JoinSet::new());
+    let (site, provider) = with_provider(&clock, &mut tasks).await?;
+    let mut tokens = site.sign_in(&mut Browser::new(), "").await?;
+    provider.switches.lock().expect("switches").is_down = true;
+    for seconds in [3 * DAY, 3 * HOUR] {
+        clock.advance(seconds);
+        tokens = site.renew(&tokens).await?;
+        site.checks_have_ended().await?;
+        ensure!(me(&site, &tokens).await?.0 == 200);
+    }
+    clock.advance(HOUR);
+    let (refusal, status) = (
+        site.renew(&tokens).await?,
+        site.admin("GET", "/status", &json!({})).await?,
+    );
+    ensure!(refusal["error"] == "temporarily_unavailable", "{refusal}");
+    ensure!(
+        [refusal, status]
+            .iter()
+            .all(|said| said.to_string().contains("identity provider"))
+    );
+    provider.switches.lock().expect("switches").is_down = false;
+    ensure!(me(&site, &site.renew(&tokens).await?).await?.0 == 200);
+    ensure!(site.admin("GET", "/status", &json!({})).await?["warnings"] == json!([]));
+
+    provider.switches.lock().expect("switches").refuses_offline_access = true;
+    let unchecked = site.sign_in(&mut Browser::new(), "").await?;
+    clock.advance(DAY);
+    ensure!(site.renew(&unchecked).await?["error"] == "invalid_grant");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_invited_persons_browser_lasts_while_their_client_is_in_use() -> Result<()> {
+    let clock = Arc::default();
+    let site = Site::start(&clock, &[]).await?;
+    let (mut active, mut idle) = (Browser::new(), Browser::new());
+    let mut tokens = site.sign_in(&mut active, &site.invite("Ana").await?).await?;
+    site.sign_in(&mut idle, &site.invite("Ben").await?).await?;
+    for _ in 0..12 {
+        clock.advance(7 * DAY);
+        tokens = site.renew(&tokens).await?;
+    }
+    clock.advance(36 * DAY);
+    ensure!(site.renew(&tokens).await?["error"] == "invalid_grant");
+    site.sign_in(&mut active, "").await?;
+    ensure!(site.allow(&mut idle, "waggle", "").await?.is_err());
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn codes_invitations_registrations_and_grants_have_their_limits() -> Result<()> {
+    let clock = Arc::<Ahead>::default();
+    let site = Site::start(&clock, &[]).await?;
+    let (browser, key) = (&mut Browser::new(), site.dev.api_key.as_str());
+    let (unused, used) = (site.register().await?, site.register().await?);
+    let (early, late) = (site.invite("Ana").await?, site.invite("Ben").await?);
+    ensure!(site.allow(browser, &used, key).await?.is_ok());
+    let code = site.allow(browser, "waggle", key).await?.map_err(anyhow::Error::msg)?;
+    let device = site.post("/oauth/device", &[]).await?;
+    let device = [
+        ("grant_type", "urn:ietf:params:oauth:grant-type:device_code"),
+        ("device_code", device["device_code"].as_str().context("a device code")?),
+    ];
+    clock.advance(2 * MINUTE);
+    ensure!(site.redeem(&code).await?["error"] == "invalid_grant");
+    ensure!(site.post("/oauth/token", &device).await?["error"] == "authorization_pending");
+    clock.advance(13 * MINUTE);
+    ensure!(site.post("/oauth/token", &device).await?["error"] == "expired_token");
+    clock.advance(6 * DAY);
+    site.sign_in(browser, &early).await?;
+    clock.advance(15 * MINUTE);
+    ensure!(
+        site.allow(browser, "waggle", &early).await?.is_err(),
+        "an invitation can be repeated only briefly"
+    );
+    clock.advance(DAY);
+    ensure!(site.allow(browser, "waggle", &late).await?.is_err());
+    ensure!(site.allow(browser, &unused, key).await?.is_err());
+    ensure!(site.allow(browser, &used, key).await?.is_ok());
+    clock.advance(400 * DAY);
+    let key = &site.invite("Cleo").await?;
+    ensure!(site.allow(browser, &used, key).await?.is_err());
+
+    // The browser is one of her hundred grants.
+    let mut all = vec![site.sign_in(browser, key).await?];
+    for _ in 0..99 {
+        clock.advance(1);
+        all.push(site.sign_in(browser, "").await?);
+    }
+    ensure!(site.renew(&all[0]).await?["error"] == "invalid_grant");
+    ensure!(site.renew(&all[1]).await?["error"].is_null());
+    Ok(())
+}
