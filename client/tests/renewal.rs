@@ -55,6 +55,7 @@ impl Laptop {
         let saved = json!({
             "gateway": url, "user": "ana", "resource": "", "client_id": "waggle", "token_endpoint": format!("{url}{endpoint}"),
             "access_token": token, "refresh_token": "first", "renew_at": renew_at, "expires_at": expires_at,
+            "is_repeatable": endpoint == "/oauth/token",
         });
         let laptop = Self {
             home: tempfile::tempdir()?,

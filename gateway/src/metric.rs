@@ -52,7 +52,7 @@ pub(crate) fn describe() {
     );
     describe_counter!(
         "waggle_auth_provider_requests_total",
-        "Requests to the identity provider for a sign-in or a renewal, by outcome."
+        "Sign-ins and checks at the identity provider, by outcome."
     );
     describe_gauge!(
         "waggle_auth_key_cache_age_seconds",

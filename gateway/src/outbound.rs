@@ -3,6 +3,8 @@
 use http::StatusCode;
 use serde_json::Value;
 
+pub(crate) const NOT_JSON: &str = "not JSON";
+
 /// The body of an error status may be anything, and is null then.
 pub(crate) async fn json(request: reqwest::RequestBuilder, bytes_max: usize) -> Result<(StatusCode, Value), String> {
     let (mut response, mut body) = (request.send().await.map_err(|error| root_cause(&error))?, Vec::new());
@@ -13,7 +15,7 @@ pub(crate) async fn json(request: reqwest::RequestBuilder, bytes_max: usize) -> 
         body.extend_from_slice(&chunk);
     }
     match serde_json::from_slice(&body) {
-        Err(error) if response.status().is_success() => Err(format!("not JSON: {error}")),
+        Err(error) if response.status().is_success() => Err(format!("{NOT_JSON}: {error}")),
         parsed => Ok((response.status(), parsed.unwrap_or_default())),
     }
 }

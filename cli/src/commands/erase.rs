@@ -95,18 +95,18 @@ fn as_author(args: &Args) -> Option<Client> {
     (!is_administrator && (tenant.is_empty() || me["tenant_id"] == tenant)).then_some(client)
 }
 
-/// Erases the personal project of a removed person, and what they wrote elsewhere.
+/// Erases the personal projects of a removed person, and what they wrote elsewhere.
 pub(super) fn person(client: &Client, tenant: &str, person: &Person) -> Result<Value> {
     // Other gateways accept the credentials for this long.
     pause(KEY_CACHE_AGE_MAX)?;
     let mut report = json!({});
-    let project = json!({"tenant_id": tenant, "whole_project": format!("{PERSONAL}/{}", person.id)});
+    let projects = ["", "/*"]
+        .map(|below| json!({"tenant_id": tenant, "whole_project": format!("{PERSONAL}/{}{below}", person.id)}));
     let written = person
         .credentials
         .first()
         .map(|first| json!({"tenant_id": tenant, "author": first.author}));
-    // The projects below their own lose their names once they are empty.
-    for body in written.into_iter().chain([project]) {
+    for body in projects.into_iter().chain(written) {
         scan(client, PATH, body, &mut report)?;
     }
     add_status(client, tenant, WAIT_SECONDS, &mut report)?;

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Result;
 
 use super::http::{ca_file_variable, http_trusting};
-use super::{Client, Credential, Network, SignIn, check_scheme, variable_text, without_mcp};
+use super::{Client, Credential, SignIn, check_scheme, variable_text, without_mcp};
 use crate::context::{self, Context};
 use crate::failure::{self, Failure};
 use crate::program;
@@ -111,16 +111,12 @@ impl ClientArgs {
     }
 
     pub fn ca_file(&self) -> Option<PathBuf> {
-        // `waggle login` and `waggle connect` remember the one that they were given.
-        let saved = || {
-            let known = self.known().ok()?;
-            let of_sign_in = match known.credential {
-                Some(Credential::SignIn(file)) => SignIn::load(&file).ok()?.ca_file,
-                Some(Credential::Key(_)) | None => None,
-            };
-            of_sign_in.or_else(|| Network::load(&known.base).ca_file())
+        // A sign-in remembers the one that `waggle login` was given.
+        let of_sign_in = || match self.known().ok()?.credential? {
+            Credential::SignIn(file) => SignIn::load(&file).ok()?.ca_file,
+            Credential::Key(_) => None,
         };
-        self.ca_file.clone().or_else(ca_file_variable).or_else(saved)
+        self.ca_file.clone().or_else(ca_file_variable).or_else(of_sign_in)
     }
 
     /// For calls to one address, trusting `--ca-file`.

@@ -23,7 +23,7 @@ static EARLY_RENEWAL_AT: AtomicI64 = AtomicI64::new(0);
 static IS_HOOK: AtomicBool = AtomicBool::new(false);
 
 /// A hook ends at its timeout. A provider may already have replaced the refresh token by then, so the hook leaves that request to
-/// a copy of itself with the flag `--renew`. The gateway's own renewals can simply be repeated.
+/// a copy of itself with the flag `--renew`. A renewal that can be repeated needs none.
 pub(crate) fn renew_in_background() {
     IS_HOOK.store(true, Ordering::Relaxed);
 }
@@ -88,7 +88,7 @@ async fn access_token(path: &Path) -> Result<String> {
     if !saved.is_due() || (saved.is_valid() && now() < EARLY_RENEWAL_AT.load(Ordering::Relaxed)) {
         return Ok(saved.access_token);
     }
-    let is_elsewhere = IS_HOOK.load(Ordering::Relaxed) && !saved.is_of_gateway();
+    let is_elsewhere = IS_HOOK.load(Ordering::Relaxed) && !saved.is_repeatable;
     let renewal = async {
         if is_elsewhere {
             renew_elsewhere(&saved).await
@@ -96,7 +96,7 @@ async fn access_token(path: &Path) -> Result<String> {
             renew(path).await
         }
     };
-    let outcome = if saved.is_valid() && (is_elsewhere || saved.is_of_gateway()) {
+    let outcome = if saved.is_valid() && (is_elsewhere || saved.is_repeatable) {
         tokio::time::timeout(EARLY_WAIT_MAX, renewal).await.ok()
     } else {
         Some(renewal.await)
@@ -140,13 +140,10 @@ async fn renew_elsewhere(saved: &SignIn) -> Result<()> {
             None => tokio::time::sleep(POLL).await,
             Some(Some(0)) => return Ok(()),
             Some(code) if code == Some(failure::PERMISSION.into()) => {
-                return Err(saved.ended(Failure::new(
-                    failure::PERMISSION,
-                    "the identity provider has ended the sign-in",
-                )));
+                return Err(saved.ended(Failure::new(failure::PERMISSION, "the sign-in has ended")));
             }
             Some(_) => {
-                let what = "the identity provider has not renewed the sign-in";
+                let what = "the sign-in could not be renewed";
                 return Err(Failure::new(failure::UNAVAILABLE, what).code(NOT_RENEWED).into());
             }
         }

@@ -32,7 +32,7 @@ fn http_builder(base: &str) -> reqwest::ClientBuilder {
     let builder = reqwest::Client::builder()
         .timeout(ANSWER_TIME_MAX)
         .connect_timeout(Duration::from_secs(5));
-    Network::load(base).apply(builder, base)
+    Network::load(base).route(builder, base)
 }
 
 pub(super) fn http_trusting(base: &str, ca_file: Option<&Path>) -> Result<reqwest::Client> {
@@ -42,6 +42,8 @@ pub(super) fn http_trusting(base: &str, ca_file: Option<&Path>) -> Result<reqwes
     } else if base.starts_with("http://") && is_loopback(base) {
         // On Linux, reading the system's certificates would be much of a hook's work.
         builder = builder.tls_certs_only([]);
+    } else {
+        builder = Network::load(base).trust(builder);
     }
     builder.build().context("set up HTTP")
 }

@@ -2,8 +2,8 @@
 
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
-use std::sync::LazyLock;
-use std::time::Duration;
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
 use reqwest::{Certificate, ClientBuilder, NoProxy, Proxy, Url};
@@ -15,6 +15,7 @@ use super::{is_loopback, variable_text};
 use crate::context;
 
 const PROBE_TIME_MAX: Duration = Duration::from_millis(500);
+const PROBE_INTERVAL: Duration = Duration::from_secs(5);
 
 #[derive(Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
@@ -84,22 +85,39 @@ impl Network {
         self.ca_file.filter(|file| file.is_file())
     }
 
+    /// Adds the saved CAs to the system's, so that a gateway can move to a public certificate.
+    pub(super) fn trust(&self, builder: ClientBuilder) -> ClientBuilder {
+        let system = self
+            .system_ca_file
+            .iter()
+            .filter(|_| variable_text("SSL_CERT_FILE").is_none());
+        builder.tls_certs_merge(
+            system
+                .chain(&self.ca_file)
+                .flat_map(|file| certificates(file).unwrap_or_default()),
+        )
+    }
+
     /// For requests to `url`. The variables of this process come first.
-    pub(super) fn apply(self, mut builder: ClientBuilder, url: &str) -> ClientBuilder {
+    pub(super) fn route(self, builder: ClientBuilder, url: &str) -> ClientBuilder {
         if is_loopback(url) {
             // A proxy cannot reach this machine's loopback.
             return builder.no_proxy();
-        }
-        if let Some(file) = self.system_ca_file.filter(|_| variable_text("SSL_CERT_FILE").is_none()) {
-            builder = builder.tls_certs_merge(certificates(&file).unwrap_or_default());
         }
         let Some(proxy) = self.proxy.filter(|_| proxy_variable(url).is_none()) else {
             return builder;
         };
         // The laptop may have left the network of that proxy.
-        let reachable = LazyLock::new(move || reachable(&proxy));
+        let last = Mutex::new(None::<(Instant, Option<Url>)>);
+        let current = move |_: &Url| {
+            let mut last = last.lock().ok()?;
+            last.take_if(|(at, _)| at.elapsed() >= PROBE_INTERVAL);
+            last.get_or_insert_with(|| (Instant::now(), reachable(&proxy)))
+                .1
+                .clone()
+        };
         let exceptions = NoProxy::from_env().or_else(|| NoProxy::from_string(self.no_proxy.as_deref()?));
-        builder.proxy(Proxy::custom(move |_| reachable.clone()).no_proxy(exceptions))
+        builder.proxy(Proxy::custom(current).no_proxy(exceptions))
     }
 }
 

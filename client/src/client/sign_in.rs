@@ -45,6 +45,9 @@ pub(crate) struct SignIn {
     /// Of the access token. 0 in a file of release 0.2.
     #[serde(default)]
     pub(crate) expires_at: i64,
+    /// The issuer has said that a renewal can be repeated, so one may be abandoned.
+    #[serde(default)]
+    pub(crate) is_repeatable: bool,
 }
 
 pub(super) fn now() -> i64 {
@@ -74,11 +77,6 @@ impl SignIn {
         now() + 1 < self.expires_at
     }
 
-    /// Whether the gateway issued the tokens, and not an identity provider.
-    pub(super) fn is_of_gateway(&self) -> bool {
-        self.token_endpoint == format!("{}/oauth/token", self.gateway)
-    }
-
     pub(super) fn ended(&self, failure: Failure) -> anyhow::Error {
         failure
             .code(ENDED)
@@ -91,7 +89,9 @@ impl SignIn {
         let mut builder = reqwest::Client::builder()
             .timeout(PROVIDER_TIME_MAX)
             .redirect(reqwest::redirect::Policy::none());
-        builder = Network::load(&self.gateway).apply(builder, url.as_str());
+        let network = Network::load(&self.gateway);
+        builder = network.trust(builder);
+        builder = network.route(builder, url.as_str());
         if let Some(path) = &self.ca_file {
             builder = builder.tls_certs_merge(certificates(path)?);
         }
@@ -140,6 +140,7 @@ impl SignIn {
             .as_str()
             .map(str::to_owned)
             .or(self.refresh_token.take());
+        self.is_repeatable = response["refresh_token_repeatable"] == true;
         let lifetime = response["expires_in"].as_i64().unwrap_or(LIFETIME_SECONDS_DEFAULT);
         let margin = if self.refresh_token.is_some() {
             MARGIN_SECONDS.min(lifetime / 2)

@@ -4,7 +4,7 @@
 //! and it abandons the gateway when its timeout ends.
 
 pub(super) mod background;
-mod context;
+pub(super) mod context;
 mod conversation;
 mod log;
 mod notices;
@@ -86,7 +86,7 @@ pub struct Args {
     /// Be the curator's background process.
     #[arg(long, hide = true, requires = "curator")]
     worker: bool,
-    /// Be the background process that renews a provider's token.
+    /// Be the background process that renews the sign-in.
     #[arg(long, hide = true)]
     renew: bool,
     #[command(flatten)]

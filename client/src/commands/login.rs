@@ -117,8 +117,7 @@ pub(crate) fn sign_in(args: &Login) -> Result<(Context, Capabilities)> {
     let ca_file = args
         .ca_file
         .clone()
-        .or_else(|| variable_text("WAGGLE_CA_FILE").map(PathBuf::from))
-        .or_else(|| Network::load(&gateway).ca_file());
+        .or_else(|| variable_text("WAGGLE_CA_FILE").map(PathBuf::from));
     let mut sign_in = SignIn {
         gateway: gateway.clone(),
         ca_file: ca_file.map(std::path::absolute).transpose()?,

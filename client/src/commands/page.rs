@@ -4,11 +4,15 @@ use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
 use waggle_domain::state::curation::{DEMOTED, PINNED};
 
+use super::agent_hook::context::marks_of;
 use super::memory::change;
 use crate::client::{ClientArgs, percent};
 use crate::output::{OutputArgs, decode, print, print_error, table};
 use crate::project::Project;
 use crate::responses::{AgentContext, ContextLine, Memory};
+
+/// The mark of a note that nobody on the team has vouched for.
+const FROM_OUTPUT: &str = "from tool output";
 
 #[derive(clap::Subcommand)]
 pub enum Verb {
@@ -104,7 +108,13 @@ fn show(args: &Show) -> Result<()> {
     for (title, lines) in sections(&decode(&response)?) {
         for line in lines {
             let origin = if line.pinned { PINNED } else { &line.origin };
-            let cells = [
+            let is_from_output = marks_of(&line.text, &[]).split(", ").any(|mark| mark == FROM_OUTPUT);
+            let origin = &if is_from_output {
+                format!("{origin}, {FROM_OUTPUT}")
+            } else {
+                origin.to_owned()
+            };
+            let cells: [&str; 5] = [
                 &line.node_id,
                 title,
                 origin,

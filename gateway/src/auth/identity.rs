@@ -124,7 +124,7 @@ impl Caller {
         });
         let grant = self.identity.grant_end.filter(|(due, _)| *due <= now);
         let grant =
-            grant.map(|(_, end)| format!("sign_in_expiring: your sign-in ends at {end}; sign in again before then"));
+            grant.map(|(_, end)| format!("sign_in_expiring: sign in again before {end}, or your memory will stop"));
         key.into_iter()
             .chain(grant)
             .filter(|_| self.identity.end_user.is_none())

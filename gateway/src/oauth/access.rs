@@ -110,7 +110,11 @@ async fn resolve(app: &App, name: &str) -> Result<(Caller, String), Fault> {
     let stored = Stored::<Grant>::get(app, name)
         .await?
         .ok_or_else(|| invalid("this sign-in has ended; sign in again"))?;
-    let (grant, end) = (stored.value, stored.expires_at);
+    let earlier = stored.value.sign_in_by.map(Millis).filter(|by| *by > app.clock.wall());
+    let (grant, end) = (
+        stored.value,
+        earlier.map_or(stored.expires_at, |by| by.min(stored.expires_at)),
+    );
     if app
         .public_url
         .get()

@@ -62,7 +62,7 @@ pub(super) struct Account {
     pub(super) checked_at: i64,
     /// When the check that is under way began.
     pub(super) checking_since: Option<i64>,
-    /// When the first check since `checked_at` began.
+    /// When the first check since `checked_at` began. 0 if its failure is not to be bridged.
     pub(super) unconfirmed_since: Option<i64>,
 }
 
@@ -93,6 +93,9 @@ pub(crate) struct Grant {
     pub(crate) generation: u64,
     pub(crate) created_at: i64,
     pub(crate) renewed_at: i64,
+    /// When an invited person's browser will forget them, unless they sign in before.
+    #[serde(default)]
+    pub(super) sign_in_by: Option<i64>,
 }
 
 impl Kind for Grant {
@@ -141,6 +144,7 @@ pub(super) async fn create(
         generation,
         created_at: now.0,
         renewed_at: now.0,
+        sign_in_by: None,
     };
     let audited = Audited {
         tenant: caller.tenant.clone(),

@@ -16,6 +16,8 @@ const LIFETIME: i64 = 7 * Millis::DAY;
 const SESSION_COOKIE: &str = "session";
 /// The longest that browsers keep a cookie. Its grant decides how long it counts.
 const COOKIE_LIFETIME: i64 = 400 * Millis::DAY;
+/// The generation of a browser's grant with such a cookie. One that release 0.2 set ends with the grant's first period.
+const LASTING: u64 = 2;
 /// A client extends its person's browsers this often during its life, so once a day by default.
 const EXTENSIONS: i64 = 90;
 
@@ -67,9 +69,13 @@ pub(super) async fn session(exchange: &Exchange<'_>) -> Result<Option<(Subject, 
     else {
         return Ok(None);
     };
-    let Some(Grant { subject, terms, .. }) = Stored::get(exchange.app, name).await?.map(|stored| stored.value) else {
+    let Some(mut stored) = Stored::<Grant>::get(exchange.app, name).await? else {
         return Ok(None);
     };
+    if std::mem::replace(&mut stored.value.generation, LASTING) < LASTING {
+        stored.save(exchange.app, None).await?;
+    }
+    let Grant { subject, terms, .. } = stored.value;
     let owner = subject
         .caller(exchange.app, &terms.scope)
         .await
@@ -88,7 +94,7 @@ fn set_session(exchange: &Exchange<'_>, name: &str) {
 }
 
 /// While a client of an invited person renews its tokens, their browser can go on allowing clients.
-pub(super) async fn extend_sessions(exchange: &Exchange<'_>, client: &Stored<Grant>) -> Result<(), Fault> {
+pub(super) async fn extend_sessions(exchange: &Exchange<'_>, client: &mut Stored<Grant>) -> Result<(), Fault> {
     let (now, age_max, grant) = (
         exchange.now(),
         millis(exchange.server.config.grant_age_max),
@@ -103,7 +109,13 @@ pub(super) async fn extend_sessions(exchange: &Exchange<'_>, client: &Stored<Gra
         return Ok(());
     };
     let all = grants::of(exchange.app, &tenant, std::slice::from_ref(&grant.author)).await?;
-    for mut session in all.into_iter().filter(|grant| grant.value.terms.is_browser()) {
+    let sessions = Vec::from_iter(all.into_iter().filter(|grant| grant.value.terms.is_browser()));
+    let cookie_end = |session: &Stored<Grant>| match session.value.generation {
+        LASTING.. => i64::MAX,
+        _ => session.value.created_at + age_max,
+    };
+    client.value.sign_in_by = sessions.iter().map(cookie_end).max().filter(|end| *end < i64::MAX);
+    for mut session in sessions {
         (session.value.renewed_at, session.expires_at) = (now.0, now.plus(age_max + period));
         // A conflict means that it was extended or ended just now.
         session.save(exchange.app, None).await?;
@@ -149,7 +161,14 @@ async fn take(exchange: &Exchange<'_>, mut invitation: Stored<Invitation>, brows
         scope: KeyScopes::ALL.words().join(" "),
         ..Terms::default()
     };
-    let session = grants::create(app, terms, subject, 1, millis(exchange.server.config.grant_age_max)).await?;
+    let session = grants::create(
+        app,
+        terms,
+        subject,
+        LASTING,
+        millis(exchange.server.config.grant_age_max),
+    )
+    .await?;
     let taken = Taken {
         browser: browser.to_owned(),
         session: session.clone(),

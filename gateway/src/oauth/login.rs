@@ -136,20 +136,22 @@ async fn identify(exchange: &Exchange<'_>, secrets: &Secrets) -> Result<Subject,
     let allowed = check_domain(&exchange.server.config.allowed_domains, &claims);
     let subject = Subject::Provider(Account {
         claims,
-        from_user_info: completed.clone().unwrap_or_default(),
+        from_user_info: completed.as_ref().ok().cloned().unwrap_or_default(),
         renewal: provider.renewal(&response)?,
         checked_at: exchange.now().0,
         ..Account::default()
     });
-    // A failure of UserInfo matters only to somebody whom the ID token does not admit.
-    if let Err(why) = completed
-        && (allowed.is_err()
+    // Where UserInfo never works, the ID token decides.
+    if let Err(failure) = completed
+        && (failure.is_worth_waiting
+            || allowed.is_err()
             || subject
                 .caller(exchange.app, &secrets.pending.terms.scope)
                 .await
                 .is_err())
     {
-        return Err(unavailable(exchange.server, &why));
+        return Err(unavailable(exchange.server, &failure.why));
     }
+    provider.note("ok");
     allowed.map(|()| subject)
 }

@@ -17,6 +17,8 @@ use crate::state::App;
 
 const RESPONSE_BYTES_MAX: usize = 128 * 1024;
 const RESPONSE_TIME_MAX: Duration = Duration::from_secs(10);
+/// Nobody waits for a renewal, and its response may hold the only refresh token that still works.
+const RENEWAL_TIME_MAX: Duration = Duration::from_secs(60);
 const RENEWAL: &str = "provider refresh token";
 /// A renewed ID token may leave these out (OpenID Connect Core, 12.2).
 const PROFILE: [&str; 5] = ["email", "email_verified", "xms_edov", "hd", "name"];
@@ -25,6 +27,13 @@ pub(super) struct Provider<'a> {
     pub(super) server: &'a Server,
     pub(super) oidc: &'a Oidc,
     pub(super) discovery: Arc<Value>,
+}
+
+/// A failure of the UserInfo endpoint.
+pub(super) struct Incomplete {
+    pub(super) why: String,
+    /// It may pass, and a missing claim decides what the person may do.
+    pub(super) is_worth_waiting: bool,
 }
 
 pub(super) fn requests(outcome: &'static str) -> metrics::Counter {
@@ -111,7 +120,7 @@ impl<'a> Provider<'a> {
             .keys
             .http
             .post(self.endpoint("token_endpoint")?)
-            .timeout(RESPONSE_TIME_MAX);
+            .timeout(if is_first { RESPONSE_TIME_MAX } else { RENEWAL_TIME_MAX });
         let encoded = |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
         match secret.as_deref() {
             Some(secret)
@@ -137,24 +146,36 @@ impl<'a> Provider<'a> {
         let [error, description] =
             ["error", "error_description"].map(|name| response[name].as_str().unwrap_or_default());
         let refused = denied(format!("the identity provider refused: {error} {description}"));
-        let outcome = match error {
-            "" if status.is_success() => Ok(response),
-            "invalid_grant" | "interaction_required" => Err(refused),
+        let refusal = match error {
+            "" if status.is_success() => return Ok(response),
+            "invalid_grant" | "interaction_required" => refused,
             // Keycloak, for a person without the role that offline access needs.
-            "not_allowed" | "invalid_scope" if is_first => Err(Refusal {
+            "not_allowed" | "invalid_scope" if is_first => Refusal {
                 error: "invalid_scope",
                 ..refused
-            }),
+            },
             _ => {
-                return Err(unavailable(
-                    server,
-                    format!("{status} {error} {description}").trim_end(),
-                ));
+                let is_ours = [
+                    "invalid_client",
+                    "unauthorized_client",
+                    "server_error",
+                    "temporarily_unavailable",
+                ]
+                .contains(&error);
+                return Err(Refusal {
+                    may_concern_person: matches!(status.as_u16(), 400 | 403) && !error.is_empty() && !is_ours,
+                    ..unavailable(server, format!("{status} {error} {description}").trim_end())
+                });
             }
         };
-        requests(if outcome.is_ok() { "ok" } else { "refused" }).increment(1);
-        *server.provider_failure.lock() = None;
-        outcome
+        self.note("refused");
+        Err(refusal)
+    }
+
+    /// A sign-in or a check has got all the responses that it needs.
+    pub(super) fn note(&self, outcome: &'static str) {
+        requests(outcome).increment(1);
+        *self.server.provider_failure.lock() = None;
     }
 
     pub(super) async fn id_claims(&self, response: &Value) -> Result<Option<Value>, Refusal> {
@@ -174,7 +195,7 @@ impl<'a> Provider<'a> {
     }
 
     /// Adds what `claims` lack from the UserInfo endpoint, if there is one. Returns the names of the added claims.
-    pub(super) async fn complete(&self, claims: &mut Value, response: &Value) -> Result<Vec<String>, String> {
+    pub(super) async fn complete(&self, claims: &mut Value, response: &Value) -> Result<Vec<String>, Incomplete> {
         let missing = user_info::missing(&self.oidc.config, &self.server.config, claims);
         let endpoint = self.discovery["userinfo_endpoint"]
             .as_str()
@@ -186,13 +207,19 @@ impl<'a> Provider<'a> {
             return Ok(Vec::new());
         };
         let request = self.oidc.keys.http.get(url).bearer_auth(token);
-        let why = match crate::outbound::json(request.timeout(RESPONSE_TIME_MAX), RESPONSE_BYTES_MAX).await {
-            Ok((status, _)) if !status.is_success() => status.to_string(),
-            Ok((_, info)) if info["sub"] != claims["sub"] => "it names another person".to_owned(),
+        let decides = missing.iter().any(|name| user_info::decides_access(name));
+        let (why, is_passing) = match crate::outbound::json(request.timeout(RESPONSE_TIME_MAX), RESPONSE_BYTES_MAX)
+            .await
+        {
+            Ok((status, _)) if !status.is_success() => (status.to_string(), status.is_server_error() || status == 429),
+            Ok((_, info)) if info["sub"] != claims["sub"] => ("it names another person".to_owned(), false),
             Ok((_, info)) => return Ok(user_info::merge(claims, &info, missing)),
-            Err(why) => why,
+            Err(why) => (why.clone(), !why.starts_with(crate::outbound::NOT_JSON)),
         };
-        Err(format!("UserInfo: {why}"))
+        Err(Incomplete {
+            why: format!("UserInfo: {why}"),
+            is_worth_waiting: is_passing && decides,
+        })
     }
 
     /// Asks whether the person is still there, and for their groups. The refresh token may be replaced even if that fails.
@@ -220,9 +247,20 @@ impl<'a> Provider<'a> {
         }
         match self.complete(&mut new, &response).await {
             Ok(added) => account.from_user_info = added,
-            Err(_) if account.from_user_info.is_empty() => {}
-            Err(why) => return Err(unavailable(self.server, &why)),
+            Err(failure)
+                if account
+                    .from_user_info
+                    .iter()
+                    .any(|name| user_info::decides_access(name)) =>
+            {
+                return Err(unavailable(self.server, &failure.why));
+            }
+            Err(_) => account
+                .from_user_info
+                .iter()
+                .for_each(|name| new[name] = account.claims[name].clone()),
         }
+        self.note("ok");
         if new["email"].is_null() {
             for name in PROFILE {
                 if let Some(earlier) = account.claims.get(name).filter(|_| new[name].is_null()) {

@@ -17,9 +17,10 @@ use crate::fault::Fault;
 use crate::state::App;
 
 /// After this, a check counts as lost with its gateway. It exceeds the timeouts of all its requests together.
-const LEASE: Duration = Duration::from_secs(60);
-/// How long renewals wait for a check if they may go on without it. A hook has three seconds in all.
-const WAIT_IN_OUTAGE: Duration = Duration::from_secs(2);
+const LEASE: Duration = Duration::from_secs(120);
+/// How long renewals wait for a check. A hook has three seconds in all, and needs a token or a reason by then.
+const WAIT: Duration = Duration::from_secs(2);
+/// The same where no outage is bridged.
 const WAIT_MAX: Duration = Duration::from_secs(15);
 const POLL: Duration = Duration::from_millis(200);
 const ATTEMPTS_MAX: usize = 10;
@@ -48,7 +49,7 @@ pub(super) async fn confirm(exchange: &Exchange<'_>, mut grant: Stored<Grant>) -
         };
         let running = due.checking_since.filter(|since| now - since < millis(LEASE));
         let began_at = *due.checking_since.insert(running.unwrap_or(now));
-        let is_bridged = (now - *due.unconfirmed_since.get_or_insert(now)).max(0) < millis(config.outage_time_max);
+        due.unconfirmed_since.get_or_insert(now);
         let before = due.clone();
         if running.is_none() && !grant.save(app, None).await? {
             grant = reload(app, &grant.name).await?;
@@ -59,17 +60,20 @@ pub(super) async fn confirm(exchange: &Exchange<'_>, mut grant: Stored<Grant>) -
             exchange.server.checks.spawn(Box::pin(work))
         });
         let waited = Duration::from_millis(u64::try_from(now - began_at).unwrap_or_default());
-        let time_max = if is_bridged {
-            WAIT_IN_OUTAGE.saturating_sub(waited)
-        } else {
+        let time_max = if config.outage_time_max.is_zero() {
             WAIT_MAX
+        } else {
+            WAIT.saturating_sub(waited)
         };
         let failure = match timeout(time_max, end_of(app, &grant.name, own)).await {
             Ok(Err(refusal)) if !refusal.is_temporary() => return Err(refusal),
             outcome => outcome.ok().and_then(Result::err),
         };
         grant = reload(app, &grant.name).await?;
-        if is_bridged || account(&mut grant).is_some_and(|after| after.checked_at != before.checked_at) {
+        let is_bridged = |since: i64| (now - since).max(0) < millis(config.outage_time_max);
+        if account(&mut grant).is_some_and(|after| {
+            after.checked_at != before.checked_at || after.unconfirmed_since.is_some_and(is_bridged)
+        }) {
             return Ok(grant);
         }
         return Err(failure.unwrap_or_else(|| provider::outage("it has not confirmed this sign-in")));
@@ -96,8 +100,10 @@ async fn check(app: Arc<App>, name: String, mut result: Account) -> Result<(), R
             Refusal::grant(refusal.description)
         }
     });
-    if outcome.is_ok() {
-        (result.checked_at, result.unconfirmed_since) = (app.clock.wall().0, None);
+    match &outcome {
+        Ok(()) => (result.checked_at, result.unconfirmed_since) = (app.clock.wall().0, None),
+        Err(refusal) if refusal.may_concern_person => result.unconfirmed_since = Some(0),
+        Err(_) => {}
     }
     let is_refused = outcome.as_ref().is_err_and(|refusal| !refusal.is_temporary());
     for _ in 0..ATTEMPTS_MAX {

@@ -12,6 +12,8 @@ pub(super) struct Refusal {
     pub(super) retry_after: Option<u64>,
     /// Where a person can take the error back to the client.
     pub(super) back: Option<String>,
+    /// A working provider has said no in words that do not prove that the person is gone. That is no outage to bridge.
+    pub(super) may_concern_person: bool,
 }
 
 impl Refusal {
@@ -22,6 +24,7 @@ impl Refusal {
             status: StatusCode::BAD_REQUEST,
             retry_after: None,
             back: None,
+            may_concern_person: false,
         }
     }
 

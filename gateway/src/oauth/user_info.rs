@@ -4,6 +4,12 @@ use serde_json::Value;
 use waggle_config::checked::access::OidcConfig;
 use waggle_config::checked::sign_in::SignInConfig;
 
+const NAMES: [&str; 2] = ["name", "preferred_username"];
+
+pub(super) fn decides_access(claim: &str) -> bool {
+    !NAMES.contains(&claim)
+}
+
 /// The top-level claims that the settings read and `claims` lack. A dotted path may be one name, or lead into an object.
 pub(super) fn missing<'a>(oidc: &'a OidcConfig, sign_in: &SignInConfig, claims: &Value) -> Vec<&'a str> {
     let has_groups = oidc.grants.iter().any(|grant| grant.group.is_some());
@@ -19,7 +25,7 @@ pub(super) fn missing<'a>(oidc: &'a OidcConfig, sign_in: &SignInConfig, claims: 
     let address = [vec!["email"], vec!["email_verified", "xms_edov"]];
     names
         .chain(address.into_iter().filter(|_| !sign_in.allowed_domains.is_empty()))
-        .chain([vec!["name", "preferred_username"]])
+        .chain([NAMES.to_vec()])
         .filter(|alternatives| alternatives.iter().all(|name| claims[name].is_null()))
         .flatten()
         .collect()

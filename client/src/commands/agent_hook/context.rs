@@ -101,7 +101,7 @@ fn parse(line: &str) -> Option<(&str, &str, &str)> {
     Some((&line[..end], marks, statement))
 }
 
-fn marks_of(line: &str, added: &[&str]) -> String {
+pub(crate) fn marks_of(line: &str, added: &[&str]) -> String {
     let own = parse(line).map(|(_, marks, _)| marks).filter(|marks| !marks.is_empty());
     own.iter().chain(added).copied().collect::<Vec<_>>().join(", ")
 }

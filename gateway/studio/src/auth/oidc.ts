@@ -13,7 +13,7 @@ export interface Provider {
 export interface Tokens {
     access: string;
     /** Only the gateway's own tokens are renewed. */
-    renewal?: { token: string; dueAt: number };
+    renewal?: { token: string; dueAt: number; expiresAt?: number };
 }
 
 const STORAGE_KEY = "waggle-oidc";
@@ -127,8 +127,8 @@ export async function finishSignIn(): Promise<Tokens | undefined> {
 }
 
 function renewable({ access_token, refresh_token, expires_in = 0 }: oauth.TokenEndpointResponse): Tokens {
-    const dueAt = Date.now() + expires_in * 1000 * RENEW_AFTER;
-    return { access: access_token, renewal: refresh_token ? { token: refresh_token, dueAt } : undefined };
+    const [dueAt, expiresAt] = [Date.now() + expires_in * 1000 * RENEW_AFTER, Date.now() + expires_in * 1000];
+    return { access: access_token, renewal: refresh_token ? { token: refresh_token, dueAt, expiresAt } : undefined };
 }
 
 function post(path: string, fields: Record<string, string>): Promise<Response> {

@@ -4,11 +4,15 @@ import { renewTokens, revokeGrant, type Tokens } from "./oidc.ts";
 const ACCESS_KEY = "waggle-credential";
 const RENEWAL_KEY = "waggle-renewal";
 
-/** A duplicated tab shares the grant, which would end if that tab fell two renewals behind. */
+/** A duplicated tab shares the grant, which would end if that tab used a token from two renewals ago. */
 const tabs = new BroadcastChannel(RENEWAL_KEY);
-interface Renewed {
-    used: string;
-    next: Tokens;
+/** How long a tab waits for newer tokens from the others before it renews. */
+const CATCH_UP_MILLIS = 300;
+
+/** A refresh token is the grant's name, a generation and a signature. */
+function partsOf({ renewal }: Tokens): { grant: string; generation: number } | undefined {
+    const [, grant, generation] = /^(.*)\.(\d+)\.[^.]*$/.exec(renewal?.token ?? "") ?? [];
+    return grant ? { grant, generation: Number(generation) } : undefined;
 }
 
 export class Session {
@@ -28,15 +32,22 @@ export class Session {
         this.isKept = true;
         sessionStorage.setItem(ACCESS_KEY, this.tokens.access);
         sessionStorage.setItem(RENEWAL_KEY, JSON.stringify(this.tokens.renewal ?? null));
-        tabs.onmessage = ({ data }: MessageEvent<Renewed>) => {
-            if (data.used === this.tokens.renewal?.token) this.replace(data.next);
+        tabs.onmessage = ({ data }: MessageEvent<Tokens>) => {
+            const [own, other] = [partsOf(this.tokens), partsOf(data)];
+            if (!this.isKept || !own || own.grant !== other?.grant) return;
+            if (other.generation > own.generation) this.replace(data);
+            else if (other.generation < own.generation) tabs.postMessage(this.tokens);
         };
         return this;
     }
 
     async token(): Promise<string> {
-        if (this.renewing || Date.now() >= (this.tokens.renewal?.dueAt ?? Infinity))
-            await this.renew(this.tokens.access);
+        const { access, renewal } = this.tokens;
+        if (this.renewing || Date.now() >= (renewal?.dueAt ?? Infinity)) {
+            await this.renew(access).catch((error: unknown) => {
+                if (Date.now() >= (renewal?.expiresAt ?? 0)) throw error;
+            });
+        }
         return this.tokens.access;
     }
 
@@ -49,10 +60,17 @@ export class Session {
     private async rotate(): Promise<boolean> {
         const { access, renewal } = this.tokens;
         if (!renewal) return false;
+        tabs.postMessage(this.tokens);
+        await new Promise((resolve) => setTimeout(resolve, CATCH_UP_MILLIS));
+        if (this.tokens.renewal !== renewal) return this.isFresh() || this.rotate();
         const next = await renewTokens(renewal.token);
-        if (next) tabs.postMessage({ used: renewal.token, next } satisfies Renewed);
+        if (next) tabs.postMessage(next);
         if (this.tokens.renewal === renewal) this.replace(next ?? { access });
         return this.tokens.access !== access;
+    }
+
+    private isFresh(): boolean {
+        return Date.now() < (this.tokens.renewal?.dueAt ?? 0);
     }
 
     private replace(tokens: Tokens): void {

@@ -56,6 +56,8 @@ async fn in_120_days_no_sign_in_ends_unannounced_and_a_removal_still_counts_at_o
             dice.roll().is_multiple_of(5),
         );
         provider.switches.lock().expect("switches").is_down = is_down;
+        // The renewal that ends a long outage may not have waited for its check.
+        let may_fail = first_failure.is_some_and(|at| now - at + 5 * MINUTE >= 4 * HOUR);
         // Real seconds pass too, so a check may be due slightly earlier.
         if is_down && now - confirmed_at + 5 * MINUTE >= HOUR {
             first_failure.get_or_insert(now);
@@ -66,9 +68,10 @@ async fn in_120_days_no_sign_in_ends_unannounced_and_a_removal_still_counts_at_o
         site.checks_have_ended().await?;
         let (first, day) = (&responses[0], now / DAY);
         ensure!(
-            responses
-                .iter()
-                .all(|one| one["refresh_token"] == first["refresh_token"]),
+            may_fail
+                || responses
+                    .iter()
+                    .all(|one| one["refresh_token"] == first["refresh_token"]),
             "day {day}: {responses:?}"
         );
         match first["error"].as_str() {
@@ -80,7 +83,7 @@ async fn in_120_days_no_sign_in_ends_unannounced_and_a_removal_still_counts_at_o
                 ensure!(status == 200 && (!is_warned || day >= 82), "day {day}: {me}");
                 bridged += u32::from(first_failure.is_some());
             }
-            Some("temporarily_unavailable") if first_failure.is_some_and(|at| now - at + 5 * MINUTE >= 4 * HOUR) => {}
+            Some("temporarily_unavailable") if may_fail => {}
             Some("invalid_grant") if is_warned && day >= 89 => {
                 provider.switches.lock().expect("switches").is_down = false;
                 tokens = site.sign_in(&mut Browser::new(), "").await?;
@@ -95,6 +98,8 @@ async fn in_120_days_no_sign_in_ends_unannounced_and_a_removal_still_counts_at_o
     );
 
     provider.switches.lock().expect("switches").is_down = false;
+    site.renew(&tokens).await?;
+    site.checks_have_ended().await?;
     tokens = site.renew(&tokens).await?;
     let person = me(&site, &tokens).await?.1["person"]["id"].take();
     let path = format!(
@@ -132,6 +137,8 @@ async fn an_outage_is_bridged_for_four_hours_and_a_refused_offline_scope_is_left
             .all(|said| said.to_string().contains("identity provider"))
     );
     provider.switches.lock().expect("switches").is_down = false;
+    site.renew(&tokens).await?;
+    site.checks_have_ended().await?;
     ensure!(me(&site, &site.renew(&tokens).await?).await?.0 == 200);
     ensure!(site.admin("GET", "/status", &json!({})).await?["warnings"] == json!([]));
 

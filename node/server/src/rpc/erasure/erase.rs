@@ -9,6 +9,7 @@ use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::owner::person_of;
 use waggle_domain::cluster::unit::Unit;
+use waggle_domain::governance::erasure::record::Name;
 use waggle_domain::governance::erasure::{Step, Target};
 use waggle_domain::query::erasure::search::Found;
 use waggle_domain::query::erasure::select::{Cursor, memory_with_turns};
@@ -16,7 +17,7 @@ use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::{EraseReply, EraseRequest};
 
 use super::command;
-use super::project_names::ProjectNames;
+use super::project_names::{self, ProjectNames};
 use super::selection::{self, Selection};
 use crate::call::Call;
 use crate::error::CallError;
@@ -36,16 +37,37 @@ pub(super) async fn handle(caller: &Call, request: EraseRequest) -> Result<Erase
         caller.engine.require_format(FormatVersion::FOURTH)?;
     }
     let call = &selection::authorize(caller, &selection, &request).await?;
+    let project = selection.project().map(str::to_owned);
+    let selection = match project.clone() {
+        Some(selected) => {
+            let keys = call
+                .read(move |_, rows| Ok(project_names::keys(rows, &selected)))
+                .await?;
+            Arc::new(Selection::Names(keys.into_iter().map(Name::Project).collect()))
+        }
+        None => selection,
+    };
+    let keyed = request.keyed.as_slice().try_into().ok();
+    let residue = |place, reply, deadline| {
+        search(
+            call,
+            Arc::clone(&selection),
+            (project.clone(), keyed),
+            place,
+            deadline,
+            reply,
+        )
+    };
     let bad_cursor = || CallError::invalid("after", "is not the `next` of an erasure");
     let deadline = Instant::now() + SCAN_TIME;
     if let Some(place) = request.cursor.strip_prefix(RESIDUE) {
         let place = URL_SAFE_NO_PAD.decode(place).map_err(|_| bad_cursor())?;
-        return search(call, selection, place, deadline, EraseReply::default()).await;
+        return residue(place, EraseReply::default(), deadline).await;
     }
     let mut cursor = Cursor::parse(&request.cursor).ok_or_else(bad_cursor)?;
     let (mut reply, mut has_removed) = (EraseReply::default(), false);
     loop {
-        let (scanning, keyed) = (Arc::clone(&selection), request.keyed.as_slice().try_into().ok());
+        let scanning = Arc::clone(&selection);
         let (found, next) = call
             .read(move |_, rows| scan(&scanning, rows, cursor, keyed, deadline))
             .await?;
@@ -84,7 +106,7 @@ pub(super) async fn handle(caller: &Call, request: EraseRequest) -> Result<Erase
             }
             None if request.dry_run || selection.memory().is_some() => return Ok(reply),
             None => {
-                let searched = search(call, selection, Vec::new(), deadline, reply).await;
+                let searched = residue(Vec::new(), reply, deadline).await;
                 return searched.map_err(CallError::after_a_part);
             }
         }
@@ -129,6 +151,7 @@ const fn merged_memory(target: &Target) -> Option<MemoryId> {
 async fn search(
     call: &Call,
     selection: Arc<Selection>,
+    (project, keyed): (Option<String>, Option<[u8; 16]>),
     mut place: Vec<u8>,
     deadline: Instant,
     mut reply: EraseReply,
@@ -136,7 +159,7 @@ async fn search(
     let (shard, unit) = (call.shard, Unit::Tenant(call.tenant.clone()));
     let (reply, names) = call
         .read(move |engine, rows| {
-            let mut names = ProjectNames::of(rows, selection.project());
+            let mut names = ProjectNames::of(rows, project.as_deref());
             let searched = selection.with_search(|selector| {
                 let view = engine.database.view(shard);
                 loop {
@@ -157,7 +180,7 @@ async fn search(
                 }
             });
             let failed = |fault: waggle_store::Fault| CallError::unreadable("search for residue", &fault);
-            let targets = names.into_targets(reply.next_cursor.is_empty());
+            let targets = names.into_targets(reply.next_cursor.is_empty(), keyed);
             searched.map_err(failed).map(|()| (reply, targets))
         })
         .await?;

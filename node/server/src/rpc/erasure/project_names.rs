@@ -1,16 +1,36 @@
 //! Finds the rows that still have the name of an erased project.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::owner::person_of;
+use waggle_domain::governance::erasure::record::Name;
 use waggle_domain::governance::erasure::{ProjectName, Target};
+use waggle_domain::query::erasure::search::Search;
 use waggle_domain::state::moving::MovedRow;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_domain::state::tables::{Row, TenantKey};
 
-/// The projects below one person's own whose names one erasure removes.
+/// The projects below one person's own that one erasure takes.
 const PERSONAL_MAX: usize = 10_000;
+
+/// `.personal/ID/*` selects all projects below that person's own. Nobody else can list their names. From format 5.
+fn start_of<'a>(rows: TenantRows<'_>, selected: &'a str) -> Option<&'a str> {
+    let start = selected
+        .strip_suffix('*')
+        .filter(|start| start.ends_with('/') && start.matches('/').count() == 2);
+    start.filter(|_| person_of(selected).is_some() && rows.format() >= FormatVersion::FIFTH)
+}
+
+/// The keys of the stored projects that a selector names.
+pub(super) fn keys(rows: TenantRows<'_>, selected: &str) -> BTreeSet<String> {
+    let below = start_of(rows, selected).into_iter().flat_map(|start| {
+        rows.project_keys(start, PERSONAL_MAX)
+            .into_iter()
+            .take_while(move |key| key.starts_with(start))
+    });
+    below.chain([selected.to_owned()]).collect()
+}
 
 pub(super) struct ProjectNames<'a> {
     rows: TenantRows<'a>,
@@ -29,20 +49,14 @@ impl<'a> ProjectNames<'a> {
         }
     }
 
-    /// The name of a person's own project is an opaque ID. Those below it name folders, and go with it once they are empty.
+    /// The name of a person's own project is an opaque ID. Those below it name folders.
     fn is_erased(&self, key: &str) -> bool {
-        let Some(selected) = self.selected else { return false };
-        if person_of(selected).is_none() {
-            return key == selected;
-        }
-        let is_below = |own: &str| key.strip_prefix(own).is_some_and(|rest| rest.starts_with('/'));
-        let is_empty = || {
-            self.rows
-                .project(key)
-                .is_none_or(|project| project.counters.memories() + project.counters.turns == 0)
-        };
-        self.rows.format() >= FormatVersion::FIFTH
-            && ((key == selected && key.matches('/').count() > 1) || (is_below(selected) && is_empty()))
+        self.selected
+            .is_some_and(|selected| match start_of(self.rows, selected) {
+                Some(start) => key.starts_with(start),
+                None if person_of(selected).is_none() => key == selected,
+                None => key == selected && key.matches('/').count() > 1 && self.rows.format() >= FormatVersion::FIFTH,
+            })
     }
 
     fn entry(&mut self, key: String) -> Option<&mut ProjectName> {
@@ -77,13 +91,21 @@ impl<'a> ProjectNames<'a> {
     }
 
     /// The last page also takes the projects that no such row mentions.
-    pub(super) fn into_targets(mut self, is_last: bool) -> Vec<Target> {
-        if let Some(selected) = self.selected.filter(|_| is_last) {
-            let below = person_of(selected).map(|_| self.rows.project_keys(selected, PERSONAL_MAX));
-            for key in below.into_iter().flatten().chain([selected.to_owned()]) {
-                self.entry(key);
-            }
+    pub(super) fn into_targets(mut self, is_last: bool, keyed: Option<[u8; 16]>) -> Vec<Target> {
+        let Some(selected) = self.selected else {
+            return Vec::new();
+        };
+        for key in is_last.then(|| keys(self.rows, selected)).into_iter().flatten() {
+            self.entry(key);
         }
-        self.found.into_values().map(Target::ProjectName).collect()
+        // The scan has recorded no project that was cleared earlier, and a restore needs the time of its erasure.
+        let records = keyed.filter(|_| start_of(self.rows, selected).is_some()).map(|keyed| {
+            Search::Names(self.found.keys().cloned().map(Name::Project).collect()).records(self.rows, keyed)
+        });
+        records
+            .into_iter()
+            .flatten()
+            .chain(self.found.into_values().map(Target::ProjectName))
+            .collect()
     }
 }
