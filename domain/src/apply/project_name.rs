@@ -1,6 +1,7 @@
 //! Removes the name of an erased project from the rows that outlive its contents.
 
 use super::clear::mark;
+use super::import::turns::note_project;
 use super::transaction::Transaction;
 use crate::base::format::FormatVersion;
 use crate::base::id::ErasedId;
@@ -63,6 +64,11 @@ pub(super) fn erase(tx: &mut Transaction<'_>, name: &ProjectName) {
             tx.delete(TenantKey::Session(key.clone(), session.session_id));
         }
         tx.delete_project(key);
+        // Reads filter nothing in a tenant without a personal project.
+        if placeholder.project != PLACEHOLDER {
+            let now = tx.now;
+            note_project(tx, &placeholder.project, "", now, now);
+        }
     }
 }
 

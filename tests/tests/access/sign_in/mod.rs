@@ -24,6 +24,7 @@ async fn with_provider(clock: &Arc<Ahead>, tasks: &mut JoinSet<()>) -> Result<(S
     let settings = [
         ("GATEWAY__PUBLIC_URL", "http://127.0.0.1"),
         ("OIDC__ISSUER", &provider.issuer),
+        ("OIDC__ALGORITHMS", "ES256"),
         ("OIDC__GRANTS", "staff -> dev graph:read graph:write"),
         ("SIGN_IN__PROVIDER_CLIENT_ID", "gateway"),
         ("SIGN_IN__ALLOWED_DOMAINS", "example.org"),
