@@ -156,6 +156,7 @@ pub(crate) struct Me {
     pub(crate) repositories: Option<Vec<String>>,
     pub(crate) repository_aliases: Vec<String>,
     pub(crate) author: String,
+    pub(crate) other_authors: Vec<String>,
     pub(crate) person: PersonName,
     pub(crate) kind: String,
     pub(crate) personal_project: Option<String>,

@@ -58,9 +58,17 @@ pub(crate) fn unreachable(url: &str, cause: &dyn std::error::Error) -> Failure {
         .next(tls_advice(&cause.to_string()).unwrap_or(general))
 }
 
-/// What to do about a connection that failed in TLS, by the innermost error. None: TLS is not the cause.
+/// What to do about a connection that failed in TLS or at a proxy, by the innermost error. None: neither is the cause.
 pub(crate) fn tls_advice(cause: &str) -> Option<&'static str> {
-    const ADVICE: [(&str, &str); 6] = [
+    const ADVICE: [(&str, &str); 8] = [
+        (
+            "proxy authorization required",
+            "your proxy wants a password: set HTTPS_PROXY=http://USER:PASSWORD@HOST:PORT, and run `waggle connect URL` again to save it",
+        ),
+        (
+            "tunnel",
+            "your proxy refused the connection; check HTTPS_PROXY and NO_PROXY, which `waggle connect` saves",
+        ),
         (
             "UnknownIssuer",
             "pass its CA certificate with --ca-file, or set WAGGLE_CA_FILE",

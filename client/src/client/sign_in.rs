@@ -27,7 +27,7 @@ const MARGIN_SECONDS: i64 = 60;
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct SignIn {
     pub(crate) gateway: String,
-    /// The tenant and the author.
+    /// The tenant and one of the person's authors. It names the spool.
     pub(crate) user: String,
     pub(crate) resource: String,
     /// What was requested. Empty in a sign-in of release 0.1.
@@ -121,7 +121,11 @@ impl SignIn {
             Ok((status, body)) if status.is_success() || is_final(status, &body) => Ok(body),
             Ok((status, body)) => {
                 let failure = Self::refusal(&format!("{url} returned {status}"), &body);
-                Err(failure.with_exit(failure::UNAVAILABLE).code(NOT_RENEWED).into())
+                Err(failure
+                    .with_exit(failure::UNAVAILABLE)
+                    .code(NOT_RENEWED)
+                    .next("try again later; if it goes on, tell your administrator")
+                    .into())
             }
             Err(error) => Err(Failure::new(failure::UNAVAILABLE, format!("reach {url}: {error:#}")).into()),
         }

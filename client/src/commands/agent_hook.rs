@@ -6,6 +6,7 @@
 pub(super) mod background;
 pub(super) mod context;
 mod conversation;
+mod gateway;
 mod log;
 mod notices;
 mod recorder;
@@ -14,12 +15,9 @@ mod work_tree;
 
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
-use std::sync::{LazyLock, mpsc};
-use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use serde_json::{Value, json};
-use waggle_config::identity::{self, Access};
 use waggle_config::limits::{QUERY_BYTES_MAX, SCOPE_PART_BYTES_MAX};
 use waggle_domain::base::encoding::{LineEndings, decode};
 use waggle_domain::base::kind::Role;
@@ -33,19 +31,16 @@ use crate::connect::hooks::{Event, Hooks};
 use crate::failure::Failure;
 use crate::output::{print, print_error};
 use crate::project::Project;
-use crate::responses::AgentContext;
 use crate::{prompt_author, sharing};
 use background::Queue;
 use context::Prompt;
 use conversation::Conversation;
+use gateway::{Recalled, Wanted, call_gateway, is_listed};
 use recorder::Recorder;
 use spool::Spool;
 use work_tree::WorkTree;
 
 const PAYLOAD_BYTES_MAX: usize = 16 * 1024 * 1024;
-
-/// The first request to the gateway. All requests of a hook share one timeout.
-static BEGAN: LazyLock<Instant> = LazyLock::new(Instant::now);
 
 #[derive(clap::Args)]
 pub struct Args {
@@ -409,26 +404,6 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
     result
 }
 
-/// Goes by the list that the last start of a conversation fetched, so that nothing has to be sent to decide.
-fn is_listed(args: &Args, spool: &Spool, project: &Project, event: Event) -> Result<bool> {
-    let file = spool.session_file("listed repositories");
-    if event == Event::Start || !file.exists() {
-        let (client, (sender, fetched)) = (args.client.public()?, mpsc::sync_channel(1));
-        std::thread::spawn(move || drop(sender.send(client.get("/api/me"))));
-        let me = fetched
-            .recv_timeout((Duration::from_secs(args.timeout_seconds.into()) / 2).saturating_sub(BEGAN.elapsed()));
-        if let Some(me) = me.ok().and_then(Result::ok).filter(|me| me["author"].is_string()) {
-            identity::write(&file, me.to_string().as_bytes(), Access::Owner)?;
-        }
-    }
-    let saved = std::fs::read(&file).context("the list of repositories is not known yet, so nothing is recorded")?;
-    Ok(sharing::is_listed(
-        &serde_json::from_slice(&saved)?,
-        &project.name,
-        !project.is_personal,
-    ))
-}
-
 /// A subagent starts without the conversation's context, and needs only what keeps it from mistakes.
 fn brief_subagent(args: &Args, spool: Spool, project: &Project, dir: &Path) -> Result<Option<String>> {
     let wanted = Wanted {
@@ -455,55 +430,4 @@ fn brief_subagent(args: &Args, spool: Spool, project: &Project, dir: &Path) -> R
         &mut Conversation::default(),
         &mut marks,
     )))
-}
-
-/// What a hook asks the gateway for.
-struct Wanted {
-    projects: Vec<String>,
-    /// The first project stands for personal memory.
-    is_personal: bool,
-    page: bool,
-    prompt: Option<Prompt>,
-}
-
-/// The first project that was asked, and what each returned.
-struct Recalled {
-    name: Option<String>,
-    pages: Vec<AgentContext>,
-    matches: Vec<AgentContext>,
-}
-
-/// Delivers the spool, and recalls. `None` after the timeout.
-fn call_gateway(args: &Args, spool: Spool, event: Event, mut wanted: Wanted) -> Result<Option<Result<Recalled>>> {
-    let client = args.client.public()?;
-    let timeout = Duration::from_secs(args.timeout_seconds.into());
-    let (sender, result) = mpsc::sync_channel(1);
-    // After a timeout the process ends without this thread. Whatever it was sending is still in the spool.
-    std::thread::spawn(move || {
-        // The user is waiting at a prompt, and the next response delivers it anyway.
-        if !matches!(event, Event::Prompt | Event::Subagent)
-            && let Err(error) = spool.deliver(&client, Instant::now() + timeout / 2)
-        {
-            spool.note_failure(&error);
-            warn(&error.context("messages stay in the spool"));
-        }
-        let mut recall = || {
-            if let Some(folder) = wanted.projects.first_mut().filter(|_| wanted.is_personal) {
-                *folder = client.personal_project_or(folder)?;
-            }
-            let ask = |is_wanted: bool, prompt: Option<&Prompt>| {
-                let projects = wanted.projects.iter().filter(|_| is_wanted);
-                projects
-                    .map(|name| context::recall(&client, name, prompt))
-                    .collect::<Result<_>>()
-            };
-            Ok(Recalled {
-                name: wanted.projects.first().cloned(),
-                pages: ask(wanted.page, None)?,
-                matches: ask(wanted.prompt.is_some(), wanted.prompt.as_ref())?,
-            })
-        };
-        drop(sender.send(recall()));
-    });
-    Ok(result.recv_timeout(timeout.saturating_sub(BEGAN.elapsed())).ok())
 }

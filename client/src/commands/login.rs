@@ -8,6 +8,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::client::{Client, ClientArgs, Network, SignIn, block_on, variable_text, without_mcp};
+use crate::commands::agent_hook::spool::Spool;
 use crate::commands::connect::mcp_url;
 use crate::context::{self, Context};
 use crate::failure::{self, Failure};
@@ -130,7 +131,13 @@ pub(crate) fn sign_in(args: &Login) -> Result<(Context, Capabilities)> {
         context::saved_sign_in(&gateway).context("find a home directory for the sign-in; set WAGGLE_CONFIG_HOME")?;
     let client = ClientArgs::with_token(&gateway, &sign_in.access_token, sign_in.ca_file.as_deref())?;
     let user: Capabilities = decode(&who(&client)?)?;
-    sign_in.user = json!([user.tenant_id, user.author]).to_string();
+    // A person who was invited again is another author, and keeps the spool that has their waiting messages.
+    let name_of = |author: &String| json!([user.tenant_id, author]).to_string();
+    let me = client.me().unwrap_or_default();
+    let names = me.other_authors.iter().chain([&user.author]).map(name_of);
+    sign_in.user = names
+        .max_by_key(|name| Spool::last_use(&file, name))
+        .unwrap_or_default();
     sign_in.save(&file)?;
     Network::save(&gateway, sign_in.ca_file.as_deref())?;
     let context = Context {

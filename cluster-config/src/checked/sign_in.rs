@@ -88,8 +88,19 @@ pub(super) fn warnings(reader: &mut Reader<'_>) -> Vec<String> {
     ]
     .map(|key| reader.text(key));
     let scopes = reader.list("sign_in.provider_scopes");
-    let needs_address = !reader.list("sign_in.allowed_domains").is_empty() && issuer != GOOGLE;
+    let domains = reader.list("sign_in.allowed_domains");
+    let needs_address = !domains.is_empty() && issuer != GOOGLE;
     let found = [
+        (
+            url.split('/').skip(3).any(|part| part == "mcp"),
+            "gateway.public_url names an MCP endpoint, so clients are sent to the wrong address; leave /mcp out",
+        ),
+        (
+            domains
+                .iter()
+                .any(|domain| domain.starts_with('.') || domain.contains(['@', '*', '/', ' '])),
+            "an entry of sign_in.allowed_domains matches nobody; write each domain plainly, such as example.org",
+        ),
         (
             !url.is_empty() && !is_secure_url(&url),
             "nobody can sign in, because gateway.public_url is neither https nor on loopback; serve HTTPS at that URL",
@@ -152,6 +163,8 @@ fn settings_that_keep_everybody_out_get_a_warning() {
         ("gateway.public_url = 'https://memory.example'", ""),
         ("gateway.public_url = 'http://memory.example'", "https"),
         ("oidc.issuer = 'https://id.example'", "provider_client_id"),
+        ("gateway.public_url = 'https://memory.example/mcp/'", "leave /mcp out"),
+        ("sign_in.allowed_domains = ['@example.org']", "matches nobody"),
         (provider, ""),
         (
             &format!("{provider}\nsign_in.provider_scopes = ['groups']"),

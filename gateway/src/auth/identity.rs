@@ -122,11 +122,18 @@ impl Caller {
                 Millis(end)
             )
         });
-        let grant = self.identity.grant_end.filter(|(due, _)| *due <= now);
-        let grant =
-            grant.map(|(_, end)| format!("sign_in_expiring: sign in again before {end}, or your memory will stop"));
-        key.into_iter()
-            .chain(grant)
-            .filter(|_| self.identity.end_user.is_none())
+        key.filter(|_| self.identity.end_user.is_none())
+            .into_iter()
+            .chain(self.sign_in_warning(now))
+    }
+
+    pub(crate) fn sign_in_warning(&self, now: Millis) -> Option<String> {
+        let (_, end) = self
+            .identity
+            .grant_end
+            .filter(|(due, _)| *due <= now && self.identity.end_user.is_none())?;
+        Some(format!(
+            "sign_in_expiring: sign in again before {end}, or your memory will stop"
+        ))
     }
 }

@@ -16,6 +16,8 @@ pub(super) struct ClaimKey {}
 output! {
     pub(super) struct Me {
         author: String,
+        /// Those of the same person's other credentials.
+        other_authors?: Vec<String>,
         scopes: Vec<&'static str>,
         person?: Option<PersonName>,
         /// `person`, `service` or `unclaimed`.
@@ -37,6 +39,11 @@ async fn describe(cx: &Context<'_>, caller: &Caller) -> Outcome<GetMe> {
         repositories: list.shared,
         repository_aliases: list.aliases,
         author: caller.principal.clone(),
+        other_authors: caller
+            .authors()
+            .filter(|author| **author != caller.principal)
+            .cloned()
+            .collect(),
         scopes: caller.scopes.words(),
         person: caller.identity.owner.as_deref().and_then(PersonName::of),
         kind: caller.kind().map_or("", PersonKind::word),

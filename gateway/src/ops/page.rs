@@ -289,7 +289,12 @@ impl Operation for RecallForPrompt {
             }
         }
         let context = AgentContext {
-            warnings: found.warnings.clone(),
+            warnings: found
+                .warnings
+                .iter()
+                .cloned()
+                .chain(cx.caller.sign_in_warning(cx.now))
+                .collect(),
             ..AgentContext::default()
         };
         Ok(reply(context, lines.into_iter()))

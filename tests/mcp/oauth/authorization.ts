@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
-import { readFileSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { get } from "node:http";
 import { createInterface } from "node:readline";
 import { after, before, describe, test } from "node:test";
@@ -334,6 +334,33 @@ describe("sign-in", { concurrency: 4 }, () => {
     const again = await person("invite", "Ada", "--again");
     const race = await Promise.all([1, 2, 3].map(() => new Flow(base).consent({ secret: again.invitation })));
     assert.deepEqual(race.map((reply) => reply.status).sort(), [303, 400, 400]);
+  });
+
+  test("waiting messages: they are delivered after a new invitation", async () => {
+    const env = { HOME: mkdtempSync(`${work}/home-`) };
+    const waggle = (input: string, ...args: string[]) => {
+      const running = promisify(execFile)(binary, args, { env, cwd: env.HOME });
+      running.child.stdin!.end(input);
+      return running;
+    };
+    const logIn = async (secret: string) => {
+      const running = waggle("", "login", "--url", base, "--no-open-browser");
+      for await (const line of createInterface({ input: running.child.stderr! })) {
+        if (!line.startsWith(base)) continue;
+        await fetch(location(await new Browser().consent(line, { secret }))).catch(() => undefined);
+        break;
+      }
+      await running;
+    };
+    const hook = async (hook_event_name: string, more = {}) =>
+      (await waggle(JSON.stringify({ hook_event_name, session_id: "one", ...more }), "agent-hook", "claude-code", "--project=quay", "--timeout-seconds=30")).stdout;
+    const first = await person("invite", "Quin");
+    await logIn(first.invitation);
+    await hook("UserPromptSubmit", { prompt: "Where do the ferries dock?" });
+    await promisify(execFile)(binary, ["key", "revoke", "--api-key-id", first.key_id, "--url", dev.admin_url, "--key-file", dev.operator_key_file]);
+    await logIn((await person("invite", "Quin", "--again")).invitation);
+    await hook("SessionStart", { session_id: "two" });
+    assert.match((await waggle("", "export", "--project", "quay")).stdout, /ferries dock/);
   });
 
   test("double click: the same browser can repeat its consent", async () => {

@@ -205,7 +205,10 @@ async fn a_restored_cluster_names_those_who_need_a_new_invitation() -> Result<()
     let operator = Operator::of_cluster(&team.dev)?;
     assert_eq!(
         operator
-            .attempt(&format!("key revoke --api-key-id {}", super::text(&withdrawn, "/key_id")), "")
+            .attempt(
+                &format!("key revoke --api-key-id {}", super::text(&withdrawn, "/key_id")),
+                ""
+            )
             .await?
             .0,
         Some(0)

@@ -56,6 +56,16 @@ impl Spool {
         })
     }
 
+    /// The time at which hooks last used the spool of this user of a sign-in file.
+    pub(in crate::commands) fn last_use(sign_in: &Path, user: &str) -> Option<std::time::SystemTime> {
+        let dir = root()?.join(file_name(&format!(
+            "{}{user}",
+            std::path::absolute(sign_in).ok()?.display()
+        )));
+        let parts = fs::read_dir(dir).ok()?.flatten();
+        parts.filter_map(|part| part.metadata().ok()?.modified().ok()).max()
+    }
+
     /// The spools of all credentials.
     pub(in crate::commands) fn all() -> Vec<Self> {
         let entries = root().into_iter().flat_map(fs::read_dir).flatten().flatten();

@@ -4,6 +4,7 @@ use serde::Deserialize;
 
 use super::{Check, Status};
 use crate::client::Client;
+use crate::client::sign_in::{ENDED, NOT_RENEWED};
 use crate::failure::{self, Failure};
 use crate::program;
 
@@ -26,12 +27,18 @@ pub(super) fn check(client: &Client) -> Option<Check> {
     match client.get("/health/shards") {
         Ok(body) => serde_json::from_value::<Shards>(body).ok().as_ref().map(judge),
         Err(error) if Failure::from_error(&error).exit == failure::NOT_FOUND => None,
+        // The next check reports the credential.
+        Err(error) if is_about_credential(&Failure::from_error(&error)) => None,
         Err(error) => Some(Check::warn(
             "quorum",
             format!("could not be checked: {}", Failure::from_error(&error).what),
             "let the proxy forward /health/shards",
         )),
     }
+}
+
+fn is_about_credential(failure: &Failure) -> bool {
+    matches!(failure.code.as_deref(), Some(ENDED | NOT_RENEWED))
 }
 
 fn judge(shards: &Shards) -> Check {
