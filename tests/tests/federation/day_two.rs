@@ -20,10 +20,13 @@ async fn apply_policy(dev: &Dev, policy: &str) -> Result<()> {
     Operator::of_cluster(dev)?.run(&line).await.map(drop)
 }
 
+/// Over REST, because a debug build takes seconds to cut a long text to the size of an MCP response.
 async fn edit(site: &Site, id: &Value, content: &str) -> Result<()> {
-    site.tool("update_node", json!({"node_id": id, "content": content}))
-        .await
-        .map(drop)
+    let body = json!({"node_id": id, "content": content}).to_string();
+    let route = site.agent.at("/api/tools/update_node")?;
+    let (status, _, text) = route.send(reqwest::Method::POST, &[], &body).await?;
+    ensure!(status.is_success(), "{status} {text}");
+    Ok(())
 }
 
 async fn administrator(dev: &Dev) -> Result<Client> {
