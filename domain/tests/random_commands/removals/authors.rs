@@ -120,9 +120,26 @@ impl Run {
 
     /// At the author's own site and then at the other, as the manual says.
     pub(super) fn erase_author(&mut self, author: usize) {
+        self.settle();
+        // Once its original is gone, nothing says who wrote a lost edit. It stays, and the report must list it.
+        let mut listed = Vec::new();
+        for site in 0..2 {
+            let rows = self.sites.rows(site);
+            let review = leader::review(rows, Selector::Author(&principal(author, site))).into_iter();
+            let copies =
+                review.filter(|id| !self.sites.world.memories.contains(id) && rows.evidence(*id, 1).is_empty());
+            listed.extend(copies.filter_map(|id| {
+                Some(
+                    rows.memory(id)
+                        .or_else(|| rows.in_trash(|trash| trash.memory(id)))?
+                        .content,
+                )
+            }));
+        }
         for (word, writers) in &mut self.writers {
+            let is_last = writers.remove(&author) && writers.is_empty();
             self.erased
-                .extend((writers.remove(&author) && writers.is_empty()).then(|| word.clone()));
+                .extend((is_last && !listed.contains(word)).then(|| word.clone()));
         }
         self.named.extend(
             self.contributors

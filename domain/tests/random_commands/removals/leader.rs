@@ -2,8 +2,9 @@
 
 use waggle_domain::apply::restore::{erase_page, erased_names};
 use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::MemoryId;
 use waggle_domain::governance::erasure::Target;
-use waggle_domain::query::erasure::search::Search;
+use waggle_domain::query::erasure::search::{Found, Search};
 use waggle_domain::query::erasure::select::{Cursor, Selector};
 use waggle_domain::query::tenant_restore::screen_since;
 use waggle_domain::state::recovery::RestorePage;
@@ -21,6 +22,15 @@ pub(super) fn select(rows: TenantRows<'_>, selector: Selector<'_>) -> Vec<Target
         return [targets, vec![Target::EarlierDeletions]].concat();
     }
     [targets, Search::from(selector).records(rows, [7; 16])].concat()
+}
+
+/// What the erasure's report lists for review.
+pub(super) fn review(rows: TenantRows<'_>, selector: Selector<'_>) -> Vec<MemoryId> {
+    let (mut found, mut next) = (Found::default(), Cursor::parse(""));
+    while let Some(cursor) = next {
+        next = Search::from(selector).scan_page(rows, cursor, &mut found);
+    }
+    found.review.into_iter().collect()
 }
 
 pub(super) fn repeat_erasures(live: TenantRows<'_>, backup: &mut Model) {
