@@ -39,30 +39,32 @@ impl Spool {
     /// Each credential has its own spool, so that messages never reach another tenant. A key file keeps its spool when
     /// the key in it is rotated.
     pub(super) fn open(known: &Known) -> Result<Self> {
-        let mut credential = match &known.key_file {
-            Some(file) => std::path::absolute(file)?.display().to_string(),
-            None => known
-                .key()
-                .map(str::to_owned)
-                .context("no API key is known; give --key-file or set WAGGLE_KEY")?,
-        };
-        // The next user who signs in gets the same file.
-        if let Some(Credential::SignIn(file)) = &known.credential {
-            credential += &SignIn::load(file)?.user;
+        match (&known.credential, &known.key_file) {
+            (Some(Credential::SignIn(sign_in)), Some(file)) => Self::of_file(file, &SignIn::load(sign_in)?.user),
+            (_, Some(file)) => Self::of_file(file, ""),
+            (_, None) => Self::named(
+                known
+                    .key()
+                    .context("no API key is known; give --key-file or set WAGGLE_KEY")?,
+            ),
         }
+    }
+
+    /// The next user who signs in gets the same file, so `user` tells them apart.
+    fn of_file(file: &Path, user: &str) -> Result<Self> {
+        Self::named(&format!("{}{user}", std::path::absolute(file)?.display()))
+    }
+
+    fn named(credential: &str) -> Result<Self> {
         let root = root().context("there is no directory for the spool; set HOME")?;
         Ok(Self {
-            dir: root.join(file_name(&credential)),
+            dir: root.join(file_name(credential)),
         })
     }
 
     /// The time at which hooks last used the spool of this user of a sign-in file.
     pub(in crate::commands) fn last_use(sign_in: &Path, user: &str) -> Option<std::time::SystemTime> {
-        let dir = root()?.join(file_name(&format!(
-            "{}{user}",
-            std::path::absolute(sign_in).ok()?.display()
-        )));
-        let parts = fs::read_dir(dir).ok()?.flatten();
+        let parts = fs::read_dir(Self::of_file(sign_in, user).ok()?.dir).ok()?.flatten();
         parts.filter_map(|part| part.metadata().ok()?.modified().ok()).max()
     }
 
