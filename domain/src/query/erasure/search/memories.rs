@@ -68,11 +68,15 @@ impl Search<'_> {
     fn may_have_written(&self, rows: TenantRows<'_>, sources: &Sources) -> bool {
         let is_orphan =
             |value: &Value| matches!(value, Value::Memory(original) if Sources::read(rows, original.id).is_none());
+        // In the trash its record has no value. A copy's ID has the time of the edit, which follows that of its original.
+        let id_time = u128::from_be_bytes(sources.memory.id.bytes()) >> 80;
+        let is_trashed_copy =
+            sources.is_trashed && i64::try_from(id_time).is_ok_and(|time| time > sources.memory.recorded_at.0);
         sources.all.is_empty()
             && self.names().any(|name| matches!(name, Name::Author(_)))
             && rows
                 .record(RecordKey::Memory(sources.memory.id))
-                .is_some_and(|record| record.value().is_some_and(is_orphan))
+                .is_some_and(|record| record.value().map_or(is_trashed_copy, is_orphan))
     }
 
     fn own_targets(&self, rows: TenantRows<'_>, sources: &Sources) -> Vec<Target> {
