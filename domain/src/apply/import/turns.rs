@@ -4,7 +4,8 @@
 use super::Import;
 use crate::apply::remember::prefix;
 use crate::apply::transaction::Transaction;
-use crate::base::id::{Item, MemoryId};
+use crate::base::format::FormatVersion;
+use crate::base::id::{Item, MemoryId, TurnId};
 use crate::base::scope::{Scope, name_key};
 use crate::base::time::Millis;
 use crate::graph::memory::{Evidence, Memory, VectorDraft};
@@ -171,7 +172,7 @@ pub(super) fn note_memories(tx: &mut Transaction<'_>, import: &mut Import, turns
         let mut memories = there.memories.clone();
         for memory in resting {
             let here = memories.len() < Turn::MEMORIES_MAX && !memories.contains(&memory);
-            if here && tx.rows().memory(memory).is_some() {
+            if here && tx.rows().memory(memory).is_some() && may_name(tx, id, memory) {
                 memories.push(memory);
             }
         }
@@ -180,6 +181,13 @@ pub(super) fn note_memories(tx: &mut Transaction<'_>, import: &mut Import, turns
             tx.put(TenantKey::Turn(id), Row::Turn(Box::new(Turn { memories, ..there })));
         }
     }
+}
+
+/// A deletion or a merge finds a memory's turns through its evidence, so no other turn may name it.
+fn may_name(tx: &Transaction<'_>, turn: TurnId, memory: MemoryId) -> bool {
+    let quotes = |evidence: &Evidence| evidence.turn.as_ref().is_some_and(|span| span.turn == turn);
+    let rows = tx.rows();
+    rows.format() < FormatVersion::FIFTH || rows.evidence(memory, usize::MAX).iter().any(|(_, one)| quotes(one))
 }
 
 fn differing(there: &Turn, turn: &Turn) -> String {
@@ -321,7 +329,7 @@ fn count_agent(tx: &mut Transaction<'_>, scope: &Scope, at: Millis, count: impl 
 }
 
 /// Notes that a memory rests on the turns that its evidence names.
-pub(super) fn rests_on(import: &mut Import, memory: MemoryId, turn: crate::base::id::TurnId) {
+pub(super) fn rests_on(import: &mut Import, memory: MemoryId, turn: TurnId) {
     let resting = import.rests_on.entry(turn).or_default();
     if !resting.contains(&memory) && resting.len() < Turn::MEMORIES_MAX {
         resting.push(memory);
