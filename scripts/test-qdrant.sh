@@ -23,7 +23,7 @@ else
         exit 1
     fi
     export QDRANT_URL QDRANT_PID=$front
-    echo "testing against the local engine of Qdrant's Python client, not a Qdrant server"
+    echo "testing against Qdrant's embedded engine, not a Qdrant server"
 fi
 
 if [ $# -gt 0 ]; then

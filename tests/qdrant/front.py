@@ -1,101 +1,150 @@
-"""The part of Qdrant's gRPC API that Waggle uses, over the in-memory engine of Qdrant's Python client.
+"""The part of Qdrant's gRPC API that Waggle uses, over Qdrant's embedded engine.
 
-Listens on a free loopback port and prints its URL. Searches are exact, and index settings have no effect.
+Listens on a free loopback port and prints its URL. The thresholds are so low that small tests search an HNSW index too.
 """
 
+import signal
+import sys
+import tempfile
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import grpc
-from qdrant_client import QdrantClient
+import qdrant_edge as edge
 from qdrant_client import grpc as pb
-from qdrant_client.conversions.conversion import GrpcToRest, RestToGrpc
+from qdrant_client.conversions.conversion import GrpcToRest, RestToGrpc, payload_to_grpc
 
 Method = Callable[[Any], Any]
 
-engine = QdrantClient(":memory:")
+folder = tempfile.TemporaryDirectory()
+shards: dict[str, edge.EdgeShard] = {}
 UPDATED = pb.PointsOperationResponse(result=pb.UpdateResult(status=pb.UpdateStatus.Completed))
 
 
-def filter_of(request: Any) -> Any:
-    return GrpcToRest.convert_filter(request.filter) if request.HasField("filter") else None
+def shard_of(request: Any) -> edge.EdgeShard:
+    if request.collection_name not in shards:
+        raise ValueError(f"Collection {request.collection_name} not found")
+    return shards[request.collection_name]
+
+
+def condition_of(condition: Any) -> Any:
+    if condition.HasField("is_empty"):
+        return edge.IsEmptyCondition(condition.is_empty.key)
+    if not condition.field.match.HasField("keyword"):
+        raise ValueError(f"this stand-in lacks the condition {condition}")
+    return edge.FieldCondition(condition.field.key, match=edge.MatchValue(condition.field.match.keyword))
+
+
+def filter_of(given: Any) -> edge.Filter:
+    clauses = {name: list(map(condition_of, getattr(given, name))) or None for name in ("must", "should", "must_not")}
+    return edge.Filter(**clauses)
+
+
+def ids_of(ids: Any) -> list[Any]:
+    return [GrpcToRest.convert_point_id(point) for point in ids]
+
+
+def id_to_grpc(point: Any) -> Any:
+    return RestToGrpc.convert_extended_point_id(str(point))
+
+
+def retrieved(records: Any) -> list[Any]:
+    return [pb.RetrievedPoint(id=id_to_grpc(one.id), payload=payload_to_grpc(one.payload or {})) for one in records]
 
 
 def list_collections(_request: Any) -> Any:
-    names = [collection.name for collection in engine.get_collections().collections]
-    return pb.ListCollectionsResponse(collections=[pb.CollectionDescription(name=name) for name in names])
+    return pb.ListCollectionsResponse(collections=[pb.CollectionDescription(name=name) for name in shards])
 
 
 def collection_exists(request: Any) -> Any:
-    return pb.CollectionExistsResponse(
-        result=pb.CollectionExists(exists=engine.collection_exists(request.collection_name))
-    )
+    return pb.CollectionExistsResponse(result=pb.CollectionExists(exists=request.collection_name in shards))
 
 
 def create_collection(request: Any) -> Any:
-    vectors = GrpcToRest.convert_vectors_config(request.vectors_config)
-    return pb.CollectionOperationResponse(result=engine.create_collection(request.collection_name, vectors))
+    vectors, hnsw = request.vectors_config.params, request.hnsw_config
+    config = edge.EdgeConfig(
+        vectors=edge.EdgeVectorParams(vectors.size, getattr(edge.Distance, pb.Distance.Name(vectors.distance))),
+        hnsw_config=edge.HnswIndexConfig(m=hnsw.m, payload_m=hnsw.payload_m, ef_construct=100, full_scan_threshold=10),
+        optimizers=edge.EdgeOptimizersConfig(indexing_threshold=50),
+    )
+    shards[request.collection_name] = edge.EdgeShard.create(tempfile.mkdtemp(dir=folder.name), config)
+    return pb.CollectionOperationResponse(result=True)
 
 
 def delete_collection(request: Any) -> Any:
-    return pb.CollectionOperationResponse(result=engine.delete_collection(request.collection_name))
+    shard = shards.pop(request.collection_name, None)
+    if shard is not None:
+        shard.close()
+    return pb.CollectionOperationResponse(result=shard is not None)
 
 
 def create_field_index(request: Any) -> Any:
-    engine.get_collection(request.collection_name)
+    params = edge.KeywordIndexParams(is_tenant=request.field_index_params.keyword_index_params.is_tenant)
+    shard_of(request).update(edge.UpdateOperation.create_field_index(request.field_name, params))
     return UPDATED
 
 
 def upsert(request: Any) -> Any:
-    engine.upsert(request.collection_name, [GrpcToRest.convert_point_struct(point) for point in request.points])
+    points = map(GrpcToRest.convert_point_struct, request.points)
+    shard = shard_of(request)
+    shard.update(edge.UpdateOperation.upsert_points([edge.Point(one.id, one.vector, one.payload) for one in points]))
+    # A server builds the index in the background.
+    shard.optimize()
     return UPDATED
 
 
 def delete(request: Any) -> Any:
-    engine.delete(request.collection_name, GrpcToRest.convert_points_selector(request.points))
+    if request.points.HasField("filter"):
+        operation = edge.UpdateOperation.delete_points_by_filter(filter_of(request.points.filter))
+    else:
+        operation = edge.UpdateOperation.delete_points(ids_of(request.points.points.ids))
+    shard_of(request).update(operation)
     return UPDATED
 
 
 def get(request: Any) -> Any:
-    ids = [GrpcToRest.convert_point_id(point) for point in request.ids]
-    records = engine.retrieve(request.collection_name, ids, with_payload=request.with_payload.enable)
-    return pb.GetResponse(result=[RestToGrpc.convert_record(record) for record in records])
+    records = shard_of(request).retrieve(ids_of(request.ids), request.with_payload.enable, False)
+    return pb.GetResponse(result=retrieved(records))
 
 
 def scroll(request: Any) -> Any:
-    records, offset = engine.scroll(
-        request.collection_name,
-        scroll_filter=filter_of(request),
-        limit=request.limit,
-        offset=GrpcToRest.convert_point_id(request.offset) if request.HasField("offset") else None,
-        with_payload=request.with_payload.enable,
-    )
-    return pb.ScrollResponse(
-        result=[RestToGrpc.convert_record(record) for record in records],
-        next_page_offset=None if offset is None else RestToGrpc.convert_extended_point_id(offset),
-    )
+    start = GrpcToRest.convert_point_id(request.offset) if request.HasField("offset") else None
+    asked = edge.ScrollRequest(start, request.limit, filter_of(request.filter), request.with_payload.enable)
+    records, offset = shard_of(request).scroll(asked)
+    return pb.ScrollResponse(result=retrieved(records), next_page_offset=None if offset is None else id_to_grpc(offset))
 
 
 def count(request: Any) -> Any:
-    counted = engine.count(request.collection_name, count_filter=filter_of(request))
-    return pb.CountResponse(result=pb.CountResult(count=counted.count))
+    counted = shard_of(request).count(edge.CountRequest(filter=filter_of(request.filter)))
+    return pb.CountResponse(result=pb.CountResult(count=counted))
 
 
 def query(request: Any) -> Any:
-    found = engine.query_points(
-        request.collection_name,
-        query=GrpcToRest.convert_query(request.query),
-        query_filter=filter_of(request),
+    asked = edge.QueryRequest(
         limit=request.limit,
+        query=edge.Query.Nearest(list(request.query.nearest.dense.data)),
+        filter=filter_of(request.filter),
         with_payload=request.with_payload.enable,
     )
-    return pb.QueryResponse(result=[RestToGrpc.convert_scored_point(point) for point in found.points])
+    return pb.QueryResponse(
+        result=[
+            pb.ScoredPoint(id=id_to_grpc(one.id), score=one.score, payload=payload_to_grpc(one.payload or {}))
+            for one in shard_of(request).query(asked)
+        ]
+    )
+
+
+def get_collection(request: Any) -> Any:
+    info = shard_of(request).info()
+    counts = pb.CollectionInfo(points_count=info.points_count, indexed_vectors_count=info.indexed_vectors_count)
+    return pb.GetCollectionInfoResponse(result=counts)
 
 
 SERVICES: dict[str, dict[str, tuple[Any, Method]]] = {
     "qdrant.Collections": {
         "List": (pb.ListCollectionsRequest, list_collections),
+        "Get": (pb.GetCollectionInfoRequest, get_collection),
         "CollectionExists": (pb.CollectionExistsRequest, collection_exists),
         "Create": (pb.CreateCollection, create_collection),
         "Delete": (pb.DeleteCollection, delete_collection),
@@ -126,7 +175,8 @@ def handler(request_type: Any, method: Method) -> Any:
 
 
 def main() -> None:
-    # One worker, because the engine is not thread-safe.
+    # So that the folder is removed.
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit())
     server = grpc.server(ThreadPoolExecutor(max_workers=1))
     for service, methods in SERVICES.items():
         handlers = {name: handler(*method) for name, method in methods.items()}
