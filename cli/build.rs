@@ -6,9 +6,13 @@ use std::path::{Path, PathBuf};
 use std::{env, fs};
 
 const ERROR_PAGES: &str = "../docs/errors";
-const OTHER_PAGES: [&str; 3] = [
+const OTHER_PAGES: [&str; 7] = [
     "../docs/guide/doctor.md",
+    "../docs/operate/backup.md",
+    "../docs/operate/certificates.md",
     "../docs/operate/failures.md",
+    "../docs/operate/recovery.md",
+    "../docs/operate/repair.md",
     "../docs/operate/startup-errors.md",
 ];
 

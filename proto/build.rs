@@ -35,6 +35,7 @@ fn main() -> io::Result<()> {
             );
         }
         builder
+            .btree_map(".waggle.wire.v1.NodeFindings")
             .build_client(services)
             .build_server(services)
             .type_attribute(

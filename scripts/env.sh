@@ -12,7 +12,7 @@ export WAGGLE_CACHE=${WAGGLE_CACHE:-$HOME/.cache/waggle}
 export CARGO_TARGET_DIR=${CARGO_TARGET_DIR:-$WAGGLE_CACHE/target}
 
 # Code that no ordinary build compiles, and that clippy therefore checks.
-export WAGGLE_CHECKED_FEATURES=tools,waggle-store/planted-bugs,waggle-fuzz/targets
+export WAGGLE_CHECKED_FEATURES=tools,waggle-node/planted-bugs,waggle-fuzz/targets
 
 # How RocksDB is compiled; rocksdb.sh uses the same words, and they name its directory.
 WAGGLE_ROCKSDB_FEATURES="bindgen-runtime lz4 zstd"

@@ -16,11 +16,13 @@ use x509_parser::prelude::{FromDer as _, GeneralName, X509Certificate};
 use crate::checked::TlsFiles;
 use crate::identity::{self, IdentityError, SecretError};
 
+pub(crate) mod expiry;
 pub mod https;
 mod load;
 mod make;
 mod renew;
 
+pub use expiry::expiries;
 pub use load::load;
 pub use make::{create, create_ca, create_from_seed};
 pub use renew::{ensure, renew};

@@ -30,6 +30,8 @@ pub struct NodeConfig {
     admin_listen: SocketAddr,
     federation_listen: SocketAddr,
     federation_verify_interval: Duration,
+    repair_after: Duration,
+    verify_interval: Duration,
     advertise: String,
     zone: String,
     weight: u32,
@@ -159,7 +161,7 @@ macro_rules! getters {
 }
 
 getters!(NodeConfig { listen: SocketAddr, admin_listen: SocketAddr, weight: u32, store_bytes_max: u64, disk_reserve_bytes: u64,
-    federation_listen: SocketAddr, federation_verify_interval: Duration;
+    federation_listen: SocketAddr, federation_verify_interval: Duration, repair_after: Duration, verify_interval: Duration;
     data_dir: Path, advertise: str, zone: str, dial: [NodeAddress], raft: RaftConfig, recall: RecallConfig, tls: TlsFiles, log: LogConfig });
 getters!(RaftConfig { heartbeat_interval: Duration, election_timeout_min: Duration,
     election_timeout_max: Duration, dormant_after: Duration, snapshot_entries: u64, kept_entries: u64; });
@@ -269,6 +271,8 @@ pub fn node(raw: &Raw) -> Result<NodeConfig, Problems> {
             _ => reader.listen("node.listen"),
         },
         federation_verify_interval: reader.time("node.federation_verify_interval"),
+        repair_after: reader.time("node.repair_after"),
+        verify_interval: reader.time("node.verify_interval"),
         advertise: reader.text("node.advertise"),
         zone: reader.text("node.zone"),
         weight: u32::try_from(reader.number("node.weight")).unwrap_or(u32::MAX),

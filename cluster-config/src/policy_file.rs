@@ -93,6 +93,10 @@ pub const SECTIONS: &[Section] = &[
         keys: &[Key::new("refuse_other_case", Kind::Flag)],
     },
     Section {
+        name: "repair",
+        keys: &[Key::new("paused", Kind::Flag)],
+    },
+    Section {
         name: "qdrant",
         keys: &[Key::new("enabled", Kind::Flag)],
     },
@@ -266,6 +270,9 @@ impl Parser {
     fn value(&mut self, name: &str, kind: Kind, pattern: &Pattern, value: &Value) -> Result<Option<String>, String> {
         if name.starts_with(SWEEP) && (self.owner == Owner::Tenant || *pattern != Pattern::document()) {
             return Err("belongs in the [transcripts] table of the cluster's policy".to_owned());
+        }
+        if name.starts_with("repair.") && (self.owner == Owner::Tenant || *pattern != Pattern::document()) {
+            return Err("belongs in the [repair] table of the cluster's policy".to_owned());
         }
         let integer = || value.as_integer().ok_or("must be an integer");
         let within = |min: i64, max: i64| -> Result<i64, String> {

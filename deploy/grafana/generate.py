@@ -11,7 +11,7 @@ from grafana_foundation_sdk.models import dashboard as model
 SOURCE = model.DataSourceRef(type_val="prometheus", uid="${datasource}")
 JOBS = 'job=~"waggle-(node|gateway)"'
 SERVER_ERRORS = 'outcome=~"service_unavailable|internal_error"'
-RECALL_TOOLS = 'tool=~"query_graph|prime_context"'
+RECALLS = 'operation=~"query_graph|prime_context|recall_for_prompt"'
 
 Panel = stat.Panel | timeseries.Panel
 
@@ -52,11 +52,12 @@ def number(title: str, unit: str, expr: str, *, red_from: float | None = None, r
 
 
 def overview() -> list[Panel]:
-    calls = "waggle_mcp_tool_calls_total"
+    calls = "waggle_gateway_calls_total"
     on_leader = f"and {series('waggle_raft_is_leader')} == 1"
     lacking = f"{series('waggle_shard_replicas_healthy')} < bool {series('waggle_shard_voters')}"
     leaderless = f"max by (site, shard) ({series('waggle_raft_has_leader')}) == bool 0"
     free = f"{series('waggle_storage_available_bytes')} / {series('waggle_storage_capacity_bytes')}"
+    conditions = f"max by (name) ({series('waggle_condition')}) > 0"
     expiry = f"min({series('waggle_certificate_expires_at_seconds')}) - time()"
     return [
         number("Processes down", "none", f"sum(1 - {series('up', JOBS)})", red_from=1),
@@ -65,7 +66,8 @@ def overview() -> list[Panel]:
         number("Halted replicas", "none", f"sum({series('waggle_raft_halted')})", red_from=1),
         number("Least free disk", "percentunit", f"min({free})", red_below=0.15),
         number("Next certificate expiry", "s", expiry, red_below=14 * 86400),
-        graph("Tool calls", "reqps", rate(calls, "tool"), "{{tool}}"),
+        graph("Conditions", "none", f"{conditions} or on () vector(0)", "{{name}}"),
+        graph("Calls", "reqps", rate(calls, "operation"), "{{operation}}"),
         graph("Server errors", "reqps", events(calls, "outcome", SERVER_ERRORS), "{{outcome}}"),
         graph("Request latency, p99", "s", quantile(0.99, "waggle_gateway_request_duration_seconds", "op"), "{{op}}"),
         graph("Rejected requests", "reqps", events("waggle_gateway_rejected_requests_total", "reason"), "{{reason}}"),
@@ -103,9 +105,9 @@ def consensus() -> list[Panel]:
 
 def recall() -> list[Panel]:
     latency = "waggle_node_call_duration_seconds"
-    calls = rate("waggle_mcp_tool_calls_total", "tool, outcome", RECALL_TOOLS)
+    calls = rate("waggle_gateway_calls_total", "operation, outcome", RECALLS)
     return [
-        graph("Recall calls", "reqps", calls, "{{tool}} {{outcome}}"),
+        graph("Recall calls", "reqps", calls, "{{operation}} {{outcome}}"),
         graph("Query latency, median", "s", quantile(0.5, latency, "instance", 'call="query"')),
         graph("Query latency, p99", "s", quantile(0.99, latency, "instance", 'call="query"')),
         graph("Empty results", "reqps", events("waggle_empty_results_total", "reason"), "{{reason}}"),

@@ -142,9 +142,9 @@ tests:
               runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglesyncsslow
   - interval: 1m
     input_series:
-      - { series: 'waggle_mcp_tool_calls_total{site="a",outcome="ok"}', values: 0+100x30 3100+100x90 }
-      - { series: 'waggle_mcp_tool_calls_total{site="a",outcome="not_found"}', values: 0+50x30 1550+50x90 }
-      - { series: 'waggle_mcp_tool_calls_total{site="a",outcome="internal_error"}', values: 0+0x30 0+10x90 }
+      - { series: 'waggle_gateway_calls_total{site="a",outcome="ok"}', values: 0+100x30 3100+100x90 }
+      - { series: 'waggle_gateway_calls_total{site="a",outcome="not_found"}', values: 0+50x30 1550+50x90 }
+      - { series: 'waggle_gateway_calls_total{site="a",outcome="internal_error"}', values: 0+0x30 0+10x90 }
     alert_rule_test:
       - { alertname: WaggleCallsFail, eval_time: 30m }
       - alertname: WaggleCallsFail
@@ -152,7 +152,7 @@ tests:
         exp_alerts:
           - exp_labels: { site: a, severity: page }
             exp_annotations:
-              summary: "More than 2% of tool calls fail with server errors"
+              summary: "More than 2% of calls fail with server errors"
               runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglecallsfail
   - interval: 1m
     input_series:
@@ -352,7 +352,7 @@ tests:
         exp_alerts:
           - exp_labels: { site: a, severity: ticket }
             exp_annotations:
-              summary: "The last backup is more than 26 hours old"
+              summary: "No backup has completed for more than 26 hours"
               runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglebackupold
   - interval: 1m
     input_series:
@@ -379,3 +379,87 @@ tests:
             exp_annotations:
               summary: "Requests to the identity provider fail"
               runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#waggleidentityproviderfailing
+  - interval: 1m
+    input_series:
+      - { series: 'waggle_cluster_created_timestamp_seconds{site="a",instance="n1"}', values: -90000+0x120 }
+    alert_rule_test:
+      - { alertname: WaggleBackupOld, eval_time: 30m }
+      - alertname: WaggleBackupOld
+        eval_time: 110m
+        exp_alerts:
+          - exp_labels: { site: a, severity: ticket }
+            exp_annotations:
+              summary: "No backup has completed for more than 26 hours"
+              runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglebackupold
+  - interval: 1m
+    input_series:
+      - { series: 'waggle_condition{site="a",name="replica_damaged"}', values: 0+0x30 1+0x90 }
+    alert_rule_test:
+      - { alertname: WaggleReplicaDamaged, eval_time: 30m }
+      - alertname: WaggleReplicaDamaged
+        eval_time: 110m
+        exp_alerts:
+          - exp_labels: { site: a, severity: page }
+            exp_annotations:
+              summary: "A damaged replica has not been replaced"
+              runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglereplicadamaged
+  - interval: 1m
+    input_series:
+      - { series: 'waggle_condition{site="a",name="node_damaged"}', values: 0+0x30 1+0x90 }
+    alert_rule_test:
+      - { alertname: WaggleNodeDamaged, eval_time: 30m }
+      - alertname: WaggleNodeDamaged
+        eval_time: 110m
+        exp_alerts:
+          - exp_labels: { site: a, severity: ticket }
+            exp_annotations:
+              summary: "A node had a damaged replica and should be retired"
+              runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglenodedamaged
+  - interval: 1m
+    input_series:
+      - { series: 'waggle_condition{site="a",name="replicas_disagree"}', values: 0+0x30 1+0x90 }
+    alert_rule_test:
+      - { alertname: WaggleReplicasDisagree, eval_time: 30m }
+      - alertname: WaggleReplicasDisagree
+        eval_time: 110m
+        exp_alerts:
+          - exp_labels: { site: a, severity: page }
+            exp_annotations:
+              summary: "The replicas of a shard differ, and no majority agrees"
+              runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglereplicasdisagree
+  - interval: 1m
+    input_series:
+      - { series: 'waggle_condition{site="a",name="no_spare_node"}', values: 0+0x30 1+0x90 }
+    alert_rule_test:
+      - { alertname: WaggleNoSpareNode, eval_time: 30m }
+      - alertname: WaggleNoSpareNode
+        eval_time: 110m
+        exp_alerts:
+          - exp_labels: { site: a, severity: ticket }
+            exp_annotations:
+              summary: "A replica is down or damaged, and no node can replace it; add one with waggle cluster join-token"
+              runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglenosparenode
+  - interval: 1m
+    input_series:
+      - { series: 'waggle_condition{site="a",name="repair_paused"}', values: 0+0x30 1+0x90 }
+    alert_rule_test:
+      - { alertname: WaggleRepairPaused, eval_time: 30m }
+      - alertname: WaggleRepairPaused
+        eval_time: 110m
+        exp_alerts:
+          - exp_labels: { site: a, severity: ticket }
+            exp_annotations:
+              summary: "Repair is paused"
+              runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglerepairpaused
+  - interval: 1m
+    input_series:
+      - { series: 'waggle_condition{site="a",name="zone_majority"}', values: 0+0x30 1+0x90 }
+    alert_rule_test:
+      - { alertname: WaggleZoneMajority, eval_time: 30m }
+      - alertname: WaggleZoneMajority
+        eval_time: 110m
+        exp_alerts:
+          - exp_labels: { site: a, severity: ticket }
+            exp_annotations:
+              summary: "One zone holds a majority of a shard's replicas"
+              runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglezonemajority

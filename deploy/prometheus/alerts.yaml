@@ -73,6 +73,48 @@ groups:
         annotations:
           summary: "The replica of {{ $labels.shard }} on {{ $labels.instance }} has halted"
           runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglereplicahalted
+      - alert: WaggleReplicaDamaged
+        expr: max by (site) (waggle_condition{name="replica_damaged"}) > 0
+        for: 5m
+        labels: { severity: page }
+        annotations:
+          summary: "A damaged replica has not been replaced"
+          runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglereplicadamaged
+      - alert: WaggleNodeDamaged
+        expr: max by (site) (waggle_condition{name="node_damaged"}) > 0
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "A node had a damaged replica and should be retired"
+          runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglenodedamaged
+      - alert: WaggleReplicasDisagree
+        expr: max by (site) (waggle_condition{name="replicas_disagree"}) > 0
+        for: 5m
+        labels: { severity: page }
+        annotations:
+          summary: "The replicas of a shard differ, and no majority agrees"
+          runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglereplicasdisagree
+      - alert: WaggleNoSpareNode
+        expr: max by (site) (waggle_condition{name="no_spare_node"}) > 0
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "A replica is down or damaged, and no node can replace it; add one with waggle cluster join-token"
+          runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglenosparenode
+      - alert: WaggleRepairPaused
+        expr: max by (site) (waggle_condition{name="repair_paused"}) > 0
+        for: 1h
+        labels: { severity: ticket }
+        annotations:
+          summary: "Repair is paused"
+          runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglerepairpaused
+      - alert: WaggleZoneMajority
+        expr: max by (site) (waggle_condition{name="zone_majority"}) > 0
+        for: 1h
+        labels: { severity: ticket }
+        annotations:
+          summary: "One zone holds a majority of a shard's replicas"
+          runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglezonemajority
       - alert: WaggleLeaderFlapping
         expr: max by (site, shard) (increase(waggle_raft_leader_changes_total[15m])) > 10
         for: 15m
@@ -112,12 +154,12 @@ groups:
           runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglesyncsslow
       - alert: WaggleCallsFail
         expr: |
-          sum by (site) (rate(waggle_mcp_tool_calls_total{outcome=~"service_unavailable|internal_error"}[5m]))
-            / sum by (site) (rate(waggle_mcp_tool_calls_total[5m])) > 0.02
+          sum by (site) (rate(waggle_gateway_calls_total{outcome=~"service_unavailable|internal_error"}[5m]))
+            / sum by (site) (rate(waggle_gateway_calls_total[5m])) > 0.02
         for: 5m
         labels: { severity: page }
         annotations:
-          summary: "More than 2% of tool calls fail with server errors"
+          summary: "More than 2% of calls fail with server errors"
           runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglecallsfail
       - alert: WaggleVectorsBehind
         expr: waggle_embedding_awaited > 5000
@@ -155,11 +197,15 @@ groups:
           summary: "The certificate ({{ $labels.kind }}) on {{ $labels.instance }} expires within 14 days"
           runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglecertificateends
       - alert: WaggleBackupOld
-        expr: time() - max by (site) (waggle_backup_last_success_timestamp_seconds) > 26 * 3600
+        expr: |
+          time() - (
+            max by (site) (waggle_backup_last_success_timestamp_seconds)
+            or min by (site) (waggle_cluster_created_timestamp_seconds)
+          ) > 26 * 3600
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "The last backup is more than 26 hours old"
+          summary: "No backup has completed for more than 26 hours"
           runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglebackupold
       - alert: WaggleKeysExpiring
         expr: max by (site) (waggle_api_keys_expiring) > 0

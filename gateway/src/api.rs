@@ -1,5 +1,6 @@
 //! The response types of the admin API, for its clients.
 
+pub use crate::conditions::{Condition, Severity};
 pub use crate::model::person::PersonName;
 pub use crate::ops::admin::create_key::CreatedKey;
 pub use crate::ops::admin::finalize_upgrade::{FormatChange, Upgrade};
@@ -9,6 +10,6 @@ pub use crate::ops::admin::moves::{Move, Moves};
 pub use crate::ops::admin::nodes::{JoinToken, NodeStateChange};
 pub use crate::ops::admin::plan_cluster::{ClusterPlan, ReplicationChange, ShardChange};
 pub use crate::ops::admin::rotate_key::RotatedKey;
-pub use crate::ops::admin::shards::{LeaderTransfer, ReplicaComparison, ReplicaDigest};
+pub use crate::ops::admin::shards::{LeaderTransfer, ReplicaComparison, ReplicaDigest, Verdict, Verification};
 pub use crate::ops::admin::tenants::{PlacedTenant, Tenant, TenantPage};
 pub use crate::ops::people::{PeoplePage, Person, PersonCredential};

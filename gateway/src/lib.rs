@@ -16,6 +16,7 @@ mod state;
 mod arguments;
 mod auth;
 mod body;
+mod conditions;
 mod cursor;
 mod fault;
 mod host_origin;
@@ -29,6 +30,7 @@ mod response;
 mod route;
 mod seal;
 mod secret_marks;
+mod trace;
 mod transfer;
 mod uses;
 

@@ -13,6 +13,14 @@ pub(crate) fn describe() {
         "waggle_gateway_request_duration_seconds",
         "Request latency, by surface and operation."
     );
+    describe_counter!(
+        "waggle_gateway_calls_total",
+        "Calls over MCP and REST, by surface, operation and outcome."
+    );
+    describe_gauge!(
+        "waggle_condition",
+        "How many conditions of each name `waggle status` reports."
+    );
     describe_gauge!("waggle_gateway_inflight_requests", "Requests in flight.");
     describe_counter!(
         "waggle_gateway_rejected_requests_total",

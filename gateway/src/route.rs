@@ -35,6 +35,7 @@ use waggle_proto::wire::{self, CallContext};
 use crate::auth::Caller;
 use crate::fault::Fault;
 use crate::options::Connect;
+use crate::trace::{self, Phase};
 use balancer::Balancer;
 use choose::{Claimed, node_status, shard_of};
 use detours::Detours;
@@ -220,6 +221,8 @@ impl Cluster {
             };
             // Leaves the leader time to answer in its place.
             let left = if is_balanced { left / 2 } else { left };
+            trace::attempt(shard, node);
+            let timer = trace::time(Phase::Node);
             let next = tokio::select! {
                 answer = tokio::time::timeout(left, send(channel, context, left)) => match answer {
                     Ok(Ok(rests_on)) => {
@@ -257,6 +260,7 @@ impl Cluster {
                     }
                 }
             };
+            drop(timer);
             // Whatever kept the chosen replica from answering, the leader decides.
             if let Some(recall) = recall.as_mut().filter(|_| is_balanced) {
                 match next {
@@ -301,6 +305,7 @@ impl Cluster {
                     if call.deadline.saturating_duration_since(Instant::now()) <= pause {
                         break;
                     }
+                    let _timer = trace::time(Phase::Backoff);
                     tokio::time::sleep(pause).await;
                     // What was heard of meanwhile costs nothing; a wrong route is worth a question.
                     let is_unknown = leader.is_some_and(|leader| self.nodes.get(leader).is_none());

@@ -45,6 +45,7 @@ mod recall_conversations;
 mod recall_text;
 mod recovery;
 mod redaction;
+mod repair;
 mod repeats;
 mod rerank;
 mod rest_edit;

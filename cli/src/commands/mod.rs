@@ -13,6 +13,7 @@ pub(crate) mod erase;
 pub(crate) mod features;
 pub(crate) mod hooks;
 pub(crate) mod key;
+mod load;
 pub(crate) mod manual;
 pub(crate) mod model;
 pub(crate) mod nodes;

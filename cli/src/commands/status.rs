@@ -8,6 +8,9 @@ use waggle_client::client::ClientArgs;
 use waggle_client::output::{OutputArgs, decode, table};
 use waggle_client::peers as health;
 use waggle_config::release::describe;
+use waggle_gateway::api::{Condition, Severity};
+
+use super::load::bytes;
 
 #[derive(clap::Args)]
 pub(crate) struct Args {
@@ -27,6 +30,8 @@ struct Status {
     degraded: Vec<String>,
     under_replicated: Option<String>,
     warnings: Vec<String>,
+    /// Absent from gateways of earlier releases.
+    conditions: Option<Vec<Condition>>,
     nodes: Vec<Node>,
 }
 
@@ -125,6 +130,21 @@ fn screen(status: &Status) -> String {
     for node in silent {
         let _ = writeln!(text, "{}  DOES NOT ANSWER", node.node);
     }
+    if let Some(conditions) = &status.conditions {
+        for condition in conditions {
+            let severity = if condition.severity == Severity::Critical {
+                "critical"
+            } else {
+                "warning"
+            };
+            let _ = writeln!(
+                text,
+                "\n{severity}: {}\n  remedy: {}",
+                condition.message, condition.remedy
+            );
+        }
+        return text;
+    }
     for reason in &status.degraded {
         let _ = writeln!(text, "\ndegraded: {reason}");
     }
@@ -140,23 +160,6 @@ fn screen(status: &Status) -> String {
         }
     }
     text
-}
-
-#[expect(clippy::cast_precision_loss, reason = "one decimal of a size for people")]
-fn bytes(count: Option<u64>) -> String {
-    let Some(count) = count else { return "-".to_owned() };
-    let mut amount = count as f64;
-    for unit in ["B", "KiB", "MiB", "GiB"] {
-        if amount < 1024.0 {
-            return if unit == "B" {
-                format!("{count} B")
-            } else {
-                format!("{amount:.1} {unit}")
-            };
-        }
-        amount /= 1024.0;
-    }
-    format!("{amount:.1} TiB")
 }
 
 fn free(node: &Node) -> String {

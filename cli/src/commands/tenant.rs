@@ -10,7 +10,7 @@ use waggle_client::output::{JsonArgs, OutputArgs, decode, row, table};
 use waggle_domain::base::id::TenantId;
 use waggle_gateway::api::{PlacedTenant, TenantPage};
 
-use super::erase;
+use super::{erase, load};
 
 #[derive(clap::Subcommand)]
 pub(crate) enum Verb {
@@ -18,7 +18,7 @@ pub(crate) enum Verb {
     Create(Create),
     /// List the tenants that are visible to the key.
     List(List),
-    /// Show a tenant's slot and shard, and whether it is pinned.
+    /// Show a tenant's slot, shard, size and calls, and whether it is pinned.
     Show(Show),
     /// Permanently delete a tenant: its keys, data, indexes and files. Its ID is not used again.
     Delete(Delete),
@@ -89,12 +89,17 @@ pub(crate) fn run(verb: Verb) -> Result<()> {
         }
         Verb::Delete(args) => delete(&args),
         Verb::Show(args) => {
-            let tenant = args
-                .client
-                .admin()?
-                .get(&format!("/api/admin/tenants/{}", args.tenant))?;
-            let placed = decode(&tenant)?;
-            args.output.show(&tenant, || tenants_table(&[placed]))
+            let client = args.client.admin()?;
+            let mut tenant = client.get(&format!("/api/admin/tenants/{}", args.tenant))?;
+            load::add_to(&client, Some(args.tenant.as_str()), std::slice::from_mut(&mut tenant));
+            let (placed, [size, calls]) = (decode(&tenant)?, load::cells(&tenant));
+            args.output.show(&tenant, || {
+                format!(
+                    "{}\n{}",
+                    tenants_table(&[placed]),
+                    table(&["SIZE", "CALLS/MIN"], &[vec![size, calls]])
+                )
+            })
         }
     }
 }

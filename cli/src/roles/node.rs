@@ -122,6 +122,7 @@ async fn serve(args: &Args, config: NodeConfig, tls: PeerTls, clock: Arc<dyn Clo
         node.set_reranker(reranker);
     }
     node.set_federation_verify_interval(config.federation_verify_interval());
+    node.set_upkeep(config.repair_after(), config.verify_interval());
     node.set_configured_transcripts(config.transcripts());
     node.set_federation_listen(config.federation_listen());
     let outgrown = node.outgrown();

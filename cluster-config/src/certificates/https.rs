@@ -55,9 +55,7 @@ impl HttpsCertificate {
     pub async fn watch(self: Arc<Self>, now: Arc<Notify>, stop: CancellationToken) {
         let mut reported: Option<String> = None;
         loop {
-            let expires_at = self.current.load().expires_at;
-            metrics::gauge!("waggle_certificate_expires_at_seconds", "kind" => "https")
-                .set((expires_at.0 / 1_000) as f64);
+            super::expiry::note("https", self.current.load().expires_at);
             tokio::select! {
                 () = tokio::time::sleep(RELOAD_INTERVAL) => {}
                 () = now.notified() => {}

@@ -11,7 +11,7 @@ use waggle_domain::base::time::Millis;
 use xxhash_rust::xxh3::Xxh3;
 
 use super::PeerTls;
-use crate::certificates::CertificateError;
+use crate::certificates::{CertificateError, expiry};
 
 /// Between two looks at the files: three short reads.
 const LOOK_INTERVAL: Duration = Duration::from_secs(5);
@@ -115,8 +115,8 @@ impl Watcher {
 
     fn remind(&mut self) {
         let material = self.tls.material();
-        seconds("own", material.expires_at);
-        seconds("authority", material.authority_expires_at);
+        expiry::note("own", material.expires_at);
+        expiry::note("authority", material.authority_expires_at);
         let clock = &self.tls.0.clock;
         let left = material.expires_at.0.saturating_sub(clock.wall().0);
         let reminded_lately = self
@@ -133,11 +133,6 @@ impl Watcher {
             tracing::error!(%subject, %expires_at, "the certificate has expired, so new connections fail; run `waggle cert renew`");
         }
     }
-}
-
-fn seconds(kind: &'static str, at: Millis) {
-    // Exact: seconds since the epoch are far below 2^53.
-    metrics::gauge!("waggle_certificate_expires_at_seconds", "kind" => kind).set((at.0 / 1_000) as f64);
 }
 
 fn add(hash: &mut Xxh3, path: &Path) {

@@ -10,8 +10,10 @@ mod membership;
 pub mod moves;
 mod node_states;
 mod outlook;
+pub mod repair;
 pub mod upgrade;
 
+use std::cell::LazyCell;
 use std::collections::BTreeMap;
 
 use crate::cluster::meta::{NodeId, NodeInfo, NodeState, Placement, Replica, ReplicaState, ShardId, ShardPlacement};
@@ -28,17 +30,31 @@ pub struct Refused(pub String);
 /// The next change of a placement, if it is not what it should be: one step of every shard that needs one. New replicas go to
 /// nodes that answer before others.
 pub fn next(now: &Placement, health: &dyn Fn(NodeId) -> Health) -> Option<Placement> {
+    next_with(now, health, &mut |_, _| None)
+}
+
+/// What repair does to a shard: whether it changed the placement, or `None` if it leaves the shard to the ordinary rules.
+type Repair<'a> = &'a mut dyn FnMut(&mut Placement, &ShardPlacement) -> Option<bool>;
+
+fn next_with(now: &Placement, health: &dyn Fn(NodeId) -> Health, repair: Repair<'_>) -> Option<Placement> {
     let mut next = now.clone();
     next.version += 1;
     let mut changed = forget_empty_node(&mut next);
+    let wanted = wanted_replicas(&next);
     for shard in &now.shards {
-        changed |= improve(&mut next, health, shard);
+        changed |= improve(&mut next, health, shard, wanted, repair);
     }
     changed.then_some(next)
 }
 
 /// Gives a shard the replicas that it lacks, or takes those that it has too many of.
-fn improve(next: &mut Placement, health: &dyn Fn(NodeId) -> Health, shard: &ShardPlacement) -> bool {
+fn improve(
+    next: &mut Placement,
+    health: &dyn Fn(NodeId) -> Health,
+    shard: &ShardPlacement,
+    wanted: usize,
+    repair: Repair<'_>,
+) -> bool {
     // A replica that does not vote yet is no loss, and its shard would wait for it: its node may never come back.
     let given_up = shard
         .replicas
@@ -50,7 +66,6 @@ fn improve(next: &mut Placement, health: &dyn Fn(NodeId) -> Health, shard: &Shar
     if let Some(stuck) = replaceable(next, health, shard) {
         return set_state(next, shard.shard, stuck, ReplicaState::Leaving);
     }
-    let wanted = wanted_replicas(next);
     let staying: Vec<&Replica> = shard
         .replicas
         .iter()
@@ -68,6 +83,9 @@ fn improve(next: &mut Placement, health: &dyn Fn(NodeId) -> Health, shard: &Shar
             added |= add_replica(next, shard.shard, node);
         }
         return added;
+    }
+    if let Some(changed) = repair(next, shard) {
+        return changed;
     }
     // Enough replicas vote elsewhere: those on nodes that give theirs away may go.
     let voting = staying
@@ -151,6 +169,14 @@ fn best_node(
         .filter_map(|node| placement.node(*node))
         .map(|node| node.zone.as_str())
         .collect();
+    // Counted once, and only if there is a candidate.
+    let held = LazyCell::new(|| {
+        let mut held: BTreeMap<NodeId, usize> = BTreeMap::new();
+        for replica in placement.shards.iter().flat_map(|shard| &shard.replicas) {
+            *held.entry(replica.node).or_default() += 1;
+        }
+        held
+    });
     placement
         .nodes
         .iter()
@@ -158,8 +184,7 @@ fn best_node(
         .filter(|node| !shard.replicas.iter().any(|replica| replica.node == node.id) && !taken.contains(&node.id))
         .min_by_key(|node| {
             let zone_taken = zones.iter().filter(|zone| **zone == node.zone).count();
-            let held = placement.replicas_on(node.id).count();
-            let borne = load(held + 1, node.weight);
+            let borne = load(held.get(&node.id).map_or(1, |held| held + 1), node.weight);
             let is_unable = health(node.id) != Health::Able;
             (
                 is_unable,

@@ -16,12 +16,14 @@ use uuid::Uuid;
 
 use super::answer::{INVALID_REQUEST, REFUSED, json_response, rest_fault, rpc_fault};
 use super::message::{PROTOCOL_VERSION, split_batch, understand};
+use crate::auth::Caller;
 use crate::body;
 use crate::conformance::FixtureService;
 use crate::fault::Fault;
 use crate::mcp::server::{HttpRequestId, McpService, tool_result};
 use crate::metric::InFlight;
 use crate::state::App;
+use crate::trace::{self, Phase, Trace};
 
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 
@@ -57,7 +59,9 @@ impl Endpoint {
                     origin.mark_preflight(response.headers_mut(), "POST");
                     response
                 } else {
-                    let mut response = self.admitted(request, &request_id, &mut op).await;
+                    let trace = Trace::new(self.surface, &request_id, request.headers());
+                    let admitted = Box::pin(self.admitted(request, &request_id, &mut op));
+                    let mut response = trace::within(Some(trace), admitted).await;
                     origin.mark(response.headers_mut());
                     response
                 };
@@ -76,7 +80,7 @@ impl Endpoint {
 
     async fn admitted(&self, request: Request<Body>, request_id: &str, op: &mut String) -> Response<Body> {
         let refuse = |fault: &Fault, number| rpc_fault(fault, number, Value::Null, request_id);
-        let caller = match self.app.authenticate(request.headers(), request.uri().path()).await {
+        let caller = match authenticate(&self.app, request.headers(), request.uri().path()).await {
             Ok(caller) => caller,
             Err(fault) if fault.status == 503 => return self.unavailable(&fault, request, request_id, op).await,
             Err(fault) => return refuse(&fault, REFUSED),
@@ -87,6 +91,7 @@ impl Endpoint {
         };
         let (mut parts, body) = request.into_parts();
         parts.extensions.insert(caller);
+        parts.extensions.insert(Trace::current());
         let sessions = matches!(self.inner, Inner::Fixtures(_));
         if parts.method != Method::POST {
             if sessions && matches!(parts.method, Method::GET | Method::DELETE) {
@@ -209,6 +214,16 @@ impl Endpoint {
             Err(never) => match never {},
         }
     }
+}
+
+/// Checks the credential as part of the request's trace. A cluster that cannot check it has failed the call.
+pub(super) async fn authenticate(app: &Arc<App>, headers: &HeaderMap, path: &str) -> Result<Caller, Fault> {
+    let _timer = trace::time(Phase::Authentication);
+    let caller = app.authenticate(headers, path).await;
+    if let Some(fault) = caller.as_ref().err().filter(|fault| fault.status >= 500) {
+        trace::outcome(Some(fault));
+    }
+    caller
 }
 
 /// Counts an answered request.

@@ -1,6 +1,5 @@
 //! Is this process alive, may traffic come, and what is it? Bodies list named checks; public ones say no more.
 
-use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,10 +13,11 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 use waggle_config::format;
 use waggle_domain::base::format::FormatVersion;
-use waggle_domain::cluster::meta::{NodeId, ReplicaState, ShardId};
+use waggle_domain::cluster::meta::NodeId;
 use waggle_proto::wire;
 
 use super::answer::json_response;
+use crate::conditions::{self, under_replicated, unreached};
 use crate::mcp::schema::tool_list_bytes;
 use crate::metric;
 use crate::ops::ToolSet;
@@ -30,11 +30,11 @@ const CHECK_TIME_MAX: Duration = Duration::from_secs(2);
 const WRONG_SECRET: &str =
     "this gateway has another secret than its cluster; copy pepper and cluster-secret from a gateway that works";
 
-/// Of the shards that nobody speaks for so many are named.
-const UNREACHED_NAMED_MAX: usize = 10;
-
 /// How long a node may take to say what does not work: whoever asks `/readyz` waits a second or two itself.
 const DEGRADED_TIME_MAX: Duration = Duration::from_millis(500);
+
+/// How long a scrape of the metrics waits for the nodes, on whose answers the conditions rest.
+const SCRAPE_TIME_MAX: Duration = Duration::from_secs(1);
 
 /// The paths that balancers ask, without tenant data or cluster detail.
 pub(crate) fn public_routes() -> Router<Arc<App>> {
@@ -110,43 +110,6 @@ fn silent(app: &App, node: NodeId) -> String {
         Some(through) => format!("{node} does not answer this gateway; its calls go through {through}"),
         None => format!("{node} does not answer"),
     }
-}
-
-/// The shards that no node speaks for, because all that hold a replica are silent.
-fn unreached(
-    placement: Option<&wire::Placement>,
-    statuses: &[(NodeId, Option<wire::NodeStatusReply>)],
-) -> Option<String> {
-    let answers = statuses.iter().filter_map(|(_, reply)| reply.as_ref());
-    let held: HashSet<u32> = answers.flat_map(|reply| &reply.shards).map(|held| held.shard).collect();
-    let shards = placement?.shards.iter().map(|placed| placed.shard);
-    let unheld: Vec<u32> = shards.filter(|shard| !held.contains(shard)).collect();
-    let named = unheld.iter().take(UNREACHED_NAMED_MAX);
-    let names = named
-        .map(|shard| ShardId(*shard).to_string())
-        .collect::<Vec<_>>()
-        .join(", ");
-    let more = match unheld.len().saturating_sub(UNREACHED_NAMED_MAX) {
-        0 => String::new(),
-        more => format!(" and {more} more"),
-    };
-    (!unheld.is_empty()).then(|| format!("no node that answers has a replica of {names}{more}"))
-}
-
-/// A cluster with fewer nodes than its replication factor works, and loses data with one disk.
-fn under_replicated(placement: &wire::Placement) -> Option<String> {
-    let has_data = |replica: &&wire::Replica| replica.state != u32::from(ReplicaState::Joining.number());
-    let counts = placement
-        .shards
-        .iter()
-        .map(|shard| shard.replicas.iter().filter(has_data).count());
-    let short: Vec<usize> = counts.filter(|count| *count < placement.replication as usize).collect();
-    let fewest = short.iter().min()?;
-    Some(format!(
-        "{} shards have as few as {fewest} of {} replicas",
-        short.len(),
-        placement.replication
-    ))
 }
 
 type Check = (&'static str, bool, &'static str);
@@ -236,6 +199,7 @@ async fn status(State(app): State<Arc<App>>) -> Response<Body> {
     let statuses = app.cluster.statuses(STATUS_TIME_MAX).await;
     let placement = app.cluster.known_placement();
     let unreached = unreached(placement.as_deref(), &statuses);
+    let conditions = conditions::of(&app, &statuses);
     let nodes: Vec<Value> = statuses
         .into_iter()
         .map(|(node, reply)| match reply {
@@ -290,6 +254,7 @@ async fn status(State(app): State<Arc<App>>) -> Response<Body> {
         "degraded": unreached.as_slice(),
         "under_replicated": placement.as_deref().and_then(under_replicated),
         "warnings": crate::oauth::warnings(&app),
+        "conditions": conditions,
         "nodes": nodes,
     });
     json_response(StatusCode::OK, &body)
@@ -299,6 +264,7 @@ async fn metrics_page(State(app): State<Arc<App>>) -> Response<Body> {
     let Some(handle) = &app.metrics else {
         return super::answer::not_found("");
     };
+    conditions::set_gauges(&conditions::of(&app, &app.cluster.statuses(SCRAPE_TIME_MAX).await));
     app.process.collect();
     metric::set_gauges();
     for set in ToolSet::SERVED {
@@ -314,45 +280,4 @@ async fn metrics_page(State(app): State<Arc<App>>) -> Response<Body> {
         HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8"),
     );
     response
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn placement(shards: u32) -> wire::Placement {
-        let place = |shard| wire::ShardReplicas {
-            shard,
-            ..Default::default()
-        };
-        wire::Placement {
-            shards: (0..shards).map(place).collect(),
-            ..Default::default()
-        }
-    }
-
-    fn node(id: u64, shards: &[u32]) -> (NodeId, Option<wire::NodeStatusReply>) {
-        let held = |shard: &u32| wire::ShardStatus {
-            shard: *shard,
-            ..Default::default()
-        };
-        let reply = wire::NodeStatusReply {
-            shards: shards.iter().map(held).collect(),
-            ..Default::default()
-        };
-        (NodeId(id), Some(reply))
-    }
-
-    #[test]
-    fn shards_that_only_silent_nodes_hold_are_named() {
-        let said = |shards, statuses: &[_]| unreached(Some(&placement(shards)), statuses);
-        assert_eq!(said(3, &[node(1, &[0, 1]), node(2, &[2])]), None);
-        assert_eq!(
-            said(4, &[node(1, &[0, 2]), (NodeId(2), None)]).as_deref(),
-            Some("no node that answers has a replica of shd_1, shd_3")
-        );
-        let all = said(13, &[(NodeId(1), None)]).expect("all are silent");
-        assert!(all.ends_with("shd_8, shd_9 and 3 more"), "{all}");
-        assert_eq!(unreached(None, &[(NodeId(1), None)]), None, "it knows of no shard yet");
-    }
 }

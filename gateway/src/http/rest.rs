@@ -18,6 +18,7 @@ use crate::fault::Fault;
 use crate::metric::InFlight;
 use crate::ops::{Entry, Payload, Route, execute, registry};
 use crate::state::App;
+use crate::trace::{self, Trace};
 
 /// The routes of one path.
 struct Resource {
@@ -90,7 +91,8 @@ impl Resource {
                 response
             }
             Ok(origin) => {
-                let result = Box::pin(self.call(app, request, &request_id, &methods)).await;
+                let trace = (!self.is_admin).then(|| Trace::new("rest", &request_id, request.headers()));
+                let result = trace::within(trace, Box::pin(self.call(app, request, &request_id, &methods))).await;
                 let mut response = result.unwrap_or_else(|fault| self.refuse(&fault, &request_id));
                 origin.mark(response.headers_mut());
                 response
@@ -121,7 +123,7 @@ impl Resource {
         request_id: &str,
         methods: &str,
     ) -> Result<Response<Body>, Fault> {
-        let caller = app.authenticate(request.headers(), request.uri().path()).await?;
+        let caller = gate::authenticate(app, request.headers(), request.uri().path()).await?;
         if !self.is_admin && !request::named_tenants(request.uri()).is_empty() {
             return Err(tenant_given());
         }

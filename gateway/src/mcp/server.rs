@@ -28,6 +28,7 @@ use crate::mcp::schema::{self, INSTRUCTIONS};
 use crate::ops::{Entry, Request, ToolSet, agent, execute, registry};
 use crate::response::Fitted;
 use crate::state::App;
+use crate::trace::{self, Trace};
 
 /// How long clients may keep lists, which depend on path and credential only.
 const LIST_TTL_MS: u64 = 300_000;
@@ -113,6 +114,7 @@ impl Mcp {
                     return Err(Fault::validation("waggle/consistency", what));
                 }
             };
+            trace::parent(meta("traceparent"));
             let surface = if self.set == ToolSet::Agent {
                 Surface::Agent
             } else {
@@ -247,6 +249,8 @@ impl ServerHandler for Mcp {
         context: RequestContext<RoleServer>,
     ) -> Result<CallToolResponse, ErrorData> {
         let asked = asked(&context)?;
+        // The library runs a call in a task of its own.
+        let trace = asked.parts.extensions.get::<Option<Trace>>().cloned().flatten();
         if self.is_research {
             let research = research::Research {
                 app: &self.app,
@@ -254,7 +258,7 @@ impl ServerHandler for Mcp {
                 request_id: asked.request_id,
                 base_url: base_url(&self.app, asked.parts),
             };
-            return Ok(Box::pin(research.call(request)).await?.into());
+            return Ok(trace::within(trace, Box::pin(research.call(request))).await?.into());
         }
         let Some(tool) = registry::find(&request.name).filter(|entry| entry.is_tool) else {
             let name: String = request.name.chars().take(64).flat_map(char::escape_debug).collect();
@@ -267,23 +271,13 @@ impl ServerHandler for Mcp {
             let what = format!("tool '{}' is not on {}; call it on /mcp", tool.name, self.set.path());
             return Err(ErrorData::invalid_params(what, None));
         }
-        let outcome = Box::pin(self.run_tool(tool, request, &context, &asked)).await;
+        let outcome = trace::within(trace, Box::pin(self.run_tool(tool, request, &context, &asked))).await;
         let label = match &outcome {
             Ok(fitted) => {
                 crate::metric::count_response_bytes(fitted.bytes());
                 "ok"
             }
-            Err(fault) => {
-                if fault.status >= 500 {
-                    tracing::warn!(
-                        tool = tool.name,
-                        code = fault.code,
-                        request_id = asked.request_id,
-                        "a call failed"
-                    );
-                }
-                fault.code
-            }
+            Err(fault) => fault.code,
         };
         metrics::counter!("waggle_mcp_tool_calls_total", "tool" => tool.name, "outcome" => label).increment(1);
         let mut result = tool_result(outcome, asked.request_id);

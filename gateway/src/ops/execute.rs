@@ -24,6 +24,7 @@ use crate::limits::Cost;
 use crate::response::{Answer, CURSOR_BYTES_PER_ITEM, Fitted, UNPAGED_TOKENS_MAX};
 use crate::route::Call;
 use crate::state::App;
+use crate::trace::{self, Phase};
 
 pub(crate) struct Response {
     pub(crate) content: Fitted,
@@ -41,6 +42,7 @@ pub(crate) async fn execute(
     request: impl Future<Output = Result<Request, Fault>>,
 ) -> Result<Response, Fault> {
     let (caller, mut named) = (&*caller.for_scopes(entry.scopes()), None);
+    trace::operation(entry.name, &caller.tenant);
     let running = AssertUnwindSafe(Box::pin(run(app, caller, entry, request, &mut named)));
     let result = running.catch_unwind().await.unwrap_or_else(|_| {
         tracing::error!(operation = entry.name, "a call panicked");
@@ -48,6 +50,7 @@ pub(crate) async fn execute(
         Err(Fault::internal())
     });
     let content = result.as_ref().map(|response| &response.content);
+    trace::outcome(result.as_ref().err());
     audited::record(app, caller, entry, named, content);
     result
 }
@@ -68,6 +71,7 @@ async fn run(
     let _admitted = if entry.is_admin() {
         None
     } else {
+        let _timer = trace::time(Phase::Queue);
         Some(app.rates.admit(caller).await?)
     };
     if matches!(entry.access, Access::Operator(_)) {

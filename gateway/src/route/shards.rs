@@ -4,27 +4,31 @@ use std::future::Future;
 use std::time::Duration;
 
 use tokio::time::Instant;
-use tonic::{Response, Status};
+use tonic::{Code, Response, Status};
 use waggle_domain::cluster::meta::NodeId;
 use waggle_proto::wire;
+use waggle_proto::wire::health_service_client::HealthServiceClient;
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
 
-use super::{ATTEMPTS_MAX, Cluster, META_DEADLINE, Next, NodeChannel, backoff, timed};
+use super::{ATTEMPTS_MAX, Cluster, META_DEADLINE, Next, NodeChannel, STATUS_TIME_MAX, backoff, timed};
 use crate::fault::Fault;
 
 /// Least time for one node to answer: a handover takes up to two seconds.
 const ATTEMPT_MIN: Duration = Duration::from_secs(3);
-/// Comparisons of replicas that are at different entries.
-const DIGEST_TRIES_MAX: usize = 8;
 
-type Digests = Vec<(NodeId, Result<wire::ShardDigestReply, String>)>;
+/// What one replica found in a verification.
+pub(crate) struct Digest {
+    pub(crate) node: NodeId,
+    pub(crate) log_index: u64,
+    pub(crate) found: wire::GetVerificationReply,
+}
 
 impl Cluster {
-    /// Calls MetaService at the node that leads a shard.
+    /// Calls the node that leads a shard.
     pub(crate) async fn at_leader<R, F>(
         &self,
         shard: u32,
-        send: impl Fn(MetaServiceClient<NodeChannel>, Duration) -> F,
+        send: impl Fn(NodeChannel, Duration) -> F,
     ) -> Result<R, Fault>
     where
         F: Future<Output = Result<Response<R>, Status>>,
@@ -45,7 +49,7 @@ impl Cluster {
             let through = self.detours.through(node);
             // Half of the time for each, so that somebody else is asked when one is silent.
             let patience = (left / 2).max(ATTEMPT_MIN).min(left);
-            let answer = tokio::time::timeout(patience, send(MetaServiceClient::new(channel), patience)).await;
+            let answer = tokio::time::timeout(patience, send(channel, patience)).await;
             let status = match answer {
                 Ok(Ok(response)) => return Ok(response.into_inner()),
                 Ok(Err(status)) => status,
@@ -72,63 +76,93 @@ impl Cluster {
         ))
     }
 
-    /// The digest of every replica, all at the same entry unless the shard is written to all the time.
-    pub(crate) async fn digests(&self, shard: u32, patience: Duration) -> Result<Digests, Fault> {
-        let mut at_least = 0;
-        let mut found = Vec::new();
-        for _ in 0..DIGEST_TRIES_MAX {
-            found = self.digests_from(shard, at_least, patience).await?;
-            let applied = found
-                .iter()
-                .filter_map(|(_, reply)| reply.as_ref().ok())
-                .map(|reply| reply.applied_index);
-            let (least, most) = (applied.clone().min(), applied.max());
-            if least == most {
-                break;
+    /// Verifies a shard: every replica hashes its rows at one log entry.
+    pub(crate) async fn verify(&self, shard: u32, patience: Duration) -> Result<Vec<Digest>, Fault> {
+        let begun = self.at_leader(shard, |channel, left| async move {
+            let request = timed(wire::BeginVerificationRequest { shard }, left);
+            match HealthServiceClient::new(channel).begin_verification(request).await {
+                Err(status) if status.code() == Code::Unimplemented => Ok(Response::new(None)),
+                reply => Ok(reply?.map(|reply| Some(reply.log_index))),
             }
-            at_least = most.unwrap_or(0);
-        }
-        Ok(found)
-    }
-
-    /// The digest of every replica at an entry or a later one.
-    async fn digests_from(&self, shard: u32, at_least: u64, patience: Duration) -> Result<Digests, Fault> {
-        let applied = self
-            .at_leader(shard, |mut client, left| async move {
-                let request = wire::NodeStatusRequest {};
-                let status = client.node_status(timed(request, left)).await?.into_inner();
-                match status
-                    .shards
-                    .into_iter()
-                    .find(|known| known.shard == shard && known.is_leader)
-                {
-                    Some(led) => Ok(Response::new(led.applied_index)),
-                    None => Err(Status::unavailable("this node is not the shard's leader")),
-                }
-            })
-            .await?
-            .max(at_least);
+        });
+        let log_index = begun.await?;
         let placement = self.placement(Instant::now() + META_DEADLINE).await?;
         let replicas = placement.shards.iter().find(|known| known.shard == shard);
-        let nodes = replicas.into_iter().flat_map(|known| &known.replicas);
-        let asked = nodes.map(|replica| async move {
-            let node = NodeId(replica.node);
-            let Some(channel) = self.nodes.get(node) else {
-                return (node, Err("no route to it is known".to_owned()));
-            };
-            let request = wire::ShardDigestRequest {
-                shard,
-                applied_index_min: applied,
-            };
-            let mut client = MetaServiceClient::new(channel);
-            let reply = tokio::time::timeout(patience, client.shard_digest(timed(request, patience))).await;
-            let reply = match reply {
-                Ok(Ok(reply)) => Ok(reply.into_inner()),
-                Ok(Err(status)) => Err(status.message().to_owned()),
-                Err(_) => Err("it did not respond in time".to_owned()),
-            };
-            (node, reply)
-        });
+        let asked = replicas
+            .into_iter()
+            .flat_map(|known| &known.replicas)
+            .map(|replica| async move {
+                let node = NodeId(replica.node);
+                let found = match self.nodes.get(node) {
+                    Some(channel) => tokio::time::timeout(patience, digest(channel, shard, log_index)).await,
+                    None => Ok(Err(Status::unavailable("no route to it is known"))),
+                };
+                let problem = |problem: &str| wire::GetVerificationReply {
+                    problem: problem.to_owned(),
+                    ..Default::default()
+                };
+                let (log_index, found) = match found {
+                    Ok(Ok(found)) => found,
+                    Ok(Err(status)) => (0, problem(status.message())),
+                    Err(_) => (
+                        0,
+                        problem("it did not finish in time; `waggle status` reports any damage that it finds"),
+                    ),
+                };
+                Digest { node, log_index, found }
+            });
         Ok(futures::future::join_all(asked).await)
     }
+
+    /// The size and the calls of every replica that answers, or those of one tenant in them.
+    pub(crate) async fn load(&self, tenant: &str) -> Vec<wire::ReplicaLoad> {
+        let asked = self.nodes.all().into_iter().map(|(_, channel)| async move {
+            let (mut client, tenant) = (HealthServiceClient::new(channel), tenant.to_owned());
+            let reply = tokio::time::timeout(STATUS_TIME_MAX, client.get_load(wire::GetLoadRequest { tenant })).await;
+            Some(reply.ok()?.ok()?.into_inner().replicas)
+        });
+        futures::future::join_all(asked)
+            .await
+            .into_iter()
+            .flatten()
+            .flatten()
+            .collect()
+    }
+}
+
+/// Waits for one replica. A node of an earlier release, and any replica that such a node leads, hashes the rows that it has now.
+async fn digest(
+    channel: NodeChannel,
+    shard: u32,
+    log_index: Option<u64>,
+) -> Result<(u64, wire::GetVerificationReply), Status> {
+    let mut client = HealthServiceClient::new(channel.clone());
+    if let Some(log_index) = log_index {
+        loop {
+            let asked = client.get_verification(wire::GetVerificationRequest { shard, log_index });
+            let reply = tokio::time::timeout(2 * META_DEADLINE, asked).await;
+            match reply
+                .map_err(|_| Status::unavailable("it did not respond in time"))?
+                .map(Response::into_inner)
+            {
+                Ok(reply) if reply.digest.is_empty() && reply.problem.is_empty() => {}
+                Ok(reply) => return Ok((log_index, reply)),
+                Err(status) if status.code() == Code::Unimplemented => break,
+                Err(status) => return Err(status),
+            }
+        }
+    }
+    let request = wire::ShardDigestRequest {
+        shard,
+        applied_index_min: log_index.unwrap_or(0),
+    };
+    let reply = MetaServiceClient::new(channel)
+        .shard_digest(request)
+        .await?
+        .into_inner();
+    let found = wire::GetVerificationReply {
+        digest: reply.digest,
+        ..Default::default()
+    };
+    Ok((reply.applied_index, found))
 }

@@ -75,6 +75,7 @@ impl Call {
         if context.shard != owner.0 || engine.shards.get(owner).is_none() {
             return Err(CallError::wrong_shard(owner.0, placement.version));
         }
+        engine.load.count(owner, &tenant, engine.clock.monotonic());
         let permissions = context.permissions.as_ref().map(|rules| rules.read()).transpose()?;
         let viewer = Arc::new(crate::guards::viewer::read(context.viewer.unwrap_or_default()));
         let permissions = permissions.map(|rules| {

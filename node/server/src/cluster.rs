@@ -10,6 +10,8 @@ mod keeper;
 mod leading;
 mod movers;
 mod moving;
+#[cfg(feature = "planted-bugs")]
+mod planted;
 mod snapshots;
 mod wire;
 

@@ -8,11 +8,14 @@ mod indexes;
 pub(crate) mod indexing;
 pub(crate) mod kept_files;
 pub(crate) mod known;
+pub(crate) mod load;
 pub(crate) mod move_board;
 pub(crate) mod peers;
 mod propose;
 pub(crate) mod qdrant;
+pub(crate) mod repair;
 pub(crate) mod reranker;
+pub(crate) mod verifier;
 
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
@@ -128,6 +131,9 @@ pub(crate) struct Engine {
     pub(crate) ending: CancellationToken,
     /// How the disks of the other nodes are, as last heard.
     pub(crate) disks: RwLock<Disks>,
+    pub(crate) repair: repair::Repair,
+    pub(crate) verifier: Arc<verifier::Verifier>,
+    pub(crate) load: load::Load,
     /// When the disk was last full or stood still.
     pub(crate) unfit_at: Mutex<Option<Instant>>,
     /// When a shard was last refused because this node has no room for it.
@@ -190,7 +196,20 @@ impl Engine {
         }
     }
 
+    /// The replica of a shard, for reading or writing its rows. A damaged one sends the caller to the leader.
     pub(crate) fn shard(&self, shard: ShardId) -> Result<ShardHandle, CallError> {
+        let handle = self.replica(shard)?;
+        if !self.stands_aside(&handle) {
+            return Ok(handle);
+        }
+        let leader = handle.status().leader.map(|(_, member)| member.node);
+        Err(CallError::not_leader(
+            leader.filter(|node| *node != self.node.0).unwrap_or(0),
+        ))
+    }
+
+    /// The replica of a shard in any condition, for work on the replica itself.
+    pub(crate) fn replica(&self, shard: ShardId) -> Result<ShardHandle, CallError> {
         self.shards.get(shard).ok_or_else(|| {
             let placement = self.placement.load();
             CallError::wrong_shard(shard.0, placement.version)

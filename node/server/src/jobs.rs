@@ -13,6 +13,7 @@ mod sentences;
 mod steady_time;
 pub(crate) mod sweep;
 pub(crate) mod trash;
+mod verification;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -33,6 +34,7 @@ pub use runner::JobStatus;
 pub(crate) use runner::{Board, Job, Round, Scope};
 pub(crate) use sentences::Sentences;
 use steady_time::SteadyTime;
+pub(crate) use verification::Verification;
 
 /// The jobs of one node.
 pub(crate) struct Jobs {

@@ -22,6 +22,7 @@ use waggle_proto::wire::backup_service_server::BackupServiceServer;
 use waggle_proto::wire::cluster_service_server::ClusterServiceServer;
 use waggle_proto::wire::erasure_service_server::ErasureServiceServer;
 use waggle_proto::wire::handle_service_server::HandleServiceServer;
+use waggle_proto::wire::health_service_server::HealthServiceServer;
 use waggle_proto::wire::history_service_server::HistoryServiceServer;
 use waggle_proto::wire::hook_service_server::HookServiceServer;
 use waggle_proto::wire::insight_service_server::InsightServiceServer;
@@ -36,6 +37,7 @@ use waggle_store::{Identity, OpenError, StoreOptions};
 
 use crate::cluster::{self, Dial, Incoming, PEER_BYTES_MAX};
 use crate::engine::kept_files::KeptFiles;
+use crate::engine::repair::Upkeep;
 use crate::engine::{Engine, EngineOptions};
 use crate::federation::Site;
 use crate::guards::quotas::SharedRates;
@@ -46,8 +48,8 @@ use crate::jobs::sweep::Sweeps;
 use crate::jobs::{self, Jobs};
 use crate::relay::RelayLayer;
 use crate::rpc::{
-    ApprovalCalls, AuditCalls, BackupCalls, ClusterCalls, ErasureCalls, HistoryCalls, InsightCalls, MemoryCalls,
-    MetaCalls, QuotaCalls, TenantCount, TopicCache, TranscriptCalls, TransferCalls, UsageCalls,
+    ApprovalCalls, AuditCalls, BackupCalls, ClusterCalls, ErasureCalls, HealthCalls, HistoryCalls, InsightCalls,
+    MemoryCalls, MetaCalls, QuotaCalls, TenantCount, TopicCache, TranscriptCalls, TransferCalls, UsageCalls,
 };
 use crate::start::{self, Started};
 use crate::status::{self, NodeStatus};
@@ -262,6 +264,7 @@ impl Node {
         jobs.start(jobs::Sentences(engine()));
         jobs.start(jobs::QdrantSync(engine()));
         jobs.start(jobs::RequestIds(engine()));
+        jobs.start(jobs::Verification::new(engine()));
         jobs.start(jobs::Gauges(engine()));
         jobs.start(jobs::KeyExpiry(engine()));
         jobs.start(jobs::trash::Trash(engine()));
@@ -297,6 +300,14 @@ impl Node {
     /// Sets how often received records are compared with the peers'. Without it, or with zero, they never are.
     pub fn set_federation_verify_interval(&self, interval: Duration) {
         self.site.verify_interval.get_or_init(|| interval);
+    }
+
+    /// Sets `node.repair_after` and `node.verify_interval`, in place of their defaults. Only the first call has an effect.
+    pub fn set_upkeep(&self, repair_after: Duration, verify_interval: Duration) {
+        self.engine.repair.configured.get_or_init(|| Upkeep {
+            repair_after,
+            verify_interval,
+        });
     }
 
     /// Installs the `[transcripts]` section of the configuration in the cluster's policy, once this node leads the meta shard.
@@ -374,6 +385,11 @@ impl Node {
         let transcripts = TranscriptCalls { engine: engine() };
         Routes::new(limited!(MemoryServiceServer, memory, MESSAGE_BYTES_MAX))
             .add_service(limited!(BackupServiceServer, backup, MESSAGE_BYTES_MAX))
+            .add_service(limited!(
+                HealthServiceServer,
+                HealthCalls { engine: engine() },
+                MESSAGE_BYTES_MAX
+            ))
             .add_service(limited!(UsageServiceServer, usage, MESSAGE_BYTES_MAX))
             .add_service(limited!(AuditServiceServer, audit, MESSAGE_BYTES_MAX))
             .add_service(limited!(InsightServiceServer, insight, MESSAGE_BYTES_MAX))
@@ -463,17 +479,26 @@ impl Node {
             return Err("a stream to another node did not close".to_owned());
         }
         self.engine.shards.halt(time_max).await;
+        self.engine.database.retain_row_sums(|_| false);
         let deadline = tokio::time::Instant::now() + time_max;
         while Arc::strong_count(&self.engine) > 1 && tokio::time::Instant::now() < deadline {
             tokio::time::sleep(LET_GO_POLL).await;
         }
         match Arc::try_unwrap(self.engine) {
             Ok(engine) => {
-                let Engine { shards, storage, .. } = engine;
+                let Engine {
+                    shards,
+                    storage,
+                    verifier,
+                    ..
+                } = engine;
                 shards.shutdown(time_max).await.map_err(|late| late.to_string())?;
-                tokio::task::spawn_blocking(move || storage.close())
-                    .await
-                    .map_err(|failed| failed.to_string())
+                tokio::task::spawn_blocking(move || {
+                    verifier.close();
+                    storage.close();
+                })
+                .await
+                .map_err(|failed| failed.to_string())
             }
             Err(shared) => {
                 let held = Arc::strong_count(&shared);

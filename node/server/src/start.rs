@@ -28,6 +28,7 @@ use crate::cluster::{GrpcWire, Hosted, HostedReplica, Incoming, Keeper, Known, P
 use crate::engine::embed::Embedder;
 use crate::engine::indexing::IndexObserver;
 use crate::engine::move_board::MoveBoard;
+use crate::engine::verifier::{self, Verifier};
 use crate::engine::{Engine, EngineOptions};
 use crate::node::{ClusterOrigin, NodeOptions, StartError};
 
@@ -76,12 +77,17 @@ pub(crate) async fn start(options: NodeOptions, clock: Arc<dyn Clock>) -> Result
 
     let storage = RaftStore::start(Arc::clone(&database), Box::new(end_process))?;
     let qdrant = Arc::new(crate::engine::qdrant::Qdrant::default());
+    let verifier = Arc::new(Verifier::new(Arc::clone(&database), &options.cluster_dir));
+    let wire = Arc::new(GrpcWire::new(Arc::clone(&peers), streams.clone()));
     let ports = Ports {
         storage: Arc::clone(&storage),
-        wire: Arc::new(GrpcWire::new(Arc::clone(&peers), streams.clone())) as _,
-        observer: Arc::new(crate::engine::qdrant::Observer {
-            qdrant: Arc::clone(&qdrant),
-            next: Arc::clone(&observer) as _,
+        wire: Arc::clone(&wire) as _,
+        observer: Arc::new(verifier::Observer {
+            verifier: Arc::clone(&verifier),
+            next: Arc::new(crate::engine::qdrant::Observer {
+                qdrant: Arc::clone(&qdrant),
+                next: Arc::clone(&observer) as _,
+            }),
         }) as _,
         clock: Arc::new(StampClock(Arc::clone(&clock))) as _,
     };
@@ -129,6 +135,9 @@ pub(crate) async fn start(options: NodeOptions, clock: Arc<dyn Clock>) -> Result
         exports: Places::new(EXPORTS_MAX, EXPORTS_PER_TENANT_MAX),
         ending: CancellationToken::new(),
         disks: RwLock::default(),
+        repair: Default::default(),
+        verifier,
+        load: Default::default(),
         unfit_at: Mutex::default(),
         too_small_at: Mutex::default(),
         clock_ahead_ms: AtomicI64::new(0),
@@ -140,6 +149,7 @@ pub(crate) async fn start(options: NodeOptions, clock: Arc<dyn Clock>) -> Result
         compressing: Default::default(),
         outgrown: CancellationToken::new(),
     });
+    wire.engine.get_or_init(|| Arc::downgrade(&engine));
     let keeper = Keeper {
         engine: Arc::clone(&engine),
         ports,

@@ -402,6 +402,9 @@ pub(crate) fn set_gauges(engine: &Engine) {
     if let Some(at) = engine.last_backup.get() {
         metrics::gauge!("waggle_backup_last_success_timestamp_seconds").set(at.0 as f64 / 1e3);
     }
+    if let Some(at) = engine.placement.load().nodes.iter().map(|node| node.joined_at).min() {
+        metrics::gauge!("waggle_cluster_created_timestamp_seconds").set(at.0 as f64 / 1e3);
+    }
     let leaders = status.shards.iter().filter(|shard| shard.has_leader).count();
     metrics::gauge!("waggle_shard_unavailable").set(gauge(u64::try_from(status.shards.len() - leaders).unwrap_or(0)));
     for shard in status.shards.iter().filter(|shard| shard.is_leader) {

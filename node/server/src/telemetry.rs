@@ -59,6 +59,10 @@ const GAUGES: &[(&str, &str)] = &[
         "waggle_backup_last_success_timestamp_seconds",
         "When the last complete backup of the cluster began.",
     ),
+    (
+        "waggle_cluster_created_timestamp_seconds",
+        "When the cluster was created or restored.",
+    ),
     ("waggle_embedding_awaited", "Stored texts that have no embedding yet."),
     ("waggle_embedding_queue_length", "Texts queued for the encoder."),
     ("waggle_index_tenants", "Tenants with a loaded recall index."),

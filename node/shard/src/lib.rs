@@ -39,8 +39,8 @@ pub use handle::{Proposed, ReadPoint, ShardHandle};
 pub use machine::{Machine, Services};
 pub use membership::Follower;
 pub use ports::{
-    ApplyObserver, CallKind, Clock, Frame, NoObserver, NoRemote, SnapshotFiles, StateStore, Storage, Target,
-    Transaction, Wire, WireError,
+    ApplyObserver, CHECKPOINT_AUTHOR, CallKind, Clock, Frame, NoObserver, NoRemote, SnapshotFiles, StateStore, Storage,
+    Target, Transaction, Wire, WireError,
 };
 pub use propose::Proposal;
 pub use replica::{Config, Origin, Ports, ReplicaConfig, Shards};

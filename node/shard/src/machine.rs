@@ -20,7 +20,7 @@ use waggle_domain::state::outcome::{Effects, Outcome};
 
 use crate::codec::{Position, payload_bytes};
 use crate::error::{Fault, StartError};
-use crate::ports::{ApplyObserver, SnapshotFiles, StateStore};
+use crate::ports::{ApplyObserver, CHECKPOINT_AUTHOR, SnapshotFiles, StateStore};
 use crate::snapshot_need::SnapshotNeed;
 use crate::state_files::{SnapshotData, Source};
 use crate::telemetry;
@@ -284,6 +284,7 @@ fn apply_run(
     for (entry, responder) in run {
         check_order(&position, &entry)?;
         let index = entry.log_id.index;
+        let mut is_checkpoint = false;
         let outcome = match &entry.payload {
             EntryPayload::Blank => Outcome::Done,
             EntryPayload::Membership(membership) => {
@@ -293,6 +294,7 @@ fn apply_run(
             EntryPayload::Normal(command) => {
                 let decoded =
                     waggle_proto::log::decode_entry(&command.0).map_err(|why| Fault::undecodable(index, &why))?;
+                is_checkpoint = decoded.principal.0 == CHECKPOINT_AUTHOR;
                 #[cfg(feature = "planted-bugs")]
                 let decoded = crate::planted::bent(decoded);
                 // A panic would come again on every replica and every start. Caught, it stops this replica at this
@@ -316,6 +318,11 @@ fn apply_run(
             }
         };
         position.applied = Some(entry.log_id);
+        if is_checkpoint {
+            transaction.commit(&position)?;
+            observer.checkpoint(shard, index);
+            transaction = state.begin();
+        }
         if let Some(responder) = responder {
             answers.push((responder, outcome));
         }

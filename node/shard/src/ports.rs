@@ -81,7 +81,15 @@ pub trait ApplyObserver: Send + Sync + 'static {
 
     /// The whole state of the shard was replaced by a snapshot: derived indexes are to be rebuilt.
     fn replaced(&self, shard: ShardId);
+
+    /// The tables are the result of exactly the entry at `log_index`, whose author is [`CHECKPOINT_AUTHOR`], and stay so until
+    /// this returns.
+    fn checkpoint(&self, _shard: ShardId, _log_index: u64) {}
 }
+
+/// The author of an entry that changes nothing, and at which every replica stops for [`ApplyObserver::checkpoint`]. It needs no
+/// format, because a replica of an earlier release applies it alike.
+pub const CHECKPOINT_AUTHOR: &str = "system:checkpoint";
 
 /// An observer that looks away.
 #[derive(Clone, Copy, Debug, Default)]

@@ -5,6 +5,7 @@
 
 mod backup;
 mod ballast;
+mod damage;
 mod fault;
 mod free_space;
 mod group_commit;
@@ -19,6 +20,7 @@ mod options;
 #[cfg(feature = "planted-bugs")]
 pub mod planted;
 mod raft_log;
+mod row_sums;
 mod scrub;
 mod snapshot;
 mod state_machine;
@@ -29,6 +31,7 @@ mod usage;
 mod whole_shard;
 
 pub use backup::{put_backup_row, take_backup_row};
+pub use damage::Damage;
 pub use fault::Fault;
 pub use group_commit::OnFatal;
 pub use identity::{FORMAT, OpenError};

@@ -6,7 +6,7 @@ use waggle_domain::base::id::TenantId;
 use waggle_domain::cluster::unit::Unit;
 use waggle_domain::query::turns::decompressed_bytes;
 use waggle_domain::state::moving::{Chunk, MovedRow};
-use waggle_domain::state::tables::Key;
+use waggle_domain::state::tables::{Key, Row};
 use waggle_proto::log::{decode_row, encode_row};
 
 use crate::fault::Fault;
@@ -78,25 +78,32 @@ impl ShardView<'_> {
     pub fn proof_of(&self, unit: &Unit) -> Result<Proof, Fault> {
         let mut hasher = blake3::Hasher::new();
         let mut rows = 0_u64;
-        for family in Family::ROWS {
-            self.walk(unit, family, &[], |key, value, place| {
-                let kind = KeyKind::of(&key).row();
-                let row = decode_row(kind, value).map_err(|error| Fault::MalformedRow {
-                    key: format!("{key:?}"),
-                    detail: error.to_string(),
-                })?;
-                for part in [place, &encode_row(&row)] {
-                    hasher.update(&u64::try_from(part.len()).unwrap_or(u64::MAX).to_be_bytes());
-                    hasher.update(part);
-                }
-                rows += 1;
-                Ok(true)
-            })?;
-        }
+        self.visit_unit(unit, |place, row| {
+            for part in [place, &encode_row(row)] {
+                hasher.update(&u64::try_from(part.len()).unwrap_or(u64::MAX).to_be_bytes());
+                hasher.update(part);
+            }
+            rows += 1;
+            true
+        })?;
         Ok(Proof {
             rows,
             hash: hasher.finalize().into(),
         })
+    }
+
+    /// Visits each row of a unit with its place, until `visit` returns false.
+    pub(crate) fn visit_unit(&self, unit: &Unit, mut visit: impl FnMut(&[u8], &Row) -> bool) -> Result<(), Fault> {
+        for family in Family::ROWS {
+            self.walk(unit, family, &[], |key, value, place| {
+                let row = decode_row(KeyKind::of(&key).row(), value).map_err(|error| Fault::MalformedRow {
+                    key: format!("{key:?}"),
+                    detail: error.to_string(),
+                })?;
+                Ok(visit(place, &row))
+            })?;
+        }
+        Ok(())
     }
 
     /// Tenants of a unit that have rows here.
@@ -152,6 +159,7 @@ impl ShardView<'_> {
         }
         rows.status()
             .map_err(|error| Fault::read("read the rows of a slot", error))
+            .inspect_err(|fault| database.note_corruption(self.shard(), fault))
     }
 }
 

@@ -9,11 +9,13 @@ use std::sync::{Arc, OnceLock};
 use rocksdb::{ColumnFamily, ColumnFamilyDescriptor, DB, WriteBatch, WriteOptions};
 use waggle_domain::cluster::meta::{NodeId, ShardId};
 
+use crate::damage::Damage;
 use crate::fault::Fault;
 use crate::free_space::FreeSpace;
 use crate::identity::{self, Directory, Found, OpenError};
 use crate::key_kind::{Family, MetaKind};
 use crate::options::{Identity, StoreOptions};
+use crate::row_sums::RowSums;
 use crate::snapshot::{self, Snapshots};
 use crate::tuning::{block_cache, database_options, family_options};
 use crate::{ballast, keys, log_check};
@@ -32,6 +34,8 @@ pub struct Database {
     pub(crate) snapshots: Snapshots,
     halted: OnceLock<Fault>,
     unreadable: OnceLock<Fault>,
+    damage: Damage,
+    pub(crate) row_sums: RowSums,
     #[cfg(feature = "planted-bugs")]
     syncs: crate::planted::Syncs,
 }
@@ -70,6 +74,8 @@ impl Database {
             rocks,
             #[cfg(feature = "planted-bugs")]
             syncs: crate::planted::Syncs::open(directory.path()).expect("open the mark of syncs"),
+            damage: Damage::load(directory.path()),
+            row_sums: RowSums::default(),
             directory,
             identity,
             reserve_bytes: options.reserve_bytes,
@@ -128,7 +134,7 @@ impl Database {
         self.identity
     }
 
-    /// The data directory. Names beside `lock`, `creating`, `identity` and `db` are free for others.
+    /// The data directory. Names beside `lock`, `creating`, `identity`, `damage` and `db` are free for others.
     pub fn path(&self) -> &Path {
         self.directory.path()
     }
@@ -149,7 +155,20 @@ impl Database {
         self.unreadable.get()
     }
 
-    pub(crate) fn note_read_fault(&self, fault: &Fault) {
+    /// The replicas that a read, a write or a verification has found damaged, in this process or an earlier one.
+    pub const fn damage(&self) -> &Damage {
+        &self.damage
+    }
+
+    /// Records a checksum mismatch. Other read errors may pass, such as a lack of file descriptors, so a verification decides.
+    pub(crate) fn note_corruption(&self, shard: ShardId, fault: &Fault) {
+        if matches!(fault, Fault::Damaged { .. }) {
+            self.damage.record(shard, &fault.to_string());
+        }
+    }
+
+    pub(crate) fn note_read_fault(&self, shard: ShardId, fault: &Fault) {
+        self.note_corruption(shard, fault);
         // A malformed row is whole on the disk, so it is the same in all copies.
         let is_damage = matches!(fault, Fault::ReadFailed { .. } | Fault::Damaged { .. });
         if is_damage {
@@ -242,9 +261,14 @@ impl Database {
 
     fn write(&self, batch: WriteBatch, options: &WriteOptions, operation: &'static str) -> Result<(), Fault> {
         self.unless_halted()?;
-        self.rocks
-            .write_opt(batch, options)
-            .map_err(|error| self.halt(Fault::write(operation, error)))
+        self.rocks.write_opt(batch, options).map_err(|error| {
+            // A compaction has met a corrupt file, of whichever shard. The process will end, and its restarts are no silence.
+            if error.kind() == rocksdb::ErrorKind::Corruption && self.damage.all().is_empty() {
+                self.damage
+                    .record(ShardId::META, &format!("a compaction found corrupt data ({error})"));
+            }
+            self.halt(Fault::write(operation, error))
+        })
     }
 
     fn unless_halted(&self) -> Result<(), Fault> {

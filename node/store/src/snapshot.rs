@@ -74,6 +74,7 @@ pub(crate) fn build(
     remove(&unfinished)?;
     check_room(database, shard, &home)?;
     if let Err(fault) = write_files(database, shard, &view, &position, &unfinished) {
+        database.note_corruption(shard, &fault);
         // It may have filled the disk.
         let _ = remove(&unfinished);
         return Err(fault);
@@ -206,6 +207,7 @@ pub(crate) fn install(database: &Database, shard: ShardId, from: &Path) -> Resul
     database.write_synced(intent, "begin to install a snapshot")?;
     replace_rows(database, shard, &finished, &manifest, &position)?;
     database.snapshots.end_install();
+    database.row_sums.forget(shard);
     // One that is being written here is not finished yet, and will not be published.
     remove_others(database, &home, &[&finished, &home.join(UNFINISHED)], Duration::ZERO)?;
     Ok((position, finished))

@@ -102,7 +102,7 @@ impl ShardView<'_> {
         let Some(fault) = self.fault.get() else {
             return Ok(());
         };
-        self.rows.database.note_read_fault(fault);
+        self.rows.database.note_read_fault(self.rows.shard, fault);
         Err(fault.clone())
     }
 }

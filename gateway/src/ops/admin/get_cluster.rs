@@ -1,12 +1,20 @@
 use waggle_domain::cluster::meta::{NodeId, NodeInfo, NodeState, ReplicaState};
 
+use crate::conditions::{self, Condition};
 use crate::ops::prelude::*;
 use crate::route::STATUS_TIME_MAX;
 
 #[derive(Deserialize, JsonSchema)]
 pub(crate) struct GetCluster {}
 
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct ListConditions {}
+
 output! {
+    pub(crate) struct Conditions {
+        conditions: Vec<Condition>,
+    }
+
     #[derive(Deserialize)]
     pub struct ClusterStatus {
         cluster_id: String,
@@ -84,6 +92,18 @@ impl Operation for GetCluster {
                 .map(|info| shard(info, &placement.slots, &statuses))
                 .collect(),
         }))
+    }
+}
+
+impl Operation for ListConditions {
+    type Output = Conditions;
+    const TITLE: &str = "Cluster conditions";
+    const DESCRIPTION: &str = "What is wrong with the cluster, each with its remedy, the most severe first.";
+    const EFFECT: Effect = Effect::Read;
+
+    async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
+        let conditions = conditions::of(cx.app, &cx.app.cluster.statuses(STATUS_TIME_MAX).await);
+        Ok(Conditions { conditions }.into())
     }
 }
 

@@ -1,6 +1,6 @@
 import { useEffect } from "preact/hooks";
 import { hasStatus, request } from "../api/client.ts";
-import type { Cluster, Sites } from "../api/types.ts";
+import type { Cluster, Conditions, Sites } from "../api/types.ts";
 import { useLoad } from "../ui/async.ts";
 import { count, formatNumber } from "../ui/format.ts";
 import { Await, Empty } from "../ui/states.tsx";
@@ -9,6 +9,7 @@ import { Table } from "../ui/Table.tsx";
 const REFRESH_SECONDS = 5;
 
 const loadCluster = () => request<Cluster>("GET", "api/admin/cluster");
+const loadConditions = () => request<Conditions>("GET", "api/admin/cluster/conditions");
 const loadSites = () => request<Sites>("GET", "api/admin/sites");
 
 function usePolling<T>(load: () => Promise<T>) {
@@ -42,6 +43,10 @@ export function ClusterPage() {
                     {({ nodes, shards, format_version }) => (
                         <>
                             <section class="stack">
+                                <h2>Conditions</h2>
+                                <ConditionList />
+                            </section>
+                            <section class="stack">
                                 <h2>Nodes</h2>
                                 <Nodes nodes={nodes} />
                             </section>
@@ -64,6 +69,30 @@ export function ClusterPage() {
 const Status = ({ ok, children }: { ok: boolean; children: string }) => (
     <span class={ok ? "badge good" : "badge bad"}>{children}</span>
 );
+
+function ConditionList() {
+    return (
+        <Await value={usePolling(loadConditions)}>
+            {({ conditions }) =>
+                conditions.length === 0 ? (
+                    <p>Nothing needs attention.</p>
+                ) : (
+                    <Table label="Conditions" columns={["Severity", "Problem", "Remedy"]}>
+                        {conditions.map(({ severity, message, remedy }) => (
+                            <tr key={message}>
+                                <th scope="row">
+                                    <span class={severity === "critical" ? "badge bad" : "badge"}>{severity}</span>
+                                </th>
+                                <td>{message}</td>
+                                <td>{remedy}</td>
+                            </tr>
+                        ))}
+                    </Table>
+                )
+            }
+        </Await>
+    );
+}
 
 function Nodes({ nodes }: Pick<Cluster, "nodes">) {
     return (

@@ -45,6 +45,7 @@ export type AuditEvent = Schemas["AuditEvent"];
 export type AuditQuery = NonNullable<operations["list_audit_events"]["parameters"]["query"]>;
 export type ChainPage = Schemas["ChainPage"];
 export type Cluster = Schemas["ClusterStatus"];
+export type Conditions = Schemas["Conditions"];
 export type Sites = Schemas["Overview"];
 
 export interface Tools {

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::time::Instant;
-use waggle_domain::cluster::meta::NodeState;
+use waggle_domain::cluster::meta::{NodeId, NodeState, ShardId};
 use waggle_proto::wire;
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
 
@@ -44,6 +44,7 @@ impl Job for NodeProbes {
             (node.id, status.await)
         });
         let heard = futures::future::join_all(asked).await;
+        observe(engine, &heard);
         let those = |is_one: fn(&wire::NodeStatusReply) -> bool| {
             let told = heard.iter().filter(|(_, status)| status.as_ref().is_some_and(is_one));
             told.map(|(node, _)| *node).collect()
@@ -73,6 +74,32 @@ impl Job for NodeProbes {
     }
 }
 
+/// Tells the failure detector what the probes found, and what this node knows of itself.
+fn observe(engine: &Engine, heard: &[(NodeId, Option<wire::NodeStatusReply>)]) {
+    let (now, repair_after) = (engine.clock.monotonic(), engine.repair.upkeep().repair_after);
+    // A node of an earlier release has no findings.
+    let findings = |status: &wire::NodeStatusReply| status.findings.clone().unwrap_or_default();
+    let others = heard
+        .iter()
+        .map(|(node, status)| (*node, status.as_ref().map(findings)));
+    let own = (engine.node, Some(engine.findings()));
+    let mut monitor = engine.repair.monitor.write();
+    for (node, findings) in others.chain([own]) {
+        match findings {
+            None => monitor.silent(node, now, repair_after),
+            Some(found) => {
+                let damaged = found.damage.into_keys().map(ShardId).collect();
+                monitor.answered(
+                    node,
+                    now,
+                    damaged,
+                    found.disputed_shards.into_iter().map(ShardId).collect(),
+                );
+            }
+        }
+    }
+}
+
 /// How far our clock is ahead of most others, if most nodes say that it is wrong; else 0. Stamps never go back, so a leader whose
 /// clock is ahead by a month takes its shards along.
 fn clock_ahead(mut ahead_of: Vec<i64>) -> i64 {
@@ -92,7 +119,7 @@ fn clock_ahead(mut ahead_of: Vec<i64>) -> i64 {
 mod tests {
     use std::collections::BTreeSet;
 
-    use waggle_domain::cluster::meta::{NodeId, Replica, ReplicaState};
+    use waggle_domain::cluster::meta::{Replica, ReplicaState};
 
     use super::*;
 

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -12,7 +13,8 @@ use tokio::time::Instant;
 use tokio_stream::StreamExt as _;
 use tonic::Status;
 use waggle_domain::cluster::meta::{NodeId, NodeState, Placement, ShardId};
-use waggle_domain::cluster::placement::{self, growth};
+use waggle_domain::cluster::placement::moves::MoveState;
+use waggle_domain::cluster::placement::{self, growth, repair};
 use waggle_domain::state::tables::typed;
 use waggle_proto::wire;
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
@@ -118,7 +120,7 @@ impl Job for Leadership {
     }
 }
 
-/// Takes placements from our own replica of the meta shard.
+/// Takes placements, and whether repair is paused, from our own replica of the meta shard.
 struct LocalPlacement {
     keeper: Arc<Keeper>,
     applied: Option<u64>,
@@ -140,6 +142,10 @@ impl Job for LocalPlacement {
         let learned = engine.blocking(|engine| {
             if let Ok(Some(placement)) = engine.database.read(ShardId::META, typed::placement) {
                 engine.learn(&placement);
+            }
+            if let Ok(policy) = engine.database.read(ShardId::META, typed::cluster_policy) {
+                let is_paused = policy.resolve("repair.paused", "") == Some(1);
+                engine.repair.is_paused.store(is_paused, Ordering::Relaxed);
             }
             Ok(())
         });
@@ -220,6 +226,15 @@ impl Keeper {
     async fn host(self: &Arc<Self>) {
         let placement = self.engine.placement.load().clone();
         let node = self.engine.node;
+        let is_copying = |id| {
+            placement
+                .move_of(id)
+                .is_some_and(|known| known.state == MoveState::Copying)
+        };
+        // A move that this placement does not know yet may have begun its checksum.
+        self.engine
+            .database
+            .retain_row_sums(|id| is_copying(id) || id.0 >= placement.next_move);
         let held = self.hosted.all();
         for (shard, replica) in placement.replicas_on(node) {
             // One that is in the list and does not run could not be started in an earlier round.
@@ -370,7 +385,16 @@ impl Keeper {
     /// What the placement becomes. Only the leader of the meta shard decides.
     fn decide(&self, now: &Placement) -> Option<Placement> {
         let health = |node| fitness::health(&self.engine, node);
-        placement::next(now, &health).or_else(|| placement::rebalance(now, health))
+        let monitor = self.engine.repair.monitor.read().clone();
+        let next = repair::decide(
+            now,
+            &health,
+            &monitor,
+            self.engine.repair.is_paused.load(Ordering::Relaxed),
+        );
+        #[cfg(feature = "planted-bugs")]
+        let next = next.map(|next| super::planted::remove_before_add(now, next, &monitor));
+        next
     }
 
     fn note_leaders(&self) {

@@ -15,14 +15,13 @@ use waggle_proto::wire::meta_service_client::MetaServiceClient;
 use waggle_shard::{Follower, Member, Role, ShardHandle, Status};
 
 use super::heir::{READY_TIME_MAX, hand_over};
+use crate::engine::repair::LAG_MAX;
 use crate::engine::{Engine, fitness};
 
 /// Shards that are looked after at the same time.
 const AT_ONCE: usize = 16;
 /// Longest time of one step.
 const STEP_TIME_MAX: Duration = Duration::from_secs(10);
-/// A replica that lacks no more entries than this has the log, for all purposes of voting.
-const LAG_MAX: u64 = 256;
 /// A follower that acknowledged nothing for this long is not given an office.
 const SILENT_MAX: Duration = Duration::from_millis(1_000);
 /// How long a node that stops waits for others to say whether they would lead.
@@ -203,6 +202,7 @@ pub(crate) async fn give_away(engine: &Arc<Engine>, placement: &Placement, most:
     let stands_still = fitness::stands_still(engine);
     let mut heirs = Heirs::new(engine, placement);
     let mut handed: Vec<(ShardHandle, u64)> = Vec::new();
+    let mut is_urgent = stands_still;
     for handle in engine.shards.handles().into_iter().filter(ShardHandle::leads) {
         if handed.len() >= most {
             break;
@@ -219,6 +219,13 @@ pub(crate) async fn give_away(engine: &Arc<Engine>, placement: &Placement, most:
             if may_lead && heirs.takes(replica.node).await {
                 fit.push(replica.id);
             }
+        }
+        if engine.stands_aside(&handle) {
+            // It serves nobody meanwhile, so any sound voter is better, and none is waited for.
+            let sound = engine.sound_successors(&handle);
+            fit.retain(|replica| sound.contains(replica));
+            fit = if fit.is_empty() { sound } else { fit };
+            is_urgent = true;
         }
         if fit.is_empty() {
             continue;
@@ -244,7 +251,7 @@ pub(crate) async fn give_away(engine: &Arc<Engine>, placement: &Placement, most:
         handed.extend(heir.map(|heir| (handle, heir)));
     }
     let count = handed.len();
-    let ready_by = if stands_still { Instant::now() } else { ready_by() };
+    let ready_by = if is_urgent { Instant::now() } else { ready_by() };
     // Side by side: where the disk stands still, none of them hears that it has worked.
     stream::iter(handed)
         .map(|(handle, heir)| async move {

@@ -16,6 +16,7 @@ use futures::stream::FuturesUnordered;
 use tokio::sync::watch::Receiver;
 use tokio::time::Instant;
 use tonic::Status;
+use waggle_domain::base::format::FormatVersion;
 use waggle_domain::cluster::meta::{Placement, ShardId};
 use waggle_domain::cluster::placement::Refused;
 use waggle_domain::cluster::placement::moves::{self, Move, MoveState, with_measured};
@@ -39,10 +40,6 @@ const ROUND_EVERY: Duration = Duration::from_millis(100);
 const GRACE_POLL: Duration = Duration::from_secs(2);
 /// Writes wait at most this long; then the move is given up.
 const FREEZE_MAX: Duration = Duration::from_secs(2);
-/// The part of it that may go into comparing rows.
-const PROOF_MAX: Duration = Duration::from_millis(1_500);
-/// So many rows are compared in a moment on any machine.
-const UNTRIED_ROWS_MAX: u64 = 50_000;
 /// Changes that may still be missing when writes are stopped.
 const LAG_MAX: u64 = 256;
 /// Changes that a source notes at most: a move that cannot keep up is given up.
@@ -158,10 +155,7 @@ async fn try_copy(engine: &Arc<Engine>, known: &Move) -> Result<(), Status> {
         if !pulled.copied || pulled.lag > LAG_MAX {
             return Ok(());
         }
-        if pulled.rows > UNTRIED_ROWS_MAX && !engine.moves.seen(known.id).tried {
-            try_proof(engine, known, &pulled).await?;
-            engine.moves.note(known.id, |seen| seen.tried = true);
-            // What was written meanwhile is copied before writes have to wait.
+        if is_summed(engine) && !prepare_proofs(engine, known).await? {
             return Ok(());
         }
     }
@@ -185,21 +179,17 @@ fn check_notes(noted: u64) -> Result<(), Status> {
     Err(CallError::invalid("move", "writes arrive faster than they can be copied").into())
 }
 
-/// How long the rows of a large unit take to be compared. If it is too long, that is known before any write has waited for it.
-async fn try_proof(engine: &Arc<Engine>, known: &Move, pulled: &PullMoveReply) -> Result<(), Status> {
-    engine.moves.note(known.id, |seen| seen.step = "trying the proof");
-    let proof = prove(engine, known, known.target, Some(pulled.noted));
-    // Not tried again when it takes longer: it goes on at the target, and each further one would slow down the reads there.
-    if let Ok(proved) = tokio::time::timeout(PROOF_MAX, proof).await {
-        return proved.map(|_| ());
-    }
-    let why = format!(
-        "comparing its {} rows at source and target takes longer than {} ms, and writes may be blocked for only {} s",
-        pulled.rows,
-        PROOF_MAX.as_millis(),
-        FREEZE_MAX.as_secs()
-    );
-    Err(CallError::invalid("move", why).into())
+/// Before format 5, a node of an earlier release may take part, and both ends hash all rows during the freeze.
+fn is_summed(engine: &Engine) -> bool {
+    engine.placement.load().may_use(FormatVersion::FIFTH)
+}
+
+/// Whether both ends have their running checksum. They scan for it while writes go on.
+async fn prepare_proofs(engine: &Arc<Engine>, known: &Move) -> Result<bool, Status> {
+    engine.moves.note(known.id, |seen| seen.step = "hashing");
+    let prepare = |shard| ask_for_proof(engine, known, shard, None, true);
+    let (at_source, at_target) = tokio::try_join!(prepare(known.source), prepare(known.target))?;
+    Ok(!at_source.hash.is_empty() && !at_target.hash.is_empty())
 }
 
 /// From the freeze to the commit.
@@ -214,14 +204,18 @@ async fn switch(engine: &Arc<Engine>, known: &Move) -> Result<(), Status> {
         }
     };
     says("proving");
+    let was_summed = is_summed(engine);
     // At once, because writes wait for it. Nothing is noted any more since the freeze.
     let (at_source, at_target) = tokio::try_join!(
-        prove(engine, known, known.source, None),
-        prove(engine, known, known.target, Some(pulled.noted)),
+        ask_for_proof(engine, known, known.source, None, false),
+        ask_for_proof(engine, known, known.target, Some(pulled.noted), false),
     )?;
     if at_source.noted != pulled.noted {
         // The rows came from a leader that was behind.
         return Err(Status::unavailable("the target is missing the latest rows"));
+    }
+    if is_summed(engine) != was_summed {
+        return Err(Status::unavailable("the format changed between the two checksums"));
     }
     let evidence = evidence(&at_source, &at_target)?;
     check_stamps(&at_source, &at_target, engine.clock.wall())?;
@@ -346,17 +340,20 @@ async fn pull(engine: &Arc<Engine>, known: &Move) -> Result<PullMoveReply, Statu
     Ok(pulled)
 }
 
-async fn prove(
+async fn ask_for_proof(
     engine: &Arc<Engine>,
     known: &Move,
     shard: ShardId,
     noted: Option<u64>,
+    prepare: bool,
 ) -> Result<ProveMoveReply, Status> {
     let request = ProveMoveRequest {
         shard: shard.0,
         id: known.id.0,
         unit: Some(wire::unit(&known.unit)),
         noted,
+        is_summed: is_summed(engine),
+        prepare,
     };
     at_leader(
         engine,

@@ -25,7 +25,7 @@ use waggle_proto::wire::{
     StepMoveReply, StepMoveRequest,
 };
 use waggle_shard::Proposal;
-use waggle_store::{Fault, ShardView};
+use waggle_store::{Fault, Proof, ShardView};
 
 use crate::engine::Engine;
 use crate::engine::peers::{ClusterClient, elsewhere};
@@ -42,6 +42,8 @@ const ASK_TIME_MAX: Duration = Duration::from_secs(3);
 const ASK_AGAIN: Duration = Duration::from_millis(20);
 /// How long a step waits for this node to hear of the decision that it rests on.
 const HEAR_TIME_MAX: Duration = Duration::from_millis(500);
+/// Enough to scan a small unit, so that its move needs no further round.
+const SCAN_WAIT_MAX: Duration = Duration::from_millis(200);
 /// Longest time of one step.
 const STEP_TIME_MAX: Duration = Duration::from_secs(5);
 
@@ -364,6 +366,17 @@ fn pulled(reached: &Progress, lag: u64, at_end: bool) -> PullMoveReply {
 pub(crate) async fn prove_here(engine: &Arc<Engine>, request: ProveMoveRequest) -> Result<ProveMoveReply, CallError> {
     let (id, unit, shard) = (MoveId(request.id), wire::unit_of(request.unit)?, ShardId(request.shard));
     engine.shard(shard)?.linearizable_read(STEP_TIME_MAX).await?;
+    if request.is_summed {
+        let sum = running_sum(engine, shard, id, &unit).await?;
+        if request.prepare {
+            let hash = sum.map(|sum| sum.hash.to_vec()).unwrap_or_default();
+            return Ok(ProveMoveReply {
+                hash,
+                ..ProveMoveReply::default()
+            });
+        }
+    }
+    let database = Arc::clone(&engine.database);
     read(engine, shard, move |view| {
         let noted = match (phase_of(view, id, &unit)?, request.noted) {
             (Phase::Frozen { noted, .. } | Phase::Fenced { noted, .. }, None) => noted,
@@ -374,7 +387,12 @@ pub(crate) async fn prove_here(engine: &Arc<Engine>, request: ProveMoveRequest) 
             }
             _ => return Err(not_yet(id)),
         };
-        let proof = view.proof_of(&unit).map_err(|fault| failed(&fault))?;
+        let proof = if request.is_summed {
+            // In these phases the rows no longer change, so the checksum of now is that of the view.
+            database.row_sum(shard, id).ok_or_else(|| not_yet(id))?
+        } else {
+            view.proof_of(&unit).map_err(|fault| failed(&fault))?
+        };
         let stamp = typed::last_stamp(view);
         Ok(ProveMoveReply {
             rows: proof.rows,
@@ -385,4 +403,20 @@ pub(crate) async fn prove_here(engine: &Arc<Engine>, request: ProveMoveRequest) 
         })
     })
     .await
+}
+
+/// Starts the running checksum of a move if need be, and waits a moment for its scan.
+async fn running_sum(
+    engine: &Arc<Engine>,
+    shard: ShardId,
+    id: MoveId,
+    unit: &Unit,
+) -> Result<Option<Proof>, CallError> {
+    // It holds the engine, so that a node which stops waits for it. The scan outlasts this call.
+    let (held, unit) = (Arc::clone(engine), unit.clone());
+    let scan = tokio::task::spawn_blocking(move || held.database.begin_row_sum(shard, id, &unit));
+    if let Ok(Ok(Err(fault))) = tokio::time::timeout(SCAN_WAIT_MAX, scan).await {
+        return Err(failed(&fault));
+    }
+    Ok(engine.database.row_sum(shard, id))
 }

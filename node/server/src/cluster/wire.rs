@@ -3,8 +3,8 @@
 //! come back in any order and are told apart by their number.
 
 use std::collections::{HashMap, VecDeque};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -21,6 +21,7 @@ use waggle_proto::wire::{ReplicaAnswer, ReplicaFrame};
 use waggle_shard::{Frame, SnapshotFiles, Target, Wire, WireError};
 
 use super::{Peers, snapshots};
+use crate::engine::Engine;
 
 /// Messages that wait for room in one stream.
 const FRAMES_WAITING_MAX: usize = 4_096;
@@ -42,6 +43,8 @@ pub(crate) struct GrpcWire {
     tasks: Tasks,
     /// At most one snapshot leaves the node at a time.
     sending: Arc<Semaphore>,
+    /// Set once the node has started.
+    pub(crate) engine: OnceLock<Weak<Engine>>,
 }
 
 type Answer = oneshot::Receiver<Result<Bytes, WireError>>;
@@ -85,6 +88,7 @@ impl GrpcWire {
             links: Mutex::new(HashMap::new()),
             tasks,
             sending: Arc::new(Semaphore::new(1)),
+            engine: OnceLock::new(),
         }
     }
 
@@ -300,6 +304,11 @@ impl Wire for GrpcWire {
         files: SnapshotFiles,
         timeout: Duration,
     ) -> BoxFuture<'static, Result<Bytes, WireError>> {
+        let engine = self.engine.get().and_then(Weak::upgrade);
+        if engine.is_some_and(|engine| engine.shard(target.shard).is_err()) {
+            let why = "this replica is damaged or has left, so its successor sends the snapshot";
+            return Box::pin(async { Err(WireError::Unreachable(why.to_owned())) });
+        }
         let (peers, sending, target) = (Arc::clone(&self.peers), Arc::clone(&self.sending), target.clone());
         let link = self.link(target.member.node());
         Box::pin(async move {

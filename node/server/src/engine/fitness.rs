@@ -26,7 +26,7 @@ pub(crate) fn stands_still(engine: &Engine) -> bool {
 pub(crate) fn is_unfit(engine: &Engine) -> bool {
     let mut since = engine.unfit_at.lock();
     // Another copy is whole.
-    let is_damaged = engine.database.unreadable().is_some();
+    let is_damaged = engine.database.unreadable().is_some() || !engine.database.damage().all().is_empty();
     let is_off = engine.clock_ahead_ms.load(Ordering::Relaxed) != 0;
     if is_damaged || is_off || stands_still(engine) || engine.database.is_below_reserve().unwrap_or(true) {
         *since = Some(Instant::now());
@@ -44,7 +44,9 @@ pub(crate) fn is_too_small(engine: &Engine) -> bool {
 
 /// What the leader of the meta shard knows of a node, itself included, when it looks for a place for a replica.
 pub(crate) fn health(engine: &Engine, node: NodeId) -> Health {
-    match engine.disks.read().health(node) {
+    let health = engine.disks.read().health(node);
+    match health {
+        Health::Able if engine.repair.monitor.read().is_damaged(node) => Health::Small,
         Health::Able if node == engine.node && is_too_small(engine) => Health::Small,
         Health::Able if node == engine.node && engine.database.is_below_reserve().unwrap_or(true) => Health::Full,
         health => health,

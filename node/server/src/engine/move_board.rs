@@ -18,8 +18,6 @@ pub(crate) struct Seen {
     pub(crate) rows: u64,
     pub(crate) lag: u64,
     pub(crate) step: &'static str,
-    /// Comparing all rows was tried, and is fast enough.
-    pub(crate) tried: bool,
     pub(crate) frozen: Option<Instant>,
     pub(crate) frozen_ms: u64,
     pub(crate) activated: bool,

@@ -5,13 +5,14 @@ use std::time::Duration;
 
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::Principal;
+use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::{Placement, ShardId};
 use waggle_domain::cluster::placement::upgrade;
 use waggle_domain::state::command::Command;
 use waggle_domain::state::min_format::upgrade_required;
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::typed;
-use waggle_shard::{Proposal, Proposed};
+use waggle_shard::{CHECKPOINT_AUTHOR, Proposal, Proposed};
 
 use super::{Engine, SYSTEM};
 use crate::error::CallError;
@@ -83,6 +84,24 @@ impl Engine {
             Outcome::Rejected(rejection) => Err(rejection.into()),
             _ => Ok(()),
         }
+    }
+
+    /// Appends the entry at which every replica of a shard hashes its rows, unless this replica is still busy with one. Returns its
+    /// index.
+    pub(crate) async fn begin_verification(self: &Arc<Self>, shard: ShardId) -> Result<u64, CallError> {
+        let mut running = self.verifier.running().into_iter();
+        if let Some(run) = running.rfind(|run| run.shard == shard) {
+            return Ok(run.log_index);
+        }
+        let proposal = Proposal {
+            principal: Principal(CHECKPOINT_AUTHOR.to_owned()),
+            request: None,
+            command: Command::ExpireRequests { before: Millis(0) },
+        };
+        Ok(self
+            .propose(shard, proposal, self.options.call_time_max)
+            .await?
+            .log_index)
     }
 
     /// Finalizes the newest format if this node is the whole cluster.

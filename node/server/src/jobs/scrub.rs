@@ -196,6 +196,9 @@ impl Progress {
                 return Err(format!("the log of {shard} is being purged"));
             }
         }
+        engine
+            .verifier
+            .cancel_all("an erasure had to remove the rows that it was reading");
         Ok(engine.database.begin_scrub(&tenant, shards))
     }
 }

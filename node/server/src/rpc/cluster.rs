@@ -232,7 +232,7 @@ impl ClusterService for ClusterCalls {
             *engine.too_small_at.lock() = Some(Instant::now());
         }
         let arrived = arrived?;
-        let handle = self.engine.shard(arrived.shard)?;
+        let handle = self.engine.replica(arrived.shard)?;
         if handle.replica() != arrived.replica {
             return Err(CallError::rejected("validation_failed", "the snapshot is for another replica").into());
         }

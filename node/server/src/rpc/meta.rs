@@ -427,6 +427,13 @@ impl MetaService for MetaCalls {
         let (engine, jobs) = (Arc::clone(&self.engine), self.jobs.all());
         let status = tokio::task::spawn_blocking(move || crate::status::of(&engine, jobs)).await;
         let status = status.map_err(|failed| CallError::halted("look at the node", &failed))?;
+        let findings = self.engine.findings();
+        let damaged: Vec<String> = findings
+            .damage
+            .keys()
+            .map(|shard| ShardId(*shard).to_string())
+            .collect();
+        let damage = (!damaged.is_empty()).then(|| format!("damage: found in {}", damaged.join(", ")));
         Ok(Response::new(NodeStatusReply {
             node_id: status.node.0,
             version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -435,7 +442,7 @@ impl MetaService for MetaCalls {
             disk_free_bytes: status.disk_free_bytes,
             disk_total_bytes: status.disk_total_bytes,
             read_only: status.read_only,
-            degraded: status.degraded(),
+            degraded: status.degraded().into_iter().chain(damage).collect(),
             encoder_queue: u64::try_from(status.encoder_queue).unwrap_or(u64::MAX),
             encoder_kernel: status.encoder_kernel.clone(),
             encoder_model: status.encoder_model.clone(),
@@ -446,6 +453,7 @@ impl MetaService for MetaCalls {
             too_small: crate::engine::fitness::is_too_small(&self.engine),
             wall_ms: self.engine.clock.wall().0,
             address: self.engine.address.clone(),
+            findings: Some(findings),
         }))
     }
 }

@@ -271,7 +271,7 @@ pub(super) async fn transfer_leader(
     engine: &Arc<Engine>,
     request: TransferLeaderRequest,
 ) -> Result<TransferLeaderReply, CallError> {
-    let shard = engine.shard(ShardId(request.shard))?;
+    let shard = engine.replica(ShardId(request.shard))?;
     let status = shard.status();
     if !shard.leads() {
         let leader = status.leader.map_or(0, |(_, member)| member.node);
@@ -316,11 +316,12 @@ pub(super) async fn transfer_leader(
     })
 }
 
+/// For gateways of earlier releases, which compare replicas while nobody writes.
 pub(super) async fn shard_digest(
     engine: &Arc<Engine>,
     request: ShardDigestRequest,
 ) -> Result<ShardDigestReply, CallError> {
-    let shard = engine.shard(ShardId(request.shard))?;
+    let shard = engine.replica(ShardId(request.shard))?;
     let deadline = tokio::time::Instant::now() + DIGEST_WAIT_MAX;
     while shard.status().applied_index.unwrap_or(0) < request.applied_index_min {
         if tokio::time::Instant::now() >= deadline {
@@ -334,21 +335,12 @@ pub(super) async fn shard_digest(
     let id = shard.shard();
     let (digest, applied) = engine
         .blocking(move |engine| {
-            // The same before and after: the digest is that of this entry and no other.
-            for _ in 0..TRIES_MAX {
-                let before = engine.database.applied_state(id);
-                let digest = engine.database.digest(id);
-                let after = engine.database.applied_state(id);
-                let failed = |fault: waggle_store::Fault| CallError::unreadable("hash the rows of a shard", &fault);
-                let (before, digest, after) =
-                    (before.map_err(failed)?, digest.map_err(failed)?, after.map_err(failed)?);
-                if before == after {
-                    return Ok((digest, after));
-                }
-            }
-            Err(CallError::unavailable(
-                "the shard is written to all the time; ask when it rests",
-                Duration::from_secs(1),
+            let failed = |fault| CallError::unreadable("hash the rows of a shard", &fault);
+            let view = engine.database.view(id);
+            let digest = view.digest(&mut || !engine.ending.is_cancelled()).map_err(failed)?;
+            Ok((
+                digest.ok_or_else(|| CallError::not_leader(0))?,
+                view.applied_state().map_err(failed)?,
             ))
         })
         .await?;

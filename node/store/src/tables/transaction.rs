@@ -14,6 +14,7 @@ use crate::fault::Fault;
 use crate::key_kind::{Family, KeyKind, MetaKind};
 use crate::keys::{self, encode_key};
 use crate::open::Database;
+use crate::row_sums::{Running, Sum};
 
 /// Stored rows that a transaction remembers.
 const ROWS_REMEMBERED_MAX: usize = 256;
@@ -82,6 +83,12 @@ impl ShardTransaction<'_> {
     /// Writes rows and applied state in one batch (I-03), not synced: the Raft log repeats what a crash takes away. The
     /// log batches of the same entries must have been written before.
     pub fn commit(self, applied_state: &[u8]) -> Result<(), Fault> {
+        let (database, shard) = (self.stored.database, self.stored.shard);
+        self.commit_unnoted(applied_state)
+            .inspect_err(|fault| database.note_corruption(shard, fault))
+    }
+
+    fn commit_unnoted(self, applied_state: &[u8]) -> Result<(), Fault> {
         self.check()?;
         let database = self.stored.database;
         let mut batch = WriteBatch::new();
@@ -100,7 +107,32 @@ impl ShardTransaction<'_> {
         }
         let meta = keys::meta_key(self.stored.shard, MetaKind::Applied);
         batch.put_cf(database.family(Family::RaftMeta)?, meta, applied_state);
-        database.write_unsynced(batch, "apply entries")
+        let sums = database.row_sums.hold();
+        let running = sums.iter().filter(|((shard, _), _)| *shard == self.stored.shard);
+        for (_, sum) in running {
+            sum.add(self.difference(sum)?);
+        }
+        database.write_unsynced(batch, "apply entries")?;
+        drop(sums);
+        if self.written.gone.iter().any(|area| matches!(area, Area::Unit(_))) {
+            database.row_sums.forget(self.stored.shard);
+        }
+        Ok(())
+    }
+
+    /// What the written rows change in a running checksum.
+    fn difference(&self, running: &Running) -> Result<Sum, Fault> {
+        let mut difference = Sum::default();
+        for (bytes, write) in self.written.rows.iter().filter(|(_, write)| running.covers(&write.key)) {
+            let place = bytes.get(keys::SHARD_BYTES..).unwrap_or_default();
+            if let Some(old) = self.stored.get(&write.key, bytes)? {
+                difference.add(Sum::of(place, &old).negated());
+            }
+            if let Some(new) = &write.row {
+                difference.add(Sum::of(place, new));
+            }
+        }
+        Ok(difference)
     }
 }
 

@@ -1,0 +1,232 @@
+//! What is wrong with the cluster: the one list behind `waggle status`, Studio and the gauge `waggle_condition`.
+
+mod replicas;
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::{NodeId, NodeState, ShardId};
+use waggle_proto::wire;
+
+use crate::model::{output, time};
+use crate::state::App;
+pub(crate) use replicas::{under_replicated, unreached};
+
+const CERTIFICATE_NOTICE: i64 = 14 * Millis::DAY;
+/// A daily backup may be two hours late.
+const BACKUP_AGE_MAX: i64 = 26 * 3_600 * Millis::SECOND;
+/// A message names this many shards, and counts the rest.
+const NAMED_MAX: usize = 10;
+
+/// How soon an operator should act.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Severity {
+    Critical,
+    #[default]
+    #[serde(other)]
+    Warning,
+}
+
+output! {
+    #[derive(Deserialize)]
+    #[non_exhaustive]
+    pub struct Condition {
+        /// Stable, and the `name` label of `waggle_condition`.
+        name: String,
+        severity: Severity,
+        message: String,
+        remedy: String,
+    }
+}
+
+/// A kind of condition.
+#[derive(Clone, Copy)]
+struct Kind(&'static str, Severity);
+
+macro_rules! kinds {
+    ($($constant:ident = $name:literal $severity:ident,)*) => {
+        $(const $constant: Kind = Kind($name, Severity::$severity);)*
+        const KINDS: &[Kind] = &[$($constant),*];
+    };
+}
+
+kinds! {
+    SHARD_UNAVAILABLE = "shard_unavailable" Critical,
+    REPLICA_DAMAGED = "replica_damaged" Critical,
+    REPLICAS_DISAGREE = "replicas_disagree" Critical,
+    NO_SPARE_NODE = "no_spare_node" Critical,
+    CERTIFICATE_EXPIRED = "certificate_expired" Critical,
+    REDUNDANCY_LOST = "redundancy_lost" Warning,
+    UNDER_REPLICATED = "under_replicated" Warning,
+    NODE_UNREACHABLE = "node_unreachable" Warning,
+    NODE_DAMAGED = "node_damaged" Warning,
+    NODE_DEGRADED = "node_degraded" Warning,
+    REPAIR_PAUSED = "repair_paused" Warning,
+    ZONE_MAJORITY = "zone_majority" Warning,
+    CERTIFICATE_EXPIRING = "certificate_expiring" Warning,
+    BACKUP_MISSING = "backup_missing" Warning,
+    BACKUP_OLD = "backup_old" Warning,
+    GATEWAY_WARNING = "gateway_warning" Warning,
+}
+
+impl Kind {
+    fn with(self, message: impl Into<String>, remedy: impl Into<String>) -> Condition {
+        Condition {
+            name: self.0.to_owned(),
+            severity: self.1,
+            message: message.into(),
+            remedy: remedy.into(),
+        }
+    }
+}
+
+type Statuses = [(NodeId, Option<wire::NodeStatusReply>)];
+
+/// The placement, and what the nodes have just answered.
+struct Cluster<'a> {
+    placement: &'a wire::Placement,
+    statuses: &'a Statuses,
+}
+
+impl Cluster<'_> {
+    fn status(&self, node: u64) -> Option<&wire::NodeStatusReply> {
+        self.statuses.iter().find(|(known, _)| known.0 == node)?.1.as_ref()
+    }
+
+    fn findings(&self) -> impl Iterator<Item = (NodeId, &wire::NodeFindings)> {
+        let present = self.nodes().map(|node| node.id);
+        present.filter_map(|node| Some((NodeId(node), self.status(node)?.findings.as_ref()?)))
+    }
+
+    fn nodes(&self) -> impl Iterator<Item = &wire::NodeInfo> {
+        self.placement
+            .nodes
+            .iter()
+            .filter(|node| !has_state(node, NodeState::Gone))
+    }
+}
+
+fn has_state(node: &wire::NodeInfo, state: NodeState) -> bool {
+    node.state == u32::from(state.number())
+}
+
+fn shard_names(shards: &[u32]) -> String {
+    let named: Vec<String> = shards
+        .iter()
+        .take(NAMED_MAX)
+        .map(|shard| ShardId(*shard).to_string())
+        .collect();
+    match shards.len().saturating_sub(NAMED_MAX) {
+        0 => named.join(", "),
+        more => format!("{} and {more} more", named.join(", ")),
+    }
+}
+
+/// Critical ones first.
+pub(crate) fn of(app: &App, statuses: &Statuses) -> Vec<Condition> {
+    let now = app.clock.wall();
+    let mut all = match app.cluster.known_placement() {
+        Some(placement) => of_cluster(
+            &Cluster {
+                placement: &placement,
+                statuses,
+            },
+            now,
+        ),
+        None => vec![SHARD_UNAVAILABLE.with(
+            "this gateway has reached no node",
+            "start the nodes, and check gateway.nodes, the network and the certificates",
+        )],
+    };
+    all.extend(certificates(
+        "this gateway",
+        &waggle_config::certificates::expiries(),
+        now,
+    ));
+    for warning in crate::oauth::warnings(app) {
+        all.push(match warning.rsplit_once("; ") {
+            Some((message, remedy)) => GATEWAY_WARNING.with(message, remedy),
+            None => GATEWAY_WARNING.with(warning, "check this gateway's configuration"),
+        });
+    }
+    all.sort_by_key(|condition| condition.severity);
+    all
+}
+
+fn of_cluster(cluster: &Cluster<'_>, now: Millis) -> Vec<Condition> {
+    let mut all = replicas::conditions(cluster);
+    for info in cluster.nodes() {
+        let (node, id) = (NodeId(info.id), info.id);
+        let Some(status) = cluster.status(id) else {
+            all.push(NODE_UNREACHABLE.with(
+                format!("{node} does not answer, and no erasure completes without it"),
+                format!(
+                    "start it, and check its log and certificate; if it is lost, run `waggle nodes decommission {id}`"
+                ),
+            ));
+            continue;
+        };
+        // Damage has conditions of its own.
+        for reason in status.degraded.iter().filter(|reason| !reason.starts_with("damage: ")) {
+            let remedy = "see its log, and `waggle explain failures`";
+            all.push(NODE_DEGRADED.with(format!("{node} degraded: {reason}"), remedy));
+        }
+    }
+    for (node, findings) in cluster.findings() {
+        all.extend(certificates(&node.to_string(), &findings.certificates, now));
+    }
+    all.extend(backup(cluster, now));
+    all
+}
+
+fn certificates(owner: &str, expiries: &BTreeMap<String, i64>, now: Millis) -> impl Iterator<Item = Condition> {
+    let ending = expiries.iter().filter(move |(_, at)| **at - now.0 < CERTIFICATE_NOTICE);
+    ending.map(move |(kind, at)| {
+        let (what, remedy) = match kind.as_str() {
+            "authority" => (
+                "CA certificate",
+                "replace the CA, as `waggle explain certificates` describes",
+            ),
+            "https" => ("HTTPS certificate", "renew it with its issuer, and replace the files"),
+            _ => (
+                "certificate",
+                "run `waggle cert renew --all`, and copy the files to their machines",
+            ),
+        };
+        let (kind, verb) = if *at > now.0 {
+            (CERTIFICATE_EXPIRING, "expires")
+        } else {
+            (CERTIFICATE_EXPIRED, "expired")
+        };
+        kind.with(format!("the {what} of {owner} {verb} at {}", time(*at)), remedy)
+    })
+}
+
+fn backup(cluster: &Cluster<'_>, now: Millis) -> Option<Condition> {
+    let remedy = "run `waggle backup create`, and check its schedule and the log of that process";
+    let created = cluster.placement.nodes.iter().map(|node| node.joined_at).min()?;
+    match cluster.findings().map(|(_, findings)| findings.last_backup_at).max()? {
+        last if now.0 - last.max(created) <= BACKUP_AGE_MAX => None,
+        0 => Some(BACKUP_MISSING.with("this cluster has never had a complete backup", remedy)),
+        last => Some(BACKUP_OLD.with(format!("the last complete backup began at {}", time(last)), remedy)),
+    }
+}
+
+pub(crate) fn set_gauges(conditions: &[Condition]) {
+    for Kind(name, severity) in KINDS {
+        let severity = if *severity == Severity::Critical {
+            "critical"
+        } else {
+            "warning"
+        };
+        let count = conditions.iter().filter(|condition| condition.name == *name).count();
+        metrics::gauge!("waggle_condition", "name" => *name, "severity" => severity).set(count as f64);
+    }
+}
+
+#[cfg(test)]
+mod tests;

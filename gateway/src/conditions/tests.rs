@@ -1,0 +1,92 @@
+use super::*;
+
+const NOW: Millis = Millis(100 * Millis::DAY);
+
+/// Nodes in these zones, of which the first three hold one shard. `change` edits what each answers.
+fn names(zones: &[&str], change: impl Fn(u64, &mut Option<wire::NodeFindings>)) -> Vec<String> {
+    let node = |(id, zone): (u64, &&str)| wire::NodeInfo {
+        id,
+        zone: (*zone).to_owned(),
+        state: 1,
+        ..Default::default()
+    };
+    let replicas = (1..=3).map(|id| wire::Replica { id, node: id, state: 2 }).collect();
+    let placement = wire::Placement {
+        nodes: (1..).zip(zones).map(node).collect(),
+        shards: vec![wire::ShardReplicas { shard: 1, replicas }],
+        replication: 3,
+        ..Default::default()
+    };
+    let answer = |node: &wire::NodeInfo| {
+        let mut findings = Some(wire::NodeFindings {
+            last_backup_at: NOW.0,
+            ..Default::default()
+        });
+        change(node.id, &mut findings);
+        let shards = Vec::from_iter((node.id <= 3).then(|| wire::ShardStatus {
+            shard: 1,
+            ..Default::default()
+        }));
+        (
+            NodeId(node.id),
+            findings.is_some().then(|| wire::NodeStatusReply {
+                shards,
+                findings,
+                ..Default::default()
+            }),
+        )
+    };
+    let statuses: Vec<_> = placement.nodes.iter().map(answer).collect();
+    let found = of_cluster(
+        &Cluster {
+            placement: &placement,
+            statuses: &statuses,
+        },
+        NOW,
+    );
+    assert!(found.iter().all(|condition| !condition.remedy.is_empty()));
+    found.into_iter().map(|condition| condition.name).collect()
+}
+
+#[test]
+fn a_silent_node_is_critical_only_without_a_spare_or_a_quorum() {
+    let down = |most: u64| move |node, findings: &mut Option<_>| _ = findings.take_if(|_| node <= most);
+    assert!(names(&["a", "b", "c"], down(0)).is_empty());
+    assert_eq!(
+        names(&["a", "b", "c", "a"], down(1)),
+        ["redundancy_lost", "node_unreachable"]
+    );
+    assert_eq!(names(&["a", "b", "c"], down(1)), ["no_spare_node", "node_unreachable"]);
+    assert_eq!(names(&["a", "b", "c", "a"], down(2))[0], "shard_unavailable");
+}
+
+#[test]
+fn findings_become_conditions() {
+    let at = |at: u64, change: fn(&mut wire::NodeFindings)| {
+        names(&["", "", "", ""], |node, findings| {
+            findings.iter_mut().filter(|_| at == 0 || at == node).for_each(change)
+        })
+    };
+    let damage: fn(&mut wire::NodeFindings) = |found| _ = found.damage.insert(1, "a checksum".to_owned());
+    assert_eq!(at(2, damage), ["redundancy_lost", "replica_damaged"]);
+    assert_eq!(at(4, damage), ["node_damaged"]);
+    assert_eq!(at(1, |found| found.disputed_shards.push(1)), ["replicas_disagree"]);
+    assert_eq!(at(1, |found| found.is_repair_paused = true), ["repair_paused"]);
+    assert!(at(1, |found| found.last_backup_at = 0).is_empty());
+    assert_eq!(at(0, |found| found.last_backup_at = 0), ["backup_missing"]);
+    assert_eq!(at(0, |found| found.last_backup_at -= 2 * Millis::DAY), ["backup_old"]);
+    assert_eq!(
+        at(1, |found| _ = found.certificates.insert("own".to_owned(), NOW.0 + 1)),
+        ["certificate_expiring"]
+    );
+    assert_eq!(
+        at(1, |found| _ = found.certificates.insert("own".to_owned(), NOW.0 - 1)),
+        ["certificate_expired"]
+    );
+}
+
+#[test]
+fn a_zone_with_a_majority_is_reported_once_there_are_two_zones() {
+    assert_eq!(names(&["east", "east", "west"], |_, _| ()), ["zone_majority"]);
+    assert!(names(&["east", "east", "east"], |_, _| ()).is_empty());
+}

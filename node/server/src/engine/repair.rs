@@ -1,0 +1,73 @@
+//! What a node contributes to repair: its findings, its view of the other nodes, and when a damaged replica stands aside.
+
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use parking_lot::RwLock;
+use waggle_domain::cluster::meta::{NodeId, ShardId};
+use waggle_domain::cluster::placement::repair::Monitor;
+use waggle_proto::wire::NodeFindings;
+use waggle_shard::ShardHandle;
+
+use super::Engine;
+
+/// A follower that lacks no more entries than this can take over at once.
+pub(crate) const LAG_MAX: u64 = 256;
+
+/// `node.repair_after` and `node.verify_interval`. Zero turns each off.
+#[derive(Clone, Copy)]
+pub(crate) struct Upkeep {
+    pub(crate) repair_after: Duration,
+    pub(crate) verify_interval: Duration,
+}
+
+#[derive(Default)]
+pub(crate) struct Repair {
+    pub(crate) configured: OnceLock<Upkeep>,
+    pub(crate) monitor: RwLock<Monitor>,
+    /// `repair.paused` in the cluster's policy, if this node has a replica of the meta shard.
+    pub(crate) is_paused: AtomicBool,
+}
+
+impl Repair {
+    pub(crate) fn upkeep(&self) -> Upkeep {
+        self.configured.get().copied().unwrap_or(Upkeep {
+            repair_after: Duration::from_secs(600),
+            verify_interval: Duration::from_secs(86_400),
+        })
+    }
+}
+
+impl Engine {
+    pub(crate) fn findings(&self) -> NodeFindings {
+        let damage = self.database.damage().all().into_iter();
+        let verified = self.verifier.history.all().into_iter();
+        let disputed = verified.filter(|(shard, last)| last.is_disputed && self.shards.get(*shard).is_some());
+        NodeFindings {
+            damage: damage.map(|(shard, cause)| (shard.0, cause)).collect(),
+            disputed_shards: disputed.map(|(shard, _)| shard.0).collect(),
+            certificates: waggle_config::certificates::expiries(),
+            last_backup_at: self.last_backup.get().map_or(0, |at| at.0),
+            repair_after_ms: u64::try_from(self.repair.upkeep().repair_after.as_millis()).unwrap_or(u64::MAX),
+            is_repair_paused: self.repair.is_paused.load(Ordering::Relaxed) && self.shards.get(ShardId::META).is_some(),
+        }
+    }
+
+    /// Whether this replica is damaged and leaves its work to another. A damaged leader without a successor serves what it can.
+    pub(crate) fn stands_aside(&self, handle: &ShardHandle) -> bool {
+        self.database.damage().has(handle.shard()) && (!handle.leads() || !self.sound_successors(handle).is_empty())
+    }
+
+    /// The other voters that answer, are not damaged and have the log, as a leader sees them.
+    pub(crate) fn sound_successors(&self, handle: &ShardHandle) -> Vec<u64> {
+        let (status, followers, monitor) = (handle.status(), handle.followers(), self.repair.monitor.read());
+        let is_sound = |voter: &u64| {
+            let matched = followers.get(voter).and_then(|follower| follower.matched);
+            let node = status.members.get(voter).map(|member| NodeId(member.node));
+            matched.is_some_and(|matched| matched + LAG_MAX >= status.last_index.unwrap_or(0))
+                && node.is_some_and(|node| node != self.node && monitor.is_sound(node, status.shard))
+        };
+        status.voters.iter().copied().filter(is_sound).collect()
+    }
+}

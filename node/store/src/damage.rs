@@ -1,0 +1,83 @@
+//! The shards whose rows were found damaged in this database. The record is a file, so it outlives a restart and does not depend
+//! on the database.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use parking_lot::RwLock;
+use waggle_config::identity::{self, Access};
+use waggle_domain::cluster::meta::ShardId;
+
+/// See [`crate::Database::damage`].
+#[derive(Debug)]
+pub struct Damage {
+    file: PathBuf,
+    causes: RwLock<BTreeMap<ShardId, String>>,
+}
+
+impl Damage {
+    pub(crate) fn load(directory: &Path) -> Self {
+        let file = directory.join("damage");
+        let bytes = std::fs::read(&file).unwrap_or_default();
+        let parse = |line: &str| {
+            let (shard, cause) = line.split_once(' ')?;
+            Some((ShardId(shard.parse().ok()?), cause.to_owned()))
+        };
+        let causes = RwLock::new(String::from_utf8_lossy(&bytes).lines().filter_map(parse).collect());
+        Self { file, causes }
+    }
+
+    /// Whether this copy of a shard is damaged.
+    pub fn has(&self, shard: ShardId) -> bool {
+        self.causes.read().contains_key(&shard)
+    }
+
+    /// Each damaged shard with the first cause. One whose replica has left stays listed, because the disk is still suspect.
+    pub fn all(&self) -> BTreeMap<ShardId, String> {
+        self.causes.read().clone()
+    }
+
+    /// Records damage, unless that shard has some already. Blocks.
+    pub fn record(&self, shard: ShardId, cause: &str) {
+        let mut causes = self.causes.write();
+        if causes.contains_key(&shard) {
+            return;
+        }
+        tracing::error!(%shard, cause, "a replica is damaged; see `waggle status`");
+        causes.insert(shard, cause.replace(char::is_control, " "));
+        self.save(&causes);
+    }
+
+    /// Forgets the damage of a shard that has passed a verification. Blocks.
+    pub fn clear(&self, shard: ShardId) {
+        let mut causes = self.causes.write();
+        if causes.remove(&shard).is_some() {
+            tracing::info!(%shard, "a replica has passed its verification and serves again");
+            self.save(&causes);
+        }
+    }
+
+    fn save(&self, causes: &BTreeMap<ShardId, String>) {
+        let lines = causes.iter().map(|(shard, cause)| format!("{} {cause}\n", shard.0));
+        if let Err(error) = identity::write(&self.file, lines.collect::<String>().as_bytes(), Access::Owner) {
+            tracing::warn!(%error, "the list of damaged replicas was not saved, so a restart forgets its last change");
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_first_cause_survives_a_restart_until_it_is_cleared() {
+        let folder = tempfile::tempdir().unwrap();
+        let damage = Damage::load(folder.path());
+        damage.record(ShardId(3), "a checksum\nis wrong");
+        damage.record(ShardId(3), "later");
+        damage.record(ShardId(4), "outvoted");
+        damage.clear(ShardId(4));
+        let expected = BTreeMap::from([(ShardId(3), "a checksum is wrong".to_owned())]);
+        assert_eq!(Damage::load(folder.path()).all(), expected);
+    }
+}
