@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# usage: [BUGS="apply-twice skip-applied-id ignore-dedupe ack-before-sync"] [CHAOS_SECONDS=20] [CHAOS_SEEDS="1 2 3"]
-#        scripts/planted-bugs.sh
+# usage: [BUGS="apply-twice skip-applied-id ignore-dedupe ack-before-sync remove-before-add"] [CHAOS_SECONDS=20]
+#        [CHAOS_SEEDS="1 2 3"] scripts/planted-bugs.sh
 # Puts known bugs back, one after the other, and demands that chaos finds each within its seeds; and that the same binary
 # without a bug passes, power cuts included. A harness that finds nothing proves nothing: docs/develop/chaos.md.
 set -euo pipefail
@@ -11,7 +11,7 @@ scripts/rocksdb.sh > /dev/null
 source scripts/env.sh
 say "building with planted bugs"
 # The whole workspace, like the tests: with other packages the dependencies get other features, and are built again.
-cargo build --workspace --bins --features waggle-store/planted-bugs
+cargo build --workspace --bins --features waggle-node/planted-bugs
 # Aside: the next plain build puts its own binary at the usual place.
 planted=$CARGO_TARGET_DIR/debug/planted
 mkdir -p "$planted"
@@ -31,6 +31,7 @@ chaos() {
 faults() {
     case $1 in
         ack-before-sync) echo power-cut ;;
+        remove-before-add) echo permanent-death ;;
         skip-applied-id) echo restart-one,kill-one,kill-all ;;
         *) echo kill-the-leader,pause-the-leader,connection-resets ;;
     esac
@@ -43,6 +44,7 @@ checks() {
         skip-applied-id) echo "equal digests" ;;
         ignore-dedupe) echo "one effect per request id" ;;
         ack-before-sync) echo "no acknowledged memory lost" ;;
+        remove-before-add) echo "no shard loses a voter before it has a new one" ;;
     esac
 }
 
@@ -59,10 +61,11 @@ EOF
 }
 
 found() {
-    local bug=$1 seed code
+    local bug=$1 seed code nodes=3
+    [ "$bug" != remove-before-add ] || nodes=5
     for seed in ${CHAOS_SEEDS:-1 2 3}; do
         code=0
-        chaos "$seed" --faults "$(faults "$bug")" --planted-bug "$bug" --json || code=$?
+        chaos "$seed" --nodes $nodes --faults "$(faults "$bug")" --planted-bug "$bug" --json || code=$?
         if failed_checks | grep -qxE "$(checks "$bug")"; then
             say "$bug: found with seed $seed by: $(failed_checks | paste -sd, -)"
             return 0
@@ -82,7 +85,7 @@ passes() {
 }
 
 step "no bug: passes" 3600 passes || true
-for bug in ${BUGS:-apply-twice skip-applied-id ignore-dedupe ack-before-sync}; do
+for bug in ${BUGS:-apply-twice skip-applied-id ignore-dedupe ack-before-sync remove-before-add}; do
     step "$bug: is found" 3600 found "$bug" || true
 done
 steps_summary

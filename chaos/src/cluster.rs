@@ -51,6 +51,8 @@ pub struct Shape {
     pub bug: Option<&'static str>,
     /// The node whose data lie on a file system of this many bytes of their own, so that it can be filled.
     pub small_disk: Option<(u64, u64)>,
+    /// Whether repair and verification begin within seconds.
+    pub repairs_soon: bool,
     /// Entries of a log between two snapshots; a fifth of them is kept behind one.
     pub snapshot_entries: u64,
 }
@@ -181,6 +183,9 @@ impl Cluster {
             )?;
             let mut process = self.process("node", id);
             process.set_variable("WAGGLE_PLANTED_BUG", self.shape.bug.map(str::to_owned));
+            for name in ["WAGGLE__NODE__REPAIR_AFTER", "WAGGLE__NODE__VERIFY_INTERVAL"] {
+                process.set_variable(name, self.shape.repairs_soon.then(|| "3s".to_owned()));
+            }
             self.nodes.insert(id, Member { process, listen, admin });
         }
         for (id, listen, admin) in gateways {

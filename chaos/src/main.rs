@@ -14,7 +14,7 @@ const HELP: &str = "\
 usage: waggle-chaos --waggle BINARY [--seconds N] [--seed S] [--runs N] [--keep DIRECTORY] [--json]
                     [--nodes N] [--gateways N] [--shards N] [--tenants N] [--clients N] [--faults KIND,KIND]
                     [--pace MILLISECONDS] [--replication N]
-                    [--planted-bug apply-twice|skip-applied-id|ignore-dedupe|ack-before-sync]
+                    [--planted-bug apply-twice|skip-applied-id|ignore-dedupe|ack-before-sync|remove-before-add]
 
 Starts a cluster of real processes on loopback, works on it as agents do, hurts it after a plan that follows from the
 seed, and judges what the clients saw. Ends with 0: no violation found; 1: a violation; 2: nobody can say.
@@ -163,6 +163,9 @@ fn settings(words: &[String]) -> Result<Settings> {
     if options.kinds.contains(&Kind::PartialPartition) && options.nodes.min(options.replication) < 5 {
         bail!("the fault partial-partition needs five replicas: add --nodes 5 --replication 5");
     }
+    if options.kinds.iter().any(|kind| kind.needs_repair()) && options.nodes < options.replication + 2 {
+        bail!("the faults that need repair need two spare nodes: add --nodes 5");
+    }
     options.binary = binary.context("--waggle BINARY is missing: --help")?;
     Ok(Settings {
         options,
@@ -173,7 +176,13 @@ fn settings(words: &[String]) -> Result<Settings> {
 }
 
 fn bug(text: &str) -> Result<&'static str> {
-    const BUGS: [&str; 4] = ["apply-twice", "skip-applied-id", "ignore-dedupe", "ack-before-sync"];
+    const BUGS: [&str; 5] = [
+        "apply-twice",
+        "skip-applied-id",
+        "ignore-dedupe",
+        "ack-before-sync",
+        "remove-before-add",
+    ];
     let known = BUGS.into_iter().find(|bug| *bug == text);
     known.with_context(|| format!("there is no bug '{text}'; there are {}", BUGS.join(", ")))
 }

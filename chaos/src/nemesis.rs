@@ -43,10 +43,13 @@ pub enum Kind {
     Latency,
     SlowLeader,
     PartialPartition,
+    ReturnDuringRepair,
+    PermanentDeath,
+    DiskDamage,
 }
 
 impl Kind {
-    pub const ALL: [Self; 28] = [
+    pub const ALL: [Self; 31] = [
         Self::KillOne,
         Self::KillLeader,
         Self::KillMajority,
@@ -75,6 +78,9 @@ impl Kind {
         Self::Latency,
         Self::SlowLeader,
         Self::PartialPartition,
+        Self::ReturnDuringRepair,
+        Self::PermanentDeath,
+        Self::DiskDamage,
     ];
 
     pub const fn word(self) -> &'static str {
@@ -107,7 +113,15 @@ impl Kind {
             Self::Latency => "latency",
             Self::SlowLeader => "slow leader",
             Self::PartialPartition => "partial partition",
+            Self::ReturnDuringRepair => "return during repair",
+            Self::PermanentDeath => "permanent death",
+            Self::DiskDamage => "disk damage",
         }
+    }
+
+    /// Whether the cluster must repair it. These use up spare nodes, so each happens once, and only if it is asked for.
+    pub const fn needs_repair(self) -> bool {
+        matches!(self, Self::ReturnDuringRepair | Self::PermanentDeath | Self::DiskDamage)
     }
 
     /// Whether it is planned on its own, and long enough for the availability check.
@@ -248,5 +262,18 @@ pub enum Fault {
     PartialPartition {
         bridge: u64,
         isolated: u64,
+    },
+    /// SIGKILL, and a start as soon as repair has begun to replace the node.
+    ReturnDuringRepair {
+        node: u64,
+    },
+    /// SIGKILL, and no start ever again.
+    PermanentDeath {
+        node: u64,
+    },
+    /// One bit flips in the node's largest table file, `percent` of the way into it.
+    DiskDamage {
+        node: u64,
+        percent: u64,
     },
 }

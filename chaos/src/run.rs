@@ -21,6 +21,8 @@ pub use report::{Coverage, Report, Series};
 
 /// After everything was healed.
 const SERVICE_MAX: Duration = Duration::from_secs(15);
+/// The same if a repair may still be running.
+const REPAIRED_MAX: Duration = Duration::from_secs(60);
 /// Until the replicas of a shard are equally far when nobody writes.
 const LEVEL_MAX: Duration = Duration::from_secs(20);
 const SMALL_DISK_BYTES: u64 = 320 * 1024 * 1024;
@@ -45,7 +47,7 @@ pub struct Options {
     /// Only these kinds of faults; all that work if it is empty.
     pub kinds: Vec<Kind>,
     /// A bug that is put back, to see that it is found: `apply-twice`, `skip-applied-id`, `ignore-dedupe`,
-    /// `ack-before-sync`. Works on a binary that was built with the feature `planted-bugs`.
+    /// `ack-before-sync`, `remove-before-add`. Works on a binary that was built with the feature `planted-bugs`.
     pub bug: Option<&'static str>,
 }
 
@@ -108,6 +110,7 @@ async fn run_it(options: &Options) -> Result<Report> {
         shards: options.shards,
         tenants: options.tenants,
         bug: options.bug,
+        repairs_soon: options.kinds.iter().any(|kind| kind.needs_repair()),
         small_disk: small_disk.then_some((options.nodes, SMALL_DISK_BYTES)),
         snapshot_entries: SNAPSHOT_ENTRIES,
     };
@@ -125,6 +128,7 @@ fn possible(options: &Options, capabilities: &[Capability]) -> Vec<Kind> {
     let possible = capabilities.iter().flat_map(|capability| &capability.kinds).copied();
     let mut kinds: Vec<Kind> = possible
         .filter(|kind| options.kinds.is_empty() || options.kinds.contains(kind))
+        .filter(|kind| !kind.needs_repair() || options.kinds.contains(kind))
         // Between nodes there is nothing to cut where there is one.
         .filter(|kind| options.shards > 1 || *kind != Kind::ShardMoves)
         .filter(|kind| options.nodes > options.replicas() || *kind != Kind::Decommission)
@@ -177,7 +181,13 @@ async fn hurt(options: &Options, cluster: &mut Cluster, plan: Plan, possible: Ve
     }
     if service == Verdict::Pass
         && options.nodes > 1
-        && let Err(problem) = cluster.until_replicated(SERVICE_MAX).await
+        && let Err(problem) = cluster
+            .until_replicated(if cluster.shape.repairs_soon {
+                REPAIRED_MAX
+            } else {
+                SERVICE_MAX
+            })
+            .await
     {
         service = Verdict::fail(format!("{problem:#}"));
     }

@@ -36,6 +36,7 @@ async fn remember(cluster: &Cluster, gateway: usize, what: &str) -> Result<()> {
 async fn a_gateway_that_cannot_reach_a_node_goes_through_another_one() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let shape = Shape {
+        repairs_soon: false,
         nodes: 3,
         gateways: 2,
         shards: 1,

@@ -33,6 +33,11 @@ async fn tenants_that_move_and_a_node_that_leaves_break_no_promise() -> Result<(
     .await
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_dies_for_good_is_replaced() -> Result<()> {
+    passes(5, &[Kind::PermanentDeath]).await
+}
+
 /// What needs neither root nor much time.
 async fn passes(nodes: u64, kinds: &[Kind]) -> Result<()> {
     let seed = env::var("WAGGLE_SEED")

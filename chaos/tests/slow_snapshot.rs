@@ -192,6 +192,7 @@ async fn counter(cluster: &Cluster, node: u64, name: &str) -> Result<u64> {
 async fn a_large_snapshot_over_a_slow_wire_goes_on_where_it_was_cut() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let shape = Shape {
+        repairs_soon: false,
         nodes: 3,
         gateways: 1,
         shards: 1,

@@ -27,6 +27,10 @@ pub struct Process {
     environment: Vec<(String, String)>,
     child: Option<Child>,
     paused: bool,
+    /// It is never started again.
+    is_dead: bool,
+    /// It may write errors and end itself for the rest of the run.
+    is_damaged: bool,
     /// What a process did that it should not have: ended by itself, or not when it was asked to.
     faults: Vec<String>,
     /// Parts of the log in which errors are expected, as bytes; the last one may still be open.
@@ -44,6 +48,8 @@ impl Process {
             environment: Vec::new(),
             child: None,
             paused: false,
+            is_dead: false,
+            is_damaged: false,
             faults: Vec::new(),
             excused: Vec::new(),
         }
@@ -63,9 +69,24 @@ impl Process {
         self.environment.extend(value.map(|value| (name.to_owned(), value)));
     }
 
-    /// Does nothing if it runs.
+    pub fn kill_for_good(&mut self) -> Result<()> {
+        self.is_dead = true;
+        self.kill_nine()
+    }
+
+    pub fn damage(&mut self) {
+        self.excuse();
+        self.is_damaged = true;
+    }
+
+    /// Whether the cluster must do without it.
+    pub const fn is_lost(&self) -> bool {
+        self.is_dead || self.is_damaged
+    }
+
+    /// Does nothing if it runs, or was killed for good.
     pub fn start(&mut self) -> Result<()> {
-        if self.is_running() {
+        if self.is_running() || self.is_dead {
             return Ok(());
         }
         let log = File::options()
@@ -125,7 +146,11 @@ impl Process {
     pub fn excuse_no_longer(&mut self) {
         self.is_running();
         let now = self.log_bytes();
-        if let Some(last) = self.excused.last_mut().filter(|last| last.end == u64::MAX) {
+        if let Some(last) = self
+            .excused
+            .last_mut()
+            .filter(|last| last.end == u64::MAX && !self.is_damaged)
+        {
             last.end = now;
         }
     }

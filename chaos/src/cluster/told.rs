@@ -43,8 +43,12 @@ impl Cluster {
         // The meta shard is one, too.
         shards.len() > self.shape.shards as usize
             && shards.iter().all(|shard| {
-                let replicas = shard["replicas"].as_array().map_or(0, Vec::len) as u64;
-                shard["leader"].is_u64() && shard["voters"].as_u64() == Some(self.replicas) && replicas == self.replicas
+                let replicas = shard["replicas"].as_array().map(Vec::as_slice).unwrap_or_default();
+                let is_live = |replica: &Value| replica["role"].is_string() && replica["halted"].is_null();
+                shard["leader"].is_u64()
+                    && shard["voters"].as_u64() == Some(self.replicas)
+                    && replicas.len() as u64 == self.replicas
+                    && (!self.shape.repairs_soon || replicas.iter().all(is_live))
             })
     }
 

@@ -1,5 +1,6 @@
 //! A plan, done to a cluster.
 
+mod repair;
 mod steps;
 
 use std::path::Path;
@@ -10,7 +11,7 @@ use serde::Serialize;
 
 use super::wires::bent;
 use super::{Fault, Kind, Plan, Planned};
-use crate::cluster::{Cluster, STOP_MAX};
+use crate::cluster::{Cluster, Peer, STOP_MAX};
 use crate::history::{Micros, Recorder};
 use crate::proxy::{Counted, Wire};
 
@@ -228,6 +229,9 @@ impl<'a> Nemesis<'a> {
                 let node = node.to_string();
                 self.cluster.admin(&["nodes", "decommission", &node, "--json"]).await?;
             }
+            Fault::ReturnDuringRepair { node } => return self.return_during_repair(*node).await,
+            Fault::PermanentDeath { node } => self.cluster.node(*node)?.process.kill_for_good()?,
+            Fault::DiskDamage { node, percent } => return self.damage(*node, *percent).await,
             // On the wires, or step by step.
             _ => {}
         }
@@ -368,6 +372,9 @@ impl<'a> Nemesis<'a> {
         self.forgive_nobody();
         let healed = Instant::now();
         for peer in self.cluster.peers() {
+            if matches!(peer, Peer::Node(id) if self.cluster.node(id)?.process.is_lost()) {
+                continue;
+            }
             self.cluster
                 .until_alive(peer, READY_MAX)
                 .await

@@ -61,8 +61,14 @@ impl Plan {
         };
         while at + short + CALM_MS < wishes.millis {
             if deck.is_empty() {
-                deck.clone_from(&wishes.kinds);
+                let is_first = faults.is_empty();
+                deck.extend(wishes.kinds.iter().filter(|kind| is_first || !kind.needs_repair()));
                 dice.shuffle(&mut deck);
+                // A node can return during its repair only while another is spare.
+                let last = deck.iter().rposition(|kind| kind.needs_repair());
+                if let Some((from, to)) = deck.iter().position(|kind| *kind == Kind::ReturnDuringRepair).zip(last) {
+                    deck.swap(from, to);
+                }
             }
             let Some(kind) = deck.pop() else { break };
             let mut lasts = dice.between(short, long);
@@ -79,7 +85,7 @@ impl Plan {
                 // More of it teaches nothing.
                 lasts = dice.between(300, 1_500);
             }
-            if kind.is_sustained() {
+            if kind.is_sustained() || kind.needs_repair() {
                 lasts = SUSTAINED_MS;
             }
             let lasts = lasts.min(wishes.millis - CALM_MS - at);
@@ -98,7 +104,7 @@ impl Plan {
                 .copied()
                 .filter(|kind| kind.accompanies_others())
                 .collect();
-            let alone = ends_all || kind.is_sustained();
+            let alone = ends_all || kind.is_sustained() || kind.needs_repair();
             if !kind.accompanies_others() && !alone && !beside.is_empty() && lasts > 400 && dice.below(3) == 0 {
                 let second = beside[dice.index(beside.len())];
                 let delay = dice.below(lasts / 2);
@@ -119,6 +125,9 @@ fn fault(kind: Kind, wishes: &Wishes, dice: &mut Dice) -> Fault {
     let mut nodes: Vec<u64> = (1..=wishes.nodes).collect();
     dice.shuffle(&mut nodes);
     let node = nodes[0];
+    // The two nodes that a run loses are different ones.
+    let lost =
+        |place: u64| 1 + (wishes.seed + place * (1 + wishes.seed / 5 % (wishes.nodes.max(2) - 1))) % wishes.nodes;
     let majority = nodes.len() / 2 + 1;
     match kind {
         Kind::KillOne => Fault::Kill { nodes: vec![node] },
@@ -174,6 +183,12 @@ fn fault(kind: Kind, wishes: &Wishes, dice: &mut Dice) -> Fault {
             gateway: dice.between(1, wishes.gateways.max(1)),
         },
         Kind::ShardMoves => Fault::ShardMoves,
+        Kind::ReturnDuringRepair => Fault::ReturnDuringRepair { node },
+        Kind::PermanentDeath => Fault::PermanentDeath { node: lost(0) },
+        Kind::DiskDamage => Fault::DiskDamage {
+            node: lost(1),
+            percent: dice.between(5, 60),
+        },
         Kind::Decommission => Fault::Decommission { node },
         Kind::HeldResponses => Fault::HeldResponses {
             cut_ms: dice.between(40, 300),

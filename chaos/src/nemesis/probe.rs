@@ -81,7 +81,12 @@ pub async fn probe(binary: &Path, folder: &Path) -> Vec<Capability> {
             "loss, duplicates, reordering of packets",
             "a stream under TLS shows them as delay or a reset, which are covered",
         ),
-        missing("EIO on sync, slow disk, flipped bits", "no layer below our files yet"),
+        covered(
+            "repair",
+            "only if named, with two spare nodes: a node that returns, dies for good, or has a bit flipped",
+            &[Kind::ReturnDuringRepair, Kind::PermanentDeath, Kind::DiskDamage],
+        ),
+        missing("EIO on sync, slow disk", "no layer below our files yet"),
     ];
     found.push(if power_cutter(binary).is_file() {
         covered(

@@ -51,6 +51,10 @@ pub(super) fn judge(options: &Options, capabilities: Vec<Capability>, evidence: 
     {
         checks.push(("a healthy majority serves", verdict));
     }
+    checks.push((
+        "no shard loses a voter before it has a new one",
+        kept_voters(options, evidence)?,
+    ));
     checks.push(("full service after healing", evidence.service.clone()));
     checks.push(("processes end as they should", evidence.ends.clone()));
     checks.push(("no unexpected answer", expected_answers(history)));
@@ -174,6 +178,22 @@ fn expected_answers(history: &[Operation]) -> Verdict {
         }
     }
     Verdict::of(violations)
+}
+
+/// A leader logs each set of voters that it changes to.
+fn kept_voters(options: &Options, evidence: &Evidence) -> Result<Verdict> {
+    let mut violations = Vec::new();
+    for (log, _) in &evidence.logs {
+        let text = fs::read_to_string(log).with_context(|| format!("read {}", log.display()))?;
+        let has_too_few = |line: &&str| {
+            let voters = line
+                .split_once("SetVoters([")
+                .and_then(|(_, rest)| rest.split_once(']'));
+            voters.is_some_and(|(voters, _)| (voters.split(',').count() as u64) < options.replicas().min(3))
+        };
+        violations.extend(text.lines().filter(has_too_few).map(str::to_owned));
+    }
+    Ok(Verdict::of(violations))
 }
 
 fn clean_logs(evidence: &Evidence) -> Result<Verdict> {
