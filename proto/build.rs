@@ -36,6 +36,7 @@ fn main() -> io::Result<()> {
         }
         builder
             .btree_map(".waggle.wire.v1.NodeFindings")
+            .btree_map(".waggle.wire.v1.ReadLogsRequest")
             .build_client(services)
             .build_server(services)
             .type_attribute(

@@ -47,5 +47,5 @@ else
     scripts/rocksdb.sh > /dev/null
     source scripts/env.sh
     cargo build --workspace --bin waggle
-    cargo test --workspace --test integration -- --ignored backup::the_same_works_through_s3
+    cargo test --workspace --test integration -- --ignored --test-threads 1 the_same_works_through_s3
 fi

@@ -63,7 +63,8 @@ services:
     ports: ["127.0.0.1:7700:7700"]
 
   # Optional: `docker compose --profile backup up`. backup.env may set BACKUP_RECIPIENT, a public key, and
-  # BACKUP_TO=s3://BUCKET/PREFIX with the AWS_ variables.
+  # BACKUP_TO=s3://BUCKET/PREFIX with the AWS_ variables. The backup is continuous unless the location has only
+  # full backups; BACKUP_FOLLOW=always or never decides instead.
   backup:
     <<: *waggle
     profiles: [backup]
@@ -73,7 +74,7 @@ services:
         waggle cluster bootstrap "$$@";
         waggle cluster bootstrap "$$@" --renew-every 24h &
         exec waggle backup create --config /etc/waggle/gateway.toml --to "$${BACKUP_TO:-/var/lib/waggle-backups}"
-        --every 6h --keep 28 $${BACKUP_RECIPIENT:+--recipient "$$BACKUP_RECIPIENT"}
+        --follow="$${BACKUP_FOLLOW:-auto}" --every 6h --keep 28 $${BACKUP_RECIPIENT:+--recipient "$$BACKUP_RECIPIENT"}
     env_file: [{ path: backup.env, required: false }]
     volumes: [backups:/var/lib/waggle-backups, seed:/var/lib/waggle-seed:ro, ./gateway.toml:/etc/waggle/gateway.toml:ro]
 

@@ -463,3 +463,16 @@ tests:
             exp_annotations:
               summary: "One zone holds a majority of a shard's replicas"
               runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglezonemajority
+  - interval: 1m
+    input_series:
+      - { series: 'waggle_backup_archived_until_timestamp_seconds{site="a",instance="n1"}', values: 0+60x30 1800+0x90 }
+      - { series: 'waggle_backup_archived_until_timestamp_seconds{site="b",instance="n1"}', values: 0+0x120 }
+    alert_rule_test:
+      - { alertname: WaggleArchiveBehind, eval_time: 30m }
+      - alertname: WaggleArchiveBehind
+        eval_time: 110m
+        exp_alerts:
+          - exp_labels: { site: a, severity: ticket }
+            exp_annotations:
+              summary: "Continuous backup is more than five minutes behind"
+              runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglearchivebehind

@@ -207,6 +207,13 @@ groups:
         annotations:
           summary: "No backup has completed for more than 26 hours"
           runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglebackupold
+      - alert: WaggleArchiveBehind
+        expr: time() - max by (site) (waggle_backup_archived_until_timestamp_seconds > 0) > 300
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "Continuous backup is more than five minutes behind"
+          runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglearchivebehind
       - alert: WaggleKeysExpiring
         expr: max by (site) (waggle_api_keys_expiring) > 0
         for: 1h

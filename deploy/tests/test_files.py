@@ -53,6 +53,16 @@ class Files(Case):
         boards = next(one for one in objects if "grafana_dashboard" in one["metadata"]["labels"])
         self.assertEqual(list(boards["data"].values()), [path.read_text() for path in DASHBOARDS])
 
+    def test_continuous_backup_is_a_deployment_and_needs_consent_without_a_cluster(self) -> None:
+        def backup(settings: str) -> str:
+            found = next(one for one in render_chart(settings) if one["metadata"]["name"].endswith("-backup"))
+            (self.dir / "backup.yaml").write_text(yaml.safe_dump(found))
+            run("kubernetes-validate", "--strict", self.dir / "backup.yaml")
+            return f"{found['kind']} {'--follow' in str(found)}"
+
+        self.assertEqual(backup("backup.to=s3://b/p,backup.follow=true"), "Deployment True")
+        self.assertEqual(backup("backup.to=s3://b/p"), "CronJob False")
+
     def test_replacing_a_node_does_not_restart_the_others(self) -> None:
         def nodes(*settings: str) -> object:
             return next(one for one in render_chart(*settings) if one["kind"] == "StatefulSet")
@@ -66,7 +76,7 @@ class Files(Case):
         run("promtool", "check", "config", "--syntax-only", DEPLOY / "compose/prometheus.yaml")
 
     def test_systemd_units(self) -> None:
-        for role in ("node", "gateway", "curator"):
+        for role in ("node", "gateway", "curator", "backup"):
             text = (DEPLOY / f"systemd/waggle-{role}.service").read_text()
             unit = self.dir / f"waggle-{role}.service"
             unit.write_text(text.replace("ExecStart=waggle", f"ExecStart={WAGGLE}"))

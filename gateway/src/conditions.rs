@@ -17,6 +17,7 @@ pub(crate) use replicas::{under_replicated, unreached};
 const CERTIFICATE_NOTICE: i64 = 14 * Millis::DAY;
 /// A daily backup may be two hours late.
 const BACKUP_AGE_MAX: i64 = 26 * 3_600 * Millis::SECOND;
+const ARCHIVE_AGE_MAX: i64 = 300 * Millis::SECOND;
 /// A message names this many shards, and counts the rest.
 const NAMED_MAX: usize = 10;
 
@@ -70,6 +71,7 @@ kinds! {
     CERTIFICATE_EXPIRING = "certificate_expiring" Warning,
     BACKUP_MISSING = "backup_missing" Warning,
     BACKUP_OLD = "backup_old" Warning,
+    ARCHIVE_BEHIND = "archive_behind" Warning,
     GATEWAY_WARNING = "gateway_warning" Warning,
 }
 
@@ -180,6 +182,18 @@ fn of_cluster(cluster: &Cluster<'_>, now: Millis) -> Vec<Condition> {
         all.extend(certificates(&node.to_string(), &findings.certificates, now));
     }
     all.extend(backup(cluster, now));
+    let archived_until = cluster.findings().map(|(_, findings)| findings.archived_until).max();
+    all.extend(
+        archived_until
+            .filter(|until| *until > 0 && now.0 - until > ARCHIVE_AGE_MAX)
+            .map(|until| {
+                let message = format!("continuous backup has archived nothing after {}", time(until));
+                ARCHIVE_BEHIND.with(
+                    message,
+                    "check that `waggle backup create --follow` runs, and read its log",
+                )
+            }),
+    );
     all
 }
 

@@ -1,5 +1,7 @@
 //! `waggle backup` on real processes: a backup under load, restored into another shape.
 
+mod continuous;
+
 use std::fs;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
@@ -28,6 +30,10 @@ struct Operator {
 
 impl Operator {
     async fn run(&self, line: &str) -> Result<Output> {
+        Ok(self.command(line)?.output().await?)
+    }
+
+    fn command(&self, line: &str) -> Result<Command> {
         let mut command = Command::new(workspace::binary()?);
         command.args(line.split(' ')).current_dir(&self.folder).env_clear();
         // A development build may link RocksDB dynamically.
@@ -36,7 +42,7 @@ impl Operator {
             command.env("AWS_ENDPOINT_URL", endpoint);
             command.envs([("AWS_ACCESS_KEY_ID", "test"), ("AWS_SECRET_ACCESS_KEY", "test-secret")]);
         }
-        Ok(command.output().await?)
+        Ok(command)
     }
 
     async fn json(&self, line: &str) -> Result<Value> {
@@ -74,6 +80,16 @@ impl Operator {
         );
         Ok(fs::write(self.folder.join("new/config/node-1.toml"), text)?)
     }
+}
+
+fn s3_endpoint() -> Result<String> {
+    let endpoint = std::env::var(S3_ENDPOINT).context(S3_ENDPOINT)?;
+    let host = reqwest::Url::parse(&endpoint)?.host_str().map(str::to_owned);
+    ensure!(
+        host.as_deref() == Some("127.0.0.1"),
+        "{S3_ENDPOINT} must be on 127.0.0.1"
+    );
+    Ok(endpoint)
 }
 
 fn said(output: &Output) -> String {
@@ -187,12 +203,7 @@ async fn a_backup_under_load_restores_into_another_shape_without_later_erasures(
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs an S3 server: scripts/test-s3.sh"]
 async fn the_same_works_through_s3() -> Result<()> {
-    let endpoint = std::env::var(S3_ENDPOINT).context(S3_ENDPOINT)?;
-    let host = reqwest::Url::parse(&endpoint)?.host_str().map(str::to_owned);
-    ensure!(
-        host.as_deref() == Some("127.0.0.1"),
-        "{S3_ENDPOINT} must be on 127.0.0.1"
-    );
+    let endpoint = s3_endpoint()?;
     let folder = tempfile::tempdir()?;
     let location = format!("s3://backups/run-{}", std::process::id());
     Box::pin(round_trip(folder.path(), &location, Some(endpoint))).await

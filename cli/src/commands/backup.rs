@@ -2,12 +2,16 @@
 
 mod create;
 mod encryption;
+mod follow;
 pub(super) mod location;
 mod manifest;
+mod replay;
 mod report;
 mod restore;
 mod restore_tenant;
+mod retry;
 mod scratch;
+mod segment;
 mod selection;
 
 use anyhow::Result;
@@ -29,7 +33,7 @@ use selection::Selection;
 pub(crate) enum Verb {
     /// Back up a running cluster, or one tenant, to a directory or S3.
     Create(create::Args),
-    /// List the backups in a location, newest first.
+    /// List the backups in a location, newest first, and the periods that --at can restore.
     List(List),
     /// Read every file of a backup and check its checksum. Exits with 9 if one is missing or corrupt.
     Verify(Verify),
@@ -85,7 +89,9 @@ fn list(args: &List) -> Result<()> {
             Found::Unreadable(error) => json!({"id": id, "state": "unreadable", "error": format!("{error:#}")}),
         })
         .collect();
-    args.output.show(&json!({"backups": backups}), || {
+    let periods = selection::periods(selection::complete(&catalog)).into_iter();
+    let periods: Vec<Value> = periods.map(|(cluster, from, until)| json!({"cluster_id": cluster, "from": from.to_string(), "until": until.to_string()})).collect();
+    args.output.show(&json!({"backups": backups, "periods": periods}), || {
         if backups.is_empty() {
             return format!("{} has no backups\n", args.from);
         }
@@ -94,7 +100,13 @@ fn list(args: &List) -> Result<()> {
             .iter()
             .map(|backup| fields.iter().map(|field| cell(&backup[*field])).collect())
             .collect();
-        table(&["ID", "STATE", "KIND", "TENANT", "STARTED", "ROWS", "BYTES"], &rows)
+        let backups = table(&["ID", "STATE", "KIND", "TENANT", "STARTED", "ROWS", "BYTES"], &rows);
+        if periods.is_empty() {
+            return backups;
+        }
+        let row = |period: &Value| Vec::from(["from", "until", "cluster_id"].map(|field| cell(&period[field])));
+        let rows: Vec<_> = periods.iter().map(row).collect();
+        format!("{backups}\n{}", table(&["RESTORABLE FROM", "UNTIL", "CLUSTER"], &rows))
     })
 }
 
@@ -102,7 +114,7 @@ fn verify(args: &Verify) -> Result<()> {
     let location = Location::open(&args.selection.from, false)?;
     let catalog = manifest::catalog(&location)?;
     let backup = args.selection.choose(&catalog)?;
-    let files = backup.parts().count();
+    let mut files = backup.parts().count();
     // Without a key, the checksums of an encrypted backup can still be checked.
     let keys = args.selection.identity.read()?;
     let is_sealed = keys.is_empty() && !backup.recipients.is_empty() && !args.restore;
@@ -120,6 +132,22 @@ fn verify(args: &Verify) -> Result<()> {
             problems.push(format!("{error:#}"));
         }
         progress.show(|| format!("file {} of {files}", done + 1));
+    }
+    let (mut cursor, mut has_more) = (replay::Cursor::new(&location, backup), backup.base.is_some());
+    while has_more {
+        let read = cursor.advance(|segment| {
+            if is_sealed {
+                Ok(())
+            } else {
+                segment.unpack(&keys).map(drop)
+            }
+        });
+        has_more = read.unwrap_or_else(|broken| {
+            problems.push(broken.to_string());
+            false
+        });
+        files += 1;
+        progress.show(|| format!("segment {} of the log", cursor.head.segments));
     }
     let mut fields = json!({"id": backup.id, "files": files, "intact": problems.is_empty(), "problems": problems});
     let mut proof = if is_sealed {

@@ -11,21 +11,33 @@ use tokio::runtime::Runtime;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::service::interceptor::InterceptedService;
 use tonic::transport::Channel;
-use tonic::{Code, Response, Status};
+use tonic::{Code, Response, Status, Streaming};
 use waggle_client::failure::{self, Failure};
 use waggle_config::GatewayConfig;
 use waggle_domain::cluster::meta::{NodeId, Placement, ShardId};
 use waggle_node::NoPeers;
 use waggle_proto::introduction::Introduction;
+use waggle_proto::wire::archive_service_client::ArchiveServiceClient;
 use waggle_proto::wire::backup_service_client::BackupServiceClient;
-use waggle_proto::wire::{self, BackupPage, BeginBackupRequest, FinishBackupRequest, ReadShardRequest};
+use waggle_proto::wire::{
+    self, BackupPage, BasePage, BeginBackupRequest, FinishBackupRequest, ReadBaseRequest, ReadLogsReply,
+    ReadLogsRequest, ReadShardRequest,
+};
 
 use super::prepare::FIRST_NODE;
 use super::seeds::{Expected, Found};
 use super::{dev, local_socket};
 
 /// Its calls are refused by a node of another cluster.
-type Client = BackupServiceClient<InterceptedService<Channel, Introduction>>;
+type Connection = InterceptedService<Channel, Introduction>;
+
+fn backups(connection: Connection) -> BackupServiceClient<Connection> {
+    BackupServiceClient::new(connection).max_decoding_message_size(PAGE_BYTES_MAX)
+}
+
+fn archive(connection: Connection) -> ArchiveServiceClient<Connection> {
+    ArchiveServiceClient::new(connection).max_decoding_message_size(PAGE_BYTES_MAX)
+}
 
 /// Longest wait for one node's response.
 const ATTEMPT_TIME_MAX: Duration = Duration::from_secs(10);
@@ -34,6 +46,8 @@ const SEARCH_TIME_MAX: Duration = Duration::from_secs(30);
 const SEARCH_PAUSE: Duration = Duration::from_millis(200);
 const ROUNDS_WITHOUT_SILENT_NODES: u32 = 25;
 const NOTICE_TIME_MAX: Duration = Duration::from_secs(2);
+/// Longest wait for one node's log entries.
+const LOGS_TIME_MAX: Duration = Duration::from_secs(3);
 /// Longest wait for the next page.
 const PAGE_TIME_MAX: Duration = Duration::from_secs(300);
 /// A page holds at least one row, and a row has up to half of this.
@@ -73,9 +87,9 @@ impl ShardReader {
             tenant: tenant.to_owned(),
             runtime,
         };
-        let current = reader.ask(ShardId::META, async |mut client| {
+        let current = reader.ask(ShardId::META, async |node| {
             let tenant = tenant.to_owned();
-            client.begin_backup(BeginBackupRequest { tenant }).await
+            backups(node).begin_backup(BeginBackupRequest { tenant }).await
         });
         let current = reader
             .runtime
@@ -94,20 +108,62 @@ impl ShardReader {
         let told = self.found.channels.values().map(async |channel| {
             timeout(
                 NOTICE_TIME_MAX,
-                self.client(channel).finish_backup(FinishBackupRequest { started_at }),
+                backups(self.connection(channel)).finish_backup(FinishBackupRequest { started_at }),
             )
             .await
         });
         self.runtime.block_on(futures::future::join_all(told));
     }
 
-    fn client(&self, channel: &Channel) -> Client {
-        let introduction = Introduction::of(self.placement().cluster);
-        BackupServiceClient::with_interceptor(channel.clone(), introduction).max_decoding_message_size(PAGE_BYTES_MAX)
+    fn connection(&self, channel: &Channel) -> Connection {
+        InterceptedService::new(channel.clone(), Introduction::of(self.placement().cluster))
+    }
+
+    /// Asks every node for the entries of the shards that it leads. A silent node delays that by a moment.
+    pub(crate) fn read_logs(&self, request: &ReadLogsRequest) -> Vec<ReadLogsReply> {
+        let is_present = |node: &NodeId| {
+            self.placement()
+                .node(*node)
+                .is_none_or(|info| info.state != NodeState::Gone)
+        };
+        let asked = self
+            .found
+            .channels
+            .iter()
+            .filter(|(node, _)| is_present(node))
+            .map(async |(_, channel)| {
+                let reply = timeout(
+                    LOGS_TIME_MAX,
+                    archive(self.connection(channel)).read_logs(request.clone()),
+                )
+                .await;
+                Some(reply.ok()?.ok()?.into_inner())
+            });
+        self.runtime
+            .block_on(futures::future::join_all(asked))
+            .into_iter()
+            .flatten()
+            .collect()
+    }
+
+    /// Takes a newer placement of the same cluster.
+    pub(crate) fn learn(&mut self, placement: wire::Placement) -> Result<()> {
+        if placement.version <= self.placement().version || placement.cluster_id != self.placement().cluster.0 {
+            return Ok(());
+        }
+        self.runtime.block_on(async { self.found.learn(placement) })
+    }
+
+    /// As [`Self::read`], with every row of the shard and its place in the log.
+    pub(crate) fn read_base(&self, shard: ShardId, take: &mut dyn FnMut(&BasePage) -> Result<()>) -> Result<()> {
+        let opening = self.ask(shard, async |node| {
+            archive(node).read_base(ReadBaseRequest { shard: shard.0 }).await
+        });
+        self.drain(shard, opening, &mut |page| take(page).map(|()| page.last))
     }
 
     /// Asks nodes in turn until one of them answers the call: all of them, because replicas may move while a backup runs.
-    async fn ask<R>(&self, shard: ShardId, call: impl AsyncFn(Client) -> Result<Response<R>, Status>) -> Result<R> {
+    async fn ask<R>(&self, shard: ShardId, call: impl AsyncFn(Connection) -> Result<Response<R>, Status>) -> Result<R> {
         let deadline = Instant::now() + SEARCH_TIME_MAX;
         let mut last = "no node is known".to_owned();
         for round in (0_u32..).take_while(|_| Instant::now() < deadline) {
@@ -118,12 +174,14 @@ impl ShardReader {
             // An election among the others is over sooner than another timeout.
             nodes.retain(|(node, _)| timeouts(node) == 0 || round >= ROUNDS_WITHOUT_SILENT_NODES);
             for (node, channel) in nodes {
-                last = match timeout(ATTEMPT_TIME_MAX, Box::pin(call(self.client(channel)))).await {
+                last = match timeout(ATTEMPT_TIME_MAX, Box::pin(call(self.connection(channel)))).await {
                     Ok(Ok(response)) => return Ok(response.into_inner()),
                     Ok(Err(status)) => match status.code() {
                         Code::NotFound => return Err(Failure::new(failure::NOT_FOUND, status.message()).into()),
                         Code::InvalidArgument => bail!("{}", status.message()),
-                        Code::Unimplemented => "the node runs a release without backups; upgrade it".to_owned(),
+                        Code::Unimplemented => {
+                            "the node runs a release without this kind of backup; upgrade it".to_owned()
+                        }
                         _ => status.message().to_owned(),
                     },
                     Err(_) => {
@@ -153,7 +211,17 @@ impl ShardReader {
             tenant: self.tenant.clone(),
             erasures_only,
         };
-        let opening = self.ask(shard, async |mut client| client.read_shard(request.clone()).await);
+        let opening = self.ask(shard, async |node| backups(node).read_shard(request.clone()).await);
+        self.drain(shard, opening, &mut |page| take(page).map(|()| page.last))
+    }
+
+    /// `take` returns whether a page was the last.
+    fn drain<P>(
+        &self,
+        shard: ShardId,
+        opening: impl Future<Output = Result<Streaming<P>>>,
+        take: &mut dyn FnMut(&P) -> Result<bool>,
+    ) -> Result<()> {
         let mut pages = self
             .runtime
             .block_on(opening)
@@ -164,8 +232,7 @@ impl ShardReader {
                 .block_on(async { timeout(PAGE_TIME_MAX, pages.message()).await });
             let why = match next {
                 Ok(Ok(Some(page))) => {
-                    take(&page)?;
-                    if page.last {
+                    if take(&page)? {
                         return Ok(());
                     }
                     continue;

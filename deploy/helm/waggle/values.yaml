@@ -56,6 +56,11 @@ gateway:
 backup:
   # s3://BUCKET/PREFIX, or a directory in extraVolumeMounts. Default: no backups.
   to: ""
+  # Continuous backup, with a new base at the interval `every`. Default: on if the release has no CronJob for backups
+  # yet and `schedule` is unchanged. Argo CD and `helm template` cannot look that up, so there the default is off.
+  follow: null
+  every: 6h
+  # For full backups, without `follow`.
   schedule: "0 */6 * * *"
   keep: 28
   # Public keys from `waggle backup keygen`. Default: no encryption.

@@ -72,6 +72,10 @@ fn findings_become_conditions() {
     assert_eq!(at(4, damage), ["node_damaged"]);
     assert_eq!(at(1, |found| found.disputed_shards.push(1)), ["replicas_disagree"]);
     assert_eq!(at(1, |found| found.is_repair_paused = true), ["repair_paused"]);
+    assert_eq!(
+        at(1, |found| found.archived_until = NOW.0 - Millis::DAY),
+        ["archive_behind"]
+    );
     assert!(at(1, |found| found.last_backup_at = 0).is_empty());
     assert_eq!(at(0, |found| found.last_backup_at = 0), ["backup_missing"]);
     assert_eq!(at(0, |found| found.last_backup_at -= 2 * Millis::DAY), ["backup_old"]);

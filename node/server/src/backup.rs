@@ -3,6 +3,7 @@
 mod last;
 mod rebuild;
 mod recover;
+mod replay;
 
 use std::collections::BTreeSet;
 
@@ -15,6 +16,7 @@ use waggle_store::{Fault, ShardView};
 pub(crate) use last::LastBackup;
 pub use rebuild::{Rebuild, RebuildError, Rebuilt, Shape};
 pub use recover::{ShardSalvage, Survivors};
+pub use replay::Replay;
 
 /// Bytes of rows decoded at once.
 const PAGE_BYTES: usize = 512 * 1024;

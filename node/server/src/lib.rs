@@ -26,7 +26,7 @@ mod telemetry;
 mod tls_dial;
 mod wiring;
 
-pub use backup::{Rebuild, RebuildError, Rebuilt, Shape, ShardSalvage, Survivors};
+pub use backup::{Rebuild, RebuildError, Rebuilt, Replay, Shape, ShardSalvage, Survivors};
 pub use cluster::{Dial, DialError, JoinError, JoinRequest, NoPeers, join};
 pub use engine::EngineOptions;
 pub use engine::embed::calibration::check_embeddings;

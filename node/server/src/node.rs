@@ -17,6 +17,7 @@ use waggle_config::runtime::tasks::{Reason, Tasks};
 use waggle_domain::base::format::FormatRange;
 use waggle_domain::cluster::meta::{NodeId, NodeState, Placement};
 use waggle_proto::wire::approval_service_server::ApprovalServiceServer;
+use waggle_proto::wire::archive_service_server::ArchiveServiceServer;
 use waggle_proto::wire::audit_service_server::AuditServiceServer;
 use waggle_proto::wire::backup_service_server::BackupServiceServer;
 use waggle_proto::wire::cluster_service_server::ClusterServiceServer;
@@ -48,8 +49,9 @@ use crate::jobs::sweep::Sweeps;
 use crate::jobs::{self, Jobs};
 use crate::relay::RelayLayer;
 use crate::rpc::{
-    ApprovalCalls, AuditCalls, BackupCalls, ClusterCalls, ErasureCalls, HealthCalls, HistoryCalls, InsightCalls,
-    MemoryCalls, MetaCalls, QuotaCalls, TenantCount, TopicCache, TranscriptCalls, TransferCalls, UsageCalls,
+    ApprovalCalls, ArchiveCalls, AuditCalls, BackupCalls, ClusterCalls, ErasureCalls, HealthCalls, HistoryCalls,
+    InsightCalls, MemoryCalls, MetaCalls, QuotaCalls, TenantCount, TopicCache, TranscriptCalls, TransferCalls,
+    UsageCalls,
 };
 use crate::start::{self, Started};
 use crate::status::{self, NodeStatus};
@@ -388,6 +390,11 @@ impl Node {
             .add_service(limited!(
                 HealthServiceServer,
                 HealthCalls { engine: engine() },
+                MESSAGE_BYTES_MAX
+            ))
+            .add_service(limited!(
+                ArchiveServiceServer,
+                ArchiveCalls { engine: engine() },
                 MESSAGE_BYTES_MAX
             ))
             .add_service(limited!(UsageServiceServer, usage, MESSAGE_BYTES_MAX))

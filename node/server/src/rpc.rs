@@ -1,8 +1,10 @@
 //! The gRPC services: one file a call. They read the message, do the work, write the answer.
 
 mod approvals;
+mod archive;
 mod audit;
 mod backup;
+mod backup_stream;
 mod canonicalize;
 mod clear;
 mod cluster;
@@ -75,6 +77,7 @@ use waggle_proto::wire::{
 
 use crate::engine::Engine;
 pub(crate) use approvals::ApprovalCalls;
+pub(crate) use archive::ArchiveCalls;
 pub(crate) use audit::AuditCalls;
 pub(crate) use backup::BackupCalls;
 pub(crate) use cluster::ClusterCalls;

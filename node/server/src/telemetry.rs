@@ -56,6 +56,10 @@ const GAUGES: &[(&str, &str)] = &[
         "API keys that expire within 14 days and have no successor, on the meta leader.",
     ),
     (
+        "waggle_backup_archived_until_timestamp_seconds",
+        "The last moment that continuous backup can restore; 0 if it is not in use.",
+    ),
+    (
         "waggle_backup_last_success_timestamp_seconds",
         "When the last complete backup of the cluster began.",
     ),

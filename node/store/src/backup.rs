@@ -10,7 +10,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use openraft::vote::RaftLeaderId as _;
 use rocksdb::{ReadOptions, WriteBatch};
+use waggle_domain::base::id::TenantId;
 use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::cluster::unit::Unit;
 use waggle_domain::state::tables::{Key, Row};
 use waggle_proto::log::{decode_row, encode_row};
 use waggle_shard::{
@@ -52,15 +54,52 @@ fn take_field<'a>(page: &mut &'a [u8]) -> Option<&'a [u8]> {
 impl ShardView<'_> {
     /// Visits the rows that belong to the shard as a whole, of whatever kind.
     pub fn visit_shard_rows<E: From<Fault>>(&self, visit: &mut dyn FnMut(Key, Row) -> Result<(), E>) -> Result<(), E> {
-        let place = |number: u16| [&self.shard().0.to_be_bytes()[..], &number.to_be_bytes()[..]].concat();
+        self.visit_range((self.place(0), self.place(1)), visit)
+    }
+
+    /// Visits every row of the shard, those of its tenants too.
+    pub fn visit_all_rows<E: From<Fault>>(&self, visit: &mut dyn FnMut(Key, Row) -> Result<(), E>) -> Result<(), E> {
+        self.visit_range(keys::shard_range(self.shard()), visit)
+    }
+
+    /// The tenants that have rows here, whether or not the shard owns them.
+    pub fn all_tenants(&self) -> Result<Vec<TenantId>, Fault> {
+        let mut options = ReadOptions::default();
+        self.at_this_moment(&mut options);
+        options.set_iterate_upper_bound(keys::shard_range(self.shard()).1);
+        let database = self.database();
+        let mut rows = database
+            .rocks()
+            .raw_iterator_cf_opt(database.family(Family::State)?, options);
+        let mut tenants = Vec::new();
+        rows.seek(self.place(1));
+        while let Some(Key::Tenant(tenant, _)) = rows.key().map(|bytes| self.key_of(bytes)).transpose()? {
+            rows.seek(keys::unit_range(self.shard(), &Unit::Tenant(tenant.clone())).1);
+            tenants.push(tenant);
+        }
+        rows.status()
+            .map_err(|error| Fault::read("list the tenants of a shard", error))?;
+        Ok(tenants)
+    }
+
+    /// Where the shard's own rows begin, or with `number` above zero those of a slot.
+    fn place(&self, number: u16) -> Vec<u8> {
+        [&self.shard().0.to_be_bytes()[..], &number.to_be_bytes()[..]].concat()
+    }
+
+    fn visit_range<E: From<Fault>>(
+        &self,
+        (first, end): (Vec<u8>, Vec<u8>),
+        visit: &mut dyn FnMut(Key, Row) -> Result<(), E>,
+    ) -> Result<(), E> {
         let database = self.database();
         for family in Family::ROWS {
             let mut options = ReadOptions::default();
             self.at_this_moment(&mut options);
-            options.set_iterate_upper_bound(place(1));
+            options.set_iterate_upper_bound(end.as_slice());
             options.fill_cache(false);
             let mut rows = database.rocks().raw_iterator_cf_opt(database.family(family)?, options);
-            rows.seek(place(0));
+            rows.seek(&first);
             while let Some((bytes, value)) = rows.item() {
                 let key = self.key_of(bytes)?;
                 let row = decode_row(KeyKind::of(&key).row(), value).map_err(|error| Fault::MalformedRow {
@@ -71,7 +110,8 @@ impl ShardView<'_> {
                 rows.next();
             }
             rows.status()
-                .map_err(|error| Fault::read("read the rows of a shard", error))?;
+                .map_err(|error| Fault::read("read the rows of a shard", error))
+                .inspect_err(|fault| database.note_corruption(self.shard(), fault))?;
         }
         Ok(())
     }

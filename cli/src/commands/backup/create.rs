@@ -1,4 +1,4 @@
-//! `waggle backup create`: once, or on a schedule.
+//! `waggle backup create`: once, on a schedule, or continuously.
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -11,15 +11,16 @@ use waggle_domain::base::id::TenantId;
 use waggle_domain::cluster::meta::ShardId;
 
 use super::encryption::{self, Recipient};
+use super::follow;
 use super::location::Location;
-use super::manifest::{self, Found, Manifest, Part};
+use super::manifest::{self, Found, Manifest, Series};
 use super::report::{describe, summary};
+use super::retry::Retry;
 use crate::progress::Progress;
 use crate::roles::seeds::Expected;
 use crate::roles::shard_reader::{Interrupted, ShardReader, Source};
 
-/// A part is written once it has this many bytes before compression.
-const PART_BYTES: usize = 8 << 20;
+const BASE_EVERY: Duration = Duration::from_secs(6 * 3_600);
 /// Attempts when a node stops or a tenant moves during the backup.
 const ATTEMPTS_MAX: usize = 3;
 
@@ -48,11 +49,23 @@ pub(crate) struct Args {
     /// Keep running, and start a backup at this interval, such as 15m or 24h.
     #[arg(long, value_name = "INTERVAL", value_parser = interval)]
     every: Option<Duration>,
+    /// Keep running, and archive the cluster's log every ten seconds, so that any moment can be restored. --every then says how
+    /// often a new base is taken [default: 6h].
+    #[arg(long, value_name = "WHEN", num_args = 0..=1, require_equals = true, default_missing_value = "always", conflicts_with_all = ["tenant", "erasures_only"])]
+    follow: Option<When>,
     /// After a success, delete all but this many backups of the same cluster, tenant and kind [default: keep all].
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..))]
     keep: Option<u32>,
     #[command(flatten)]
     output: OutputArgs,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+enum When {
+    Always,
+    /// Unless the location has backups, and none of them is continuous.
+    Auto,
+    Never,
 }
 
 pub(crate) fn interval(text: &str) -> Result<Duration, String> {
@@ -66,25 +79,63 @@ pub(crate) fn interval(text: &str) -> Result<Duration, String> {
 pub(super) fn run(args: &Args) -> Result<()> {
     // A backup holds every tenant's text.
     rustix::process::umask(rustix::fs::Mode::from_raw_mode(0o077));
+    let may_follow = args.follow.is_some_and(|when| when != When::Never);
     let location = Location::open(&args.to, true)?;
-    let Some(every) = args.every else {
+    let Some(every) = args.every.or(may_follow.then_some(BASE_EVERY)) else {
         return once(args, &location);
     };
     // A schedule outlasts an outage of the cluster, but a wrong configuration should fail at once.
     gateway_config(args)?;
+    let mut retry = Retry::new(every);
     loop {
         let began = Instant::now();
-        if let Err(error) = once(args, &location) {
-            print_error(&format!("error: the backup failed, the schedule continues: {error:#}"));
-        }
+        let done = match follows(args, &location) {
+            Ok(true) => follow::run(&follow::Settings {
+                location: &location,
+                connect: &|| connect(args),
+                recipients: &args.recipients,
+                every,
+                keep: args.keep,
+                output: args.output,
+            }),
+            Ok(false) => once(args, &location),
+            Err(error) => Err(error),
+        };
+        let pause = retry
+            .after(done)
+            .unwrap_or_else(|| every.saturating_sub(began.elapsed()));
         #[expect(clippy::disallowed_methods, reason = "a schedule waits for a time")]
-        std::thread::sleep(every.saturating_sub(began.elapsed()));
+        std::thread::sleep(pause);
     }
+}
+
+fn follows(args: &Args, location: &Location) -> Result<bool> {
+    if args.follow != Some(When::Auto) {
+        return Ok(args.follow == Some(When::Always));
+    }
+    let (mut has_full, mut has_continuous) = (false, false);
+    for (_, found) in manifest::catalog(location)? {
+        if let Found::Complete(backup) = found {
+            has_full |= backup.base.is_none();
+            has_continuous |= backup.base.is_some();
+        }
+    }
+    Ok(has_continuous || !has_full)
 }
 
 fn gateway_config(args: &Args) -> Result<Option<GatewayConfig>> {
     let raw = args.config.as_deref().map(crate::config_file::load);
     Ok(raw.as_ref().map(checked::gateway).transpose()?)
+}
+
+fn connect(args: &Args) -> Result<ShardReader> {
+    let config = gateway_config(args)?;
+    let source = config
+        .as_ref()
+        .map(Source::Cluster)
+        .or(args.data.as_deref().map(Source::Dev));
+    let tenant = args.tenant.as_ref().map_or("", TenantId::as_str);
+    ShardReader::begin(&source.context("pass --config or --data")?, &args.cluster, tenant)
 }
 
 fn once(args: &Args, location: &Location) -> Result<()> {
@@ -113,17 +164,7 @@ fn once(args: &Args, location: &Location) -> Result<()> {
 }
 
 fn write(args: &Args, location: &Location, id: &str, started_at: i64) -> Result<Manifest> {
-    let config = gateway_config(args)?;
-    let source = config
-        .as_ref()
-        .map(Source::Cluster)
-        .or(args.data.as_deref().map(Source::Dev));
-    let source = source.context("pass --config or --data")?;
-    let reader = ShardReader::begin(
-        &source,
-        &args.cluster,
-        args.tenant.as_ref().map_or("", TenantId::as_str),
-    )?;
+    let reader = connect(args)?;
     let placement = reader.placement();
     let all = placement.shards.iter().map(|known| known.shard);
     let data: Vec<ShardId> = all.filter(|shard| *shard != ShardId::META).collect();
@@ -135,8 +176,8 @@ fn write(args: &Args, location: &Location, id: &str, started_at: i64) -> Result<
     shards.push(ShardId::META);
 
     let (mut rows, mut erasures) = (
-        Series::new(args, location, id, "rows"),
-        Series::new(args, location, id, "erasures"),
+        Series::new(&args.recipients, location, id, "rows"),
+        Series::new(&args.recipients, location, id, "erasures"),
     );
     let (mut row_count, mut progress) = (0, Progress::new());
     for (done, shard) in shards.iter().enumerate() {
@@ -167,63 +208,13 @@ fn write(args: &Args, location: &Location, id: &str, started_at: i64) -> Result<
         erasures: erasures.finish()?,
         started_at,
         finished_at: System::new().wall().0,
+        ..Manifest::default()
     };
     manifest.write(location)?;
     if args.tenant.is_none() && !args.erasures_only {
         reader.finish(started_at);
     }
     Ok(manifest)
-}
-
-/// Collects pages into numbered parts.
-struct Series<'a> {
-    recipients: &'a [Recipient],
-    location: &'a Location,
-    id: &'a str,
-    name: &'static str,
-    pending: Vec<u8>,
-    parts: Vec<Part>,
-}
-
-impl<'a> Series<'a> {
-    fn new(args: &'a Args, location: &'a Location, id: &'a str, name: &'static str) -> Self {
-        Self {
-            recipients: &args.recipients,
-            location,
-            id,
-            name,
-            pending: Vec::new(),
-            parts: Vec::new(),
-        }
-    }
-
-    fn append(&mut self, page: &[u8]) -> Result<()> {
-        self.pending.extend_from_slice(page);
-        if self.pending.len() >= PART_BYTES {
-            self.flush()?;
-        }
-        Ok(())
-    }
-
-    fn flush(&mut self) -> Result<()> {
-        let file = format!("{}-{:06}.zst", self.name, self.parts.len() + 1);
-        self.parts.push(Part::write(
-            self.location,
-            self.id,
-            file,
-            &self.pending,
-            self.recipients,
-        )?);
-        self.pending.clear();
-        Ok(())
-    }
-
-    fn finish(mut self) -> Result<Vec<Part>> {
-        if !self.pending.is_empty() {
-            self.flush()?;
-        }
-        Ok(self.parts)
-    }
 }
 
 /// Deletes the oldest backups like `newest`, which itself always stays, whatever the clocks said before.
@@ -233,6 +224,7 @@ fn prune(location: &Location, newest: &Manifest, keep: u32) -> Result<()> {
             && other.cluster_id == newest.cluster_id
             && other.tenant == newest.tenant
             && other.erasures_only == newest.erasures_only
+            && other.base.is_none()
     };
     let alike = manifest::catalog(location)?
         .into_iter()

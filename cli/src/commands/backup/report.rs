@@ -7,17 +7,23 @@ use super::manifest::Manifest;
 
 pub(super) fn describe(backup: &Manifest) -> Value {
     json!({
-        "id": backup.id,
-        "state": "complete",
-        "kind": if backup.erasures_only { "erasures" } else { "full" },
-        "cluster_id": backup.cluster_id,
-        "tenant": backup.tenant,
-        "started_at": Millis(backup.started_at).to_string(),
-        "finished_at": Millis(backup.finished_at).to_string(),
-        "rows": backup.row_count,
-        "bytes": backup.bytes(),
-        "recipients": backup.recipients,
-    })
+           "id": backup.id,
+           "state": "complete",
+           "kind": match (&backup.base, backup.erasures_only) {
+    (Some(_), _) => "continuous",
+    (None, true) => "erasures",
+    (None, false) => "full",
+    },
+           "restorable_from": backup.period().map(|period| Millis(*period.start()).to_string()),
+           "restorable_until": backup.period().map(|period| Millis(*period.end()).to_string()),
+           "cluster_id": backup.cluster_id,
+           "tenant": backup.tenant,
+           "started_at": Millis(backup.started_at).to_string(),
+           "finished_at": Millis(backup.finished_at).to_string(),
+           "rows": backup.row_count,
+           "bytes": backup.bytes(),
+           "recipients": backup.recipients,
+       })
 }
 
 pub(super) fn summary(backup: &Manifest) -> String {

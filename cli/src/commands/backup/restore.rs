@@ -1,5 +1,6 @@
 //! `waggle backup restore`: loads one backup into a new cluster, then replays the erasures of later ones.
 
+use std::cell::Cell;
 use std::collections::BTreeSet;
 
 use anyhow::{Context as _, Result, ensure};
@@ -7,11 +8,13 @@ use waggle_client::failure::{self, Failure};
 use waggle_client::output::{OutputArgs, print_error};
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::time::Millis;
-use waggle_node::{Rebuild, Shape};
+use waggle_domain::cluster::placement::growth;
+use waggle_node::{Rebuild, RebuildError, Shape};
 
 use super::encryption::IdentityArgs;
 use super::location::Location;
 use super::manifest::{self, Found, Manifest, Part};
+use super::replay::{self, Unpacked};
 use super::report::summary;
 use super::selection::Selection;
 use crate::progress::Progress;
@@ -59,6 +62,7 @@ pub(crate) fn restore_unattended(
     let selection = Selection {
         id,
         from: from.to_owned(),
+        at: None,
         tenant: None,
         identity: identity.clone(),
     };
@@ -89,43 +93,57 @@ pub(super) fn load<T>(
     let backup = selection.choose(&catalog)?;
     ensure!(!backup.erasures_only, "backup {} holds only erasures", backup.id);
     let is_returning = returns_to == Some(backup.cluster_id.as_str());
+    let moment = selection.at.map_or(backup.known_until(), |at| at.0);
     let mut later = if is_returning {
         Vec::new()
     } else {
-        later_erasures(&catalog, backup)?
+        later_erasures(&catalog, backup, moment)?
     };
     later.retain(|other| returns_to != Some(other.cluster_id.as_str()));
     let keys = selection.identity.read()?;
-    for needed in later.iter().filter(|other| !other.erasures.is_empty()).chain([&backup]) {
+    let is_read = |other: &&&Manifest| !other.erasures.is_empty() || other.base.is_some();
+    for needed in later.iter().filter(is_read).chain([&backup]) {
         keys.check(&needed.id, &needed.recipients)?;
     }
-    let known_until = known_until(backup, &later);
-    print_error(&format!(
-        "{} {}",
-        if is_returning { "reading" } else { "restoring" },
-        summary(backup)
-    ));
-    if !is_returning {
-        print_error(&format!(
-            "erasures are known up to {}; repeat any later ones",
-            Millis(known_until)
-        ));
-    }
-    // The cluster was upgraded after the backup, and only format 5 can repeat its erasures. It needs no migration from format 4.
-    let is_upgraded =
-        backup.format == FormatVersion::FOURTH.0 && later.iter().any(|other| other.format > backup.format);
-    let old = Shape {
+    let (verb, as_of) = (if is_returning { "reading" } else { "restoring" }, Millis(moment));
+    let as_of = backup
+        .base
+        .as_ref()
+        .map(|_| format!(" as of {as_of}"))
+        .unwrap_or_default();
+    print_error(&format!("{verb} {}{as_of}", summary(backup)));
+    let mut old = Shape {
         shards: backup.shards,
         replication: backup.replication,
-        format: if is_upgraded {
-            FormatVersion::FIFTH
-        } else {
-            FormatVersion(backup.format)
-        },
+        format: FormatVersion(backup.format),
         secret_marks: backup.secret_marks.clone(),
         tenant: selection.tenant.clone(),
     };
+    let mut unpacked = None;
+    if backup.base.is_some() {
+        let unpacked = unpacked.insert(Unpacked::base(&location, backup, &keys, selection.at)?);
+        unpacked
+            .replay(selection.at)
+            .map_err(|broken| replay::refused(&broken))?;
+        let placement = unpacked.shards.placement()?;
+        (old.shards, old.replication, old.format) =
+            (growth::data_shards(&placement), placement.replication, placement.format);
+    }
+    // The rest of its own log is a later backup too, unless another one knows more.
+    let is_outdated = later.iter().any(|other| {
+        other.tenant.is_none() && other.cluster_id == backup.cluster_id && other.known_until() >= backup.known_until()
+    });
+    let goes_on = selection.at.is_some() && !is_returning && !is_outdated;
+    // The cluster was upgraded after the backup, and only format 5 can repeat its erasures. It needs no migration from format 4.
+    let mut formats = later
+        .iter()
+        .chain(goes_on.then_some(&backup))
+        .map(|other| other.head.map_or(other.format, |head| head.format));
+    if old.format == FormatVersion::FOURTH && formats.any(|format| format > old.format.0) {
+        old.format = FormatVersion::FIFTH;
+    }
     let read = |of: &Manifest, part: &Part| part.read(&location, &of.id, &keys).map_err(|error| refused(&error));
+    let unpacked = Cell::new(unpacked);
     build(old, &|rebuild| {
         let mut progress = Progress::new();
         for (done, part) in backup.rows.iter().enumerate() {
@@ -134,34 +152,67 @@ pub(super) fn load<T>(
             let rows = rebuild.counts().rows;
             progress.show(|| format!("file {} of {}, {rows} rows", done + 1, backup.rows.len()));
         }
-        for other in &later {
-            for part in &other.erasures {
-                rebuild.note_erasures(&read(other, part)?)?;
-            }
+        let mut of_logs = Vec::new();
+        if let Some(unpacked) = unpacked.take() {
+            let only = selection.tenant.as_ref();
+            let copied = unpacked.shards.copy_to(rebuild, only, &mut |rebuild| {
+                progress.show(|| format!("{} rows", rebuild.counts().rows))
+            });
+            copied.context("nothing was restored")?;
+            of_logs.extend(goes_on.then(|| unpacked.into_erasures()).transpose()?);
         }
-        prepare(rebuild, !later.is_empty())?;
-        for other in &later {
-            for part in &other.erasures {
-                rebuild.replay_erasures(&read(other, part)?)?;
-                progress.show(|| format!("erasures of backup {}", other.id));
-            }
+        let (continuous, full): (Vec<&Manifest>, Vec<&Manifest>) = later.iter().partition(|other| other.base.is_some());
+        for other in continuous {
+            print_error(&format!("reading the erasures of {}", summary(other)));
+            of_logs.push(Unpacked::base(&location, other, &keys, None)?.into_erasures()?);
         }
-        Ok(())
+        if !is_returning {
+            let known_until = of_logs
+                .iter()
+                .map(|log| log.until)
+                .fold(known_until(backup, moment, &full), i64::max);
+            print_error(&format!(
+                "erasures are known up to {}; repeat any later ones",
+                Millis(known_until)
+            ));
+        }
+        let each_file = |take: &mut dyn FnMut(&[u8]) -> Result<(), RebuildError>| -> Result<()> {
+            for (other, part) in full
+                .iter()
+                .flat_map(|other| other.erasures.iter().map(move |part| (other, part)))
+            {
+                take(&read(other, part)?)?;
+            }
+            of_logs
+                .iter()
+                .flat_map(|log| &log.files)
+                .try_for_each(|file| Ok(take(&std::fs::read(file)?)?))
+        };
+        each_file(&mut |file| rebuild.note_erasures(file))?;
+        if selection.at.is_some() {
+            rebuild.undo_later_deletions();
+        }
+        prepare(rebuild, goes_on || !later.is_empty())?;
+        each_file(&mut |file| {
+            progress.show(|| "applying later erasures".to_owned());
+            rebuild.replay_erasures(file)
+        })
     })
 }
 
-fn known_until(backup: &Manifest, later: &[&Manifest]) -> i64 {
+fn known_until(backup: &Manifest, moment: i64, later: &[&Manifest]) -> i64 {
     let whole = later
         .iter()
         .filter(|other| other.tenant.is_none() || other.tenant == backup.tenant);
-    whole.map(|other| other.started_at).fold(backup.started_at, i64::max)
+    whole.map(|other| other.known_until()).fold(moment, i64::max)
 }
 
 /// The cluster of the selected backup, and the time up to which its location knows erasures.
 pub(super) fn survey(selection: &Selection) -> Result<(String, Millis)> {
     let catalog = manifest::catalog(&Location::open(&selection.from, false)?)?;
     let backup = selection.choose(&catalog)?;
-    let known_until = known_until(backup, &later_erasures(&catalog, backup)?);
+    let moment = backup.known_until();
+    let known_until = known_until(backup, moment, &later_erasures(&catalog, backup, moment)?);
     Ok((backup.cluster_id.clone(), Millis(known_until)))
 }
 
@@ -173,17 +224,14 @@ fn refused(error: &anyhow::Error) -> Failure {
 
 /// The backups that may know erasures which `backup` does not: the newest for each cluster, tenant and period. A cluster with the
 /// same secrets is a restored or recovered successor.
-fn later_erasures<'a>(catalog: &'a [(String, Found)], backup: &Manifest) -> Result<Vec<&'a Manifest>> {
-    let (mut later, mut seen) = (Vec::new(), BTreeSet::new());
+fn later_erasures<'a>(catalog: &'a [(String, Found)], backup: &Manifest, moment: i64) -> Result<Vec<&'a Manifest>> {
+    let mut later = Vec::new();
     for (id, found) in catalog.iter().filter(|(id, _)| *id != backup.id) {
         match found {
             Found::Complete(other) => {
                 let is_related = other.cluster_id == backup.cluster_id
                     || (!other.secret_marks.is_empty() && other.secret_marks == backup.secret_marks);
-                if is_related
-                    && other.finished_at >= backup.started_at
-                    && seen.insert((&other.cluster_id, &other.tenant, other.started_at / ERASURES_PERIOD))
-                {
+                if is_related && other.finished_at.max(other.known_until()) >= moment {
                     later.push(&**other);
                 }
             }
@@ -191,6 +239,9 @@ fn later_erasures<'a>(catalog: &'a [(String, Found)], backup: &Manifest) -> Resu
             Found::Unreadable(_) | Found::Incomplete => {}
         }
     }
+    later.sort_by_key(|other| std::cmp::Reverse(other.known_until()));
+    let mut seen = BTreeSet::new();
+    later.retain(|other| seen.insert((&other.cluster_id, &other.tenant, other.known_until() / ERASURES_PERIOD)));
     Ok(later)
 }
 
@@ -215,7 +266,7 @@ mod tests {
         let all = [200, 10, 0].map(|day| backup(day * Millis::DAY, "old", 1, None));
         let chosen = all[2].clone();
         let catalog = all.map(|found| (found.id.clone(), Found::Complete(Box::new(found))));
-        assert_eq!(later_erasures(&catalog, &chosen).unwrap().len(), 2);
+        assert_eq!(later_erasures(&catalog, &chosen, chosen.started_at).unwrap().len(), 2);
     }
 
     #[test]
@@ -231,12 +282,12 @@ mod tests {
             backup(1, "old", 1, Some("globex")),
         ];
         let mut catalog = Vec::from(all.map(|found| (found.id.clone(), Found::Complete(Box::new(found)))));
-        let later = later_erasures(&catalog, &chosen).unwrap();
+        let later = later_erasures(&catalog, &chosen, chosen.started_at).unwrap();
         assert_eq!(
             later.iter().map(|found| found.started_at).collect::<Vec<_>>(),
             [6, 5, 4]
         );
         catalog.insert(0, ("8".to_owned(), Found::Unreadable(anyhow::anyhow!("corrupt"))));
-        assert!(later_erasures(&catalog, &chosen).is_err());
+        assert!(later_erasures(&catalog, &chosen, chosen.started_at).is_err());
     }
 }

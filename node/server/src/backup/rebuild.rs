@@ -362,7 +362,7 @@ impl Rebuild {
     }
 }
 
-fn take_batch(file: &mut &[u8]) -> Result<Vec<(Key, Row)>, RebuildError> {
+pub(super) fn take_batch(file: &mut &[u8]) -> Result<Vec<(Key, Row)>, RebuildError> {
     let mut rows = Vec::new();
     while !file.is_empty() && rows.len() < BATCH_ROWS {
         let row = take_backup_row(file).map_err(|why| {

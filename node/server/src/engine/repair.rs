@@ -49,6 +49,7 @@ impl Engine {
             disputed_shards: disputed.map(|(shard, _)| shard.0).collect(),
             certificates: waggle_config::certificates::expiries(),
             last_backup_at: self.last_backup.get().map_or(0, |at| at.0),
+            archived_until: self.last_backup.archived_until().map_or(0, |at| at.0),
             repair_after_ms: u64::try_from(self.repair.upkeep().repair_after.as_millis()).unwrap_or(u64::MAX),
             is_repair_paused: self.repair.is_paused.load(Ordering::Relaxed) && self.shards.get(ShardId::META).is_some(),
         }

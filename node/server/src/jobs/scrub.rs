@@ -25,6 +25,8 @@ use crate::cluster::Incoming;
 use crate::engine::Engine;
 
 const POLL_EVERY: Duration = Duration::from_millis(200);
+/// A purge of entries that continuous backup lacks costs it a new base, so an erasure waits this long for it.
+const ARCHIVE_WAIT_MAX: Duration = Duration::from_secs(10);
 /// A job that no leader has asked about for this long is forgotten.
 const JOB_TTL: Duration = Duration::from_secs(600);
 
@@ -115,6 +117,7 @@ impl super::Job for Scrubber {
             if !self.active.iter().any(|progress| progress.request == request) {
                 self.active.push(Progress {
                     request,
+                    began: Instant::now(),
                     shards: None,
                     files: None,
                 });
@@ -138,6 +141,7 @@ impl super::Job for Scrubber {
 
 struct Progress {
     request: ScrubRequest,
+    began: Instant,
     /// The result of [`affected_shards`].
     shards: Option<Vec<(ShardId, u64)>>,
     files: Option<Scrub>,
@@ -192,6 +196,9 @@ impl Progress {
                 continue;
             };
             if !engine.database.is_log_purged(shard, index).map_err(text)? {
+                if self.began.elapsed() < ARCHIVE_WAIT_MAX && engine.last_backup.is_awaited(shard, index) {
+                    return Err(format!("continuous backup has yet to read the log of {shard}"));
+                }
                 handle.purge_log_through(index).await.map_err(text)?;
                 return Err(format!("the log of {shard} is being purged"));
             }

@@ -1,11 +1,9 @@
-//! BackupService: streams one snapshot of a shard. The snapshot is held while the stream lasts, so a stalled reader ends it.
+//! BackupService: streams one snapshot of a shard.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::runtime::Handle;
-use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 use waggle_config::certificates::Subject;
@@ -21,21 +19,13 @@ use waggle_domain::state::tables::typed::TenantRows;
 use waggle_domain::state::tables::{Key, Row, ShardKey, typed};
 use waggle_proto::wire::backup_service_server::BackupService;
 use waggle_proto::wire::{self, BackupPage, BeginBackupRequest, ReadShardRequest};
-use waggle_store::{Fault, put_backup_row};
+use waggle_store::put_backup_row;
 
+use super::backup_stream::{PAGE_BYTES, Sink, Stop, stream};
 use super::placement::newest;
 use crate::backup::{tenants_in, visit_tenant};
 use crate::engine::{Engine, SYSTEM};
 use crate::error::CallError;
-
-/// A page is sent once it has this many bytes.
-const PAGE_BYTES: usize = 512 * 1024;
-/// Pages that wait for the reader.
-const PAGES_AHEAD: usize = 4;
-/// Longest wait for the reader to take a page.
-const STALL_MAX: Duration = Duration::from_secs(600);
-/// The name under which backups count among a node's exports. No tenant can have it.
-const EXPORTER: &str = "(backup)";
 
 type Page = Result<BackupPage, Status>;
 
@@ -124,41 +114,14 @@ async fn read(engine: &Arc<Engine>, request: ReadShardRequest) -> Result<Receive
         let why = "this node belongs to another cluster";
         return Err(CallError::unavailable(why, Duration::from_secs(1)));
     }
-    let handle = engine.shard(job.shard)?;
-    handle.linearizable_read(engine.options.call_time_max).await?;
-    let place = engine
-        .exports
-        .enter(EXPORTER)
-        .map_err(|full| CallError::unavailable(format!("exports on this node: {full}"), Duration::from_secs(2)))?;
-    let (pages, reader) = mpsc::channel(PAGES_AHEAD);
-    let (engine, runtime) = (Arc::clone(engine), Handle::current());
-    // Not awaited: it ends with its reader or with the node.
-    tokio::task::spawn_blocking(move || {
-        let _place = place;
+    stream(engine, job.shard, move |engine, sink| {
         let mut out = Pages {
-            engine: &engine,
-            runtime,
-            sender: pages,
+            sink,
             page: BackupPage::default(),
         };
-        let failure = match job.run(&engine, &mut out) {
-            Ok(()) | Err(Stop::ReaderGone) => return,
-            Err(Stop::Failed(status)) => status,
-        };
-        let _ = out.send(Err(failure));
-    });
-    Ok(ReceiverStream::new(reader))
-}
-
-enum Stop {
-    ReaderGone,
-    Failed(Status),
-}
-
-impl From<Fault> for Stop {
-    fn from(fault: Fault) -> Self {
-        Self::Failed(CallError::unreadable("read rows for a backup", &fault).into())
-    }
+        job.run(engine, &mut out)
+    })
+    .await
 }
 
 struct Job {
@@ -222,9 +185,7 @@ impl Job {
 }
 
 struct Pages<'a> {
-    engine: &'a Engine,
-    runtime: Handle,
-    sender: mpsc::Sender<Page>,
+    sink: &'a Sink<'a, BackupPage>,
     page: BackupPage,
 }
 
@@ -249,17 +210,6 @@ impl Pages<'_> {
 
     fn flush(&mut self) -> Result<(), Stop> {
         let page = std::mem::take(&mut self.page);
-        self.send(Ok(page))
-    }
-
-    fn send(&self, page: Page) -> Result<(), Stop> {
-        let sent = self.runtime.block_on(async {
-            let sending = tokio::time::timeout(STALL_MAX, self.sender.send(page));
-            self.engine.ending.run_until_cancelled(sending).await
-        });
-        match sent {
-            Some(Ok(Ok(()))) => Ok(()),
-            _ => Err(Stop::ReaderGone),
-        }
+        self.sink.send(Ok(page))
     }
 }

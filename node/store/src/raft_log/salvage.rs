@@ -1,4 +1,4 @@
-//! Reads the log of a replica that is not running, for recovery after the loss of a quorum.
+//! Reads a replica's stored log beside consensus: for recovery after the loss of a quorum, and for continuous backup.
 
 use openraft::EntryPayload;
 use waggle_domain::cluster::meta::ShardId;
@@ -25,6 +25,33 @@ impl Database {
             }
             Ok(true)
         })
+    }
+
+    /// The encoded commands of applied entries from `first` on, up to about `bytes_max`, and whether that is all of them. Raft's
+    /// own entries are empty. `None` if `first` has been purged.
+    pub fn applied_commands(
+        &self,
+        shard: ShardId,
+        first: u64,
+        bytes_max: usize,
+    ) -> Result<Option<(Vec<Vec<u8>>, bool)>, Fault> {
+        let end = self.last_applied(shard)?.map_or(0, |applied| applied.index + 1);
+        let (mut commands, mut bytes, mut next) = (Vec::new(), 0, first);
+        if first >= end {
+            return Ok(Some((commands, true)));
+        }
+        scan(self, shard, first..end, |index, value| {
+            if index != next {
+                return Ok(false);
+            }
+            commands.push(match decode(shard, index, value)?.payload {
+                EntryPayload::Normal(command) => command.0.to_vec(),
+                _ => Vec::new(),
+            });
+            (bytes, next) = (bytes + value.len(), next + 1);
+            Ok(bytes < bytes_max)
+        })?;
+        Ok((next > first).then_some((commands, next == end)))
     }
 
     fn last_applied(&self, shard: ShardId) -> Result<Option<LogId>, Fault> {

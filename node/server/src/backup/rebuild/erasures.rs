@@ -24,13 +24,26 @@ pub(super) struct Later {
     records: BTreeMap<TenantId, Vec<ErasureRecord>>,
     /// Set for the restore of one tenant, which undoes deletions unless they were final before this search.
     searched_at: Option<Millis>,
+    /// Set for a restore to a moment, which does the same by each tenant's last erasure by text.
+    undoes_deletions: bool,
     /// Those deletions. A file has their records before their tombstones.
     undone: BTreeSet<ErasedId>,
 }
 
 impl Later {
     pub(super) fn is_replayed(&mut self, key: &Key, row: &Row) -> bool {
-        let (Some(searched_at), Key::Tenant(_, key)) = (self.searched_at, key) else {
+        let Key::Tenant(tenant, key) = key else { return true };
+        let last_search = || {
+            let records = self.records.get(tenant).into_iter().flatten();
+            let searches = records.filter(|one| {
+                matches!(
+                    one.kind,
+                    SelectorKind::Text | SelectorKind::PeerText | SelectorKind::Unnamed
+                )
+            });
+            searches.map(|search| search.at).max().unwrap_or_default()
+        };
+        let Some(searched_at) = self.searched_at.or_else(|| self.undoes_deletions.then(last_search)) else {
             return true;
         };
         match (key, row) {
@@ -72,6 +85,12 @@ impl Rebuild {
             self.note(&take_batch(&mut file)?)?;
         }
         Ok(())
+    }
+
+    /// For a restore to a moment: later deletions are not replayed, unless they were final before an erasure by text, which could
+    /// not search them.
+    pub const fn undo_later_deletions(&mut self) {
+        self.later.undoes_deletions = true;
     }
 
     /// Those that a tenant's rows have not been through.

@@ -1,0 +1,218 @@
+//! Rebuilds the shards of an archive in a temporary store: loads each base, and applies its log as a replica would.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::sync::Arc;
+
+use prost::Message as _;
+use waggle_config::format;
+use waggle_domain::apply::{apply, restore};
+use waggle_domain::base::id::TenantId;
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::{ClusterId, NodeId, Placement, ShardId, Slot};
+use waggle_domain::state::moving::{Access, Gate, Phase};
+use waggle_domain::state::tables::typed::{self, TenantRows};
+use waggle_domain::state::tables::{Key, Row, ShardKey, Tables as _};
+use waggle_proto::log::decode_entry;
+use waggle_proto::wire::{ShardLog, ShardLogs};
+use waggle_store::{Database, Identity, Start, StoreOptions, put_backup_row};
+
+use super::rebuild::{BATCH_ROWS, Rebuild, RebuildError, take_batch};
+use super::visit_tenant;
+
+/// Entries of one transaction.
+const RUN_ENTRIES_MAX: usize = 256;
+
+/// The shards of a cluster as of some moment. All methods block.
+pub struct Replay {
+    database: Arc<Database>,
+    /// The first entry that each shard lacks. A shard that was added after the base begins with 0.
+    next_indexes: BTreeMap<ShardId, u64>,
+    /// Shards that have met an entry after the moment.
+    stopped: BTreeSet<ShardId>,
+    moment: Option<Millis>,
+}
+
+impl Replay {
+    /// Begins an empty store in `directory`, for the state at `moment` or else at the end of the log.
+    pub fn create(directory: &Path, moment: Option<Millis>) -> Result<Self, RebuildError> {
+        let start = Start::Fresh(Identity {
+            cluster: ClusterId([0; 16]),
+            node: NodeId(1),
+        });
+        Ok(Self {
+            database: Database::open(directory, &StoreOptions::development(start))?,
+            next_indexes: BTreeMap::new(),
+            stopped: BTreeSet::new(),
+            moment,
+        })
+    }
+
+    /// Loads one file of a shard's base, whose log goes on with `next_index`.
+    pub fn load(&mut self, shard: ShardId, next_index: u64, mut file: &[u8]) -> Result<(), RebuildError> {
+        self.next_indexes.insert(shard, next_index);
+        while !file.is_empty() {
+            let mut tables = self.database.transaction(shard);
+            take_batch(&mut file)?
+                .into_iter()
+                .for_each(|(key, row)| tables.put(key, row));
+            tables.commit(&[])?;
+        }
+        Ok(())
+    }
+
+    /// Applies the entries of one segment that are new and not after the moment. Returns whether it has left out no later ones.
+    pub fn apply(&mut self, segment: &[u8]) -> Result<bool, RebuildError> {
+        let segment = ShardLogs::decode(segment).map_err(|why| RebuildError::Refused(why.to_string()))?;
+        segment.logs.iter().try_for_each(|log| self.apply_log(log))?;
+        Ok(self.stopped.is_empty())
+    }
+
+    /// Lifts the moment, so that the segments from the first incomplete one on can be applied again.
+    pub fn go_on(&mut self) {
+        self.moment = None;
+        self.stopped.clear();
+    }
+
+    fn apply_log(&mut self, log: &ShardLog) -> Result<(), RebuildError> {
+        let shard = ShardId(log.shard);
+        if self.stopped.contains(&shard) {
+            return Ok(());
+        }
+        let next = self.next_indexes.entry(shard).or_default();
+        let known = next
+            .checked_sub(log.first_index)
+            .and_then(|known| usize::try_from(known).ok());
+        let known = known.ok_or_else(|| RebuildError::Refused(format!("entry {next} of {shard} is missing")))?;
+        for run in log.commands.get(known..).unwrap_or_default().chunks(RUN_ENTRIES_MAX) {
+            let mut tables = self.database.transaction(shard);
+            for command in run {
+                if !command.is_empty() {
+                    let entry = decode_entry(command).map_err(|why| {
+                        let advice = "restore with the release that made the backup, or a newer one";
+                        RebuildError::Refused(format!("entry {next} of {shard} cannot be read ({why}); {advice}"))
+                    })?;
+                    // After a clock was ahead, stamps are in the future for a long time.
+                    if self
+                        .moment
+                        .is_some_and(|moment| entry.stamp.wall.min(Millis(log.read_at)) > moment)
+                    {
+                        self.stopped.insert(shard);
+                        return Ok(tables.commit(&[])?);
+                    }
+                    apply(&mut tables, &entry);
+                }
+                *next += 1;
+            }
+            tables.commit(&[])?;
+        }
+        Ok(())
+    }
+
+    /// The placement at the moment.
+    pub fn placement(&self) -> Result<Placement, RebuildError> {
+        let placement = self.database.read(ShardId::META, typed::placement)?;
+        let placement = placement.ok_or_else(|| RebuildError::Refused("the base has no meta shard".to_owned()))?;
+        format::check(placement.format, format::supported())?;
+        Ok(placement)
+    }
+
+    /// Each tenant with the shard that has its rows. The shards share no moment in their logs, so during a move their gates decide.
+    fn homes(&self) -> Result<BTreeMap<TenantId, ShardId>, RebuildError> {
+        let mut homes = BTreeMap::new();
+        let mut arriving = BTreeSet::new();
+        for shard in self.next_indexes.keys().filter(|shard| **shard != ShardId::META) {
+            let view = self.database.view(*shard);
+            for tenant in view.all_tenants()? {
+                match claim(&typed::gate(&view, Slot::of(&tenant)).unwrap_or_default(), &tenant) {
+                    Some(claim) => {
+                        let best = homes.entry(tenant).or_insert((claim, *shard));
+                        *best = (claim, *shard).max(*best);
+                    }
+                    None => _ = arriving.insert(tenant),
+                }
+            }
+            view.check()?;
+        }
+        if let Some(tenant) = arriving.iter().find(|tenant| !homes.contains_key(*tenant)) {
+            let why =
+                format!("the archive lacks the end of a move of '{tenant}'; pass --at with a time before that move");
+            return Err(RebuildError::Refused(why));
+        }
+        Ok(homes.into_iter().map(|(tenant, (_, shard))| (tenant, shard)).collect())
+    }
+
+    /// Copies the state into a new cluster, or that of `only` one tenant, and reports after each batch.
+    pub fn copy_to(
+        &self,
+        rebuild: &mut Rebuild,
+        only: Option<&TenantId>,
+        progress: &mut dyn FnMut(&Rebuild),
+    ) -> Result<(), RebuildError> {
+        let mut batch = Vec::new();
+        let mut put = |key: Key, row: Row| -> Result<(), RebuildError> {
+            batch.push((key, row));
+            if batch.len() >= BATCH_ROWS {
+                rebuild.load_rows(std::mem::take(&mut batch))?;
+                progress(rebuild);
+            }
+            Ok(())
+        };
+        self.database
+            .view(ShardId::META)
+            .visit_shard_rows::<RebuildError>(&mut put)?;
+        for (tenant, shard) in self
+            .homes()?
+            .iter()
+            .filter(|(tenant, _)| only.is_none_or(|only| only == *tenant))
+        {
+            let view = self.database.view(*shard);
+            // A new cluster completes the switch as after a crash, which neither later erasures nor a running cluster could.
+            if TenantRows::new(&view, tenant).is_switching() && (self.moment.is_some() || only.is_some()) {
+                let why = format!(
+                    "'{tenant}' was being restored at that moment; pass --at with a slightly earlier or later time"
+                );
+                return Err(RebuildError::Refused(why));
+            }
+            visit_tenant::<RebuildError>(&view, tenant, &mut put)?;
+            put(Key::Shard(ShardKey::LastStamp), Row::Stamp(typed::last_stamp(&view)))?;
+            view.check()?;
+        }
+        rebuild.load_rows(batch)
+    }
+
+    /// Passes the erasures and revocations to `write`, row by row, in the form of a backup's files.
+    pub fn erasures(&self, write: &mut dyn FnMut(&[u8]) -> std::io::Result<()>) -> Result<(), RebuildError> {
+        let mut put = |key: Key, row: Row| -> Result<(), RebuildError> {
+            let mut bytes = Vec::new();
+            put_backup_row(&mut bytes, &key, &row);
+            Ok(write(&bytes)?)
+        };
+        for (tenant, shard) in self.homes()? {
+            self.database
+                .read(shard, |tables| restore::erasures(tables, &tenant, &mut put))??;
+        }
+        let meta = self.database.view(ShardId::META);
+        meta.visit_shard_rows(&mut |key, row| {
+            if restore::is_revocation(&row) {
+                put(key, row)
+            } else {
+                Ok(())
+            }
+        })
+    }
+}
+
+/// How late a shard's complete copy of a tenant is: by its last move, and the target of that move after its source. `None` for
+/// a partial copy.
+fn claim(gate: &Gate, tenant: &TenantId) -> Option<(u64, bool)> {
+    let moving = gate.moving.as_ref().filter(|moving| moving.unit.contains(tenant));
+    match moving.map(|moving| (moving.id.0, &moving.phase)) {
+        // A sealed copy may still be discarded, and the source then goes on.
+        Some((_, Phase::Importing(_))) => None,
+        Some((_, Phase::Sealed(_))) => Some((0, false)),
+        Some((id, _)) => Some((id, false)),
+        None if gate.access(tenant) == Access::Open => Some((gate.last.0, true)),
+        None => None,
+    }
+}
