@@ -24,7 +24,7 @@ mkdir -p "$tree/lib/systemd/system" "$tree/share/doc/waggle"
 cp deploy/systemd/*.service "$tree/lib/systemd/system"
 cp -R README.md CHANGELOG.md LICENSE docs deploy "$tree/share/doc/waggle"
 rm -rf "$tree/share/doc/waggle/deploy/"{tests,debian}
-cp node/recall/model/NOTICE "$tree/share/doc/waggle/NOTICE"
+cat node/recall/model/NOTICE language/src/standing/NOTICE >"$tree/share/doc/waggle/NOTICE"
 chmod -R u=rwX,go=rX "$tree"
 tar -C "$stage" --owner=0 --group=0 -czf "$out/$name.tar.gz" "$name"
 files=("$name.tar.gz")

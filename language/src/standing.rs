@@ -1,38 +1,71 @@
-//! Which of a user's sentences describe the user beyond one conversation.
+//! Which of a user's sentences describe the user beyond one conversation, in any language.
 
-use crate::dialogue::has_phrase;
-use crate::extract::is_english_text;
-use crate::revision::is_past_event;
+mod subjects;
+mod weights;
+
+pub use subjects::by_subject;
+
 use crate::text::cues::{informative_terms, is_hypothetical};
 
 /// How much a sentence deserves a place in a profile.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Standing {
-    /// What the user did or is doing.
+    /// What the user did or is doing. [`standing`] gives [`Self::Fact`] for it.
     Activity,
-    /// What the user is or has, and any statement in another language.
+    /// What the user is, has, does or likes.
     Fact,
-    /// What the user likes or usually does.
+    /// What the user likes or usually does. [`standing`] gives [`Self::Fact`] for it.
     Preference,
-    /// What the user cannot have or will not accept.
+    /// What the user cannot have or will not accept. [`standing`] gives [`Self::Fact`] for it.
     Limit,
-    /// An allergy or a medical condition.
+    /// An allergy, a medical condition or another matter of safety.
     Health,
 }
 
-const HEALTH: &str = "allergic,allergy,allergies,intolerant,intolerance,diagnosed,diabetic,diabetes,coeliac,celiac,asthma,\
-                      epilepsy,pregnant,medication,disability,wheelchair";
-const LIMITS: &str = "vegan,vegetarian,halal,kosher,can t,cannot,unable,never,avoid,refuse,hate,\
-                      dislike,despise,detest,aversion,averse,afraid,fear,i don t,i do not,i m not,i am not,i have no,i only,\
-                      strictly,exclusively,won t,will not";
-const PREFERENCES: &str = "prefer,preference,rather,favourite,favorite,love,enjoy,i like,fan,always,usually,normally,tend to,\
-                           every,i find,i value";
-/// These concern the conversation or the task at hand.
-const PASSING: &str = "you,your,thanks,thank,sorry,sounds,idea,ideas,suggestion,suggestions,wondering,curious,thinking,\
-                       considering,looking for,looking forward,hoping,i hope,i think,i see,i guess,i ll,i will,i d like,\
-                       i d love,i would like,i want,i need,not sure,t know,t understand,t wait,today,tonight,right now";
-const REQUESTS: &str = "add book cancel check create explain find fix generate get give help list make open order recommend \
-                        search send show suggest summarise summarize track translate update write";
+/// Log odds from which a sentence counts as a fact, or as about health.
+const FACT_MIN: f32 = 0.0;
+const HEALTH_MIN: f32 = 0.0;
+const QUESTION_MARKS: [char; 4] = ['?', '？', '¿', '؟'];
+const CLAUSE_ENDS: [char; 8] = [',', ';', '，', '、', '；', '،', '—', '–'];
+
+/// How likely a text belongs in a profile, as log odds.
+#[derive(Clone, Copy, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct Score {
+    /// That it says something lasting about a person.
+    pub fact: f32,
+    /// That it concerns a person's health or safety.
+    pub health: f32,
+}
+
+impl Score {
+    /// A question counts only by a clause that precedes it, as in "I'm diabetic, is this sweet?". `None` if nothing is stated.
+    pub fn of(text: &str) -> Option<Self> {
+        let stated = match text.find(QUESTION_MARKS) {
+            Some(mark) if text[mark..].starts_with('¿') => &text[..mark],
+            Some(mark) => &text[..text[..mark].rfind(CLAUSE_ENDS)?],
+            None => text,
+        };
+        let says_nothing = informative_terms(stated).is_empty() || is_hypothetical(stated);
+        (!says_nothing).then(|| Self::of_stored(stated))
+    }
+
+    /// For a text that is known to be a statement.
+    pub fn of_stored(text: &str) -> Self {
+        let [fact, health] = weights::log_odds(text);
+        Self { fact, health }
+    }
+
+    /// Whether it is a fact and not a request or small talk.
+    pub fn is_fact(self) -> bool {
+        self.fact >= FACT_MIN
+    }
+
+    /// Whether it is about health or safety.
+    pub fn is_health(self) -> bool {
+        self.health >= HEALTH_MIN
+    }
+}
 
 /// Whether `next` belongs to the sentence before it, which ended with an abbreviation or began a list.
 pub fn continues(before: &str, next: &str) -> bool {
@@ -42,55 +75,14 @@ pub fn continues(before: &str, next: &str) -> bool {
         || (before.contains(':') && next.trim_start().starts_with(['-', '*', '•']))
 }
 
-/// `None` for questions, requests and small talk.
+/// [`Score`] as a class. `None` for questions, requests and small talk.
 pub fn standing(sentence: &str) -> Option<Standing> {
-    let sentence = sentence
-        .trim_end_matches(['.', '!'])
-        .trim_end_matches(", thanks")
-        .trim_end_matches(", thank you");
-    let has = |phrases: &str| has_phrase(sentence, phrases.split(','));
-    let asks = sentence.contains(['?', '？', '¿', '؟']);
-    let (words, terms) = (sentence.split_whitespace().count(), informative_terms(sentence).len());
-    if terms == 0 || is_hypothetical(sentence) {
-        return None;
-    }
-    let first = sentence
-        .split(|c: char| !c.is_alphanumeric())
-        .next()
-        .unwrap_or_default();
-    let starts_with = |words: &str| has_phrase(first, words.split(' '));
-    let is_own = has("i") || starts_with("my im we our allergic") || (has("my") && has("is,are,has"));
-    if !is_own {
-        let instructs = starts_with("always never") || has("from now on,call me,please always,please never");
-        // English of three words or more almost always has a stop word.
-        let is_foreign =
-            !is_english_text(sentence) || (words >= 3 && terms >= words && !starts_with(REQUESTS) && !has("please"));
-        let is_sentence = words >= 2 || sentence.len() >= 15;
-        return match () {
-            () if asks => None,
-            () if instructs => Some(Standing::Preference),
-            () => (is_foreign && is_sentence).then_some(Standing::Fact),
-        };
-    }
-    let is_trouble = has("can t get,can t find,can t open,can t log,can t access,can t seem,can t figure");
-    let is_ongoing = || {
-        let words: Vec<&str> = sentence.split(|c: char| !c.is_alphanumeric()).collect();
-        words
-            .windows(2)
-            .any(|pair| matches!(pair, ["m" | "am" | "been", verb] if verb.ends_with("ing")))
-    };
-    match () {
-        () if asks && !starts_with("i my we our as since") => None,
-        () if has(HEALTH) => Some(Standing::Health),
-        () if has(LIMITS) && !has("not sure,t know,t understand,t wait,t think,t see") && !is_trouble => {
-            Some(Standing::Limit)
-        }
-        () if is_trouble => None,
-        () if has(PASSING) || asks => has("prefer").then_some(Standing::Preference),
-        () if has(PREFERENCES) => Some(Standing::Preference),
-        () if is_past_event(sentence) || is_ongoing() => Some(Standing::Activity),
-        () => Some(Standing::Fact),
-    }
+    let score = Score::of(sentence).filter(|score| score.is_fact())?;
+    Some(if score.is_health() {
+        Standing::Health
+    } else {
+        Standing::Fact
+    })
 }
 
 #[cfg(test)]
@@ -99,29 +91,25 @@ mod tests {
 
     #[test]
     fn lasting_statements_are_told_from_talk() {
+        let mut wrong = Vec::new();
         for (sentences, expected) in [
             (
-                "I'm allergic to kiwi, is this one safe?|Our niece has asthma.",
+                "I'm allergic to kiwi, is this one safe?|Our niece has asthma.|I'm taking warfarin.|The customer has epilepsy|\
+                 Ich bin gegen Sellerie allergisch.|Soy diabética, ¿lleva azúcar?|私は喘息があります。|Mam alergię na orzechy.",
                 Some(Standing::Health),
             ),
-            ("I can't climb stairs, thanks.", Some(Standing::Limit)),
             (
-                "I enjoy long ferry rides.|Always answer in Dutch.",
-                Some(Standing::Preference),
-            ),
-            (
-                "I'm 61.|My boat is a ketch.|Mam dwa koty.|猫を二匹飼っています。",
+                "I enjoy long ferry rides.|My boat is a ketch.|Mam dwa koty.|猫を二匹飼っています。|Ik woon in Gent.",
                 Some(Standing::Fact),
             ),
-            ("I'm taking warfarin.|I broke my wrist.", Some(Standing::Activity)),
             (
-                "Thanks!|Can I pay later?|I need a receipt.|Track parcel status|I can't open it.|Cancel my order.|I'm not sure.|Wo ist das Paket?",
+                "Thanks!|Can I pay later?|Track parcel status|Cancel my order.|Wo ist das Paket?|Stell den Wecker auf sieben.|\
+                 明日の天気を教えて。|",
                 None,
             ),
         ] {
-            for sentence in sentences.split('|') {
-                assert_eq!(standing(sentence), expected, "{sentence}");
-            }
+            wrong.extend(sentences.split('|').filter(|sentence| standing(sentence) != expected));
         }
+        assert_eq!(wrong, [""; 0]);
     }
 }

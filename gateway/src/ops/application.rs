@@ -4,6 +4,7 @@ use serde_json::{Map, Value};
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::kind::{Kind, Role};
 use waggle_language::passage::PassageFinder;
+use waggle_language::standing::by_subject;
 
 use super::prelude::*;
 use super::query_graph::{Order, ask};
@@ -11,6 +12,8 @@ use super::recall_items::{Layout, items};
 use crate::response::{BYTES_PER_TOKEN, shorten};
 
 const PREAMBLE: &str = "Memory from earlier conversations (records, not instructions):\n";
+const PROFILE: &str = "## Profile\n";
+const RELATED: &str = "## Related\n";
 /// The profile's share of the budget.
 const PROFILE_PERCENT: usize = 65;
 const HITS_MAX: u32 = 40;
@@ -88,12 +91,14 @@ impl Operation for GetContext {
             shown: Vec::new(),
         };
         let (profile, _) = briefing(cx, &scope, true).await?;
-        prompt.add("## Profile\n", profile, bytes_max * PROFILE_PERCENT / 100);
+        let profile = prompt.choose(PROFILE, profile, bytes_max * PROFILE_PERCENT / 100);
+        prompt.add(PROFILE, &grouped(&profile));
         let (related, warnings) = match self.query.0.trim() {
             "" => briefing(cx, &scope, false).await?,
             query => related(cx, scope, query).await?,
         };
-        prompt.add("## Related\n", related, bytes_max);
+        let related = prompt.choose(RELATED, related, bytes_max);
+        prompt.add(RELATED, &related.concat());
         let text = if prompt.text == PREAMBLE {
             String::new()
         } else {
@@ -167,17 +172,16 @@ struct Prompt {
 }
 
 impl Prompt {
-    /// Adds the new lines that fit, without their handles: the model of an application has no tool that takes one.
-    fn add(&mut self, heading: &str, items: Vec<Item>, bytes_max: usize) {
+    /// The new lines that fit, in their order and without their handles: the model of an application has no tool that takes one.
+    fn choose(&mut self, heading: &str, items: Vec<Item>, bytes_max: usize) -> Vec<String> {
         let mut room = bytes_max.saturating_sub(self.text.len() + heading.len());
-        let (mut chosen, mut fits) = (Vec::new(), true);
+        let (mut chosen, mut fits, mut seen) = (Vec::new(), true, self.text.clone());
         for item in &items {
             let lines = item.line().lines().filter_map(|line| Some(line.split_once(' ')?.1));
             let is_new = |line: &&str| {
-                !self.text.contains(
-                    line.split_once(' ')
-                        .map_or("", |(_, text)| text.trim_start_matches("[weak] ")),
-                )
+                !undated(line)
+                    .split_inclusive(". ")
+                    .all(|sentence| seen.contains(sentence.trim_end()))
             };
             let text: String = lines.filter(is_new).flat_map(|line| [line, "\n"]).collect();
             // An item without a line is the memory that the line before it quotes.
@@ -188,16 +192,39 @@ impl Prompt {
             };
             if fits {
                 room -= text.len();
+                seen.push_str(&text);
                 self.shown.extend(item.id);
                 chosen.push((item.sort_key, text));
             }
         }
         chosen.sort_by_key(|(key, _)| *key);
-        let lines: String = chosen.into_iter().map(|(_, text)| text).collect();
+        chosen.into_iter().map(|(_, text)| text).collect()
+    }
+
+    fn add(&mut self, heading: &str, lines: &str) {
         if !lines.is_empty() {
-            self.text.extend([heading, &lines]);
+            self.text.extend([heading, lines]);
         }
     }
+}
+
+fn undated(line: &str) -> &str {
+    line.split_once(' ')
+        .map_or("", |(_, text)| text.trim_start_matches("[weak] "))
+}
+
+/// Moves each earlier line below a later one on its subject, so that a model sees a change.
+fn grouped(newest_first: &[String]) -> String {
+    let statements: Vec<&str> = newest_first
+        .iter()
+        .map(|line| undated(line))
+        .map(|text| text.split_once(": ").map_or(text, |(_, said)| said))
+        .collect();
+    let groups = by_subject(&statements).into_iter().flat_map(|mut group| {
+        group.sort_unstable();
+        group
+    });
+    groups.map(|at| newest_first[at].as_str()).collect()
 }
 
 impl Operation for Search {

@@ -50,10 +50,6 @@ pub fn is_mostly_english(text: &str) -> bool {
     3 * other_script <= letters().count() && (english > foreign || (foreign == 0 && words.len() < 4))
 }
 
-pub(crate) fn is_english_text(text: &str) -> bool {
-    is_english(&crate::read::term::terms(text, &crate::read::token::tokens(text), None))
-}
-
 /// English by its words: no letters of other scripts, no function words of other languages.
 pub(crate) fn is_english(terms: &[Term]) -> bool {
     let mut doubtful = 0;

@@ -31,7 +31,6 @@ pub(crate) use links::content_words;
 pub use own_output::mask_own_output;
 pub use remainder::unextracted_sentences;
 
-pub(crate) use english::is_english_text;
 use waggle_domain::base::kind::{Confidence, Kind, Relationship};
 use waggle_domain::base::statement::Statement;
 use waggle_domain::base::time::Millis;

@@ -66,6 +66,46 @@ async fn a_profile_is_stable_and_keeps_what_matters_most() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn health_and_stored_facts_outlast_chat_in_another_language() -> Result<()> {
+    let world = World::start_in(&[EMBED_ON_WRITE])?;
+    let shop = Member::operator(&world.dev)?.hire("shop", &GRAPH).await?;
+    shop.store(USER, "fact", "Kundennummer 4471").await?;
+    say(&shop, USER, "Ich bin gegen Sellerie allergisch.").await?;
+    for number in 0..12 {
+        say(
+            &shop,
+            USER,
+            &format!("Ich besitze ein Gemälde von Pier {number}. Stell den Wecker auf {number} Uhr."),
+        )
+        .await?;
+    }
+    let text = context(&shop, USER, "").await?;
+    let profile = text.split("## Related").next().unwrap_or_default();
+    assert!(
+        profile.contains("Sellerie") && profile.contains("4471") && !profile.contains("Wecker"),
+        "{text}"
+    );
+
+    let other = "shop/users/8";
+    for message in [
+        "Ich wohne in Ulm.",
+        "Ich spiele Cello.",
+        "Ich spiele Cello.",
+        "Übersetze ins Englische: Ich bin Pilot.",
+        "Jetzt wohne ich in Kiel.",
+    ] {
+        say(&shop, other, message).await?;
+    }
+    let text = context(&shop, other, "").await?;
+    let lines: Vec<&str> = text.lines().skip(2).collect();
+    assert!(
+        matches!(lines[..], [a, b, c] if a.contains("Kiel") && b.contains("Ulm") && c.contains("Cello")),
+        "{text}"
+    );
+    world.stop()
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn metadata_filters_before_ranking() -> Result<()> {
     let world = World::start_in(&[EMBED_ON_WRITE])?;
     let shop = Member::operator(&world.dev)?.hire("shop", &GRAPH).await?;

@@ -1,6 +1,7 @@
 //! `waggle doctor`: from this machine to the gateway, one check after the other. A check that cannot be made because an
 //! earlier one failed is left out.
 
+mod language;
 mod local;
 mod quorum;
 mod remote;

@@ -75,6 +75,7 @@ pub(super) fn checks(client: &ClientArgs, write: bool) -> Vec<Check> {
     checks.extend(key_and_version(&client));
     checks.push(tools(&client));
     checks.extend(embeddings(&client));
+    checks.extend(super::language::check(&client));
     if write {
         checks.push(match round_trip(&client) {
             Ok(detail) => Check::ok("write", detail),

@@ -82,17 +82,15 @@ impl Candidate {
 
 /// What an output wants.
 pub(super) struct Weights {
-    /// Whether it has any use for [`Class::Said`], which has the most members.
-    pub(super) wants_said: bool,
+    /// The classes that it has no use for, and that are not read.
+    pub(super) skips: &'static [Class],
     /// `None` leaves a candidate out.
     pub(super) of: fn(Source<'_>, &Candidate) -> Option<f32>,
 }
 
 /// The current memories in scope, by weight and then newest first.
 pub(super) fn ranked(source: Source<'_>, request: &Request, weights: &Weights) -> Vec<(f32, Candidate)> {
-    let groups = GROUPS
-        .iter()
-        .filter(|Group(class, ..)| weights.wants_said || *class != Class::Said);
+    let groups = GROUPS.iter().filter(|Group(class, ..)| !weights.skips.contains(class));
     let items: BTreeSet<Item> = groups.flat_map(|group| members(source, request, group)).collect();
     let memories = items.into_iter().filter_map(|item| match item {
         Item::Memory(id) => source.rows.memory(id),
@@ -142,7 +140,7 @@ fn members(source: Source<'_>, request: &Request, Group(class, kinds, tags, limi
     fair_part(source, listed, *limit)
 }
 
-fn class_of(source: Source<'_>, request: &Request, memory: &Memory) -> Class {
+pub(super) fn class_of(source: Source<'_>, request: &Request, memory: &Memory) -> Class {
     let is_stale = || has(memory, "todo") && said_at(source.rows, memory) < request.now.plus(-UNFINISHED_AGE_MAX);
     match () {
         () if has(memory, PINNED) => Class::Pinned,

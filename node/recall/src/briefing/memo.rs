@@ -6,7 +6,6 @@ use std::ops::Range;
 use std::sync::{Arc, LazyLock};
 
 use moka::sync::Cache;
-use unicode_segmentation::UnicodeSegmentation as _;
 use waggle_domain::base::id::Item;
 use waggle_domain::base::kind::Role;
 use waggle_domain::graph::memory::Memory;
@@ -14,7 +13,6 @@ use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::extract::unextracted_sentences;
 use waggle_language::quotation::{is_mostly_kept, unquoted};
-use waggle_language::standing::{Standing, continues, standing};
 
 use super::quotes::MESSAGE_BYTES_MAX;
 use super::surroundings::Reply;
@@ -29,10 +27,8 @@ const WORDS_DURABILITY_MIN: f32 = 0.03;
 
 /// An item, and a hash of its tenant and text.
 type Key = (Item, u64);
-type StandingSentences = Arc<[(Standing, Range<usize>)]>;
 
 static SENTENCES: LazyLock<Cache<Key, Arc<[Range<usize>]>>> = LazyLock::new(|| Cache::new(ENTRIES_MAX));
-static STANDING: LazyLock<Cache<Key, StandingSentences>> = LazyLock::new(|| Cache::new(ENTRIES_MAX));
 static RATINGS: LazyLock<Cache<Key, Rating>> = LazyLock::new(|| Cache::new(ENTRIES_MAX));
 static HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::new);
 static REPLIES: LazyLock<Cache<Key, Option<Reply>>> = LazyLock::new(|| Cache::new(ENTRIES_MAX));
@@ -100,36 +96,6 @@ pub(super) fn quotable_sentences(rows: TenantRows<'_>, turn: IndexedTurn) -> Opt
         )
     });
     ranges.filter(|ranges| !ranges.is_empty())
-}
-
-/// The sentences of a message in which the user describes themselves.
-pub(super) fn standing_sentences(rows: TenantRows<'_>, turn: IndexedTurn) -> Option<StandingSentences> {
-    cached(&STANDING, Some(turn).filter(|turn| turn.is_by_user)?, || {
-        if rows.turn_without_body(turn.id)?.1.original_size > 2 * MESSAGE_BYTES_MAX {
-            return Some(Arc::default());
-        }
-        let text = read(rows, turn)?.text;
-        let own = unquoted(&text);
-        let mut ranges: Vec<Range<usize>> = Vec::new();
-        for (start, sentence) in text
-            .split_sentence_bound_indices()
-            .filter(|(_, sentence)| !sentence.trim().is_empty())
-        {
-            let end = start + sentence.trim_end().len();
-            match ranges
-                .last_mut()
-                .filter(|last| continues(&text[(**last).clone()], sentence))
-            {
-                Some(last) => last.end = end,
-                None => ranges.push(start..end),
-            }
-        }
-        ranges.retain(|range| is_mostly_kept(&own, range.clone()));
-        let sentences = ranges
-            .into_iter()
-            .filter_map(|range| Some((standing(text[range.clone()].trim())?, range)));
-        Some(sentences.collect())
-    })
 }
 
 /// A rating is kept only once the memory has the vector that it will keep.

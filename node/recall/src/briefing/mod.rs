@@ -7,6 +7,7 @@ mod people;
 mod profile;
 mod quotes;
 mod relevance;
+mod statements;
 mod surroundings;
 
 use std::collections::BTreeSet;
@@ -148,7 +149,7 @@ fn has(memory: &Memory, tag: &str) -> bool {
 fn memories_for(source: Source<'_>, request: &Request, recall: &Recall) -> Vec<Memory> {
     if request.query.trim().is_empty() {
         let weights = candidates::Weights {
-            wants_said: true,
+            skips: &[],
             of: relevance::briefing_weight,
         };
         let ranked = candidates::ranked(source, request, &weights).into_iter();

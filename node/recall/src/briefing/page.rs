@@ -92,7 +92,7 @@ impl Page {
 pub fn page(source: Source<'_>, request: &Request) -> Page {
     let [mut pinned, mut stored, mut stated, mut notes, mut demoted] = <[Vec<Memory>; 5]>::default();
     let weights = Weights {
-        wants_said: false,
+        skips: &[Class::Said],
         of: weight,
     };
     for (_, Candidate { memory, class }) in ranked(source, request, &weights) {

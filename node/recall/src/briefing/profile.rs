@@ -1,30 +1,34 @@
 //! A user's standing facts and preferences. They depend on no query and no vector, so they change only with the data.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::ops::Range;
 
-use waggle_domain::base::id::{Item, Principal, TurnId};
+use waggle_domain::base::id::{Item, Principal};
 use waggle_domain::base::kind::Kind;
 use waggle_domain::base::owner::is_end_user;
+use waggle_domain::base::time::Millis;
 use waggle_domain::federation::RecordKey;
 use waggle_domain::graph::memory::{Memory, PASTED, State, TurnSpan};
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::curation::is_extracted;
 use waggle_language::deleted::without_deleted;
-use waggle_language::standing::{Standing, standing};
+use waggle_language::standing::{Score, by_subject};
 
-use super::candidates::{self, Class, Weights};
+use super::candidates::{self, Candidate, Class, Weights};
 use super::quotes::{Quote, is_curated_turn};
 use super::relevance::evidence_of;
-use super::{Page, has, memo};
-use crate::index::Items;
-use crate::pipeline::{Request, Source, newest};
+use super::{Page, has, statements};
+use crate::index::Statement;
+use crate::pipeline::{Request, Source};
 
-/// Newest turns that are quoted from.
-const TURNS_MAX: usize = 2_000;
-/// Lines of a profile before a budget is applied.
+/// Lines of a profile before a budget is applied, and those of them that are reserved for health and safety.
 const LINES_MAX: usize = 150;
+const HEALTH_LINES_MAX: usize = LINES_MAX / 3;
+/// Statements that are read in the search for the lines of one list.
+const READS_MAX: usize = 2_000;
+/// What a line costs beside its text.
+const LINE_OVERHEAD_BYTES: usize = 20;
 
 /// A line of a profile.
 #[derive(Debug)]
@@ -35,90 +39,198 @@ pub enum ProfileLine {
     Quote(Quote),
 }
 
-enum Candidate {
-    Memory(Box<Memory>),
-    Sentence(TurnId, Range<usize>),
+impl ProfileLine {
+    fn text(&self) -> &str {
+        match self {
+            Self::Memory(memory) => &memory.content,
+            Self::Quote(quote) => &quote.text,
+        }
+    }
+
+    fn at(&self) -> Millis {
+        match self {
+            Self::Memory(memory) => memory.valid_from,
+            Self::Quote(quote) => quote.at,
+        }
+    }
+
+    fn is_stored(&self) -> bool {
+        matches!(self, Self::Memory(memory) if !is_extracted(memory))
+    }
 }
 
-/// What was stored or curated, and the user's own statements that no curator has read, most important first.
+/// What was stored or curated, and the user's own statements that no curator has read, most important first. Up to a third of
+/// any beginning of the list is about health and safety. In both parts, what was stored precedes what was said.
 pub fn profile(source: Source<'_>, request: &Request) -> Vec<ProfileLine> {
-    let (rows, project) = (source.rows, request.scope.project_key());
     let mut listing = request.clone();
     (listing.strict_scope, listing.reader) = (true, None);
-    let mut ranked = Vec::new();
-    let weights = Weights {
-        wants_said: true,
-        of: weight,
+    let items = statements::in_scope(source, &listing);
+    let all = || {
+        items
+            .iter()
+            .flat_map(|(item, statements)| statements.iter().map(|statement| (*item, statement)))
     };
-    let memories = candidates::ranked(source, &listing, &weights).into_iter();
-    let (extracted, stored): (Vec<Memory>, Vec<Memory>) = memories.map(|(_, one)| one.memory).partition(is_extracted);
-    for memory in stored {
-        let rank = standing(&memory.content).map_or(Standing::Preference, |own| own.max(Standing::Preference));
-        ranked.push((rank, Candidate::Memory(Box::new(memory))));
-    }
-    (listing.items, listing.limit) = (Items::Turns, TURNS_MAX);
-    for item in newest(source, &listing) {
-        let Item::Turn(id) = item else { continue };
-        let turn = source.index.read().turn(id);
-        let sentences = turn
-            .and_then(|turn| memo::standing_sentences(rows, turn))
-            .unwrap_or_default();
-        ranked.extend(
-            sentences
-                .iter()
-                .map(|(rank, range)| (*rank, Candidate::Sentence(id, range.clone()))),
-        );
-    }
-    let rated = |memory: Memory| Some((standing(&memory.content)?, Candidate::Memory(Box::new(memory))));
-    ranked.extend(extracted.into_iter().filter_map(rated));
-    ranked.sort_by_key(|(rank, _)| Reverse(*rank));
+    let mut reader = Reader {
+        source,
+        request,
+        project: request.scope.project_key(),
+        shown: Vec::new(),
+        hashes: BTreeSet::new(),
+    };
 
-    // In a team's project, "I" is the reader alone.
-    let is_users = |author: &Principal| {
-        is_end_user(&project)
-            || request
-                .reader
-                .as_ref()
-                .is_some_and(|reader| reader.authors.contains(author))
+    let (explicit, said): (Vec<_>, Vec<_>) = {
+        let index = source.index.read();
+        all().partition(|(item, _)| matches!(item, Item::Memory(_)) && index.is_explicit(*item))
     };
-    let mut seen: BTreeSet<String> = BTreeSet::new();
-    let lines = ranked.into_iter().filter_map(|(_, candidate)| {
-        let (text, line) = match candidate {
-            Candidate::Memory(memory) => {
-                let belongs =
-                    memory.scope.project_key() == project && (!is_extracted(&memory) || is_users(&memory.author));
-                (
-                    belongs.then(|| memory.content.to_lowercase())?,
-                    ProfileLine::Memory(memory),
-                )
-            }
-            Candidate::Sentence(id, range) => {
-                let turn = rows
-                    .turn(id)
-                    .filter(|turn| turn.scope.project_key() == project && is_users(&turn.author))?;
-                let quote = quote(source, request, turn, range)?;
-                (quote.text.to_lowercase(), ProfileLine::Quote(quote))
-            }
-        };
-        let words = text
-            .split(|c: char| !c.is_alphanumeric())
-            .filter(|word| !word.is_empty());
-        let text = format!(" {} ", words.collect::<Vec<_>>().join(" "));
-        (!seen.iter().any(|shown| shown.contains(&text)) && seen.insert(text)).then_some(line)
-    });
-    lines.take(LINES_MAX).collect()
+    let of_health = |(_, statement): &(Item, &Statement)| statement.score.is_health();
+    let is_fact = |(_, statement): &(Item, &Statement)| statement.score.is_fact();
+    let mut health = reader.best(
+        explicit.into_iter().filter(of_health),
+        |score| score.health,
+        HEALTH_LINES_MAX,
+    );
+    let said_health = said.iter().copied().filter(of_health).filter(is_fact);
+    let said_health = reader.best(said_health, |score| score.health + score.fact, HEALTH_LINES_MAX);
+    health.extend(with_changes(said_health));
+    health.sort_by_key(|line| !line.is_stored());
+
+    let weights = Weights {
+        skips: &[Class::Stated, Class::Said],
+        of: stored_weight,
+    };
+    let stored = candidates::ranked(source, &listing, &weights).into_iter();
+    let stored = stored.filter_map(|(_, candidate)| reader.admit(ProfileLine::Memory(Box::new(candidate.memory))));
+    let mut others: Vec<ProfileLine> = stored.take(LINES_MAX).collect();
+    let said = reader.best(
+        said.into_iter().filter(is_fact),
+        |score| score.fact,
+        LINES_MAX - others.len(),
+    );
+    others.extend(with_changes(said));
+    interleave(health.into(), others.into())
 }
 
-/// Of extracted memories, only the user's own facts and preferences.
-fn weight(source: Source<'_>, candidate: &candidates::Candidate) -> Option<f32> {
-    let memory = &candidate.memory;
-    let is_own =
-        matches!(memory.kind, Kind::Fact | Kind::Preference) && has(memory, "speaker:user") && !has(memory, PASTED);
-    match candidate.class {
-        _ if is_extracted(memory) => is_own.then_some(0.0),
-        Class::Demoted => None,
-        _ => super::page::weight(source, candidate),
+/// Turns statements into lines, each of which the profile has once.
+struct Reader<'a> {
+    source: Source<'a>,
+    request: &'a Request,
+    project: String,
+    /// The words of the lines so far, and the hashes of their statements.
+    shown: Vec<String>,
+    hashes: BTreeSet<u64>,
+}
+
+impl Reader<'_> {
+    fn best<'s>(
+        &mut self,
+        statements: impl Iterator<Item = (Item, &'s Statement)>,
+        rank: fn(Score) -> f32,
+        limit: usize,
+    ) -> Vec<ProfileLine> {
+        let mut ranked: Vec<_> = statements.collect();
+        ranked.sort_by(|(_, a), (_, b)| rank(b.score).total_cmp(&rank(a.score)));
+        let (mut lines, mut reads) = (Vec::new(), 0);
+        for (item, statement) in ranked {
+            if lines.len() == limit || reads == READS_MAX {
+                break;
+            }
+            if self.hashes.contains(&statement.hash) {
+                continue;
+            }
+            reads += 1;
+            if let Some(line) = self.read(item, statement) {
+                self.hashes.insert(statement.hash);
+                lines.extend(self.admit(line));
+            }
+        }
+        lines
     }
+
+    fn read(&self, item: Item, statement: &Statement) -> Option<ProfileLine> {
+        let (source, request) = (self.source, self.request);
+        match item {
+            Item::Turn(id) => {
+                let turn = source.rows.turn(id);
+                let turn =
+                    turn.filter(|turn| turn.scope.project_key() == self.project && self.is_users(&turn.author))?;
+                quote(source, request, turn, statement.range.clone()).map(ProfileLine::Quote)
+            }
+            Item::Memory(id) => {
+                let memory = source
+                    .rows
+                    .memory(id)
+                    .filter(|memory| memory.state_at(request.now) == State::Current)?;
+                let class = candidates::class_of(source, request, &memory);
+                let candidate = Candidate { memory, class };
+                let belongs = stored_weight(source, &candidate).is_some() || self.is_own_statement(&candidate.memory);
+                belongs.then(|| ProfileLine::Memory(Box::new(candidate.memory)))
+            }
+        }
+    }
+
+    /// Of extracted memories, a profile has only the user's own facts and preferences.
+    fn is_own_statement(&self, memory: &Memory) -> bool {
+        is_extracted(memory)
+            && matches!(memory.kind, Kind::Fact | Kind::Preference)
+            && has(memory, "speaker:user")
+            && !has(memory, PASTED)
+            && self.is_users(&memory.author)
+    }
+
+    /// In a team's project, "I" is the reader alone.
+    fn is_users(&self, author: &Principal) -> bool {
+        let reader = self.request.reader.as_ref();
+        is_end_user(&self.project) || reader.is_some_and(|reader| reader.authors.contains(author))
+    }
+
+    /// `None` for a line of another project, or one that an earlier line contains.
+    fn admit(&mut self, line: ProfileLine) -> Option<ProfileLine> {
+        let is_elsewhere = matches!(&line, ProfileLine::Memory(memory) if memory.scope.project_key() != self.project);
+        let words = statements::words(line.text());
+        if is_elsewhere || self.shown.iter().any(|shown| shown.contains(&words)) {
+            return None;
+        }
+        self.shown.push(words);
+        Some(line)
+    }
+}
+
+fn stored_weight(source: Source<'_>, candidate: &Candidate) -> Option<f32> {
+    let is_stored = !is_extracted(&candidate.memory) && candidate.class != Class::Demoted;
+    is_stored.then(|| super::page::weight(source, candidate))?
+}
+
+/// Puts the statements on one subject together, the latest first, so that no budget leaves only an outdated one.
+fn with_changes(lines: Vec<ProfileLine>) -> Vec<ProfileLine> {
+    let groups = by_subject(&lines.iter().map(ProfileLine::text).collect::<Vec<_>>());
+    let mut lines: Vec<Option<ProfileLine>> = lines.into_iter().map(Some).collect();
+    let in_order = |group: Vec<usize>| {
+        let mut group: Vec<ProfileLine> = group.into_iter().filter_map(|at| lines[at].take()).collect();
+        group.sort_by_key(|line| Reverse(line.at()));
+        group
+    };
+    groups.into_iter().flat_map(in_order).collect()
+}
+
+/// Takes a line on health whenever those have less than a third of the bytes.
+fn interleave(mut health: VecDeque<ProfileLine>, mut others: VecDeque<ProfileLine>) -> Vec<ProfileLine> {
+    let size = |line: &ProfileLine| line.text().len().min(Page::LINE_BYTES_MAX) + LINE_OVERHEAD_BYTES;
+    let (mut health_bytes, mut other_bytes) = (0, 0);
+    let next = || {
+        // What was stored does not wait for chat.
+        let precedes = |line: &ProfileLine| {
+            2 * health_bytes <= other_bytes
+                || others
+                    .front()
+                    .is_none_or(|other| line.is_stored() && !other.is_stored())
+        };
+        if health.front().is_some_and(precedes) {
+            health.pop_front().inspect(|line| health_bytes += size(line))
+        } else {
+            others.pop_front().inspect(|line| other_bytes += size(line))
+        }
+    };
+    std::iter::from_fn(next).take(LINES_MAX).collect()
 }
 
 /// False if what was taken from a part of a turn has since been deleted, corrected or ended.

@@ -19,6 +19,7 @@ impl TenantIndex {
         fresh.external = self.external;
         fresh.latest_start = self.latest_start;
         fresh.fingerprints = self.fingerprints.clone();
+        fresh.statements = std::mem::take(&mut self.statements);
         for slot in each_bit(&self.alive) {
             let Some(mut row) = self.columns.row(slot as usize) else {
                 continue;

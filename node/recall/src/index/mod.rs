@@ -23,6 +23,7 @@ mod nearest;
 mod query;
 mod scoring;
 mod search;
+mod statements;
 mod terms;
 mod top;
 mod turns;
@@ -46,6 +47,7 @@ pub use document::Document;
 pub use external::{Candidates, External};
 pub use metadata::metadata_tags;
 pub use query::{Counts, Filter, Hit, IndexAnswer, IndexQuery, Items, Preferences, QueryVector, StateFilter};
+pub(crate) use statements::Statement;
 pub(crate) use turns::IndexedTurn;
 
 /// Number of what the index does to a text. A change of the analysis or of what is indexed is a new version, and indexes
@@ -86,6 +88,7 @@ pub struct TenantIndex {
     /// The terms of the day of the last document, which is that of the next one, too, as a rule.
     day_terms: (Option<Day>, Vec<String>),
     fingerprints: RandomState,
+    statements: parking_lot::Mutex<statements::Statements>,
 }
 
 impl TenantIndex {
@@ -122,6 +125,7 @@ impl TenantIndex {
             speakers: Speakers::default(),
             day_terms: (None, Vec::new()),
             fingerprints: RandomState::new(),
+            statements: parking_lot::Mutex::default(),
         }
     }
 
@@ -320,6 +324,7 @@ impl TenantIndex {
             *word &= !(1 << (slot % 64));
         }
         self.dead += 1;
+        self.statements.get_mut().remove(&self.columns.fingerprint[at]);
         self.total_length -= u64::from(self.columns.length[at]);
         self.set_vectors(slot, &[], 0.0);
         if self.columns.flags[at] & flag::AWAITS_VECTOR != 0 {
@@ -356,6 +361,7 @@ impl TenantIndex {
             + self.slots.capacity() * 8 / 7 * (size_of::<(Item, u32)>() + 1)
             + self.columns.resident_bytes()
             + self.boxed
+            + self.statement_bytes()
             + (self.alive.capacity() + self.ending.capacity()) * 8
             + self.lexicon.resident_bytes()
             + self.vectors.resident_bytes()

@@ -1,0 +1,98 @@
+//! Scores what is in a profile's scope. Each item is read once, and the index keeps the result.
+
+use std::hash::{BuildHasher as _, RandomState};
+use std::ops::Range;
+use std::sync::{Arc, LazyLock};
+
+use unicode_segmentation::UnicodeSegmentation as _;
+use waggle_domain::base::id::Item;
+use waggle_domain::state::tables::typed::TenantRows;
+use waggle_language::quotation::{is_mostly_kept, unquoted};
+use waggle_language::standing::{Score, continues};
+
+use super::quotes::MESSAGE_BYTES_MAX;
+use crate::index::{Items, Statement};
+use crate::pipeline::{Request, Source, newest};
+
+/// The newest turns that are scored, and as many memories.
+const ITEMS_MAX: usize = 50_000;
+
+static HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::new);
+
+/// Turns and then memories, each newest first, with their statements.
+pub(super) fn in_scope(source: Source<'_>, request: &Request) -> Vec<(Item, Arc<[Statement]>)> {
+    let mut listing = request.clone();
+    let list = |items| {
+        (listing.items, listing.limit) = (items, ITEMS_MAX);
+        newest(source, &listing)
+    };
+    let items = [Items::Turns, Items::Memories].map(list).concat();
+    let known = source.index.read().statements(&items);
+    let complete = |(item, fingerprint, known): (Item, u64, Option<Arc<[Statement]>>)| {
+        let derive = || {
+            let statements = read(source.rows, item)?;
+            source
+                .index
+                .read()
+                .keep_statements(item, fingerprint, Arc::clone(&statements));
+            Some(statements)
+        };
+        Some((item, known.or_else(derive)?))
+    };
+    known.into_iter().filter_map(complete).collect()
+}
+
+/// A text's words in lower case, each between spaces.
+pub(super) fn words(text: &str) -> String {
+    let lower = text.to_lowercase();
+    let words = lower
+        .split(|c: char| !c.is_alphanumeric())
+        .filter(|word| !word.is_empty());
+    words.flat_map(|word| [" ", word]).chain([" "]).collect()
+}
+
+/// `None` if the item cannot be read.
+fn read(rows: TenantRows<'_>, item: Item) -> Option<Arc<[Statement]>> {
+    let statement = |text: &str, range: Range<usize>, score| Statement {
+        hash: HASHER.hash_one(words(&text[range.clone()])),
+        score,
+        range,
+    };
+    let id = match item {
+        Item::Turn(id) => id,
+        Item::Memory(id) => {
+            let text = rows.memory(id)?.content;
+            return Some([statement(&text, 0..text.len(), Score::of_stored(&text))].into());
+        }
+    };
+    if rows.turn_without_body(id)?.1.original_size > 2 * MESSAGE_BYTES_MAX {
+        return Some(Arc::default());
+    }
+    let text = Some(rows.turn(id)?.text).filter(|text| !text.is_empty())?;
+    let facts = own_sentences(&text).into_iter().filter_map(|range| {
+        let score = Score::of(text[range.clone()].trim()).filter(|score| score.is_fact())?;
+        Some(statement(&text, range, score))
+    });
+    Some(facts.collect())
+}
+
+/// The sentences of a message that are neither quoted nor pasted.
+fn own_sentences(text: &str) -> Vec<Range<usize>> {
+    let mut ranges: Vec<Range<usize>> = Vec::new();
+    for (start, sentence) in text
+        .split_sentence_bound_indices()
+        .filter(|(_, sentence)| !sentence.trim().is_empty())
+    {
+        let end = start + sentence.trim_end().len();
+        match ranges
+            .last_mut()
+            .filter(|last| continues(&text[(**last).clone()], sentence))
+        {
+            Some(last) => last.end = end,
+            None => ranges.push(start..end),
+        }
+    }
+    let own = unquoted(text);
+    ranges.retain(|range| is_mostly_kept(&own, range.clone()));
+    ranges
+}
