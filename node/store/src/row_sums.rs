@@ -86,6 +86,15 @@ impl RowSums {
     }
 
     /// For rows that were removed as a range. The next question starts a new scan.
+    pub(crate) fn forget_slot(&self, shard: ShardId, slot: waggle_domain::cluster::meta::Slot) {
+        if !self.0.read().is_empty() {
+            self.0
+                .write()
+                .retain(|(of, _), running| *of != shard || running.unit.slot() != slot);
+        }
+    }
+
+    /// The same for all of a shard's rows.
     pub(crate) fn forget(&self, shard: ShardId) {
         if self.0.read().keys().any(|(of, _)| *of == shard) {
             self.0.write().retain(|(of, _), _| *of != shard);

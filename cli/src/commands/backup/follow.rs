@@ -179,7 +179,7 @@ fn write_base(
             rows,
         });
     }
-    manifest.head = Some(log.complete_base(reader)?);
+    manifest.head = Some(log.complete_base(reader, base.from)?);
     (manifest.base, manifest.finished_at) = (Some(base), System::new().wall().0);
     manifest.write(settings.location)?;
     log.publish();

@@ -16,7 +16,7 @@ use super::encryption::Identities;
 use super::location::Location;
 use super::manifest::{Head, Manifest, PART_BYTES};
 use super::scratch;
-use super::segment::Segment;
+use super::segment::{Segment, Unread};
 use crate::progress::Progress;
 
 /// Why a log cannot be read to its end.
@@ -130,28 +130,42 @@ impl<'a> Unpacked<'a> {
 
     /// Applies the log up to a moment, or to its end.
     pub(super) fn replay(&mut self, moment: Option<Millis>) -> Result<(), Broken> {
-        let (mut cursor, mut is_whole, mut progress) = (self.cursor, true, Progress::new());
+        let (mut cursor, mut progress) = (self.cursor, Progress::new());
         while moment.is_none_or(|moment| cursor.head.until < moment.0) {
-            let has_read = cursor.advance(|segment| {
-                is_whole = self.shards.apply(&segment.unpack(self.keys)?)?;
-                Ok(())
-            })?;
-            if is_whole {
-                self.cursor = cursor;
-            }
-            if !has_read {
-                break;
+            if !self.apply_next(&mut cursor)? {
+                return Ok(());
             }
             progress.show(|| format!("segment {} of the log", cursor.head.segments));
         }
-        Ok(())
+        // A deposed leader can call its log complete for some seconds, and the next segment then has what it lacked.
+        match self.apply_next(&mut cursor) {
+            Err(broken) if broken.cause.is::<Unread>() => Err(broken),
+            _ => Ok(()),
+        }
     }
 
-    /// Goes on to the end of the log, and writes the erasures that it knows then to files like those of a full backup.
-    pub(super) fn into_erasures(mut self) -> Result<Erasures> {
+    fn apply_next(&mut self, cursor: &mut Cursor<'a>) -> Result<bool, Broken> {
+        let mut is_whole = None;
+        let has_read = cursor.advance(|segment| {
+            is_whole = Some(self.shards.apply(&segment.unpack(self.keys)?)?);
+            Ok(())
+        })?;
+        if is_whole.unwrap_or(self.cursor.head.segments == cursor.head.segments) {
+            self.cursor = *cursor;
+        }
+        Ok(has_read)
+    }
+
+    /// Goes on to the end of the log, and writes the erasures that it knows then to files like those of a full backup. Only the
+    /// backup that `is_restored` may end at a missing or corrupt file, because that is what --at is then for.
+    pub(super) fn into_erasures(mut self, is_restored: bool) -> Result<Erasures> {
         self.shards.go_on();
-        if let Err(broken) = self.replay(None) {
-            print_error(&format!("warning: later erasures are unknown, because {broken}"));
+        match self.replay(None) {
+            Err(broken) if is_restored && !broken.cause.is::<Unread>() => {
+                print_error(&format!("warning: later erasures are unknown, because {broken}"));
+            }
+            Err(broken) => return Err(super::restore::refused(&broken.cause).into()),
+            Ok(()) => {}
         }
         let (mut files, mut open, mut bytes) = (Vec::new(), None::<BufWriter<File>>, PART_BYTES);
         self.shards.erasures(&mut |row| {

@@ -159,12 +159,12 @@ pub(super) fn load<T>(
                 progress.show(|| format!("{} rows", rebuild.counts().rows))
             });
             copied.context("nothing was restored")?;
-            of_logs.extend(goes_on.then(|| unpacked.into_erasures()).transpose()?);
+            of_logs.extend(goes_on.then(|| unpacked.into_erasures(true)).transpose()?);
         }
         let (continuous, full): (Vec<&Manifest>, Vec<&Manifest>) = later.iter().partition(|other| other.base.is_some());
         for other in continuous {
             print_error(&format!("reading the erasures of {}", summary(other)));
-            of_logs.push(Unpacked::base(&location, other, &keys, None)?.into_erasures()?);
+            of_logs.push(Unpacked::base(&location, other, &keys, None)?.into_erasures(false)?);
         }
         if !is_returning {
             let known_until = of_logs
@@ -216,7 +216,7 @@ pub(super) fn survey(selection: &Selection) -> Result<(String, Millis)> {
     Ok((backup.cluster_id.clone(), Millis(known_until)))
 }
 
-fn refused(error: &anyhow::Error) -> Failure {
+pub(super) fn refused(error: &anyhow::Error) -> Failure {
     Failure::new(failure::CHECK_FAILED, format!("nothing was restored: {error:#}")).next(
         "repair that backup from a copy, or move it out of the location; erasures that only it records are then lost",
     )
@@ -231,6 +231,9 @@ fn later_erasures<'a>(catalog: &'a [(String, Found)], backup: &Manifest, moment:
             Found::Complete(other) => {
                 let is_related = other.cluster_id == backup.cluster_id
                     || (!other.secret_marks.is_empty() && other.secret_marks == backup.secret_marks);
+                if is_related && *id > backup.id && other.base.is_some() && other.head.is_none() {
+                    return Err(refused(&anyhow::anyhow!("the head of {id} cannot be read")).into());
+                }
                 if is_related && other.finished_at.max(other.known_until()) >= moment {
                     later.push(&**other);
                 }

@@ -19,6 +19,16 @@ pub(super) struct Segment {
     stored: Vec<u8>,
 }
 
+/// Marks a failure of the location, after which the file may still be intact.
+#[derive(Debug)]
+pub(super) struct Unread;
+
+impl std::fmt::Display for Unread {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("read the log")
+    }
+}
+
 fn file(number: u64) -> String {
     format!("log-{number:08}")
 }
@@ -44,7 +54,7 @@ impl Segment {
     /// `None` if there is no such file. Checks its checksums.
     pub(super) fn read(location: &Location, id: &str, number: u64) -> Result<Option<Self>> {
         let name = format!("{id}/{}", file(number));
-        let Some(mut line) = location.get(id, &file(number), PART_BYTES_MAX as u64)? else {
+        let Some(mut line) = location.get(id, &file(number), PART_BYTES_MAX as u64).context(Unread)? else {
             return Ok(None);
         };
         let stored = line.split_off(line.iter().position(|byte| *byte == b'\n').map_or(0, |end| end + 1));

@@ -118,28 +118,61 @@ impl Replay {
     }
 
     /// Each tenant with the shard that has its rows. The shards share no moment in their logs, so during a move their gates decide.
-    fn homes(&self) -> Result<BTreeMap<TenantId, ShardId>, RebuildError> {
-        let mut homes = BTreeMap::new();
-        let mut arriving = BTreeSet::new();
-        for shard in self.next_indexes.keys().filter(|shard| **shard != ShardId::META) {
-            let view = self.database.view(*shard);
+    /// A tenant whose move the archive has only in part is an error, unless a partial copy is better than none.
+    fn homes(&self, takes_partial: bool) -> Result<BTreeMap<TenantId, ShardId>, RebuildError> {
+        let (mut homes, mut arriving) = (BTreeMap::new(), BTreeMap::new());
+        for shard in self.data_shards() {
+            let view = self.database.view(shard);
             for tenant in view.all_tenants()? {
                 match claim(&typed::gate(&view, Slot::of(&tenant)).unwrap_or_default(), &tenant) {
                     Some(claim) => {
-                        let best = homes.entry(tenant).or_insert((claim, *shard));
-                        *best = (claim, *shard).max(*best);
+                        let best = homes.entry(tenant).or_insert((claim, shard));
+                        *best = (claim, shard).max(*best);
                     }
-                    None => _ = arriving.insert(tenant),
+                    None => _ = arriving.insert(tenant, shard),
                 }
             }
             view.check()?;
         }
-        if let Some(tenant) = arriving.iter().find(|tenant| !homes.contains_key(*tenant)) {
-            let why =
-                format!("the archive lacks the end of a move of '{tenant}'; pass --at with a time before that move");
-            return Err(RebuildError::Refused(why));
+        arriving.retain(|tenant, _| !homes.contains_key(tenant));
+        if let Some(tenant) = arriving.keys().next().filter(|_| !takes_partial) {
+            return Err(incomplete_move(&format!("'{tenant}'")));
         }
-        Ok(homes.into_iter().map(|(tenant, (_, shard))| (tenant, shard)).collect())
+        Ok(homes
+            .into_iter()
+            .map(|(tenant, (_, shard))| (tenant, shard))
+            .chain(arriving)
+            .collect())
+    }
+
+    fn data_shards(&self) -> impl Iterator<Item = ShardId> {
+        self.next_indexes
+            .keys()
+            .copied()
+            .filter(|shard| *shard != ShardId::META)
+    }
+
+    /// After a gap, one shard's log can have a departure whose arrival another's lacks.
+    fn check_departures(&self) -> Result<(), RebuildError> {
+        for shard in self.data_shards() {
+            let view = self.database.view(shard);
+            for (slot, gate) in (0..Slot::COUNT)
+                .map(Slot)
+                .filter_map(|slot| Some((slot, typed::gate(&view, slot)?)))
+            {
+                for target in gate.tenants.iter().filter_map(|(_, target)| *target).chain(gate.gone) {
+                    if self
+                        .database
+                        .read(target, |tables| typed::gate(tables, slot))?
+                        .is_none()
+                    {
+                        return Err(incomplete_move(&format!("tenants from {shard} to {target}")));
+                    }
+                }
+            }
+            view.check()?;
+        }
+        Ok(())
     }
 
     /// Copies the state into a new cluster, or that of `only` one tenant, and reports after each batch.
@@ -149,6 +182,7 @@ impl Replay {
         only: Option<&TenantId>,
         progress: &mut dyn FnMut(&Rebuild),
     ) -> Result<(), RebuildError> {
+        self.check_departures()?;
         let mut batch = Vec::new();
         let mut put = |key: Key, row: Row| -> Result<(), RebuildError> {
             batch.push((key, row));
@@ -162,7 +196,7 @@ impl Replay {
             .view(ShardId::META)
             .visit_shard_rows::<RebuildError>(&mut put)?;
         for (tenant, shard) in self
-            .homes()?
+            .homes(false)?
             .iter()
             .filter(|(tenant, _)| only.is_none_or(|only| only == *tenant))
         {
@@ -188,7 +222,7 @@ impl Replay {
             put_backup_row(&mut bytes, &key, &row);
             Ok(write(&bytes)?)
         };
-        for (tenant, shard) in self.homes()? {
+        for (tenant, shard) in self.homes(true)? {
             self.database
                 .read(shard, |tables| restore::erasures(tables, &tenant, &mut put))??;
         }
@@ -201,6 +235,12 @@ impl Replay {
             }
         })
     }
+}
+
+fn incomplete_move(what: &str) -> RebuildError {
+    RebuildError::Refused(format!(
+        "the archive lacks the end of a move of {what}; pass --at with a time before that move"
+    ))
 }
 
 /// How late a shard's complete copy of a tenant is: by its last move, and the target of that move after its source. `None` for

@@ -166,8 +166,13 @@ async fn try_copy(engine: &Arc<Engine>, known: &Move) -> Result<(), Status> {
         Ok(Ok(())) => complete(engine, known).await,
         Ok(Err(status)) => Err(status),
         Err(_) => Err(Status::deadline_exceeded(format!(
-            "writes would have waited longer than {} s",
-            FREEZE_MAX.as_secs()
+            "writes would have waited longer than {} s{}",
+            FREEZE_MAX.as_secs(),
+            if is_summed(engine) {
+                ""
+            } else {
+                "; a large tenant moves only after `waggle cluster finalize-upgrade`"
+            }
         ))),
     }
 }

@@ -305,8 +305,8 @@ impl Wire for GrpcWire {
         timeout: Duration,
     ) -> BoxFuture<'static, Result<Bytes, WireError>> {
         let engine = self.engine.get().and_then(Weak::upgrade);
-        if engine.is_some_and(|engine| engine.shard(target.shard).is_err()) {
-            let why = "this replica is damaged or has left, so its successor sends the snapshot";
+        if engine.is_some_and(|engine| !engine.may_send_snapshot(target.shard)) {
+            let why = "this replica is damaged or has left, so another sends the snapshot";
             return Box::pin(async { Err(WireError::Unreachable(why.to_owned())) });
         }
         let (peers, sending, target) = (Arc::clone(&self.peers), Arc::clone(&self.sending), target.clone());

@@ -60,6 +60,18 @@ impl Engine {
         self.database.damage().has(handle.shard()) && (!handle.leads() || !self.sound_successors(handle).is_empty())
     }
 
+    /// A damaged replica sends none while another voter may be sound, however far behind or silent that is: two copies of wrong
+    /// rows would outvote the right ones.
+    pub(crate) fn may_send_snapshot(&self, shard: ShardId) -> bool {
+        let Ok(handle) = self.shard(shard) else { return false };
+        let (status, monitor) = (handle.status(), self.repair.monitor.read());
+        let mut nodes = status
+            .voters
+            .iter()
+            .filter_map(|voter| Some(NodeId(status.members.get(voter)?.node)));
+        !self.database.damage().has(shard) || nodes.all(|node| node == self.node || monitor.is_damaged(node))
+    }
+
     /// The other voters that answer, are not damaged and have the log, as a leader sees them.
     pub(crate) fn sound_successors(&self, handle: &ShardHandle) -> Vec<u64> {
         let (status, followers, monitor) = (handle.status(), handle.followers(), self.repair.monitor.read());

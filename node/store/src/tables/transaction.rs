@@ -114,8 +114,10 @@ impl ShardTransaction<'_> {
         }
         database.write_unsynced(batch, "apply entries")?;
         drop(sums);
-        if self.written.gone.iter().any(|area| matches!(area, Area::Unit(_))) {
-            database.row_sums.forget(self.stored.shard);
+        for area in &self.written.gone {
+            if let Area::Unit(unit) = area {
+                database.row_sums.forget_slot(self.stored.shard, unit.slot());
+            }
         }
         Ok(())
     }

@@ -23,7 +23,7 @@ const UPLOAD_EVERY: Duration = Duration::from_secs(10);
 const RETRY_AFTER: Duration = Duration::from_secs(2);
 /// While nothing is written, the head's time advances this often. The folder's presence is checked as often.
 const HEARTBEAT_EVERY: Duration = Duration::from_secs(60);
-/// After so long without any node, the cluster may have been replaced or the certificate renewed.
+/// After so long without a shard's leader, its address, the certificate or the whole cluster may have been replaced.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
 
 #[derive(Default)]
@@ -31,6 +31,8 @@ struct Position {
     next_index: u64,
     complete_at: i64,
     has_gap: bool,
+    /// When its leader last answered.
+    heard_at: Option<Instant>,
 }
 
 pub(super) struct Log<'a> {
@@ -39,7 +41,7 @@ pub(super) struct Log<'a> {
     recipients: &'a [Recipient],
     shards: BTreeMap<u32, Position>,
     /// Entries that were read and not yet stored. Reading pauses while they fill a part.
-    pending: Vec<u8>,
+    pending: Vec<Vec<u8>>,
     /// The end of the stored segments, and what `head.json` says.
     head: Head,
     written: Head,
@@ -49,7 +51,6 @@ pub(super) struct Log<'a> {
     is_published: bool,
     placement: Option<wire::Placement>,
     read_at: Instant,
-    heard_at: Instant,
     uploaded_at: Instant,
     written_at: Instant,
 }
@@ -70,7 +71,6 @@ impl<'a> Log<'a> {
             is_published: false,
             placement: None,
             read_at: now,
-            heard_at: now,
             uploaded_at: now,
             written_at: now,
         }
@@ -79,6 +79,7 @@ impl<'a> Log<'a> {
     pub(super) fn add_shard(&mut self, shard: u32, next_index: u64) {
         self.shards.entry(shard).or_insert(Position {
             next_index,
+            heard_at: Some(Instant::now()),
             ..Position::default()
         });
     }
@@ -99,7 +100,6 @@ impl<'a> Log<'a> {
         let (mut has_more, replies) = (false, reader.read_logs(&request));
         self.read_at = Instant::now();
         for reply in replies {
-            self.heard_at = self.read_at;
             self.placement = self
                 .placement
                 .take()
@@ -139,17 +139,17 @@ impl<'a> Log<'a> {
             return false;
         };
         let (end, has_more) = (log.first_index + log.commands.len() as u64, log.complete_at == 0);
-        position.complete_at = position.complete_at.max(log.complete_at);
+        (position.complete_at, position.heard_at) = (position.complete_at.max(log.complete_at), Some(self.read_at));
         if end > position.next_index {
             (position.next_index, position.has_gap) = (end, false);
-            self.pending.extend(ShardLogs { logs: vec![log] }.encode_to_vec());
+            self.pending.push(ShardLogs { logs: vec![log] }.encode_to_vec());
         }
         has_more
     }
 
     /// Reads until nothing is waiting, a part is full, or an upload is due.
     fn catch_up(&mut self, reader: &ShardReader) -> bool {
-        while self.pending.len() < PART_BYTES {
+        while !self.is_full() {
             let has_more = self.read(reader);
             if !has_more || self.uploaded_at.elapsed() >= UPLOAD_EVERY {
                 return has_more;
@@ -158,15 +158,35 @@ impl<'a> Log<'a> {
         true
     }
 
+    fn is_full(&self) -> bool {
+        self.pending.iter().map(Vec::len).sum::<usize>() >= PART_BYTES
+    }
+
     fn upload(&mut self) -> Result<()> {
         let complete_at = self.shards.values().map(|position| position.complete_at).min();
         let until = complete_at.filter(|_| self.has_base).unwrap_or(0).max(self.head.until);
-        let head = Head { until, ..self.head };
-        self.head = match self.pending.as_slice() {
-            [] => head,
-            entries => segment::write(self.location, &self.id, head, entries, self.recipients)?,
-        };
-        self.pending.clear();
+        // One read of many nodes can bring more than a segment may hold.
+        while !self.pending.is_empty() {
+            let mut bytes = 0;
+            let fitting = self.pending.iter().take_while(|log| {
+                let has_room = bytes < PART_BYTES;
+                bytes += log.len();
+                has_room
+            });
+            let (count, mut head) = (fitting.count(), self.head);
+            if count == self.pending.len() {
+                head.until = until;
+            }
+            self.head = segment::write(
+                self.location,
+                &self.id,
+                head,
+                &self.pending[..count].concat(),
+                self.recipients,
+            )?;
+            self.pending.drain(..count);
+        }
+        self.head.until = until;
         self.uploaded_at = Instant::now();
         Ok(())
     }
@@ -186,10 +206,20 @@ impl<'a> Log<'a> {
     }
 
     /// Stores the log up to now, which makes the base's moment restorable.
-    pub(super) fn complete_base(&mut self, reader: &ShardReader) -> Result<Head> {
+    pub(super) fn complete_base(&mut self, reader: &ShardReader, moment: i64) -> Result<Head> {
         self.has_base = true;
-        self.catch_up(reader);
-        self.upload()?;
+        loop {
+            let has_more = self.catch_up(reader);
+            self.problem()?;
+            self.upload()?;
+            if self.head.until >= moment {
+                break;
+            }
+            if !has_more {
+                #[expect(clippy::disallowed_methods, reason = "the nodes are polled")]
+                std::thread::sleep(READ_EVERY);
+            }
+        }
         self.write_head().map(|()| self.head)
     }
 
@@ -242,15 +272,23 @@ impl<'a> Log<'a> {
         if let Some((shard, _)) = self.shards.iter().find(|(_, position)| position.has_gap) {
             bail!("the log of {} was purged before it was archived", ShardId(*shard));
         }
-        if self.read_at.saturating_duration_since(self.heard_at) >= SILENCE_MAX {
-            bail!("no node has answered for {} s", SILENCE_MAX.as_secs());
+        let is_silent = |at: Instant| self.read_at.saturating_duration_since(at) >= SILENCE_MAX;
+        if let Some((shard, _)) = self
+            .shards
+            .iter()
+            .find(|(_, position)| position.heard_at.is_some_and(is_silent))
+        {
+            bail!(
+                "no leader of {} has answered for {} s",
+                ShardId(*shard),
+                SILENCE_MAX.as_secs()
+            );
         }
         Ok(())
     }
 
     fn store(&mut self, is_last: bool) -> Result<()> {
-        let is_due =
-            is_last || self.pending.len() >= PART_BYTES || self.uploaded_at.elapsed() + READ_EVERY / 2 >= UPLOAD_EVERY;
+        let is_due = is_last || self.is_full() || self.uploaded_at.elapsed() + READ_EVERY / 2 >= UPLOAD_EVERY;
         if is_due {
             self.upload()?;
         }
