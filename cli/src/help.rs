@@ -5,7 +5,10 @@ use std::fmt::Write as _;
 use clap::Command;
 
 const GROUPS: [(&str, &str); 7] = [
-    ("Get started", "dev login logout whoami connect disconnect demo doctor"),
+    (
+        "Get started",
+        "standalone dev login logout whoami connect disconnect demo doctor",
+    ),
     (
         "Work with memory",
         "memory page curate replay transcript import export ingest-transcript-handoff",
@@ -13,7 +16,7 @@ const GROUPS: [(&str, &str); 7] = [
     ("Exchange files", "push pull share abhi"),
     (
         "Control access and data",
-        "tenant person key policy quota approval audit redaction hooks retention trash erase",
+        "tenant person repository key policy quota approval audit redaction hooks retention trash erase",
     ),
     (
         "Run a cluster",
@@ -66,14 +69,14 @@ fn every_command_is_in_one_group() {
 #[test]
 fn the_client_has_each_command_or_knows_that_the_server_does() {
     use clap::Subcommand as _;
-    use waggle_client::command::{Command as Shared, SERVER_COMMANDS};
+    use waggle_client::command::{Command as Shared, SERVER_COMMANDS, TeamCommand};
     for name in GROUPS
         .iter()
         .flat_map(|(_, names)| names.split(' '))
         .filter(|name| *name != "version")
     {
         assert_ne!(
-            Shared::has_subcommand(name),
+            Shared::has_subcommand(name) || TeamCommand::has_subcommand(name),
             SERVER_COMMANDS.split(' ').any(|known| known == name),
             "{name}"
         );

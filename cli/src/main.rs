@@ -36,6 +36,8 @@ struct Cli {
 enum Command {
     /// Run a complete local server.
     Dev(roles::dev::Args),
+    /// Run a team's server in one process.
+    Standalone(roles::standalone::Args),
     #[command(flatten)]
     Client(waggle_client::command::Command),
     /// Run a node, which hosts shard replicas.
@@ -65,11 +67,8 @@ enum Command {
     /// Create, list, rotate and revoke API keys.
     #[command(subcommand)]
     Key(commands::key::Verb),
-    /// List, add, group and remove people.
-    #[command(subcommand)]
-    Person(commands::person::Verb),
-    /// Erase a memory, session, author or pattern from every node's files.
-    Erase(commands::erase::Args),
+    #[command(flatten)]
+    Team(waggle_client::command::TeamCommand),
     /// Delete a tenant's unused memories after a number of days.
     #[command(subcommand)]
     Retention(commands::retention::Verb),
@@ -163,11 +162,12 @@ fn main() -> ExitCode {
         Ok(cli) => cli,
         Err(error) => return waggle_client::command::wrong_arguments(&error),
     };
-    if matches!(cli.command, Command::Dev(_) | Command::Node(_)) {
+    if matches!(cli.command, Command::Dev(_) | Command::Standalone(_) | Command::Node(_)) {
         allocator::limit_arenas();
     }
     let outcome = match cli.command {
         Command::Dev(args) => roles::dev::run(args),
+        Command::Standalone(args) => roles::standalone::run(&args),
         Command::Client(command) => return command.run(),
         Command::Node(args) => roles::node::run(args),
         Command::Gateway(args) => roles::gateway::run(args),
@@ -179,8 +179,7 @@ fn main() -> ExitCode {
         Command::Status(args) => commands::status::run(args),
         Command::Tenant(verb) => commands::tenant::run(verb),
         Command::Key(verb) => commands::key::run(verb),
-        Command::Person(verb) => commands::person::run(&verb),
-        Command::Erase(args) => commands::erase::run(&args),
+        Command::Team(command) => return command.run(),
         Command::Retention(verb) => commands::retention::run(&verb),
         Command::Quota(verb) => commands::quota::run(&verb),
         Command::Approval(verb) => commands::approval::run(&verb),

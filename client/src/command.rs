@@ -9,9 +9,34 @@ use crate::failure;
 pub const SERVER_SOURCE: &str =
     "ask your administrator to run it, or build the server for Linux with `make install` in Waggle Cluster's source";
 /// The commands that only the server program has.
-pub const SERVER_COMMANDS: &str = "abhi approval audit backup cert cluster completions config debug demo dev erase explain \
-    features gateway hooks key model node nodes person policy pull push quota redaction replay retention shard share site \
-    status tenant transcript";
+pub const SERVER_COMMANDS: &str = "abhi approval audit backup cert cluster completions config debug demo dev explain \
+    features gateway hooks key model node nodes policy pull push quota redaction replay retention shard share site \
+    standalone status tenant transcript";
+
+/// The commands of a tenant's administrator.
+#[derive(clap::Subcommand)]
+#[non_exhaustive]
+pub enum TeamCommand {
+    /// List, invite, promote and remove people.
+    #[command(subcommand)]
+    Person(person::Verb),
+    /// Choose the repositories that a team shares.
+    #[command(subcommand)]
+    Repository(repository::Verb),
+    /// Erase a memory, session, author or pattern from every node's files.
+    Erase(erase::Args),
+}
+
+impl TeamCommand {
+    pub fn run(self) -> ExitCode {
+        let outcome = match self {
+            Self::Person(verb) => person::run(&verb),
+            Self::Repository(verb) => repository::run(&verb),
+            Self::Erase(args) => erase::run(&args),
+        };
+        outcome.map_or_else(|error| failure::report(&error), |()| ExitCode::SUCCESS)
+    }
+}
 
 #[derive(clap::Subcommand)]
 pub enum Command {

@@ -135,6 +135,11 @@ pub(crate) fn saved_sign_in(gateway: &str) -> Option<PathBuf> {
     Some(config_home()?.join(format!("{SIGN_INS}/{}.json", hex::encode(&digest[..8]))))
 }
 
+/// Where `waggle login --admin` keeps them. Hooks and the bridge never read it.
+pub(crate) fn saved_admin_sign_in(gateway: &str) -> Option<PathBuf> {
+    Some(saved_sign_in(gateway)?.with_extension("admin.json"))
+}
+
 /// Whether this is a saved credential that `waggle logout` has removed. Installed hooks still name it.
 pub(crate) fn is_signed_out(key_file: &Path) -> bool {
     config_home().is_some_and(|home| {

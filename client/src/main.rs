@@ -3,8 +3,8 @@
 use std::process::ExitCode;
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser};
-use waggle_client::command::{Command, SERVER_COMMANDS, SERVER_SOURCE, wrong_arguments};
-use waggle_client::commands::{agent_hook, erase, serve};
+use waggle_client::command::{Command, SERVER_COMMANDS, SERVER_SOURCE, TeamCommand, wrong_arguments};
+use waggle_client::commands::{agent_hook, serve};
 use waggle_client::failure::{self, Failure};
 
 /// musl's allocator maps and unmaps memory about 150 times in one hook.
@@ -36,8 +36,8 @@ struct Cli {
 enum LaptopCommand {
     #[command(flatten)]
     Shared(Box<Command>),
-    // The server program has an `erase` with every selector.
-    Erase(Box<erase::Args>),
+    #[command(flatten)]
+    Team(Box<TeamCommand>),
 }
 
 /// A hook runs at every prompt, so it does not build the parsers of the other commands.
@@ -77,11 +77,6 @@ fn run() -> ExitCode {
         _ => {}
     }
     let asked = arguments.iter().skip(1).find(|word| *word != "help");
-    let is_about_a_session = arguments
-        .iter()
-        .filter_map(|word| word.to_str()?.split('=').next())
-        .any(|word| matches!(word, "--session" | "--help" | "-h" | "help"));
-    let asked = asked.filter(|asked| *asked != "erase" || !is_about_a_session);
     if let Some(name) = SERVER_COMMANDS
         .split(' ')
         .find(|name| asked.is_some_and(|asked| asked == name))
@@ -98,9 +93,7 @@ fn run() -> ExitCode {
     {
         Ok(cli) => match cli.command {
             LaptopCommand::Shared(command) => command.run(),
-            LaptopCommand::Erase(args) => {
-                erase::run(&args).map_or_else(|error| failure::report(&error), |()| ExitCode::SUCCESS)
-            }
+            LaptopCommand::Team(command) => command.run(),
         },
         Err(error) => wrong_arguments(&error),
     }

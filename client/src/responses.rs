@@ -15,6 +15,8 @@ pub(crate) struct Memory {
     pub(crate) tags: Vec<String>,
     pub(crate) updated_at: String,
     pub(crate) origin_site: String,
+    /// Empty for the reader's own words.
+    pub(crate) written_by: String,
     pub(crate) created: bool,
     pub(crate) deleted: bool,
     pub(crate) conflicts: Vec<Conflict>,
@@ -49,6 +51,7 @@ pub(crate) struct Turn {
     pub(crate) text: String,
     pub(crate) observed_at: String,
     pub(crate) origin_site: String,
+    pub(crate) written_by: String,
     pub(crate) context: bool,
 }
 

@@ -84,6 +84,7 @@ pub struct GatewayConfig {
     hooks_file: Option<PathBuf>,
     environment: String,
     follower_reads: FollowerReads,
+    tenant_admin: bool,
     leave_time: Duration,
     idle_time: Duration,
     limits: CallLimits,
@@ -177,7 +178,7 @@ impl NodeConfig {
     }
 }
 
-getters!(GatewayConfig { follower_reads: FollowerReads, listen: SocketAddr, admin_listen: SocketAddr, leave_time: Duration, idle_time: Duration;
+getters!(GatewayConfig { tenant_admin: bool, follower_reads: FollowerReads, listen: SocketAddr, admin_listen: SocketAddr, leave_time: Duration, idle_time: Duration;
     environment: str, public_url: str, public_hosts: [String], allowed_origins: [String], nodes: [NodeAddress], pepper_file: Path, cluster_secret_file: Path,
     limits: CallLimits, tls: TlsFiles, log: LogConfig });
 getters!(NodeConfig { ; metrics: MetricsConfig });
@@ -327,6 +328,7 @@ pub fn gateway(raw: &Raw) -> Result<GatewayConfig, Problems> {
             "never" => FollowerReads::Never,
             _ => FollowerReads::Busy,
         },
+        tenant_admin: reader.text("gateway.tenant_admin") == "on",
         leave_time: reader.time("gateway.leave_time"),
         idle_time: reader.time("gateway.idle_time"),
         limits: CallLimits {

@@ -137,6 +137,11 @@ impl Raw {
         }
     }
 
+    /// The keys that were given, with their values.
+    pub fn given(&self) -> impl Iterator<Item = (&'static str, &Given)> {
+        self.values.iter().map(|(path, given)| (*path, given))
+    }
+
     /// What could not be read.
     pub fn problems(&self) -> &[Problem] {
         &self.problems

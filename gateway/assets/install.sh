@@ -35,7 +35,7 @@ download() {
     # A proxy would carry plain HTTP off this machine.
     if is_loopback; then set -- "$@" --noproxy '*'; fi
     curl --fail --silent --show-error --globoff --connect-timeout 30 --speed-limit 1 --speed-time 60 \
-        --location --max-redirs 5 --proto-redir '=https' "$@" "$address" || fail "cannot download $address"
+        --location --max-redirs 5 --proto-redir '=https' "$@" "$address" || fail "cannot download $address${hint:-}"
 }
 
 sha256() {
@@ -50,7 +50,9 @@ install_client() {
     trap 'rm -rf "$work"' EXIT
     trap 'exit 1' HUP INT TERM
 
+    hint="; if this gateway offers no client, ask its administrator for one"
     download SHA256SUMS
+    hint=
     expected=$(tr -d '\r*' < "$work/SHA256SUMS" | awk -v name="$name" '$2 == name { print tolower($1); exit }')
     [ -n "$expected" ] || fail "this gateway does not offer $name; ask its administrator"
     download "$name"

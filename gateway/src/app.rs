@@ -135,6 +135,7 @@ impl Gateway {
             pepper: options.pepper,
             public_url: OnceLock::new(),
             warnings: OnceLock::new(),
+            has_tenant_admin: OnceLock::new(),
             environment: options.environment,
             metrics: options.metrics,
             process: metrics_process::Collector::default(),
@@ -165,6 +166,24 @@ impl Gateway {
     pub fn with_warnings(self, warnings: &[String]) -> Self {
         self.app.warnings.get_or_init(|| warnings.to_vec());
         self
+    }
+
+    /// Sets whether the public listener also serves a tenant's administrators.
+    #[must_use]
+    pub fn with_tenant_admin(self, is_on: bool) -> Self {
+        self.app.has_tenant_admin.get_or_init(|| is_on);
+        self
+    }
+
+    /// Invites the owner of a key that has no secret. Returns what follows the gateway's URL in the link.
+    pub fn invite(&self, key_id: String) -> BoxFuture<'static, Result<String, String>> {
+        let app = Arc::clone(&self.app);
+        Box::pin(async move {
+            let (invitation, _) = crate::oauth::invitations::create(&app, key_id)
+                .await
+                .map_err(|fault| fault.what.to_string())?;
+            Ok(format!("{}{invitation}", crate::oauth::invitations::LINK_PATH))
+        })
     }
 
     /// Sets which tenants' recalls are spread over all replicas.
@@ -316,7 +335,7 @@ async fn sweep_uploads(app: &App, shutdown: &CancellationToken) {
 fn public_router(app: &Arc<App>, with_fixtures: bool, abandon: &CancellationToken) -> Router {
     let mut router = Router::new()
         .merge(health::public_routes())
-        .merge(rest::public_routes())
+        .merge(rest::public_routes(app.has_tenant_admin.get() == Some(&true)))
         .merge(crate::http::welcome::routes())
         .merge(crate::oauth::routes())
         .merge(openapi::routes())

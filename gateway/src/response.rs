@@ -50,6 +50,8 @@ pub(crate) struct Item {
     pub(crate) hash: u32,
     /// What links attach to.
     pub(crate) id: Option<[u8; 16]>,
+    /// The turn that it is.
+    pub(crate) turn: Option<[u8; 16]>,
     pub(crate) count: Count,
     /// Items are chosen in their order of importance, and then shown by this key.
     pub(crate) sort_key: (i64, i64),
@@ -97,6 +99,7 @@ impl Item {
             also: Vec::new(),
             hash: item_hash(identity.as_ref()),
             id: None,
+            turn: None,
             count: Count::None,
             sort_key: (0, 0),
         }
@@ -106,6 +109,14 @@ impl Item {
     pub(crate) fn memory<T: Serialize>(list: ListOf<T>, value: T, id: &[u8]) -> Self {
         Self {
             id: id.try_into().ok(),
+            ..Self::new(list, value, id)
+        }
+    }
+
+    /// A turn that was recalled.
+    pub(crate) fn turn<T: Serialize>(list: ListOf<T>, value: T, id: &[u8]) -> Self {
+        Self {
+            turn: id.try_into().ok(),
             ..Self::new(list, value, id)
         }
     }
@@ -198,6 +209,7 @@ pub(crate) struct Fitted {
     pub(crate) read_at: Option<String>,
     /// Ids of the items that it shows.
     pub(crate) shown: Vec<[u8; 16]>,
+    pub(crate) shown_turns: Vec<[u8; 16]>,
 }
 
 impl Fitted {
@@ -376,6 +388,7 @@ impl Answer {
             link: None,
             read_at: None,
             shown: ids,
+            shown_turns: items.iter().filter_map(|item| item.turn).collect(),
         }
     }
 

@@ -33,6 +33,8 @@ pub(crate) struct Sharing {
     pub(crate) refuses_other_case: bool,
     /// In lower case, the names that more than one person has.
     pub(crate) common_names: BTreeSet<String>,
+    /// The IDs of the people who were promoted.
+    pub(crate) administrators: Vec<String>,
     absences: Vec<Stored<Absences>>,
 }
 
@@ -128,6 +130,7 @@ async fn fetch(app: &App, tenant: &TenantId) -> Result<Arc<Sharing>, Fault> {
         repositories: Repositories::new(found.has_list.then_some(found.repositories), found.aliases),
         refuses_other_case: found.refuses_other_case,
         common_names: found.common_names.into_iter().collect(),
+        administrators: found.administrators,
         absences,
     }))
 }

@@ -47,6 +47,7 @@ pub(crate) struct App {
     pub(crate) public_url: OnceLock<String>,
     /// About the configuration.
     pub(crate) warnings: OnceLock<Vec<String>>,
+    pub(crate) has_tenant_admin: OnceLock<bool>,
     pub(crate) environment: String,
     pub(crate) metrics: Option<PrometheusHandle>,
     pub(crate) process: metrics_process::Collector,

@@ -21,7 +21,7 @@ use waggle_client::output::{OutputArgs, cell, table};
 
 use crate::progress::Progress;
 use crate::roles::rebuild::NewCluster;
-pub(crate) use create::interval;
+pub(crate) use create::{in_background, interval};
 pub(crate) use encryption::IdentityArgs;
 use location::Location;
 use manifest::Found;

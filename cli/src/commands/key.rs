@@ -3,9 +3,9 @@
 use anyhow::{Result, bail};
 use serde_json::{Value, json};
 use waggle_client::client::ClientArgs;
+use waggle_client::commands::person::{self, Restriction};
 use waggle_client::output::{JsonArgs, OutputArgs, decode, row, table};
 use waggle_config::runtime::clock::{Clock as _, System};
-use waggle_domain::governance::permissions::Right;
 use waggle_gateway::api::{CreatedKey, Key, KeyPage, RevokedKey, RotatedKey};
 
 #[derive(clap::Subcommand)]
@@ -18,36 +18,6 @@ pub(crate) enum Verb {
     Rotate(Rotate),
     /// Revoke a key; takes effect on every gateway within 4 s.
     Revoke(Revoke),
-}
-
-// Without any of these, a listed person's key or invitation has that person's permissions.
-#[derive(clap::Args)]
-pub(super) struct Restriction {
-    /// Restrict the key: it may read memories in these namespaces (NAME, PREFIX/* or *).
-    #[arg(long, value_name = "PATTERN", value_delimiter = ',')]
-    read: Vec<String>,
-    /// Restrict the key: it may read and write memories in these namespaces.
-    #[arg(long, value_name = "PATTERN", value_delimiter = ',')]
-    write: Vec<String>,
-    /// Restrict the key: it may read memories and transcripts in these namespaces.
-    #[arg(long, value_name = "PATTERN", value_delimiter = ',')]
-    transcripts: Vec<String>,
-}
-
-impl Restriction {
-    pub(super) fn rules(&self) -> Vec<String> {
-        let rights = [
-            (Right::Read, &self.read),
-            (Right::Write, &self.write),
-            (Right::Transcripts, &self.transcripts),
-        ];
-        let rules = rights.into_iter().flat_map(|(right, patterns)| {
-            patterns
-                .iter()
-                .map(move |pattern| format!("{}={pattern}", right.word()))
-        });
-        rules.collect()
-    }
 }
 
 #[derive(clap::Args)]
@@ -157,7 +127,7 @@ fn create(args: &Create) -> Result<()> {
     let admin = args.client.admin()?;
     if let Some(person) = &args.person {
         let tenant = waggle_client::client::percent(args.tenant_id.as_deref().unwrap_or_default());
-        body["person"] = json!(super::person::find(&admin, &tenant, person)?);
+        body["person"] = json!(person::find(&admin, &tenant, person)?);
     }
     if args.service {
         body["service"] = json!(true);

@@ -9,7 +9,7 @@ use waggle_client::failure::{self, Failure};
 use waggle_client::output::{Format, OutputArgs, cell, print, table};
 use waggle_domain::base::id::TenantId;
 
-use super::erase::pause;
+use waggle_client::commands::erase::pause;
 
 const PATH: &str = "/api/admin/retention";
 const POLL_EVERY: Duration = Duration::from_secs(2);

@@ -5,12 +5,13 @@ use std::io::IsTerminal as _;
 use anyhow::{Context as _, Result};
 use serde_json::json;
 use waggle_client::client::ClientArgs;
+use waggle_client::commands::erase;
 use waggle_client::failure::{self, Failure};
 use waggle_client::output::{JsonArgs, OutputArgs, decode, row, table};
 use waggle_domain::base::id::TenantId;
 use waggle_gateway::api::{PlacedTenant, TenantPage};
 
-use super::{erase, load};
+use super::load;
 
 #[derive(clap::Subcommand)]
 pub(crate) enum Verb {

@@ -56,23 +56,14 @@ impl Ready<'_> {
   data       {data}
   limits     {limits}
 
+Connect your coding clients, with the hooks that record and recall
+  {program} connect {base}
+
 Try it
   {program} memory add "we deploy on Fridays" && {program} memory search "when do we deploy"
 
-Claude Code
-  claude mcp add --transport http waggle {mcp_url} --header "Authorization: Bearer {api_key}"
-
-Cursor, .cursor/mcp.json
+Any other MCP client needs only the URL and the key
   {{"mcpServers": {{"waggle": {{"url": "{mcp_url}", "headers": {{"Authorization": "Bearer {api_key}"}}}}}}}}
-
-VS Code, .vscode/mcp.json
-  {{"servers": {{"waggle": {{"type": "http", "url": "{mcp_url}", "headers": {{"Authorization": "Bearer {api_key}"}}}}}}}}
-
-Codex, ~/.codex/config.toml
-  [mcp_servers.waggle]
-  url = "{mcp_url}"
-  bearer_token_env_var = "WAGGLE_KEY"
-  # and in the shell: export WAGGLE_KEY={api_key}
 
 Ctrl-C ends it; the data stays, and the next start prints the same key.
 "#,
@@ -116,7 +107,7 @@ mod tests {
             .map(str::trim)
             .filter(|line| line.starts_with('{'))
             .collect();
-        assert_eq!(snippets.len(), 2);
+        assert_eq!(snippets.len(), 1);
         for snippet in snippets {
             serde_json::from_str::<serde_json::Value>(snippet).expect("JSON");
         }

@@ -7,11 +7,13 @@ use anyhow::{Context as _, Result, bail};
 use tonic::transport::Channel;
 use waggle_config::identity::{self, Access};
 use waggle_config::runtime::clock::Clock;
-use waggle_domain::cluster::meta::KeyScopes;
+use waggle_domain::cluster::meta::{ApiKey, KeyScopes};
+use waggle_domain::cluster::people::PersonKind;
 use waggle_gateway::OPERATOR_TENANT;
 use waggle_gateway::keys::{ApiKeyText, hash_matches};
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
-use waggle_proto::wire::{CreateKeyRequest, CreateTenantRequest, FindKeyRequest, KeyInfo};
+use waggle_proto::wire::team_change::Change;
+use waggle_proto::wire::{CreateKeyRequest, CreateTenantRequest, FindKeyRequest, KeyInfo, PolicyRequest, TeamChange};
 
 const PRINCIPAL: &str = "system";
 
@@ -58,7 +60,49 @@ impl Bootstrap<'_> {
         .await
     }
 
-    async fn tenant(&mut self, id: &str, name: &str) -> Result<()> {
+    /// A team's tenant, and its first administrator. Returns the ID of that person's key, which has no secret.
+    pub(super) async fn first_administrator(&mut self, tenant: &str, environment: &str) -> Result<String> {
+        self.tenant(tenant, tenant).await?;
+        let key_id = ApiKeyText::make(environment)?.kid().to_owned();
+        let request = CreateKeyRequest {
+            principal: PRINCIPAL.to_owned(),
+            key: Some(KeyInfo {
+                key_id: key_id.clone(),
+                tenant_id: tenant.to_owned(),
+                name: "Administrator".to_owned(),
+                scopes: u32::from(KeyScopes::GRAPH_READ.with(KeyScopes::GRAPH_WRITE).bits()),
+                created_by: PRINCIPAL.to_owned(),
+                created_at: self.clock.wall().0,
+                ..KeyInfo::default()
+            }),
+            secret_hash: ApiKey::NO_SECRET.to_vec(),
+            new_person_kind: PersonKind::Person as u32,
+            ..CreateKeyRequest::default()
+        };
+        let key = self
+            .meta
+            .create_key(request)
+            .await
+            .context("create the first administrator")?
+            .into_inner();
+        let request = PolicyRequest {
+            principal: PRINCIPAL.to_owned(),
+            tenant: tenant.to_owned(),
+            team: Some(TeamChange {
+                change: Some(Change::Promote(
+                    key.owner.context("the first administrator's key has no owner")?.id,
+                )),
+            }),
+            ..PolicyRequest::default()
+        };
+        self.meta
+            .administer_policy(request)
+            .await
+            .context("promote the first administrator")?;
+        Ok(key_id)
+    }
+
+    pub(super) async fn tenant(&mut self, id: &str, name: &str) -> Result<()> {
         let request = CreateTenantRequest {
             principal: PRINCIPAL.to_owned(),
             tenant_id: id.to_owned(),

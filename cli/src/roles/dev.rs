@@ -10,32 +10,24 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use tonic::transport::Channel;
 use waggle_client::context::{self, Context};
 use waggle_client::failure::{self, Failure};
 use waggle_client::output::print;
 use waggle_config::checked::LogFormat;
-use waggle_config::identity::{self, DataDir};
+use waggle_config::identity::DataDir;
 use waggle_config::keys;
-use waggle_config::limits::{CallLimits, DRAIN_TIME_MAX, RPC_BYTES_MAX};
+use waggle_config::limits::{CallLimits, DRAIN_TIME_MAX};
 use waggle_config::runtime::clock::{Clock, System};
 use waggle_config::runtime::tasks::{Reason, Tasks};
-use waggle_domain::cluster::meta::NodeInfo;
-use waggle_gateway::{Connect, Gateway, GatewayOptions, Listen, Secret, secret_marks};
-use waggle_node::{ClusterOrigin, NoPeers, Node, RunningNode, StoreOptions};
-use waggle_proto::wire::meta_service_client::MetaServiceClient;
+use waggle_gateway::{Connect, Gateway, GatewayOptions, Listen, Secret};
+use waggle_node::{Node, StoreOptions};
 
 use super::banner::Ready;
-use super::bootstrap::Bootstrap;
 use super::dev_cluster::{self, Wanted};
-use super::node::{self, Place};
-use super::prepare::{self, Claimed, FIRST_NODE, WhenNew};
-use super::{channel, logging, observe, open_files, shutdown};
+use super::only_node::Home;
+use super::{logging, node, observe, open_files, prepare, shutdown};
 
 pub(crate) const TENANT: &str = context::DEV_TENANT;
-
-/// More than one, so that a laptop runs the same routing as a cluster; each costs about 200 KB resident.
-const DATA_SHARDS: u32 = 4;
 
 #[derive(clap::Args)]
 pub(crate) struct Args {
@@ -197,31 +189,18 @@ async fn serve(args: Args, settings: settings::Settings) -> Result<()> {
     let metrics = observe::start(&tasks)?;
     let clock: Arc<dyn Clock> = Arc::new(System::new());
     let policy_text = args.policy.as_deref().map(policy::read).transpose()?;
-    let claimed = claim(&args, &*clock)?;
-    let pepper = identity::read_secret(&claimed.dir.pepper())?;
-    let cluster_secret = identity::read_secret(&claimed.dir.cluster_secret())?;
+    let home = Home::claim(&args.data.clone().unwrap_or_else(context::default_data_dir), &*clock)?;
+    let claimed = &home.claimed;
+    prepare::ensure_config_files(&claimed.dir, claimed.identity.node, claimed.is_new)?;
+    let has_tenant_admin = settings::report_others(&claimed.dir, claimed.identity.node);
 
     let mut options = node::options(
-        &claimed,
+        claimed,
         |start| StoreOptions {
             accept_damaged_log: args.accept_damaged_log,
             ..StoreOptions::development(start)
         },
-        Place {
-            address: String::new(),
-            zone: String::new(),
-            weight: NodeInfo::WEIGHT,
-            origin: if claimed.is_new {
-                ClusterOrigin::New {
-                    shard_count: DATA_SHARDS,
-                    replication: 1,
-                    secret_marks: secret_marks(pepper.as_bytes(), cluster_secret.as_bytes()),
-                }
-            } else {
-                ClusterOrigin::Known
-            },
-            dial: Arc::new(NoPeers),
-        },
+        home.place(),
         &settings.raft,
         &settings.recall,
     )?;
@@ -254,14 +233,11 @@ async fn serve(args: Args, settings: settings::Settings) -> Result<()> {
     }
     node.set_federation_verify_interval(settings.verify_interval);
     node.set_federation_listen(args.federation_listen.unwrap_or(args.listen));
-    node.finalize_if_alone().await.context("upgrade the data format")?;
-    if let Err(error) = super::local_socket::serve(claimed.dir.root(), &node, &tasks) {
-        tracing::warn!("`waggle backup create` cannot reach this server: {error:#}");
-    }
-    let (channel, incoming) = channel::in_memory();
-    let running = RunningNode::serve_in_memory(node, incoming, &tasks);
+    let (running, channel) = home.serve(node, &tasks).await?;
 
-    let api_key = first_keys(&claimed, channel.clone(), &pepper, &*clock).await?;
+    let mut bootstrap = home.bootstrap(channel.clone(), &*clock);
+    bootstrap.operator(&claimed.dir.operator_key(), "dev").await?;
+    let api_key = bootstrap.developer(&claimed.dir.dev_key(), TENANT).await?;
     claimed.mark_started()?;
     if let Some(text) = policy_text {
         policy::install(channel.clone(), text).await?;
@@ -273,8 +249,8 @@ async fn serve(args: Args, settings: settings::Settings) -> Result<()> {
         public_hosts: args.public_hosts,
         browser_origins: args.origins,
         environment: "dev".to_owned(),
-        pepper: Secret::new(pepper),
-        cluster_secret: Secret::new(cluster_secret),
+        pepper: Secret::new(home.pepper.clone()),
+        cluster_secret: Secret::new(home.cluster_secret.clone()),
         nodes: vec![(claimed.identity.node, channel)],
         connect: Connect::nowhere(),
         limits: CallLimits::standard(),
@@ -288,6 +264,7 @@ async fn serve(args: Args, settings: settings::Settings) -> Result<()> {
         conformance: args.conformance_fixtures,
     })
     .await?
+    .with_tenant_admin(has_tenant_admin)
     .with_downloads(args.downloads.as_deref().map(super::gateway::downloads).transpose()?);
     gateway.enable_sign_in(Default::default(), None);
     super::hooks::load_and_watch(gateway.hooks(), args.hooks, &tasks)?;
@@ -332,15 +309,6 @@ pub(super) fn ended_well(tasks: &Tasks) -> Result<()> {
     }
 }
 
-fn claim(args: &Args, clock: &dyn Clock) -> Result<Claimed> {
-    let root = args.data.clone().unwrap_or_else(context::default_data_dir);
-    let claimed = prepare::claim(&root, WhenNew::Create(FIRST_NODE))?;
-    prepare::ensure_secrets(&claimed.dir)?;
-    prepare::ensure_certificates(&claimed.dir, claimed.identity.node, clock)?;
-    prepare::ensure_config_files(&claimed.dir, claimed.identity.node)?;
-    Ok(claimed)
-}
-
 /// How clients call the server: a gateway that listens beyond this machine answers to its public names only.
 fn name_in_url(address: SocketAddr, public_host: Option<&str>) -> String {
     match public_host {
@@ -363,13 +331,6 @@ fn admin_address(args: &Args) -> SocketAddr {
     let port = if args.listen.port() == 0 { 0 } else { 7701 };
     args.admin_listen
         .unwrap_or_else(|| SocketAddr::from(([127, 0, 0, 1], port)))
-}
-
-async fn first_keys(claimed: &Claimed, channel: Channel, pepper: &str, clock: &dyn Clock) -> Result<String> {
-    let meta = MetaServiceClient::new(channel).max_decoding_message_size(RPC_BYTES_MAX);
-    let mut bootstrap = Bootstrap { meta, pepper, clock };
-    bootstrap.operator(&claimed.dir.operator_key(), "dev").await?;
-    bootstrap.developer(&claimed.dir.dev_key(), TENANT).await
 }
 
 /// Client commands work without it, with flags; so it is no reason to fail.

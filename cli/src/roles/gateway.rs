@@ -73,7 +73,7 @@ async fn serve(
     let connect = Connect::by(move |node, address| dial.channel(node, address).map_err(|error| error.to_string()));
     dev::keep_files_private();
     let (public, admin) = listeners(&config, &clock, &tasks)?;
-    let gateway = Gateway::bind(GatewayOptions {
+    let own = GatewayOptions {
         public,
         admin: Some(admin),
         public_hosts: config.public_hosts().to_vec(),
@@ -92,13 +92,28 @@ async fn serve(
         drain_time: DRAIN_TIME_MAX,
         leave_time: config.leave_time(),
         conformance: false,
-    })
-    .await?
-    .with_public_url(config.public_url())
-    .with_warnings(config.warnings())
-    .with_downloads(config.downloads().map(downloads).transpose()?)
-    .with_follower_reads(config.follower_reads());
-    super::hooks::load_and_watch(gateway.hooks(), config.hooks_file().map(Path::to_owned), &tasks)?;
+    };
+    let gateway = configure(Gateway::bind(own).await?, &config, &tasks)?;
+    // Probes are answered until the drain is over.
+    let drained = CancellationToken::new();
+    metrics_listener::serve(config.metrics(), gateway.monitoring_routes(), drained.clone(), &tasks).await?;
+    let admin_address = gateway.admin_address().unwrap_or(config.admin_listen());
+    tracing::info!(address = %gateway.public_address(), %admin_address, "ready");
+    gateway.serve(tasks.stopping()).await?;
+    drained.cancel();
+    tasks.finish(DRAIN_TIME_MAX).await;
+    dev::ended_well(&tasks)
+}
+
+/// Applies the settings that are not options of [`Gateway::bind`].
+pub(super) fn configure(gateway: Gateway, config: &GatewayConfig, tasks: &Tasks) -> Result<Gateway> {
+    let gateway = gateway
+        .with_public_url(config.public_url())
+        .with_warnings(config.warnings())
+        .with_downloads(config.downloads().map(downloads).transpose()?)
+        .with_tenant_admin(config.tenant_admin())
+        .with_follower_reads(config.follower_reads());
+    super::hooks::load_and_watch(gateway.hooks(), config.hooks_file().map(Path::to_owned), tasks)?;
     if let Some(oidc) = config.oidc() {
         gateway.enable_oidc(oidc.clone())?;
     }
@@ -113,19 +128,11 @@ async fn serve(
     if let Some(section) = config.transcripts() {
         tasks.spawn(Kind::Job, "transcripts policy", gateway.install_transcripts(section));
     }
-    // Probes are answered until the drain is over.
-    let drained = CancellationToken::new();
-    metrics_listener::serve(config.metrics(), gateway.monitoring_routes(), drained.clone(), &tasks).await?;
-    let admin_address = gateway.admin_address().unwrap_or(config.admin_listen());
-    tracing::info!(address = %gateway.public_address(), %admin_address, "ready");
-    gateway.serve(tasks.stopping()).await?;
-    drained.cancel();
-    tasks.finish(DRAIN_TIME_MAX).await;
-    dev::ended_well(&tasks)
+    Ok(gateway)
 }
 
 /// The public and the admin listener, with HTTPS where it is configured.
-fn listeners(config: &GatewayConfig, clock: &Arc<dyn Clock>, tasks: &Tasks) -> Result<(Listen, Listen)> {
+pub(super) fn listeners(config: &GatewayConfig, clock: &Arc<dyn Clock>, tasks: &Tasks) -> Result<(Listen, Listen)> {
     let mut public = Listen::plain(config.listen()).with_idle_time(config.idle_time());
     let mut admin = Listen::plain(config.admin_listen());
     if let Some(https) = config.https() {

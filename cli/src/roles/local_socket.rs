@@ -62,7 +62,10 @@ pub(super) async fn connect(dir: &Path) -> Result<Channel> {
         .connect_with_connector(connector)
         .await;
     connected.map_err(|_| {
-        let what = format!("no `waggle dev` of this user is running on {}", dir.display());
+        let what = format!(
+            "no `waggle standalone` or `waggle dev` of this user is running on {}",
+            dir.display()
+        );
         Failure::new(failure::UNAVAILABLE, what)
             .next("start it, or copy the directory while it is stopped")
             .into()

@@ -10,6 +10,7 @@ pub(crate) mod rebuild;
 pub(crate) mod seeds;
 pub(crate) mod shard_reader;
 pub(crate) mod shutdown;
+pub(crate) mod standalone;
 
 mod banner;
 mod bootstrap;
@@ -21,6 +22,7 @@ mod local_socket;
 mod logging;
 mod metrics_listener;
 mod observe;
+mod only_node;
 mod open_files;
 mod rerank;
 mod tls;

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 use std::fs::{self, File, TryLockError};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
@@ -253,8 +253,20 @@ pub(crate) fn ensure_certificates(dir: &DataDir, node: NodeId, clock: &dyn Clock
     Ok(())
 }
 
-/// Configuration of the two roles over this directory. Written once: whoever edits it keeps the edit.
-pub(crate) fn ensure_config_files(dir: &DataDir, node: NodeId) -> Result<Vec<PathBuf>> {
+/// Written once: whoever edits one keeps the edit. Only a new directory serves administrators on its public listener.
+pub(crate) fn ensure_config_files(dir: &DataDir, node: NodeId, is_new: bool) -> Result<()> {
+    for (role, text) in config_files(node, is_new) {
+        let path = dir.config(role);
+        if !path.exists() {
+            identity::write(&path, text.as_bytes(), Access::Everyone)?;
+        }
+    }
+    Ok(())
+}
+
+/// The configuration of the two roles over one directory.
+pub(super) fn config_files(node: NodeId, has_tenant_admin: bool) -> [(&'static str, String); 2] {
+    let tenant_admin = if has_tenant_admin { "on" } else { "off" };
     let node_file = format!(
         r#"# Written by `waggle dev`, for running its data as two processes.
 # Paths start at the directory of this file.
@@ -281,6 +293,7 @@ key_file = "../certificates/node-{id}.key"
 listen = "127.0.0.1:7700"
 admin_listen = "127.0.0.1:7701"
 environment = "dev"
+tenant_admin = "{tenant_admin}"
 nodes = ["{id}@127.0.0.1:7710"]
 pepper_file = "../secrets/pepper"
 cluster_secret_file = "../secrets/cluster-secret"
@@ -295,15 +308,7 @@ key_file = "../certificates/gateway-1.key"
 "#,
         id = node.0
     );
-    let mut paths = Vec::new();
-    for (role, text) in [("node", node_file), ("gateway", gateway_file)] {
-        let path = dir.config(role);
-        if !path.exists() {
-            identity::write(&path, text.as_bytes(), Access::Everyone)?;
-        }
-        paths.push(path);
-    }
-    Ok(paths)
+    [("node", node_file), ("gateway", gateway_file)]
 }
 
 pub(crate) fn random(bytes: &mut [u8]) -> Result<()> {
@@ -395,7 +400,7 @@ mod tests {
         for _ in 0..2 {
             ensure_secrets(&claimed.dir).expect("secrets");
             ensure_certificates(&claimed.dir, FIRST_NODE, &clock).expect("certificates");
-            ensure_config_files(&claimed.dir, FIRST_NODE).expect("configuration");
+            ensure_config_files(&claimed.dir, FIRST_NODE, true).expect("configuration");
         }
         let node = checked::node(&Raw::load(&claimed.dir.config("node"))).expect("node.toml");
         let gateway = checked::gateway(&Raw::load(&claimed.dir.config("gateway"))).expect("gateway.toml");

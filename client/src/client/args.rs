@@ -229,7 +229,9 @@ impl ClientArgs {
         if let Some(key) = variable_text("WAGGLE_KEY") {
             return Ok(Credential::Key(key.trim().to_owned()));
         }
-        if let Some(file) = saved_key(base, context) {
+        let of_administrator =
+            context::saved_admin_sign_in(without_mcp(base)).filter(|file| side == Side::Admin && file.is_file());
+        if let Some(file) = of_administrator.or_else(|| saved_key(base, context)) {
             return Credential::read(&file);
         }
         let Some(context) = context else {

@@ -250,13 +250,17 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
     let is_here = here == conversation.project;
     let fallback = earlier.filter(|_| is_here).or_else(|| project.former_name.clone());
     // A full disk or spool must not prevent recall or delivery.
-    if let Err(error) = Recorder::new(&spool, scope, fallback.as_deref(), shares_ids, &conversation).record(
+    match Recorder::new(&spool, scope, fallback.as_deref(), shares_ids, &conversation).record(
         event,
         payload,
         args.episodes,
     ) {
-        warn(&error);
-        spool.note_failure(&error);
+        Ok(true) => conversation.recalled.clear(),
+        Ok(false) => {}
+        Err(error) => {
+            warn(&error);
+            spool.note_failure(&error);
+        }
     }
     // Conversations without an ID share one session with everybody else's.
     let curator = args.curator.filter(|_| !session.is_empty());

@@ -1,26 +1,60 @@
-//! Erases the caller's own conversation, and runs the scan of any erasure.
+//! `waggle erase`: removes data from a tenant, then waits until it has left every node's files.
 
-use anyhow::Result;
-use serde_json::{Value, json};
+mod scan;
 
-use crate::client::{Client, ClientArgs};
+use std::io::Read;
+use std::time::{Duration, Instant};
+
+use crate::client::{Client, ClientArgs, block_on};
 use crate::failure::{self, Failure};
-use crate::output::{OutputArgs, cell, table};
+use crate::output::{OutputArgs, cell, print_error};
+use anyhow::{Context as _, Result};
+use serde_json::{Value, json};
+use waggle_config::limits::KEY_CACHE_AGE_MAX;
+use waggle_domain::base::encoding::{LineEndings, decode};
+use waggle_domain::base::id::{MemoryId, TenantId};
+use waggle_domain::base::owner::PERSONAL;
 
-const COUNTS: [&str; 5] = ["memories", "evidence", "turns", "links", "sessions"];
+use super::person::Person;
+use scan::{findings, own, scan};
 
-/// Erase one of your own conversations, also from the trash and from later restores. It cannot be undone.
+const PATH: &str = "/api/admin/erasures";
+const STDIN_BYTES_MAX: u64 = 4_096;
+const WAIT_SECONDS: u32 = 300;
+const POLL_EVERY: Duration = Duration::from_millis(300);
+
 #[derive(clap::Args)]
 pub struct Args {
-    /// The conversation.
-    #[arg(long, value_name = "ID")]
-    session: String,
-    /// Only in this project.
-    #[arg(long)]
+    /// A memory, and the episodes that it is derived from.
+    #[arg(long, group = "what", value_name = "ID")]
+    memory: Option<MemoryId>,
+    /// A session, and the memories that only it supports. Without admin:write, only what you wrote in it.
+    #[arg(long, group = "what", value_name = "ID")]
+    session: Option<String>,
+    /// Everything that an author wrote, such as key:Q1xVlMAHLO73, and the same person under any other credential.
+    #[arg(long, group = "what")]
+    author: Option<String>,
+    /// Everything that matches a regular expression. For a secret use --stdin.
+    #[arg(long, group = "what", value_name = "REGEX")]
+    pattern: Option<String>,
+    /// Everything that contains the text on standard input, in any case or escaping, and what was derived from it.
+    #[arg(long, group = "what")]
+    stdin: bool,
+    /// Erase nothing new; report on earlier erasures and wait for them.
+    #[arg(long, group = "what", conflicts_with = "dry_run")]
+    status: bool,
+    /// A whole project or end user, with its name. With --session: only that session of it.
+    #[arg(long, required_unless_present = "what", conflicts_with_all = ["memory", "author", "pattern", "stdin", "status"])]
     project: Option<String>,
     /// Only count.
     #[arg(long)]
     dry_run: bool,
+    /// How long to wait for the nodes. The work continues afterwards.
+    #[arg(long, value_name = "SECONDS", default_value_t = WAIT_SECONDS)]
+    wait: u32,
+    /// Required with an operator key. Default: the tenant of the key.
+    #[arg(long, alias = "tenant")]
+    tenant_id: Option<TenantId>,
     #[command(flatten)]
     client: ClientArgs,
     #[command(flatten)]
@@ -28,79 +62,171 @@ pub struct Args {
 }
 
 pub fn run(args: &Args) -> Result<()> {
-    own(
-        &args.client.public()?,
-        &args.session,
-        args.project.as_deref(),
-        args.dry_run,
-        args.output,
-    )
+    if let Some(session) = &args.session
+        && let Some(author) = as_author(args)
+    {
+        return own(&author, session, args.project.as_deref(), args.dry_run, args.output);
+    }
+    let client = args.client.admin()?;
+    let (mut report, tenant) = (json!({}), args.tenant_id.as_ref().map_or("", TenantId::as_str));
+    if !args.status {
+        scan(&client, PATH, selector(args)?, &mut report)?;
+    }
+    if !args.dry_run {
+        add_status(&client, tenant, args.wait, &mut report)?;
+    }
+    args.output.show(&report, || summary(&report))?;
+    check(&report)
 }
 
-pub fn own(client: &Client, session: &str, project: Option<&str>, dry_run: bool, output: OutputArgs) -> Result<()> {
-    let mut report = json!({"own_only": true});
-    scan(
-        client,
-        "/api/me/erasures",
-        json!({"session_id": session, "project": project, "dry_run": dry_run}),
-        &mut report,
-    )?;
-    output.show(&report, || {
-        let verdict = if dry_run {
-            "Dry run: nothing was erased."
-        } else {
-            "What you wrote there is erased. The nodes remove it from their files in the background."
-        };
-        format!("{}{verdict}\n", findings(&report))
-    })?;
-    if report["residue"].is_object() {
-        return Err(
-            Failure::new(failure::CHECK_FAILED, "the conversation went on during the erasure")
-                .next("end it, and run this again")
-                .into(),
-        );
+/// The public listener, for a caller who is no administrator. An administrator never gets less than the whole session.
+fn as_author(args: &Args) -> Option<Client> {
+    let tenant = args.tenant_id.as_ref().map_or("", TenantId::as_str);
+    let refusal = args
+        .client
+        .admin()
+        .and_then(|admin| admin.post(PATH, &json!({"tenant_id": tenant})))
+        .err()?;
+    let refusal = Failure::from_error(&refusal);
+    // Only an administrator is told that the request has no selector.
+    if refusal.code.as_deref() == Some("validation_failed") {
+        return None;
+    }
+    let client = args.client.public().ok()?;
+    let (me, _) = client.tool("memory_capabilities", &json!({})).ok()?;
+    let is_administrator = me["scopes"].as_array()?.contains(&json!("admin:write"));
+    (!is_administrator && (tenant.is_empty() || me["tenant_id"] == tenant)).then_some(client)
+}
+
+/// Erases the personal projects of a removed person, and what they wrote elsewhere.
+pub(super) fn person(client: &Client, tenant: &str, person: &Person) -> Result<Value> {
+    // Other gateways accept the credentials for this long.
+    pause(KEY_CACHE_AGE_MAX)?;
+    let mut report = json!({});
+    let projects = ["", "/*"]
+        .map(|below| json!({"tenant_id": tenant, "whole_project": format!("{PERSONAL}/{}{below}", person.id)}));
+    let written = person
+        .credentials
+        .first()
+        .map(|first| json!({"tenant_id": tenant, "author": first.author}));
+    for body in projects.into_iter().chain(written) {
+        scan(client, PATH, body, &mut report)?;
+    }
+    add_status(client, tenant, WAIT_SECONDS, &mut report)?;
+    Ok(report)
+}
+
+fn add_status(client: &Client, tenant: &str, seconds: u32, report: &mut Value) -> Result<()> {
+    let status = wait(seconds, || client.get(&format!("{PATH}?tenant_id={tenant}")))?;
+    for (name, value) in status.as_object().into_iter().flatten() {
+        report[name] = value.clone();
     }
     Ok(())
 }
 
-/// Scans the tenant call by call, and adds up the counts.
-pub fn scan(client: &Client, path: &str, mut body: Value, report: &mut Value) -> Result<()> {
-    report["dry_run"] = json!(body["dry_run"] == true);
+pub(super) fn check(report: &Value) -> Result<()> {
+    if let Some(residue) = report["residue"].as_object() {
+        let found: Vec<String> = residue
+            .iter()
+            .map(|(kind, count)| format!("{kind} ({count})"))
+            .collect();
+        let what = format!("the search after the erasure still found it in: {}", found.join(", "));
+        let next = "stop whatever writes it and run this again; a session ID goes with --session, a project name with --project, \
+                    an agent name only with its tenant, and merged tags after `waggle cluster finalize-upgrade`";
+        return Err(Failure::new(failure::CHECK_FAILED, what).next(next).into());
+    }
+    check_complete(report, "waggle erase --status")
+}
+
+/// `again` is the command that asks once more.
+pub fn check_complete(report: &Value, again: &str) -> Result<()> {
+    if report["complete"] == false {
+        let what = "the data is no longer served, but some nodes have not confirmed that it has left their files";
+        let next = format!("they continue in the background; check with `{again}`");
+        return Err(Failure::new(failure::PARTIAL, what).next(next).into());
+    }
+    Ok(())
+}
+
+fn selector(args: &Args) -> Result<Value> {
+    let mut body = json!({
+        "tenant_id": args.tenant_id.as_ref().map(TenantId::as_str),
+        "memory_id": args.memory.map(|id| id.to_string()),
+        "session_id": args.session,
+        "project": args.project,
+        "author": args.author,
+        "pattern": args.pattern,
+        "text": args.stdin.then(|| read_text(std::io::stdin(), "standard input")).transpose()?,
+        "dry_run": args.dry_run,
+    });
+    if args.session.is_none() && args.project.is_some() {
+        body["whole_project"] = body["project"].take();
+    }
+    Ok(body)
+}
+
+pub fn read_text(input: impl Read, name: &str) -> Result<String> {
+    let mut bytes = Vec::new();
+    let read = input.take(STDIN_BYTES_MAX + 1).read_to_end(&mut bytes);
+    if read.with_context(|| format!("read {name}"))? as u64 > STDIN_BYTES_MAX {
+        let what = format!("{name} has more than {STDIN_BYTES_MAX} bytes");
+        return Err(Failure::new(failure::USAGE, what)
+            .next("give a distinctive part of the text")
+            .into());
+    }
+    let text = decode(&bytes, LineEndings::Keep)
+        .map_err(|why| Failure::new(failure::USAGE, format!("{name} is not UTF-8: {why}")))?;
+    Ok(text.trim_start_matches('\u{feff}').trim().to_owned())
+}
+
+/// Asks for the status until it is complete or `seconds` have passed.
+pub fn wait(seconds: u32, status: impl Fn() -> Result<Value>) -> Result<Value> {
+    let deadline = Instant::now() + Duration::from_secs(seconds.into());
+    let mut shown: Vec<String> = Vec::new();
     loop {
-        let mut page = client.post(path, &body)?;
-        report["tenant_id"] = page["tenant_id"].take();
-        for name in COUNTS {
-            report[name] = json!(report[name].as_u64().unwrap_or(0) + page[name].as_u64().unwrap_or(0));
+        let status = status()?;
+        if status["complete"] == true || Instant::now() >= deadline {
+            return Ok(status);
         }
-        for (kind, count) in page["residue"].as_object().into_iter().flatten() {
-            let sum = report["residue"][kind].as_u64().unwrap_or(0) + count.as_u64().unwrap_or(0);
-            report["residue"][kind] = json!(sum);
+        let lines = pending_nodes(&status);
+        for line in lines.iter().filter(|line| !shown.contains(*line)) {
+            print_error(line);
         }
-        if page["review"].is_array() {
-            let listed = [&report["review"], &page["review"]]
-                .into_iter()
-                .filter_map(Value::as_array)
-                .flatten();
-            report["review"] = json!(listed.map(cell).collect::<std::collections::BTreeSet<_>>());
-        }
-        if page["next"].is_null() {
-            return Ok(());
-        }
-        eprintln!(
-            "scanning: {} memories and {} turns so far",
-            report["memories"], report["turns"]
-        );
-        body["after"] = page["next"].take();
+        shown = lines;
+        pause(POLL_EVERY)?;
     }
 }
 
-/// The counts of a scan, and the memories to review.
-pub fn findings(report: &Value) -> String {
-    let head = ["MEMORIES", "EVIDENCE", "TURNS", "LINKS", "SESSIONS"];
-    let mut text = table(&head, &[COUNTS.map(|name| cell(&report[name])).to_vec()]);
-    if let Some(review) = report["review"].as_array() {
-        text += "These memories stay as later text, which may repeat erased words. Review each with `waggle memory show`:\n";
-        text.extend(review.iter().map(|id| format!("  {}\n", cell(id))));
+/// Between two polls.
+pub fn pause(duration: Duration) -> Result<()> {
+    block_on(async {
+        tokio::time::sleep(duration).await;
+        Ok(())
+    })
+}
+
+fn pending_nodes(status: &Value) -> Vec<String> {
+    let nodes = status["pending_nodes"].as_array().into_iter().flatten();
+    nodes
+        .map(|node| format!("Waiting for node {}: {}", node["node"], cell(&node["reason"])))
+        .collect()
+}
+
+pub(super) fn summary(report: &Value) -> String {
+    let mut lines = Vec::new();
+    if !report["memories"].is_null() {
+        lines.push(findings(report).trim_end().to_owned());
     }
-    text
+    if report["dry_run"] == true {
+        lines.push("Dry run: nothing was erased.".to_owned());
+    } else if report["erased_at"].is_null() {
+        lines.push("This tenant has had no erasure.".to_owned());
+    } else if report["complete"] == true && report["residue"].is_null() {
+        lines.push("The erased data has left the tables, logs and snapshots of every node.".to_owned());
+    }
+    lines.extend(pending_nodes(report));
+    for peer in report["unconfirmed_peers"].as_array().into_iter().flatten() {
+        lines.push(format!("Peer {} has not confirmed the deletions yet.", cell(peer)));
+    }
+    format!("{}\n", lines.join("\n"))
 }

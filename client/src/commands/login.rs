@@ -29,6 +29,9 @@ pub struct Login {
     /// Its admin listener, for admin commands. Default: WAGGLE_ADMIN_URL.
     #[arg(long, value_name = "URL")]
     admin_url: Option<String>,
+    /// Sign in for `waggle person`, `repository` and `erase`. Your agents keep their own sign-in, without these rights.
+    #[arg(long, conflicts_with = "admin_url")]
+    admin: bool,
     /// Show a code to enter on another device, for a machine without a browser.
     #[arg(long)]
     device: bool,
@@ -80,6 +83,7 @@ impl Login {
         Self {
             url: Some(url.to_owned()),
             admin_url: None,
+            admin: false,
             device,
             no_open_browser: false,
             callback_port: 0,
@@ -96,6 +100,12 @@ pub fn login(args: &Login) -> Result<()> {
     let report =
         json!({"url": context.mcp_url, "tenant_id": context.tenant, "author": user.author, "scopes": user.scopes});
     args.output.show(&report, || {
+        if args.admin {
+            return format!(
+                "Signed in as an administrator of {}.\nNext: `waggle person list`\n",
+                context.tenant
+            );
+        }
         format!(
             "Signed in to {} as {}.\nNext: `waggle connect {}`\n",
             context.tenant,
@@ -127,10 +137,20 @@ pub(crate) fn sign_in(args: &Login) -> Result<(Context, Capabilities)> {
     block_on(authenticate(args, &mut sign_in))?;
 
     // One file for each gateway: installed hooks name it together with their URL.
-    let file =
-        context::saved_sign_in(&gateway).context("find a home directory for the sign-in; set WAGGLE_CONFIG_HOME")?;
+    let saved = if args.admin {
+        context::saved_admin_sign_in
+    } else {
+        context::saved_sign_in
+    };
+    let file = saved(&gateway).context("find a home directory for the sign-in; set WAGGLE_CONFIG_HOME")?;
     let client = ClientArgs::with_token(&gateway, &sign_in.access_token, sign_in.ca_file.as_deref())?;
     let user: Capabilities = decode(&who(&client)?)?;
+    if args.admin && !user.scopes.iter().any(|scope| scope == "admin:write") {
+        let failure = Failure::new(failure::PERMISSION, "you are not an administrator");
+        return Err(failure
+            .next("ask one to promote you, in Studio or with `waggle person promote`")
+            .into());
+    }
     // A person who was invited again is another author, and keeps the spool that has their waiting messages.
     let name_of = |author: &String| json!([user.tenant_id, author]).to_string();
     let me = client.me().unwrap_or_default();
@@ -140,6 +160,7 @@ pub(crate) fn sign_in(args: &Login) -> Result<(Context, Capabilities)> {
         .unwrap_or_default();
     sign_in.save(&file)?;
     Network::save(&gateway, sign_in.ca_file.as_deref())?;
+    let own_file = context::saved_sign_in(&gateway).unwrap_or(file);
     let context = Context {
         admin_url: args
             .admin_url
@@ -148,11 +169,13 @@ pub(crate) fn sign_in(args: &Login) -> Result<(Context, Capabilities)> {
             .unwrap_or(gateway),
         mcp_url: url,
         tenant: user.tenant_id.clone(),
-        key_file: file.clone(),
-        operator_key_file: file,
+        key_file: own_file.clone(),
+        operator_key_file: own_file,
         data_dir: PathBuf::new(),
     };
-    context.save(context::LOGIN)?;
+    if !args.admin || !Context::load(context::LOGIN)?.is_some_and(|known| known.is_exactly_at(&context.mcp_url)) {
+        context.save(context::LOGIN)?;
+    }
     if sign_in.refresh_token.is_none() {
         print_error("warning: the provider issued no refresh token, so this sign-in ends when its token expires");
     }
@@ -215,10 +238,12 @@ async fn authenticate(args: &Login, sign_in: &mut SignIn) -> Result<()> {
         .scopes_supported
         .iter()
         .filter(|scope| *scope == "offline_access");
+    let administration = ["admin:read", "admin:write"].map(str::to_owned);
     let scopes: Vec<&str> = settings
         .scopes
         .iter()
         .chain(&args.scopes)
+        .chain(administration.iter().filter(|_| args.admin))
         .chain(offline)
         .map(String::as_str)
         .collect();
@@ -378,13 +403,15 @@ pub fn logout() -> Result<()> {
         return print("No user is signed in.\n");
     };
     let saved = SignIn::load(&context.key_file).ok();
-    if let Some(sign_in) = &saved {
+    let of_administrator = context::saved_admin_sign_in(without_mcp(&context.mcp_url));
+    for file in of_administrator.iter().chain([&context.key_file]) {
+        let Ok(sign_in) = SignIn::load(file) else { continue };
         if let Some((url, token)) = sign_in.revocation_endpoint.as_ref().zip(sign_in.refresh_token.as_ref())
             && let Err(error) = block_on(sign_in.post(url, &[("token", token), ("token_type_hint", "refresh_token")]))
         {
             print_error(&format!("warning: the provider has not revoked the sign-in: {error:#}"));
         }
-        std::fs::remove_file(&context.key_file).with_context(|| format!("remove {}", context.key_file.display()))?;
+        std::fs::remove_file(file).with_context(|| format!("remove {}", file.display()))?;
     }
     let copies = [
         context::saved_key(&context.mcp_url),

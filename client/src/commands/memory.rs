@@ -211,6 +211,7 @@ fn found(recall: &Recall) -> String {
                 content: turn.text.clone(),
                 updated_at: turn.observed_at.clone(),
                 origin_site: turn.origin_site.clone(),
+                written_by: turn.written_by.clone(),
                 ..Memory::default()
             };
             other_sides += side;
@@ -237,6 +238,7 @@ fn found(recall: &Recall) -> String {
             one_line(&node.content),
             node.id.clone(),
             node.origin_site.clone(),
+            node.written_by.clone(),
         ]
     };
     let site = if nodes.iter().all(|node| node.origin_site.is_empty()) {
@@ -244,8 +246,13 @@ fn found(recall: &Recall) -> String {
     } else {
         "SITE"
     };
+    let by = if nodes.iter().all(|node| node.written_by.is_empty()) {
+        ""
+    } else {
+        "BY"
+    };
     let mut shown = table(
-        &["KIND", "UPDATED", "MEMORY", "ID", site],
+        &["KIND", "UPDATED", "MEMORY", "ID", site, by],
         &nodes.iter().map(row).collect::<Vec<_>>(),
     );
     // Both ends carry the mark of their conflict.

@@ -12,6 +12,8 @@ pub mod memory;
 #[cfg(feature = "sqlite")]
 pub mod migrate;
 pub mod page;
+pub mod person;
+pub mod repository;
 pub mod serve;
 pub mod transfer;
 pub mod trash;

@@ -33,6 +33,25 @@ pub fn is_conversation(scope: &Scope) -> bool {
 
 const HEADING: &str = "Activity:";
 
+/// Starts an activity's last line, which has the handles of what the hooks told the agent.
+const RECALLED: &str = "\nrecalled: ";
+
+/// An activity's text with the handles of what the agent was told.
+pub fn with_recalled(activity: &str, handles: &[String]) -> String {
+    match handles {
+        [] => activity.to_owned(),
+        handles => format!("{activity}{RECALLED}{}", handles.join(" ")),
+    }
+}
+
+/// A turn's text without such handles, which are of no use to a search or a model.
+pub fn without_recalled(text: &str) -> &str {
+    let split = text.starts_with(HEADING).then(|| text.rsplit_once(RECALLED)).flatten();
+    split
+        .filter(|(_, handles)| !handles.contains('\n'))
+        .map_or(text, |(rest, _)| rest)
+}
+
 /// What an agent did for one prompt.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Activity {

@@ -28,6 +28,8 @@ pub(crate) struct Identity {
     pub(crate) is_privileged: bool,
     /// The grant of a token that this cluster issued.
     pub(crate) grant: Option<Arc<str>>,
+    /// That grant is for an agent or another application, and not for Studio or the CLI.
+    pub(crate) is_other_client: bool,
     /// When the notice that this grant will end is due, and when it ends.
     pub(crate) grant_end: Option<(Millis, Millis)>,
 }

@@ -335,8 +335,8 @@ pub(crate) fn no_such_path(app: &App, request: &Request<Body>) -> Response<Body>
     match app.public_guard.check(request.uri(), request.headers()) {
         Err(fault) => rest_fault(&fault, &request_id),
         Ok(_) if is_admin_path(request.uri().path()) => {
-            let what =
-                "this is the public listener; admin commands need the URL of the admin listener (gateway.admin_listen)";
+            let what = "this is the public listener; admin commands need the URL of the admin listener (gateway.admin_listen), \
+                 or for a tenant's people, repositories and erasures, gateway.tenant_admin";
             rest_fault(&Fault::new("not_found", what), &request_id)
         }
         Ok(_) => super::answer::not_found(&request_id),

@@ -10,10 +10,11 @@ use axum::routing::any;
 use http::header::{ALLOW, CONNECTION, ETAG};
 use http::{HeaderValue, Method, Response, StatusCode};
 use uuid::Uuid;
+use waggle_domain::cluster::meta::KeyScopes;
 
 use super::answer::{json_response, rest_fault};
 use super::{gate, request};
-use crate::auth::tenant_given;
+use crate::auth::{Caller, tenant_given};
 use crate::fault::Fault;
 use crate::metric::InFlight;
 use crate::ops::{Entry, Payload, Route, execute, registry};
@@ -28,17 +29,19 @@ struct Resource {
     routes: Vec<(&'static Entry, &'static Route)>,
 }
 
-pub(crate) fn public_routes() -> Router<Arc<App>> {
-    routes(false)
+pub(crate) fn public_routes(has_tenant_admin: bool) -> Router<Arc<App>> {
+    routes(false, |entry| {
+        !entry.is_admin() || (has_tenant_admin && entry.is_for_laptops)
+    })
 }
 
 pub(super) fn admin_routes() -> Router<Arc<App>> {
-    routes(true)
+    routes(true, Entry::is_admin)
 }
 
-fn routes(is_admin: bool) -> Router<Arc<App>> {
+fn routes(is_admin: bool, is_served: impl Fn(&Entry) -> bool) -> Router<Arc<App>> {
     let mut paths: BTreeMap<&str, Vec<_>> = BTreeMap::new();
-    for entry in registry::all().iter().filter(|entry| entry.is_admin() == is_admin) {
+    for entry in registry::all().iter().filter(|entry| is_served(entry)) {
         for route in &entry.routes {
             paths.entry(&route.path).or_default().push((entry, route));
         }
@@ -124,8 +127,12 @@ impl Resource {
         methods: &str,
     ) -> Result<Response<Body>, Fault> {
         let caller = gate::authenticate(app, request.headers(), request.uri().path()).await?;
-        if !self.is_admin && !request::named_tenants(request.uri()).is_empty() {
+        let is_administration = self.routes.iter().any(|(entry, _)| entry.is_admin());
+        if !is_administration && !request::named_tenants(request.uri()).is_empty() {
             return Err(tenant_given());
+        }
+        if is_administration && !self.is_admin {
+            check_laptop(&caller)?;
         }
         let method = if request.method() == Method::HEAD {
             &Method::GET
@@ -167,6 +174,21 @@ impl Resource {
         }
         response
     }
+}
+
+/// Administration on the public listener is for a tenant's own people.
+fn check_laptop(caller: &Caller) -> Result<(), Fault> {
+    let what = match () {
+        () if caller.is_operator() => "an operator's key works only on the admin listener (gateway.admin_listen)",
+        () if caller.identity.is_other_client => {
+            "an agent's token cannot administer; use Studio or `waggle login --admin`"
+        }
+        () if caller.identity.grant.is_some() && !caller.scopes.contains(KeyScopes::ADMIN_READ) => {
+            "this sign-in cannot administer; if you are an administrator, run `waggle login --admin`"
+        }
+        () => return Ok(()),
+    };
+    Err(Fault::new("authorization_failed", what))
 }
 
 fn set(response: &mut Response<Body>, name: &str, value: &str) {

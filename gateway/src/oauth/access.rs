@@ -122,7 +122,7 @@ async fn resolve(app: &App, name: &str) -> Result<(Caller, String), Fault> {
     {
         return Err(invalid("this token was issued for another URL"));
     }
-    let mut caller = grant.subject.caller(app, &grant.terms.scope).await?;
+    let mut caller = grant.subject.caller(app, &grant.terms).await?;
     caller.identity.grant = Some(name.into());
     caller.identity.grant_end = Some((end.plus(-NOTICE_TIME_MAX.min((end.0 - grant.created_at) / 4)), end));
     Ok((caller, grant.terms.path))

@@ -67,12 +67,25 @@ pub(super) struct Account {
 }
 
 impl Subject {
-    /// The person as they are now, with those of `scope` that they have.
-    pub(super) async fn caller(&self, app: &App, scope: &str) -> Result<Caller, Fault> {
+    /// The person as they are now, with those of the client's scopes that they have. A promotion counts only in Studio and the CLI.
+    pub(super) async fn caller(&self, app: &App, terms: &Terms) -> Result<Caller, Fault> {
+        let (scope, administration) = (&terms.scope, KeyScopes::ADMIN_READ.with(KeyScopes::ADMIN_WRITE));
         let mut caller = match self {
             Self::Key(id) => Box::pin(app.auth.caller_of_key_id(id)).await?,
             Self::Provider(account) => Box::pin(app.auth.caller_of_claims(&account.claims, scopes_in(scope))).await?,
         };
+        caller.identity.is_other_client = terms.client_id != super::OWN_CLIENT;
+        if !caller.identity.is_other_client
+            && common(scopes_in(scope), administration) != KeyScopes::default()
+            && let Some(person) = caller.person()
+            && Box::pin(app.sharing.of(app, &caller.tenant))
+                .await?
+                .administrators
+                .iter()
+                .any(|id| id == person.as_str())
+        {
+            caller.scopes = caller.scopes.with(administration);
+        }
         caller.scopes = common(caller.scopes, scopes_in(scope));
         if caller.scopes == KeyScopes::default() {
             return Err(Fault::new(
@@ -125,7 +138,7 @@ pub(super) async fn create(
     generation: u64,
     lifetime: i64,
 ) -> Result<String, Fault> {
-    let (caller, now) = (subject.caller(app, &terms.scope).await?, app.clock.wall());
+    let (caller, now) = (subject.caller(app, &terms).await?, app.clock.wall());
     let earlier = of(app, &caller.tenant, std::slice::from_ref(&caller.principal)).await?;
     if let Some(idle) = earlier
         .iter()

@@ -12,6 +12,8 @@ use crate::fault::Fault;
 use crate::state::App;
 
 const PREFIX: &str = "wgi_";
+/// Between the gateway's URL and an invitation. Browsers do not send a fragment, so it reaches no log.
+pub(crate) const LINK_PATH: &str = "/studio/#invitation=";
 const LIFETIME: i64 = 7 * Millis::DAY;
 const SESSION_COOKIE: &str = "session";
 /// The longest that browsers keep a cookie. Its grant decides how long it counts.
@@ -77,7 +79,7 @@ pub(super) async fn session(exchange: &Exchange<'_>) -> Result<Option<(Subject, 
     }
     let Grant { subject, terms, .. } = stored.value;
     let owner = subject
-        .caller(exchange.app, &terms.scope)
+        .caller(exchange.app, &terms)
         .await
         .ok()
         .and_then(|caller| caller.identity.owner);
@@ -132,6 +134,9 @@ pub(super) async fn identify(exchange: &Exchange<'_>, browser: &str) -> Result<S
             .ok_or_else(|| refused("enter your invitation or API key"))?
             .0);
     };
+    let secret = secret
+        .rsplit_once(LINK_PATH)
+        .map_or(secret, |(_, invitation)| invitation);
     if !secret.starts_with(PREFIX) {
         return Ok(Subject::Key(Box::pin(app.auth.caller_of_key(secret)).await?.key_id));
     }

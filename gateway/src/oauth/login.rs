@@ -145,10 +145,7 @@ async fn identify(exchange: &Exchange<'_>, secrets: &Secrets) -> Result<Subject,
     if let Err(failure) = completed
         && (failure.is_worth_waiting
             || allowed.is_err()
-            || subject
-                .caller(exchange.app, &secrets.pending.terms.scope)
-                .await
-                .is_err())
+            || subject.caller(exchange.app, &secrets.pending.terms).await.is_err())
     {
         return Err(unavailable(exchange.server, &failure.why));
     }

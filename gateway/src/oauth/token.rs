@@ -211,7 +211,7 @@ async fn person(exchange: &Exchange<'_>, grant: &Stored<Grant>) -> Result<Caller
         if let Subject::Provider(account) = subject {
             provider::check_domain(&exchange.server.config.allowed_domains, &account.claims)?;
         }
-        Ok::<_, Refusal>(subject.caller(app, &terms.scope).await?)
+        Ok::<_, Refusal>(subject.caller(app, terms).await?)
     };
     match admitted.await {
         Err(refusal) if !refusal.is_temporary() => {

@@ -17,4 +17,5 @@ pub(crate) mod retention;
 pub(crate) mod rotate_key;
 pub(crate) mod shards;
 pub(crate) mod sites;
+pub(crate) mod team;
 pub(crate) mod tenants;

@@ -56,7 +56,9 @@ pub(super) fn record(
         status,
         error_code: result.err().map_or("", |fault| fault.code),
     };
-    let shown = result.map(|content| content.shown.as_slice()).unwrap_or_default();
-    let ids = named.into_iter().chain(shown.iter().copied());
+    let shown = result
+        .iter()
+        .flat_map(|content| content.shown.iter().chain(&content.shown_turns));
+    let ids = named.into_iter().chain(shown.copied());
     app.audit.note(tenant, chain, group, app.clock.wall(), ids);
 }

@@ -48,6 +48,8 @@ output! {
         tenant_id: String,
         /// It works once, on the sign-in page, and is shown only here.
         invitation: String,
+        /// Opens Studio with it. Absent without `gateway.public_url`.
+        link?: Option<String>,
         expires_at: String,
         /// Revoking this key ends the invitation and every sign-in that came from it.
         key_id: String,
@@ -146,6 +148,12 @@ impl Operation for Invite {
         let (invitation, until) = invitations::create(cx.app, key_id.clone()).await?;
         Ok(Invitation {
             tenant_id,
+            link: cx
+                .app
+                .public_url
+                .get()
+                .filter(|url| !url.is_empty())
+                .map(|url| format!("{url}{}{invitation}", invitations::LINK_PATH)),
             invitation,
             expires_at: time(until.0),
             key_id,

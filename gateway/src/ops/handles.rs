@@ -30,6 +30,7 @@ pub(super) async fn resolve(cx: &Context<'_>, arguments: &mut Arguments) -> Resu
     }
     let request = ResolveHandlesRequest {
         context: None,
+        recalled_in: None,
         handles: found.iter().map(|(handle, _)| handle.0).collect(),
     };
     // A read of its own, whatever the operation is.

@@ -148,6 +148,8 @@ pub(crate) struct Entry {
     pub(crate) routes: Vec<Route>,
     pub(crate) is_tool: bool,
     pub(crate) is_core: bool,
+    /// An admin operation that `gateway.tenant_admin` also serves on the public listener.
+    pub(crate) is_for_laptops: bool,
     /// Accepted tool names that are not listed.
     pub(crate) aliases: &'static [&'static str],
     pub(crate) reach: Reach,
@@ -179,6 +181,7 @@ impl Entry {
             routes: Vec::new(),
             is_tool: false,
             is_core: false,
+            is_for_laptops: false,
             aliases: &[],
             reach: Reach::Tenant,
             project_use: ProjectUse::Selects,

@@ -38,6 +38,13 @@ pub(super) struct RecallForPrompt {
     exclude_session: OptionalText<SCOPE_PART_BYTES_MAX>,
 }
 
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct ShowRecalled {
+    project: OptionalText<SCOPE_PART_BYTES_MAX>,
+    /// Those of the line `recalled:` in an episode's activity
+    handles: List<Text<16>, IDS_PER_CALL_MAX>,
+}
+
 output! {
     pub(super) struct AgentContext {
         /// Most important first.
@@ -65,6 +72,8 @@ output! {
         node_id?: String,
         turn?: Option<TurnHit>,
         pinned?: bool,
+        /// It applies to every repository.
+        everywhere?: bool,
         evidence_count?: u32,
         /// Where a note's work was done, and the files that it concerns.
         branch?: String,
@@ -123,6 +132,7 @@ fn memory_line(names: &Names<'_>, hit: &wire::NodeHit, passages: &PassageFinder)
         node_id: id(&memory.id),
         turn: None,
         pinned: has(memory, PINNED),
+        everywhere: memory.scope.as_ref().is_none_or(|scope| scope.project.is_empty()),
         evidence_count: memory.evidence_count,
         branch: git.branch,
         commit: git.commit,
@@ -167,7 +177,13 @@ fn thread_line(names: &Names<'_>, thread: &wire::Thread) -> Option<ContextLine> 
 fn reply(context: AgentContext, lines: impl Iterator<Item = ContextLine>) -> Reply<AgentContext> {
     let item = |line: ContextLine| match line.node_id.parse::<uuid::Uuid>() {
         Ok(id) => Item::memory(list!(AgentContext.lines), line, id.as_bytes()),
-        Err(_) => Item::new(list!(AgentContext.lines), line.clone(), line.text),
+        Err(_) => {
+            let turn = line
+                .turn
+                .as_ref()
+                .and_then(|turn| turn.turn_id.parse::<uuid::Uuid>().ok());
+            Item::turn(list!(AgentContext.lines), line, turn.unwrap_or_default().as_bytes())
+        }
     };
     let mut reply = Reply::with_items(context, lines.map(item).collect::<Vec<_>>());
     reply.answer.counts_as_use = true;
@@ -298,5 +314,39 @@ impl Operation for RecallForPrompt {
             ..AgentContext::default()
         };
         Ok(reply(context, lines.into_iter()))
+    }
+}
+
+impl Operation for ShowRecalled {
+    type Output = AgentContext;
+    const TITLE: &str = "Show what an agent was told";
+    const DESCRIPTION: &str =
+        "The lines of an episode's handles as they read now, without those that the caller cannot read.";
+    const EFFECT: Effect = Effect::Read;
+
+    async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
+        let handle = |text: &Text<16>| {
+            let handle = waggle_domain::base::handle::Handle::parse(&text.0).map(|handle| handle.0);
+            handle.ok_or_else(|| Fault::validation("handles", "a handle is # and eight letters or digits"))
+        };
+        let request = wire::ResolveHandlesRequest {
+            context: None,
+            handles: self.handles.0.iter().map(handle).collect::<Result<_, _>>()?,
+            recalled_in: Some(self.project.0),
+        };
+        let found = cx.send(request).await?;
+        let names = cx.names_of(&found.nodes, &[&found.turns], &[]).await;
+        let line = |id: &Vec<u8>| {
+            let memory = found
+                .nodes
+                .iter()
+                .find(|hit| hit.memory.as_ref().is_some_and(|memory| memory.id == *id));
+            let turn = found.turns.iter().find(|turn| turn.turn_id == *id);
+            let memory = memory.and_then(|hit| memory_line(&names, hit, &PassageFinder::default()));
+            memory.or_else(|| Some(exchange_line(&names, std::slice::from_ref(turn?))))
+        };
+        let mut reply = reply(AgentContext::default(), found.ids.iter().filter_map(line));
+        reply.answer.counts_as_use = false;
+        Ok(reply)
     }
 }

@@ -386,6 +386,8 @@ impl Operation for RemovePerson {
             ));
         }
         let id = person_id(&self.id)?;
+        // A readmission must not bring the promotion back.
+        super::admin::team::demote(cx, &tenant(cx).await?, self.id).await?;
         apply(cx, &id, PeopleChange::Remove(id.clone())).await
     }
 }

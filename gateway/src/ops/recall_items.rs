@@ -101,7 +101,7 @@ pub(super) fn items(
     }
     let exchange = |sides: &[wire::TurnHit]| {
         let memory_of = |side: &wire::TurnHit| quoted.get(side.turn_id.as_slice());
-        let item = Item::new(list!(Recall.replay_hits), (&sides[0]).into(), &sides[0].turn_id);
+        let item = Item::turn(list!(Recall.replay_hits), (&sides[0]).into(), &sides[0].turn_id);
         let (rank, mut item) = ranked(item, true, &sides[0].turn_id);
         item.sort_key = layout.order.key(sides[0].observed_at, sides[0].turn_index);
         let item = match &lines {

@@ -105,6 +105,7 @@ static REGISTRY: LazyLock<Vec<Entry>> = LazyLock::new(|| {
         op::<application::Search>("search", READ).reach(Namespaces).audited(QUERIED).at("POST /api/search"),
         op::<page::GetPage>("get_page", READ).reach(Namespaces).audited(QUERIED).at("GET /api/page"),
         op::<page::RecallForPrompt>("recall_for_prompt", READ).reach(Namespaces).audited(QUERIED).at("POST /api/prompt-context"),
+        op::<page::ShowRecalled>("show_recalled", READ).reach(Namespaces).at("POST /api/recalled"),
         op::<curation::ListUncurated>("list_uncurated", READ).reach(Namespaces).at("GET /api/curation/sessions"),
         op::<curation::ReadUncurated>("read_uncurated", READ).reach(Namespaces).at("POST /api/curation/turns"),
         op::<curation::Curate>("curate", WRITE).reach(Namespaces).at("POST /api/curation"),
@@ -132,10 +133,14 @@ static REGISTRY: LazyLock<Vec<Entry>> = LazyLock::new(|| {
         op::<users::EraseUser>("erase_user", ERASE).project(Erases).reach(Namespaces).at("POST /api/users/erase"),
 
         // Administration.
-        op::<people::ListPeople>("admin_list_people", ADMIN_READ).at("GET /api/admin/people"),
-        op::<people::AddPerson>("admin_add_person", ADMIN_WRITE).at("POST /api/admin/people").status(StatusCode::CREATED),
-        op::<people::UpdatePerson>("admin_update_person", ADMIN_WRITE).at("POST /api/admin/people/{id}"),
-        op::<people::RemovePerson>("admin_remove_person", ADMIN_WRITE).at("DELETE /api/admin/people/{id}"),
+        op::<people::ListPeople>("admin_list_people", ADMIN_READ).for_laptops().at("GET /api/admin/people"),
+        op::<people::AddPerson>("admin_add_person", ADMIN_WRITE).for_laptops().at("POST /api/admin/people").status(StatusCode::CREATED),
+        op::<people::UpdatePerson>("admin_update_person", ADMIN_WRITE).for_laptops().at("POST /api/admin/people/{id}"),
+        op::<people::RemovePerson>("admin_remove_person", ADMIN_WRITE).for_laptops().at("DELETE /api/admin/people/{id}"),
+        op::<team::GetTeam>("get_team", ADMIN_READ).for_laptops().at("GET /api/admin/team"),
+        op::<team::SetRepositories>("set_repositories", ADMIN_WRITE).for_laptops().at("PUT /api/admin/team/repositories"),
+        op::<team::Promote>("promote", ADMIN_WRITE).for_laptops().at("PUT /api/admin/team/administrators/{id}"),
+        op::<team::Demote>("demote", ADMIN_WRITE).for_laptops().at("DELETE /api/admin/team/administrators/{id}"),
         op::<tenants::ListTenants>("list_tenants", ADMIN_READ).at("GET /api/admin/tenants"),
         op::<tenants::CreateTenant>("create_tenant", OPERATOR_WRITE).at("POST /api/admin/tenants").status(StatusCode::CREATED),
         op::<tenants::GetTenant>("get_tenant", ADMIN_READ).at("GET /api/admin/tenants/{id}"),
@@ -143,12 +148,12 @@ static REGISTRY: LazyLock<Vec<Entry>> = LazyLock::new(|| {
         op::<restore_tenant::Step>("restore_tenant", OPERATOR_WRITE).at("POST /api/admin/tenants/{id}/restore"),
         op::<restore_tenant::ListErasures>("list_restore_erasures", OPERATOR_READ).at("POST /api/admin/tenants/{id}/restore/erasures"),
         op::<restore_tenant::SendPage>("send_restore_page", OPERATOR_WRITE).at("POST /api/admin/tenants/{id}/restore/pages"),
-        op::<keys::ListKeys>("list_keys", ADMIN_READ).reach(Team).at("GET /api/admin/keys"),
+        op::<keys::ListKeys>("list_keys", ADMIN_READ).for_laptops().reach(Team).at("GET /api/admin/keys"),
         op::<create_key::CreateKey>("create_key", ADMIN_WRITE).reach(Team).at("POST /api/admin/keys").status(StatusCode::CREATED),
-        op::<grants::Invite>("invite", ADMIN_WRITE).at("POST /api/admin/invitations").status(StatusCode::CREATED),
-        op::<keys::RevokeKey>("revoke_key", ADMIN_WRITE).reach(Team).at("DELETE /api/admin/keys/{id}"),
-        op::<erase::Erase>("erase", ADMIN_WRITE).searching_dry_run().at("POST /api/admin/erasures"),
-        op::<erase::GetErasure>("get_erasure", ADMIN_READ).at("GET /api/admin/erasures"),
+        op::<grants::Invite>("invite", ADMIN_WRITE).for_laptops().at("POST /api/admin/invitations").status(StatusCode::CREATED),
+        op::<keys::RevokeKey>("revoke_key", ADMIN_WRITE).for_laptops().reach(Team).at("DELETE /api/admin/keys/{id}"),
+        op::<erase::Erase>("erase", ADMIN_WRITE).for_laptops().searching_dry_run().at("POST /api/admin/erasures"),
+        op::<erase::GetErasure>("get_erasure", ADMIN_READ).for_laptops().at("GET /api/admin/erasures"),
         op::<retention::GetRetention>("get_retention", ADMIN_READ).at("GET /api/admin/retention"),
         op::<retention::SetRetention>("set_retention", ADMIN_WRITE).at("PUT /api/admin/retention").at("PATCH /api/admin/retention"),
         op::<retention::PruneRetention>("prune_retention", ADMIN_WRITE).at("POST /api/admin/retention/prune"),
@@ -250,6 +255,13 @@ fn tool<O: Operation>(name: &'static str, access: Access) -> Entry {
 impl Entry {
     fn core(self) -> Self {
         Self { is_core: true, ..self }
+    }
+
+    fn for_laptops(self) -> Self {
+        Self {
+            is_for_laptops: true,
+            ..self
+        }
     }
 
     fn aliases(self, aliases: &'static [&'static str]) -> Self {

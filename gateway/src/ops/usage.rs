@@ -17,7 +17,7 @@ output! {
     pub(super) struct UsageReport {
         days: Vec<DailyUsage>,
         memories: Vec<RecalledMemory>,
-        /// How often a memory was shown. Repeats to one reader within five seconds count once.
+        /// How often a memory or an exchange was shown. Repeats to one reader within five seconds count once.
         recalled: u64,
         recalled_from_colleagues: u64,
         /// The period has more than 300,000 audit events or 50,000 recalled memories.

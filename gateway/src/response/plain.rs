@@ -88,6 +88,11 @@ impl Answer {
             link: None,
             read_at: None,
             shown: shown.iter().filter_map(|item| item.id).collect(),
+            shown_turns: shown
+                .iter()
+                .filter(|item| !item.line().is_empty())
+                .filter_map(|item| item.turn)
+                .collect(),
         }
     }
 

@@ -8,6 +8,7 @@ mod registry;
 mod removals;
 mod shard;
 mod status;
+pub(crate) mod team;
 mod verification;
 
 use std::net::SocketAddr;

@@ -32,7 +32,7 @@ pub(crate) struct Args {
     /// The configuration file of a gateway, for its certificate and node addresses.
     #[arg(long, value_name = "FILE", required_unless_present = "data")]
     config: Option<PathBuf>,
-    /// Instead of --config, the data directory of a running `waggle dev`.
+    /// Instead of --config, the data directory of a running `waggle standalone` or `waggle dev`.
     #[arg(long, value_name = "DIR", conflicts_with = "config")]
     data: Option<PathBuf>,
     #[command(flatten)]
@@ -74,6 +74,30 @@ pub(crate) fn interval(text: &str) -> Result<Duration, String> {
         .and_then(|parsed| Duration::try_from(parsed).ok())
         .filter(|interval| *interval >= Duration::from_secs(1))
         .ok_or_else(|| "use hours, minutes or seconds, such as 24h or 15m; at least 1s".to_owned())
+}
+
+/// Backs up the server that runs on `data` continuously, for as long as this process lives. Checks the location first.
+pub(crate) fn in_background(data: &std::path::Path, to: &str, options: &[String]) -> Result<impl FnOnce() + use<>> {
+    #[derive(clap::Parser)]
+    struct Line {
+        #[command(flatten)]
+        args: Args,
+    }
+    let fixed = [
+        "backup".to_owned(),
+        "--follow".to_owned(),
+        format!("--to={to}"),
+        format!("--data={}", data.display()),
+    ];
+    let args = <Line as clap::Parser>::try_parse_from(fixed.iter().chain(options))?.args;
+    Location::open(to, true)?;
+    Ok(move || {
+        while let Err(error) = run(&args) {
+            tracing::error!("continuous backup failed, and is tried again: {error:#}");
+            #[expect(clippy::disallowed_methods, reason = "a schedule waits for a time")]
+            std::thread::sleep(Duration::from_secs(60));
+        }
+    })
 }
 
 pub(super) fn run(args: &Args) -> Result<()> {

@@ -190,9 +190,16 @@ fn gateway_file(layout: &Layout, number: u64, listen: SocketAddr, admin: SocketA
         .map(|(id, address): (u64, _)| format!("\"{id}@{address}\""))
         .collect();
     let secrets = layout.node_dir(1).join("secrets");
+    // A cluster of an earlier release exposes nothing more.
+    let earlier = std::fs::read_to_string(layout.gateway_config(1));
+    let tenant_admin = if earlier.is_ok_and(|text| !text.contains("tenant_admin = \"on\"")) {
+        "off"
+    } else {
+        "on"
+    };
     format!(
         "# Written by `waggle dev --nodes`.\n\n[gateway]\nlisten = \"{listen}\"\nadmin_listen = \"{admin}\"\n\
-         environment = \"dev\"\nleave_time = \"0ms\"\nnodes = [{}]\npepper_file = {:?}\ncluster_secret_file = {:?}\n\n\
+         environment = \"dev\"\ntenant_admin = \"{tenant_admin}\"\nleave_time = \"0ms\"\nnodes = [{}]\npepper_file = {:?}\ncluster_secret_file = {:?}\n\n\
          [sign_in]\nmode = \"on\"\n\n{}",
         nodes.join(", "),
         secrets.join("pepper").display().to_string(),

@@ -145,6 +145,7 @@ pub(super) fn page(recalled: &[AgentContext], conversation: &mut Conversation, m
         let size = text.len() + 1 + if group.is_none() { heading.len() + 1 } else { 0 };
         if size <= room && conversation.read(statement_of(&line.text)) {
             room -= size;
+            conversation.note_recalled(&line.text);
             match group {
                 Some(group) => groups[group].2.push(text),
                 None => groups.push((section, heading, vec![text])),
@@ -178,6 +179,7 @@ pub(super) fn matches(recalled: &[AgentContext], conversation: &mut Conversation
             ),
             parts => new_parts(parts, conversation),
         };
+        block.iter().for_each(|line| conversation.note_recalled(line));
         has_thread |= block.len() > 1;
         room = room.saturating_sub(block.iter().map(String::len).sum());
         blocks.extend(Some(block).filter(|block| !block.is_empty()));

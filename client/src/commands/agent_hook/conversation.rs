@@ -8,6 +8,7 @@ use anyhow::Result;
 use serde::{Deserialize, Serialize};
 use waggle_config::identity::{self, Access};
 use waggle_config::runtime::clock::{Clock as _, System};
+use waggle_domain::base::handle::Handle;
 use waggle_domain::base::kind::Role;
 use waggle_domain::state::handoff::content_of;
 use waggle_formats::foreign::PrivateWords;
@@ -17,6 +18,8 @@ use crate::project::Project;
 
 /// Beyond this, a sentence may be given to the model again.
 const SENTENCES_MAX: usize = 20_000;
+/// Handles that one episode records.
+const RECALLED_MAX: usize = 100;
 /// How long a timeout at the start of a conversation counts towards its first turn.
 const START_MILLIS: i64 = 60_000;
 
@@ -41,6 +44,8 @@ pub(super) struct Conversation {
     pub(super) notices: BTreeSet<String>,
     pub(super) private: PrivateWords,
     pub(super) secrets: PrivateWords,
+    /// The handles of what the model was told since the last recorded activity.
+    pub(super) recalled: Vec<String>,
     /// Hashes of the sentences that the model has already read.
     sentences: BTreeSet<u64>,
     timeout: Option<Timeout>,
@@ -91,6 +96,20 @@ impl Conversation {
             }
         }
         is_new
+    }
+
+    /// Notes the handle that starts a line which the model gets.
+    pub(super) fn note_recalled(&mut self, line: &str) {
+        let handle = line
+            .split(' ')
+            .next()
+            .filter(|word| word.starts_with('#'))
+            .and_then(Handle::parse);
+        let handle = handle
+            .map(|handle| handle.to_string())
+            .filter(|handle| !self.recalled.contains(handle));
+        let has_room = self.recalled.len() < RECALLED_MAX;
+        self.recalled.extend(handle.filter(|_| has_room));
     }
 
     /// The model's context has been replaced.

@@ -11,7 +11,7 @@ use uuid::Uuid;
 use waggle_config::identity::{self, Access};
 use waggle_config::runtime::clock::{Clock as _, System};
 use waggle_domain::base::kind::Role;
-use waggle_domain::graph::episode::Activity;
+use waggle_domain::graph::episode::{Activity, with_recalled};
 use waggle_domain::state::handoff::MESSAGE_BYTES_MAX;
 use waggle_formats::foreign::{
     MessageIds, PrivateWords, PromptAuthor, counted_role, opencode_activity, opencode_answers, typed_text,
@@ -69,6 +69,8 @@ pub(super) struct Recorder<'a> {
     author: PromptAuthor,
     private: &'a PrivateWords,
     secrets: &'a PrivateWords,
+    /// The handles that the next activity of a live episode carries.
+    recalled: &'a [String],
 }
 
 impl<'a> Recorder<'a> {
@@ -99,10 +101,12 @@ impl<'a> Recorder<'a> {
             author: PromptAuthor::Detected,
             private: &conversation.private,
             secrets: &conversation.secrets,
+            recalled: &conversation.recalled,
         }
     }
 
-    pub(super) fn record(mut self, event: Event, payload: &Value, with_activity: bool) -> Result<()> {
+    /// Returns whether no handle of what the model was told waits to be recorded.
+    pub(super) fn record(mut self, event: Event, payload: &Value, with_activity: bool) -> Result<bool> {
         self.with_activity = with_activity;
         let now = json!(System::new().wall().to_string());
         let prompt = typed_text(string(payload, &["prompt"]));
@@ -125,7 +129,7 @@ impl<'a> Recorder<'a> {
                 // The user interrupted the agent, so no response ended the episode.
                 if with_activity && self.has_open_prompt() {
                     let activity = self.read_open_episode(log, false);
-                    self.add_activity(activity, &now);
+                    self.end_episode(activity.unwrap_or_default(), &now);
                 }
                 self.add(sender, &prompt, &now);
             }
@@ -163,20 +167,34 @@ impl<'a> Recorder<'a> {
                 // Most logs have no branch, or only the one on which the conversation began.
                 let branch = project::work_tree(&super::directory(payload)).and_then(project::branch);
                 activity.branch = branch.unwrap_or(activity.branch);
-                self.add_activity(Some(activity), &now);
+                self.end_episode(activity, &now);
             }
         }
         // A start renews the file, so that it is never pruned before the conversation's other state.
+        let is_recorded = self.recalled.is_empty() || !with_activity;
         if self.fingerprints.len() == self.saved_count && (event != Event::Start || self.saved_count == 0) {
-            return Ok(());
+            return Ok(is_recorded);
         }
-        self.save()
+        self.save().map(|()| is_recorded)
     }
 
     fn has_open_prompt(&self) -> bool {
         self.fingerprints
             .last()
             .is_some_and(|last| last.starts_with(Role::User.word()))
+    }
+
+    /// The handles are no part of the activity's ID, so that an import of the log finds it stored.
+    fn end_episode(&mut self, activity: Activity, timestamp: &Value) {
+        let (count, is_empty) = (self.messages.len(), activity == Activity::default());
+        if is_empty && self.with_activity && !self.recalled.is_empty() && !self.fingerprints.is_empty() {
+            self.add(Role::Tool, &activity.to_string(), timestamp);
+        }
+        self.add_activity(Some(activity), timestamp);
+        if let Some([message]) = self.messages.get_mut(count..) {
+            message["content"] =
+                with_recalled(string(message, &["content"]), std::mem::take(&mut self.recalled)).into();
+        }
     }
 
     /// An episode that goes on after its response, when a background task ends, does not repeat its activity.

@@ -114,7 +114,8 @@ impl Destination {
         });
         readers
             + if has_strays {
-                "; but the records under conflicts already exist, and stay where they are"
+                "; but the records under conflicts already exist, and stay where they are (`--strategy branch` copies them, \
+                 and after a renaming, `waggle repository rename OLD NEW` keeps all of the memory)"
             } else {
                 ""
             }

@@ -111,7 +111,7 @@ impl Document {
             confidence: Confidence::Explicit,
             tags: vec![format!("speaker:{}", turn.role.word())],
             label: String::new(),
-            text: turn.text.clone(),
+            text: waggle_domain::graph::episode::without_recalled(&turn.text).to_owned(),
             aliases: Vec::new(),
             valid_from: turn.observed_at,
             valid_from_stated: false,

@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use waggle_domain::base::id::{MemoryId, TurnId};
+use waggle_domain::graph::episode::without_recalled;
 use waggle_domain::graph::memory::Memory;
 use waggle_domain::graph::transcript::Turn;
 use waggle_language::deleted::without_deleted;
@@ -45,7 +46,11 @@ impl Context<'_> {
 
     /// Without the passages of deleted memories.
     pub(super) fn turn(&self, id: TurnId) -> Option<Turn> {
-        let read = || without_deleted(self.rows, self.rows.turn(id)?);
+        let read = || {
+            let mut turn = without_deleted(self.rows, self.rows.turn(id)?)?;
+            turn.text.truncate(without_recalled(&turn.text).len());
+            Some(turn)
+        };
         cached(&self.turns, id, read, |turn| turn.text.len())
     }
 }

@@ -61,6 +61,14 @@ impl Site {
             tracing::info!(by, %tenant, "changed a quota");
             return Ok(PolicyReply::default());
         }
+        if let Some((tenant, change)) = tenant.as_ref().zip(request.team.and_then(|team| team.change)) {
+            let policy = self.change_team(by, tenant, change).await?;
+            return Ok(PolicyReply {
+                version: policy.version,
+                applied: true,
+                ..PolicyReply::default()
+            });
+        }
         let directory = self.refresh().await?;
         let own = tenant.as_ref().and_then(|tenant| directory.policies.get(tenant));
         let mut policies = Policies {
@@ -84,8 +92,14 @@ impl Site {
             {
                 self.engine.require_format(FormatVersion::FIFTH)?;
             }
+            let had_list = policy.has_section(waggle_domain::governance::repositories::SECTION);
             file.apply_to(policy);
             reply.warnings.clone_from(&file.warnings);
+            if had_list && !policy.has_section(waggle_domain::governance::repositories::SECTION) {
+                let warning =
+                    "the file has no [repositories], so it removes the list, and every repository is then shared";
+                reply.warnings.push(warning.to_owned());
+            }
             reply.due = Some(self.preview(tenant.as_ref(), policy).await);
             if !request.dry_run {
                 *policy = match &tenant {

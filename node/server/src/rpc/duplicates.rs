@@ -33,7 +33,8 @@ const THRESHOLDS: std::ops::RangeInclusive<u32> = plan::CANDIDATE_THOUSANDTHS..=
 
 pub(super) async fn handle(engine: &Arc<Engine>, request: DuplicatesRequest) -> Result<DuplicatesReply, CallError> {
     let call = Call::new(engine, request.context)?;
-    let scope = Scoped::of(&wire::scope_of(request.scope)?);
+    let scope = wire::scope_of(request.scope)?;
+    let (project_key, scope) = (scope.project_key(), Scoped::of(&scope));
     let threshold = request.threshold_thousandths;
     if !THRESHOLDS.contains(&threshold) {
         return Err(CallError::invalid(
@@ -47,7 +48,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: DuplicatesRequest) -> 
     }
     call.linearize().await?;
     let shard = call.shard;
-    engine.warm(shard, &call.tenant).await?;
+    call.warm(&project_key).await?;
     call.read(move |engine, rows| {
         let now = engine.now(rows);
         let mut search = Search {

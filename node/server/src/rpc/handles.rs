@@ -7,15 +7,23 @@ use parking_lot::RwLock;
 use waggle_config::limits::IDS_PER_CALL_MAX;
 use waggle_domain::base::handle::Handle;
 use waggle_domain::base::id::Item;
-use waggle_proto::wire::{ResolveHandlesReply, ResolveHandlesRequest};
+use waggle_domain::base::scope::name_key;
+use waggle_domain::graph::episode::without_recalled;
+use waggle_domain::state::tables::typed::TenantRows;
+use waggle_language::deleted::without_deleted;
+use waggle_language::passage::PassageFinder;
+use waggle_proto::wire::{self, ResolveHandlesReply, ResolveHandlesRequest};
+use waggle_recall::cache::{Home, Part};
 use waggle_recall::index::TenantIndex;
 
+use super::views;
 use crate::call::Call;
 use crate::engine::Engine;
 use crate::error::CallError;
 
 /// A list of ids, and the few other id fields of a call.
 const HANDLES_MAX: usize = IDS_PER_CALL_MAX + 4;
+const EXCERPT_BYTES: usize = 700;
 
 pub(super) async fn handle(
     engine: &Arc<Engine>,
@@ -26,62 +34,125 @@ pub(super) async fn handle(
         return Err(CallError::invalid("handles", format!("at most {HANDLES_MAX}")));
     }
     call.linearize().await?;
-    let shard = call.shard;
-    // A handle comes from a recent result, whose index is usually still loaded. That of a large tenant may not be.
-    let home = waggle_recall::cache::Home {
-        shard,
-        tenant: call.tenant.clone(),
-    };
-    if engine.indexes.lookup(&home).is_none_or(|whole| !whole.complete) {
-        let parts = engine
-            .indexes
-            .loaded(&home)
-            .into_iter()
-            .map(|part| part.index)
-            .collect();
-        if let Ok(reply) = resolve_in(&call, Some(parts), request.handles.clone()).await {
-            return Ok(reply);
-        }
+    let handles: Vec<Handle> = request.handles.into_iter().map(Handle).collect();
+    match request.recalled_in {
+        Some(project) => recalled(&call, name_key(&project), handles).await,
+        None => resolve(&call, handles).await,
     }
-    engine.warm(shard, &call.tenant).await?;
-    resolve_in(&call, None, request.handles).await
 }
 
-/// Looks in these indexes, or else in the tenant's.
-async fn resolve_in(
-    call: &Call,
-    parts: Option<Vec<Arc<RwLock<TenantIndex>>>>,
-    handles: Vec<u64>,
-) -> Result<ResolveHandlesReply, CallError> {
-    let shard = call.shard;
+fn items_in(indexes: &[Arc<RwLock<TenantIndex>>], handle: Handle) -> BTreeSet<Item> {
+    indexes
+        .iter()
+        .flat_map(|index| index.read().with_handle(handle))
+        .collect()
+}
+
+/// The rows hide what the caller may not read.
+fn only_id(rows: TenantRows<'_>, handle: Handle, items: BTreeSet<Item>) -> Result<Vec<u8>, CallError> {
+    let mut ids = items.into_iter().filter_map(|item| match item {
+        Item::Memory(id) => rows.memory(id).map(|_| id.bytes()),
+        Item::Turn(id) => rows.turn_without_body(id).map(|_| id.bytes()),
+    });
+    match (ids.next(), ids.next()) {
+        (Some(id), None) => Ok(id.to_vec()),
+        (None, _) => Err(CallError::not_found("memory", &handle.to_string())),
+        (Some(_), Some(_)) => Err(CallError::invalid(
+            "id",
+            format!("the handle {handle} is ambiguous; use the full id from the JSON form"),
+        )),
+    }
+}
+
+async fn resolve(call: &Call, handles: Vec<Handle>) -> Result<ResolveHandlesReply, CallError> {
+    let home = Home {
+        shard: call.shard,
+        tenant: call.tenant.clone(),
+    };
+    // No project has this key, so the answer says whether the tenant has one index.
+    let is_whole = call.part("\0").await? == Part::Whole;
+    if is_whole {
+        call.engine.warm(home.shard, &home.tenant).await?;
+    }
     call.read(move |engine, rows| {
-        let indexes = match parts {
-            Some(parts) => parts,
-            None => vec![engine.index(shard, rows.tenant())?],
-        };
-        let resolve = |handle: Handle| {
-            let items: BTreeSet<Item> = indexes
+        let ids = |items: &dyn Fn(Handle) -> BTreeSet<Item>| {
+            handles
                 .iter()
-                .flat_map(|index| index.read().with_handle(handle))
-                .collect();
-            // The rows hide what the caller may not read.
-            let mut ids = items.into_iter().filter_map(|item| match item {
-                Item::Memory(id) => rows.memory(id).map(|_| id.bytes()),
-                Item::Turn(id) => rows.turn_without_body(id).map(|_| id.bytes()),
-            });
-            match (ids.next(), ids.next()) {
-                (Some(id), None) => Ok(id.to_vec()),
-                (None, _) => Err(CallError::not_found("memory", &handle.to_string())),
-                (Some(_), Some(_)) => Err(CallError::invalid(
-                    "id",
-                    format!("the handle {handle} is ambiguous; use the full id from the JSON form"),
-                )),
-            }
+                .map(|handle| only_id(rows, *handle, items(*handle)))
+                .collect::<Result<Vec<_>, _>>()
         };
-        let ids = handles.into_iter().map(Handle).map(resolve);
+        let ids = if is_whole {
+            let index = [engine.index(home.shard, &home.tenant)?];
+            ids(&|handle| items_in(&index, handle))?
+        } else {
+            // A handle comes from a recent result, whose index is usually still loaded. Reading every ID is the next cheapest way.
+            let loaded: Vec<_> = engine
+                .indexes
+                .loaded(&home)
+                .into_iter()
+                .map(|part| part.index)
+                .collect();
+            ids(&|handle| items_in(&loaded, handle)).or_else(|_| {
+                let all = engine.items_with_handles(home.shard, &home.tenant, &handles)?;
+                ids(&|handle| {
+                    all.iter()
+                        .filter(|(own, _)| *own == handle)
+                        .map(|(_, item)| *item)
+                        .collect()
+                })
+            })?
+        };
         Ok(ResolveHandlesReply {
-            ids: ids.collect::<Result<_, _>>()?,
+            ids,
+            ..Default::default()
         })
+    })
+    .await
+}
+
+/// Hooks recall from a project, and from the reader's preferences in all others.
+async fn recalled(call: &Call, project_key: String, handles: Vec<Handle>) -> Result<ResolveHandlesReply, CallError> {
+    let (shard, mut parts) = (call.shard, vec![call.part(&project_key).await?]);
+    if parts != [Part::Whole] {
+        parts.push(Part::Preferences);
+    }
+    for part in &parts {
+        call.engine.warm_part(shard, &call.tenant, part).await?;
+    }
+    call.read(move |engine, rows| {
+        let indexes = parts.iter().map(|part| engine.index_of(shard, rows.tenant(), part));
+        let (indexes, now) = (indexes.collect::<Result<Vec<_>, _>>()?, engine.now(rows));
+        let mut reply = ResolveHandlesReply::default();
+        let excerpt = |text: &str| PassageFinder::default().excerpt(text, EXCERPT_BYTES);
+        for item in handles.into_iter().flat_map(|handle| items_in(&indexes, handle)) {
+            match item {
+                Item::Memory(id) => {
+                    let Some(memory) = rows.memory(id) else { continue };
+                    reply.ids.push(id.bytes().to_vec());
+                    reply.nodes.push(wire::NodeHit {
+                        memory: Some(views::brief(rows, &memory, now).0),
+                        ..Default::default()
+                    });
+                }
+                Item::Turn(id) => {
+                    let Some(turn) = rows.turn(id).and_then(|turn| without_deleted(rows, turn)) else {
+                        continue;
+                    };
+                    reply.ids.push(id.bytes().to_vec());
+                    reply.turns.push(wire::TurnHit {
+                        turn_id: id.bytes().to_vec(),
+                        scope: Some(wire::scope(&turn.scope)),
+                        turn_index: turn.turn_index,
+                        role: u32::from(turn.role.number()),
+                        text: excerpt(without_recalled(&turn.text)),
+                        observed_at: turn.observed_at.0,
+                        author: turn.author.0,
+                        ..Default::default()
+                    });
+                }
+            }
+        }
+        Ok(reply)
     })
     .await
 }

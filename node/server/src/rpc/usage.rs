@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use tonic::{Request, Response, Status};
-use waggle_domain::base::id::MemoryId;
+use waggle_domain::base::id::{MemoryId, TurnId};
 use waggle_domain::base::owner::{end_user_prefix, is_end_user};
 use waggle_domain::base::scope::name_key;
 use waggle_domain::governance::audit::{Chain, Event};
@@ -98,6 +98,7 @@ fn end_users(rows: TenantRows<'_>, request: &EndUsersRequest) -> EndUsersReply {
 struct Tally {
     /// Recalls and writes by day and author.
     days: BTreeMap<(i64, String), (u64, u64)>,
+    /// By the ID of a memory or a turn.
     readers: BTreeMap<MemoryId, HashMap<String, u64>>,
     is_truncated: bool,
 }
@@ -151,22 +152,28 @@ impl Tally {
         let truncated = self.is_truncated || ranked.len() > MEMORIES_MAX;
         let (mut memories, mut writers) = (Vec::new(), BTreeMap::<String, HashMap<String, u64>>::new());
         for (id, counts) in ranked.into_iter().take(MEMORIES_MAX) {
-            let Some(mut memory) = rows
-                .memory(id)
-                .filter(|memory| !is_end_user(&memory.scope.project_key()))
-            else {
-                continue;
+            let memory = rows.memory(id);
+            let (scope, writer) = match &memory {
+                Some(memory) => {
+                    let writer = rows.editor_of(memory).or_else(|| rows.speaker_of(memory));
+                    (
+                        memory.scope.project_key(),
+                        writer.unwrap_or_else(|| memory.author.clone()).0,
+                    )
+                }
+                None => match rows.turn_row(TurnId::from_bytes(id.bytes())) {
+                    Some(turn) => (turn.scope.project_key(), turn.author.0),
+                    None => continue,
+                },
             };
-            let writer = rows
-                .editor_of(&memory)
-                .or_else(|| rows.speaker_of(&memory))
-                .unwrap_or(memory.author)
-                .0;
+            if is_end_user(&scope) {
+                continue;
+            }
             let sums = writers.entry(writer.clone()).or_default();
             counts
                 .iter()
                 .for_each(|(reader, count)| *sums.entry(reader.clone()).or_default() += count);
-            if memories.len() < LISTED_MAX {
+            if let Some(mut memory) = memory.filter(|_| memories.len() < LISTED_MAX) {
                 memory
                     .content
                     .truncate(memory.content.floor_char_boundary(CONTENT_BYTES_MAX));

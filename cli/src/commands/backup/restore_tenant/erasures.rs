@@ -18,7 +18,7 @@ use waggle_node::Rebuild;
 use waggle_proto::wire::erase_request::Selector;
 
 use super::{Remote, patiently};
-use crate::commands::erase::read_text;
+use waggle_client::commands::erase::read_text;
 
 pub(super) const REMEDY: &str = "give what was erased again with --erased-text-file or --erased-pattern, or admit the unsearched items with --accept-unsearched";
 const ROWS_AT_ONCE: usize = 256;

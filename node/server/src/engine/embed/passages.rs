@@ -40,7 +40,7 @@ pub(crate) fn texts(engine: &Engine, label: &str, content: &str) -> Vec<String> 
 
 /// The same for a turn.
 pub(crate) fn turn_texts(engine: &Engine, role: Role, text: &str) -> Vec<String> {
-    let mut texts = vec![text.to_owned()];
+    let mut texts = vec![waggle_domain::graph::episode::without_recalled(text).to_owned()];
     if role == Role::User && engine.require_format(MIN_FORMAT).is_ok() {
         texts.extend(sentences(text).into_iter().map(|range| text[range].to_owned()));
     }

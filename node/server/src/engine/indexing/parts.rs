@@ -2,13 +2,17 @@
 
 use std::cell::RefCell;
 
+use waggle_domain::base::handle::Handle;
 use waggle_domain::base::id::{Item, TenantId};
 use waggle_domain::base::kind::Kind;
+use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_recall::cache::{Part, Source};
 use waggle_recall::index::Document;
 
 use super::{Fault, RowSource};
+use crate::engine::Engine;
+use crate::error::CallError;
 
 /// Memories that are read at once in the search for preferences.
 const PAGE: usize = 256;
@@ -85,8 +89,14 @@ fn items_of(rows: TenantRows<'_>, part: &Part) -> Vec<Item> {
             .map(|memory| Item::Memory(memory.id))
             .collect();
     };
+    let mut items = items_of_projects(rows, &["", key]);
+    items.sort_unstable();
+    items
+}
+
+fn items_of_projects(rows: TenantRows<'_>, keys: &[&str]) -> Vec<Item> {
     let mut items = Vec::new();
-    for key in ["", key] {
+    for key in keys {
         items.extend(
             rows.memories_of_project(key, None, usize::MAX)
                 .into_iter()
@@ -105,8 +115,35 @@ fn items_of(rows: TenantRows<'_>, part: &Part) -> Vec<Item> {
             );
         }
     }
-    items.sort_unstable();
     items
+}
+
+impl Engine {
+    /// The items that have one of these handles, found without an index.
+    pub(crate) fn items_with_handles(
+        &self,
+        shard: ShardId,
+        tenant: &TenantId,
+        handles: &[Handle],
+    ) -> Result<Vec<(Handle, Item)>, CallError> {
+        let with_handle = |item: Item| match item {
+            Item::Memory(id) => (Handle::of(&id.bytes()), item),
+            Item::Turn(id) => (Handle::of(&id.bytes()), item),
+        };
+        let found = self.database.read(shard, |tables| {
+            let rows = TenantRows::new(tables, tenant);
+            let keys = rows
+                .project_keys("\u{1}", usize::MAX)
+                .into_iter()
+                .chain([String::new()]);
+            let items = keys.flat_map(|key| items_of_projects(rows, &[&key]));
+            items
+                .map(with_handle)
+                .filter(|(handle, _)| handles.contains(handle))
+                .collect()
+        });
+        found.map_err(|fault| CallError::unreadable("look for a handle", &fault))
+    }
 }
 
 /// `None` if the item may concern any part: it is gone, has no project, or was changed.

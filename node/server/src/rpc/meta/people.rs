@@ -94,6 +94,7 @@ fn sharing(tables: &dyn ReadTables, tenant: &TenantId) -> wire::Sharing {
         has_list: list.shared.is_some(),
         repositories: list.shared.unwrap_or_default(),
         aliases: list.aliases,
+        administrators: crate::federation::team::administrators(&policies.tenant),
         refuses_other_case: policies.refuses_other_case(typed::format(tables), created_at.unwrap_or_default()),
     }
 }

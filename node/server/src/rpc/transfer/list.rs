@@ -42,7 +42,8 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ListRequest) -> Result
             format!("{}; 1 to {LISTED_MAX}", request.limit),
         ));
     }
-    let scoped = Scoped::of(&wire::scope_of(request.scope.clone())?);
+    let scope = wire::scope_of(request.scope.clone())?;
+    let (project_key, scoped) = (scope.project_key(), Scoped::of(&scope));
     let after = match request.after.as_slice() {
         [] => None,
         bytes => Some(
@@ -54,7 +55,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ListRequest) -> Result
     let shard = call.shard;
     let is_by_time = what == What::Memories && request.order() != Order::Id;
     if is_by_time {
-        engine.warm(shard, &call.tenant).await?;
+        call.warm(&project_key).await?;
     }
     call.read(move |engine, rows| {
         let now = engine.now(rows);
@@ -65,9 +66,10 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ListRequest) -> Result
             now,
         };
         let mut reply = match what {
-            _ if is_by_time => {
-                page.memories_by_time(&*engine.index(shard, rows.tenant())?, after.map(u128::from_be_bytes))
-            }
+            _ if is_by_time => page.memories_by_time(
+                &*engine.project_index(shard, rows, &project_key)?,
+                after.map(u128::from_be_bytes),
+            ),
             What::Memories => page.memories(after.map(MemoryId::from_bytes)),
             What::Links => page.links(after.map(LinkId::from_bytes)),
             What::Turns => page.turns(after.map(TurnId::from_bytes)),

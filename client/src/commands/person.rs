@@ -1,17 +1,65 @@
 //! `waggle person`: the people and services of a tenant.
 
+use crate::client::{Client, ClientArgs};
+use crate::failure::{self, Failure};
+use crate::output::{OutputArgs, decode, row, table};
 use anyhow::Result;
+use serde::Deserialize;
 use serde_json::{Value, json};
-use waggle_client::client::{Client, ClientArgs};
-use waggle_client::failure::{self, Failure};
-use waggle_client::output::{OutputArgs, decode, row, table};
 use waggle_domain::base::id::TenantId;
-use waggle_gateway::api::{PeoplePage, Person};
+use waggle_domain::governance::permissions::Right;
 
 const PATH: &str = "/api/admin/people";
 
+#[derive(Deserialize)]
+pub(super) struct Person {
+    pub(super) id: String,
+    name: String,
+    kind: String,
+    groups: Vec<String>,
+    pub(super) credentials: Vec<Credential>,
+    last_used_at: Option<String>,
+    removed_at: Option<String>,
+}
+
+#[derive(Deserialize)]
+pub(super) struct Credential {
+    pub(super) author: String,
+}
+
+// Without any of these, a listed person's key or invitation has that person's permissions.
+#[derive(clap::Args)]
+pub struct Restriction {
+    /// Restrict the key: it may read memories in these namespaces (NAME, PREFIX/* or *).
+    #[arg(long, value_name = "PATTERN", value_delimiter = ',')]
+    read: Vec<String>,
+    /// Restrict the key: it may read and write memories in these namespaces.
+    #[arg(long, value_name = "PATTERN", value_delimiter = ',')]
+    write: Vec<String>,
+    /// Restrict the key: it may read memories and transcripts in these namespaces.
+    #[arg(long, value_name = "PATTERN", value_delimiter = ',')]
+    transcripts: Vec<String>,
+}
+
+impl Restriction {
+    pub fn rules(&self) -> Vec<String> {
+        let rights = [
+            (Right::Read, &self.read),
+            (Right::Write, &self.write),
+            (Right::Transcripts, &self.transcripts),
+        ];
+        let rules = rights.into_iter().flat_map(|(right, patterns)| {
+            patterns
+                .iter()
+                .map(move |pattern| format!("{}={pattern}", right.word()))
+        });
+        rules.collect()
+    }
+}
+
 #[derive(clap::Subcommand)]
-pub(crate) enum Verb {
+#[non_exhaustive]
+pub enum Verb {
     /// List people and services, with their last use.
     List(Common),
     /// Add a person. `waggle key create --name NAME` does so too.
@@ -20,19 +68,33 @@ pub(crate) enum Verb {
     Invite(Invite),
     /// Rename or regroup a person, or give them a further key or sign-in.
     Edit(Edit),
+    /// Make a person an administrator, in Studio and after `waggle login --admin`. Their agents get no further rights.
+    Promote(Named),
+    /// End a promotion.
+    Demote(Named),
     /// Revoke all of a person's keys and refuse their sign-ins, within 5 s.
     Remove(Remove),
 }
 
 #[derive(clap::Args)]
-pub(crate) struct Common {
+pub struct Common {
     /// Required with an operator key. Default: the tenant of the key.
     #[arg(long, alias = "tenant")]
     tenant_id: Option<TenantId>,
     #[command(flatten)]
     client: ClientArgs,
     #[command(flatten)]
-    output: OutputArgs,
+    pub(super) output: OutputArgs,
+}
+
+impl Common {
+    /// The client, and the tenant that was named.
+    pub(super) fn connect(&self) -> Result<(Client, &str)> {
+        Ok((
+            self.client.admin()?,
+            self.tenant_id.as_ref().map_or("", TenantId::as_str),
+        ))
+    }
 }
 
 #[derive(clap::Args)]
@@ -46,7 +108,7 @@ struct Details {
 }
 
 #[derive(clap::Args)]
-pub(crate) struct Add {
+pub struct Add {
     /// As colleagues see it.
     name: String,
     /// A program or a team, which has no personal memory.
@@ -62,7 +124,7 @@ pub(crate) struct Add {
 }
 
 #[derive(clap::Args)]
-pub(crate) struct Edit {
+pub struct Edit {
     /// An ID or a name.
     person: String,
     /// The new name.
@@ -78,7 +140,15 @@ pub(crate) struct Edit {
 }
 
 #[derive(clap::Args)]
-pub(crate) struct Remove {
+pub struct Named {
+    /// An ID or a name.
+    person: String,
+    #[command(flatten)]
+    common: Common,
+}
+
+#[derive(clap::Args)]
+pub struct Remove {
     /// An ID or a name.
     person: String,
     /// Also erase their personal memory and all that they wrote under any credential. This cannot be undone.
@@ -89,7 +159,7 @@ pub(crate) struct Remove {
 }
 
 #[derive(clap::Args)]
-pub(crate) struct Invite {
+pub struct Invite {
     /// A new person's name, or the ID or name of one who has to sign in again.
     person: String,
     /// What they may do.
@@ -99,7 +169,7 @@ pub(crate) struct Invite {
     #[arg(long)]
     again: bool,
     #[command(flatten)]
-    restriction: super::key::Restriction,
+    restriction: Restriction,
     #[command(flatten)]
     common: Common,
 }
@@ -123,23 +193,43 @@ fn invite(client: &Client, tenant: &str, args: &Invite) -> Result<()> {
     let response = client.post("/api/admin/invitations", &body)?;
     let [invitation, end] = ["invitation", "expires_at"].map(|name| response[name].as_str().unwrap_or_default());
     args.common.output.show(&response, || {
-        format!("{invitation}\nSend it privately. It works once, on the gateway's sign-in page, until {end}.\n")
+        let link = response["link"]
+            .as_str()
+            .map(|link| format!("As a link: {link}\n"))
+            .unwrap_or_default();
+        format!("{invitation}\nSend it privately. It works once, on the gateway's sign-in page, until {end}.\n{link}")
     })
 }
 
-pub(crate) fn run(verb: &Verb) -> Result<()> {
+pub fn run(verb: &Verb) -> Result<()> {
     let (Verb::List(common)
     | Verb::Add(Add { common, .. })
     | Verb::Invite(Invite { common, .. })
     | Verb::Edit(Edit { common, .. })
+    | Verb::Promote(Named { common, .. })
+    | Verb::Demote(Named { common, .. })
     | Verb::Remove(Remove { common, .. })) = verb;
-    let (client, tenant) = (
-        common.client.admin()?,
-        common.tenant_id.as_ref().map_or("", TenantId::as_str),
-    );
+    let (client, tenant) = common.connect()?;
     let path_of = |person: &str| find(&client, tenant, person).map(|id| format!("{PATH}/{id}?tenant_id={tenant}"));
     let mut response = match verb {
         Verb::Invite(args) => return invite(&client, tenant, args),
+        Verb::Promote(Named { person, .. }) | Verb::Demote(Named { person, .. }) => {
+            let path = format!(
+                "/api/admin/team/administrators/{}?tenant_id={tenant}",
+                find(&client, tenant, person)?
+            );
+            let (response, outcome) = match verb {
+                Verb::Promote(_) => (
+                    client.put(&path, &json!({}))?,
+                    "Promoted. It counts from their next sign-in.\n",
+                ),
+                _ => (
+                    client.delete(&path)?,
+                    "Demoted. A key that has admin scopes itself keeps them.\n",
+                ),
+            };
+            return common.output.show(&response, || outcome.to_owned());
+        }
         Verb::List(_) => {
             let (response, people) = list(&client, tenant)?;
             return common.output.show(&response, || people_table(&people));
@@ -180,13 +270,13 @@ pub(crate) fn run(verb: &Verb) -> Result<()> {
 
 fn list(client: &Client, tenant: &str) -> Result<(Value, Vec<Person>)> {
     let response = client.get_all(&format!("{PATH}?tenant_id={tenant}"), "people")?;
-    let mut people = decode::<PeoplePage>(&response)?.people;
+    let mut people = decode::<Vec<Person>>(&response["people"])?;
     people.sort_by_cached_key(|person| person.name.to_lowercase());
     Ok((response, people))
 }
 
 /// The ID of the one person with this ID or name.
-pub(super) fn find(client: &Client, tenant: &str, given: &str) -> Result<String> {
+pub fn find(client: &Client, tenant: &str, given: &str) -> Result<String> {
     if given.parse::<waggle_domain::base::owner::PersonId>().is_ok() {
         return Ok(given.to_owned());
     }

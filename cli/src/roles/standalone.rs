@@ -1,0 +1,260 @@
+//! `waggle standalone`: a team's production server in one process.
+
+mod config;
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, anyhow};
+use serde_json::json;
+use tokio_util::sync::CancellationToken;
+use tonic::transport::Channel;
+use waggle_client::context;
+use waggle_client::output::print;
+use waggle_config::identity::{self, Access};
+use waggle_config::limits::DRAIN_TIME_MAX;
+use waggle_config::runtime::clock::{Clock, System};
+use waggle_config::runtime::tasks::Tasks;
+use waggle_config::{GatewayConfig, NodeConfig};
+use waggle_domain::base::id::TenantId;
+use waggle_gateway::{Connect, Gateway, GatewayOptions, Secret};
+use waggle_node::Node;
+
+use super::only_node::Home;
+use super::{dev, gateway, logging, metrics_listener, node, observe, shutdown};
+
+#[derive(clap::Args)]
+pub(crate) struct Args {
+    /// The address at which people reach this server, such as https://memory.example.org.
+    #[arg(long, value_name = "URL", value_parser = config::url)]
+    url: String,
+    /// Data directory. Default: ~/.local/share/waggle-standalone.
+    #[arg(long, value_name = "DIR")]
+    data: Option<PathBuf>,
+    /// Serve HTTPS with this PEM certificate chain, which is reloaded when it changes. Without it, a proxy must do that.
+    #[arg(long, value_name = "FILE", requires = "certificate_key_file")]
+    certificate_file: Option<PathBuf>,
+    /// The certificate's private key.
+    #[arg(long, value_name = "FILE", requires = "certificate_file")]
+    certificate_key_file: Option<PathBuf>,
+    /// Listen address for people and agents. Default: the URL's port with a certificate, and 127.0.0.1:7700 behind a proxy.
+    #[arg(long, value_name = "ADDR")]
+    listen: Option<SocketAddr>,
+    /// Listen address for status, metrics and the operator's commands. Default: 127.0.0.1:7701.
+    #[arg(long, value_name = "ADDR")]
+    admin_listen: Option<SocketAddr>,
+    /// Back up continuously to a directory, or to s3://BUCKET/PREFIX.
+    #[arg(long, value_name = "LOCATION")]
+    backup_to: Option<String>,
+    /// Bases to keep, of which one is taken every six hours.
+    #[arg(long, value_name = "NUMBER", default_value_t = 28, requires = "backup_to", value_parser = clap::value_parser!(u32).range(1..))]
+    backup_keep: u32,
+    /// Encrypt backups to this public key of age. May be repeated.
+    #[arg(long, value_name = "KEY", requires = "backup_to")]
+    backup_recipient: Vec<String>,
+    /// Offer the client archives of this folder; `make dist-client` builds them.
+    #[arg(long, value_name = "DIR")]
+    downloads: Option<PathBuf>,
+    /// The team's tenant.
+    #[arg(long, value_name = "ID", default_value = "team")]
+    tenant_id: TenantId,
+    /// Start despite a corrupt write-ahead log. DATA LOSS: discards all acknowledged writes after the corrupt record
+    /// (data_damaged_log).
+    #[arg(long)]
+    accept_damaged_log: bool,
+    /// When ready, print one line of JSON instead of the banner.
+    #[arg(long)]
+    json: bool,
+}
+
+pub(crate) fn run(args: &Args) -> Result<()> {
+    dev::keep_files_private();
+    let clock: Arc<dyn Clock> = Arc::new(System::new());
+    let root = args
+        .data
+        .clone()
+        .unwrap_or_else(|| context::default_data_dir().with_file_name("waggle-standalone"));
+    let home = Home::claim(&root, &*clock)?;
+    let (node, gateway) = config::load(args, &home.claimed.dir, home.claimed.identity.node)?;
+    logging::start(gateway.log().filter(), gateway.log().format())?;
+    let recipients = args.backup_recipient.iter().map(|key| format!("--recipient={key}"));
+    let mut options: Vec<String> = recipients.chain([format!("--keep={}", args.backup_keep)]).collect();
+    options.extend(args.json.then(|| "--json".to_owned()));
+    let backup = args
+        .backup_to
+        .as_deref()
+        .map(|to| crate::commands::backup::in_background(home.claimed.dir.root(), to, &options));
+    let backup = backup.transpose()?;
+    dev::runtime()?.block_on(Box::pin(serve(args, &home, (&node, &gateway), clock, backup)))
+}
+
+async fn serve(
+    args: &Args,
+    home: &Home,
+    (node_config, config): (&NodeConfig, &GatewayConfig),
+    clock: Arc<dyn Clock>,
+    backup: Option<impl FnOnce() + Send + 'static>,
+) -> Result<()> {
+    let (tasks, dir) = (Tasks::new(), &home.claimed.dir);
+    shutdown::on_signals(&tasks)?;
+    let metrics = observe::start(&tasks)?;
+    let (public, admin) = gateway::listeners(config, &clock, &tasks)?;
+    let admin_scheme = if admin.tls.is_some() { "https" } else { "http" };
+    let node = start_node(args, home, node_config, &clock).await?;
+    let (running, channel) = home.serve(node, &tasks).await?;
+    home.bootstrap(channel.clone(), &*clock)
+        .operator(&dir.operator_key(), config.environment())
+        .await?;
+    home.claimed.mark_started()?;
+
+    let options = GatewayOptions {
+        public,
+        admin: Some(admin),
+        public_hosts: config.public_hosts().to_vec(),
+        browser_origins: config.allowed_origins().to_vec(),
+        environment: config.environment().to_owned(),
+        pepper: Secret::new(home.pepper.clone()),
+        cluster_secret: Secret::new(home.cluster_secret.clone()),
+        nodes: vec![(home.claimed.identity.node, channel.clone())],
+        connect: Connect::nowhere(),
+        limits: config.limits().clone(),
+        limits_for_all: false,
+        clock: Arc::clone(&clock),
+        metrics: Some(metrics),
+        spool_dir: dir.root().join("uploads"),
+        drain_time: DRAIN_TIME_MAX,
+        // There is no other gateway to go to.
+        leave_time: Duration::ZERO,
+        conformance: false,
+    };
+    let gateway = gateway::configure(Gateway::bind(options).await?, config, &tasks)?;
+    let drained = CancellationToken::new();
+    metrics_listener::serve(config.metrics(), gateway.monitoring_routes(), drained.clone(), &tasks).await?;
+    let link = first_link(args, home, config, (&gateway, channel), &*clock).await?;
+
+    let (address, mcp_url) = (gateway.public_address(), format!("{}/mcp", args.url));
+    let admin_url = format!(
+        "{admin_scheme}://{}",
+        gateway.admin_address().unwrap_or(config.admin_listen())
+    );
+    let ready = json!({
+        "mcp_url": mcp_url,
+        "listen": address,
+        "admin_url": admin_url,
+        "tenant": args.tenant_id.as_str(),
+        "data_dir": dir.root(),
+        "setup_link": link,
+        "version": env!("CARGO_PKG_VERSION"),
+    });
+    let is_proxied = config.https().is_none() && args.url.starts_with("https://");
+    print(&if args.json {
+        format!("{ready}\n")
+    } else {
+        banner(args, home, (address, is_proxied), &admin_url, link.as_deref())
+    })?;
+    identity::write(&invited_file(home), b"1\n", Access::Everyone)?;
+    tracing::info!(mcp_url, admin_url, "ready");
+    if let Some(backup) = backup {
+        std::thread::Builder::new()
+            .name("backup".to_owned())
+            .spawn(backup)
+            .context("start the backup")?;
+    }
+
+    gateway.serve(tasks.stopping()).await?;
+    drained.cancel();
+    running.end(&tasks).await?;
+    dev::ended_well(&tasks)
+}
+
+async fn start_node(args: &Args, home: &Home, config: &NodeConfig, clock: &Arc<dyn Clock>) -> Result<Node> {
+    let (store, recall) = (node::store(config, args.accept_damaged_log), config.recall());
+    let mut options = node::options(&home.claimed, store, home.place(), config.raft(), recall)?;
+    options.no_other_copies = true;
+    let models_dir = options.engine.embedding.models_dir.as_deref();
+    let reranker = super::rerank::load(models_dir, recall.rerank_model(), recall.rerank_time_max())?;
+    let node = Node::start(options, Arc::clone(clock))
+        .await
+        .context("start the node")?;
+    if let Some(reranker) = reranker {
+        node.set_reranker(reranker);
+    }
+    if let Some((url, key_file)) = recall.qdrant() {
+        node.use_qdrant(url, key_file).context("use recall.qdrant_url")?;
+    }
+    node.set_federation_verify_interval(config.federation_verify_interval());
+    node.set_federation_listen(config.federation_listen());
+    node.set_upkeep(config.repair_after(), config.verify_interval());
+    Ok(node)
+}
+
+/// Exists once the first administrator's link has been printed.
+fn invited_file(home: &Home) -> PathBuf {
+    home.claimed.dir.root().join("identity/invited")
+}
+
+/// A restored directory gets a new link too, because no invitation or sign-in survives a restore. With an identity provider,
+/// `oidc.grants` names the administrators.
+async fn first_link(
+    args: &Args,
+    home: &Home,
+    config: &GatewayConfig,
+    (gateway, channel): (&Gateway, Channel),
+    clock: &dyn Clock,
+) -> Result<Option<String>> {
+    let (mut bootstrap, tenant) = (home.bootstrap(channel, clock), args.tenant_id.as_str());
+    if invited_file(home).exists() {
+        return Ok(None);
+    }
+    if config.oidc().is_some() || config.sign_in().is_none() {
+        return bootstrap.tenant(tenant, tenant).await.map(|()| None);
+    }
+    let key_id = bootstrap.first_administrator(tenant, config.environment()).await?;
+    let path = gateway
+        .invite(key_id)
+        .await
+        .map_err(|why| anyhow!("invite the first administrator: {why}"))?;
+    Ok(Some(format!("{}{path}", args.url)))
+}
+
+fn banner(
+    args: &Args,
+    home: &Home,
+    (address, is_proxied): (SocketAddr, bool),
+    admin_url: &str,
+    link: Option<&str>,
+) -> String {
+    let (dir, url, tenant) = (&home.claimed.dir, &args.url, &args.tenant_id);
+    let proxy = if is_proxied {
+        ", over plain HTTP: your proxy must serve the URL"
+    } else {
+        ""
+    };
+    let backup = match &args.backup_to {
+        Some(location) => format!(
+            "{location}; a restore also needs your own copy of {}",
+            dir.root().join("secrets").display()
+        ),
+        None => "none, so the loss of this disk loses everything; pass --backup-to".to_owned(),
+    };
+    let next = match link {
+        Some(link) => {
+            format!("Open this link to become the first administrator. It works once, within seven days:\n\n  {link}")
+        }
+        None => format!(
+            "If no administrator can sign in, run on this machine:\n\n  export WAGGLE_ADMIN_URL={admin_url} WAGGLE_KEY=\"$(cat '{}')\"\n  \
+             waggle person invite NAME --tenant-id {tenant}    # with --again for a listed person\n  \
+             waggle person promote NAME --tenant-id {tenant}",
+            dir.operator_key().display()
+        ),
+    };
+    format!(
+        "waggle {version} is ready at {url}\n\n  listens   {address}{proxy}\n  admin     {admin_url}\n  data      {data}\n  \
+         settings  {settings}\n  backups   {backup}\n\n{next}\n",
+        version = env!("CARGO_PKG_VERSION"),
+        data = dir.root().display(),
+        settings = config::file(dir).display(),
+    )
+}

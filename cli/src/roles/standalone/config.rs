@@ -1,0 +1,122 @@
+//! The settings of `waggle standalone`: its flags, over the variables, over a file in its data directory.
+
+use std::path::PathBuf;
+
+use anyhow::{Context as _, Result};
+use waggle_client::client::is_loopback;
+use waggle_client::failure::{self, Failure};
+use waggle_config::identity::{self, Access, DataDir};
+use waggle_config::raw::Raw;
+use waggle_config::{GatewayConfig, NodeConfig, checked};
+use waggle_domain::cluster::meta::NodeId;
+
+use super::Args;
+
+pub(super) fn file(dir: &DataDir) -> PathBuf {
+    dir.config("standalone")
+}
+
+/// Reads `--url`.
+pub(super) fn url(text: &str) -> Result<String, String> {
+    let url = waggle_client::client::without_mcp(text).trim_end_matches('/');
+    let is_secure = url.starts_with("https://") || (url.starts_with("http://") && is_loopback(url));
+    if !is_secure || url.parse::<tonic::transport::Uri>().is_err() {
+        return Err(
+            "people sign in there, so it must be like https://memory.example.org, or http://127.0.0.1:7700 for a trial"
+                .to_owned(),
+        );
+    }
+    Ok(url.to_owned())
+}
+
+fn template(node: NodeId, url: &str) -> String {
+    format!(
+        r#"# The settings of `waggle standalone`. Its flags and WAGGLE__ variables take precedence.
+# Paths start at the directory of this file. [tls], node.listen and gateway.nodes matter only in a cluster.
+
+[node]
+data_dir = ".."
+listen = "127.0.0.1:7710"
+admin_listen = "127.0.0.1:7711"
+
+[gateway]
+public_url = {url:?}
+tenant_admin = "on"
+nodes = ["{id}@127.0.0.1:7710"]
+pepper_file = "../secrets/pepper"
+cluster_secret_file = "../secrets/cluster-secret"
+
+[sign_in]
+mode = "on"
+
+[tls]
+ca_file = "../certificates/ca.pem"
+certificate_file = "../certificates/node-{id}.pem"
+key_file = "../certificates/node-{id}.key"
+"#,
+        id = node.0
+    )
+}
+
+/// Writes the file at the first start.
+pub(super) fn load(args: &Args, dir: &DataDir, node: NodeId) -> Result<(NodeConfig, GatewayConfig)> {
+    let path = file(dir);
+    if !path.exists() {
+        identity::write(&path, template(node, &args.url).as_bytes(), Access::Everyone)?;
+    }
+    let mut raw = crate::config_file::load(&path);
+    let text = |path: &Option<PathBuf>| path.as_ref().map(|path| path.display().to_string());
+    for (key, flag, value) in [
+        ("gateway.public_url", "--url", Some(args.url.clone())),
+        (
+            "gateway.listen",
+            "--listen",
+            args.listen.map(|address| address.to_string()),
+        ),
+        (
+            "gateway.admin_listen",
+            "--admin-listen",
+            args.admin_listen.map(|address| address.to_string()),
+        ),
+        ("gateway.downloads", "--downloads", text(&args.downloads)),
+        (
+            "https.certificate_file",
+            "--certificate-file",
+            text(&args.certificate_file),
+        ),
+        (
+            "https.key_file",
+            "--certificate-key-file",
+            text(&args.certificate_key_file),
+        ),
+    ] {
+        if let Some(value) = value {
+            raw.overlay_flag(key, flag, &value);
+        }
+    }
+    if let Some(address) = default_listen(&raw, &args.url)? {
+        raw.overlay_flag("gateway.listen", "--url", &address);
+    }
+    let (node, gateway) = (checked::node(&raw)?, checked::gateway(&raw)?);
+    if gateway.https().is_some() && args.url.starts_with("http://") {
+        return Err(
+            Failure::new(failure::USAGE, "a certificate is given, but --url starts with http://")
+                .next("write https://")
+                .into(),
+        );
+    }
+    Ok((node, gateway))
+}
+
+/// The URL's port, if this process is what clients reach there. Behind a proxy, the key's own default applies.
+fn default_listen(raw: &Raw, url: &str) -> Result<Option<String>> {
+    let has = |key: &str| raw.given().any(|(given, _)| given == key);
+    let port = url.parse::<tonic::transport::Uri>().context("read --url")?.port_u16();
+    Ok(match () {
+        () if has("gateway.listen") => None,
+        () if url.starts_with("http://") => Some(format!("127.0.0.1:{}", port.unwrap_or(80))),
+        () if !has("https.certificate_file") => None,
+        () if is_loopback(url) => Some(format!("127.0.0.1:{}", port.unwrap_or(443))),
+        () => Some(format!("0.0.0.0:{}", port.unwrap_or(443))),
+    })
+}

@@ -1,0 +1,82 @@
+//! The settings that a tenant's own administrators change: its repositories, and who administers it.
+
+use waggle_config::policy_file::{self, Owner};
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::id::TenantId;
+use waggle_domain::governance::policy::{Pattern, Policy};
+use waggle_domain::governance::repositories::SECTION;
+use waggle_proto::wire::team_change::Change;
+
+use super::Site;
+use crate::error::CallError;
+
+/// No section of a policy file has this name, so applying a file keeps it.
+const ADMINISTRATORS: &str = "people.administrators";
+const ADMINISTRATORS_MAX: usize = 64;
+
+/// The IDs of the people who were promoted.
+pub(crate) fn administrators(policy: &Policy) -> Vec<String> {
+    policy
+        .find_texts(ADMINISTRATORS, "")
+        .map(|(_, ids)| ids.clone())
+        .unwrap_or_default()
+}
+
+fn set_administrator(policy: &mut Policy, id: &str, is_one: bool) {
+    let mut ids = administrators(policy);
+    ids.retain(|other| other != id);
+    ids.extend(is_one.then(|| id.to_owned()));
+    policy.texts.remove(ADMINISTRATORS);
+    if !ids.is_empty() {
+        policy
+            .texts
+            .insert(ADMINISTRATORS.to_owned(), [(Pattern::document(), ids)].into());
+    }
+}
+
+impl Site {
+    pub(super) async fn change_team(&self, by: &str, tenant: &TenantId, change: Change) -> Result<Policy, CallError> {
+        self.engine.require_format(FormatVersion::FIFTH)?;
+        match change {
+            Change::Repositories(text) => {
+                let file = policy_file::parse(&text, Owner::Tenant);
+                let given = file
+                    .map_err(|problems| CallError::invalid("repositories", problems.join("; ")))?
+                    .policy;
+                let is_other = |name: &String| name.split('.').next() != Some(SECTION);
+                let replace = |policy: &mut Policy| {
+                    policy.settings.retain(|name, _| is_other(name));
+                    policy.texts.retain(|name, _| is_other(name));
+                    policy
+                        .settings
+                        .extend(given.settings.clone().into_iter().filter(|(name, _)| !is_other(name)));
+                    policy
+                        .texts
+                        .extend(given.texts.clone().into_iter().filter(|(name, _)| !is_other(name)));
+                };
+                self.change_policy(by, tenant, replace).await
+            }
+            Change::Promote(id) => {
+                let known = self
+                    .refresh()
+                    .await?
+                    .policies
+                    .get(tenant)
+                    .map(administrators)
+                    .unwrap_or_default();
+                if known.len() >= ADMINISTRATORS_MAX && !known.contains(&id) {
+                    return Err(CallError::invalid(
+                        "id",
+                        format!("a tenant has at most {ADMINISTRATORS_MAX} administrators"),
+                    ));
+                }
+                self.change_policy(by, tenant, |policy| set_administrator(policy, &id, true))
+                    .await
+            }
+            Change::Demote(id) => {
+                self.change_policy(by, tenant, |policy| set_administrator(policy, &id, false))
+                    .await
+            }
+        }
+    }
+}
