@@ -167,7 +167,8 @@ fn of_cluster(cluster: &Cluster<'_>, now: Millis) -> Vec<Condition> {
             all.push(NODE_UNREACHABLE.with(
                 format!("{node} does not answer, and no erasure completes without it"),
                 format!(
-                    "start it, and check its log and certificate; if it is lost, run `waggle nodes decommission {id}`"
+                    "start it, and check its log and certificate; if it is lost, have a spare node join, and run \
+                     `waggle nodes decommission {id}`"
                 ),
             ));
             continue;

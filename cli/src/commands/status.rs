@@ -69,7 +69,8 @@ pub(crate) fn run(args: Args) -> Result<()> {
     let mut status = client.get("/status")?;
     let summary: Status = decode(&status)?;
     // Without a working meta shard, asking for the peers would only time out.
-    let is_sound = summary.degraded.is_empty();
+    let mut conditions = summary.conditions.iter().flatten();
+    let is_sound = summary.degraded.is_empty() && conditions.all(|condition| condition.name != "shard_unavailable");
     let peers = if is_sound { health::peers(&client) } else { Vec::new() };
     if let Some(fields) = status.as_object_mut().filter(|_| !peers.is_empty()) {
         fields.insert("peers".to_owned(), serde_json::json!(peers));

@@ -138,7 +138,8 @@ fn repair_outlook(cluster: &Cluster<'_>, is_paused: bool) -> String {
         .map(Duration::from_millis)
     {
         Some(delay) => format!(
-            "none is needed unless its node is drained: repair replaces a damaged replica at once, and a silent one after {} s",
+            "repair replaces a damaged replica at once, and a silent one after {} s; a drained node is exempt, so start or \
+             decommission that",
             delay.as_secs()
         ),
         None => "bring its node back, or run `waggle nodes decommission NODE`".to_owned(),

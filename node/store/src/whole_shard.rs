@@ -13,6 +13,9 @@ use crate::tables::ShardView;
 /// Bytes of rows that are hashed between two pauses.
 const SLICE_BYTES: u64 = 64 << 10;
 
+/// Up to this size, the rows of a family are counted and not estimated.
+const COUNTED_BYTES_MAX: u64 = 1 << 20;
+
 impl Database {
     /// A hash of all rows of a shard. Equal on replicas with equal applied index (I-02): it covers rows only, family by
     /// family in key order, and neither the shard's number nor anything of the Raft log. Reads every row, so it is for
@@ -39,20 +42,27 @@ impl Database {
         let mut bytes = 0;
         for family in Family::ROWS {
             let family = self.family(family)?;
-            bytes += self
-                .rocks()
-                .get_approximate_sizes_cf(family, &[Range::new(&first, &end)])
-                .iter()
-                .sum::<u64>();
-            let mut options = ReadOptions::default();
-            options.set_read_tier(ReadTier::Memtable);
-            options.set_iterate_upper_bound(end.as_slice());
-            let mut rows = self.rocks().raw_iterator_cf_opt(family, options);
-            rows.seek(&first);
-            while let Some((key, value)) = rows.item() {
-                bytes += (key.len() + value.len()) as u64;
-                rows.next();
-            }
+            // The bytes of the rows, unless they exceed `most`.
+            let read = |tier, most: u64| {
+                let mut options = ReadOptions::default();
+                options.set_read_tier(tier);
+                options.set_iterate_upper_bound(end.as_slice());
+                options.fill_cache(false);
+                let (mut rows, mut bytes) = (self.rocks().raw_iterator_cf_opt(family, options), 0);
+                rows.seek(&first);
+                while let Some((key, value)) = rows.item().filter(|_| bytes <= most) {
+                    bytes += (key.len() + value.len()) as u64;
+                    rows.next();
+                }
+                (bytes <= most).then_some(bytes)
+            };
+            // The estimate of table files includes rows that have moved away, until a compaction.
+            bytes += read(ReadTier::All, COUNTED_BYTES_MAX).unwrap_or_else(|| {
+                let stored = self
+                    .rocks()
+                    .get_approximate_sizes_cf(family, &[Range::new(&first, &end)]);
+                stored.iter().sum::<u64>() + read(ReadTier::Memtable, u64::MAX).unwrap_or(0)
+            });
         }
         Ok(bytes)
     }
@@ -88,13 +98,20 @@ impl ShardView<'_> {
         self.check()?;
         let (first, _) = keys::shard_range(self.shard());
         let mut hasher = blake3::Hasher::new();
-        for family in Family::ROWS {
+        // Replicas keep different parts of the log, so it is only read. A node cannot start with a corrupt one.
+        let mut of_log = blake3::Hasher::new();
+        for family in Family::ROWS.into_iter().chain([Family::RaftLog]) {
+            let hasher = if family == Family::RaftLog {
+                &mut of_log
+            } else {
+                &mut hasher
+            };
             let mut from = Some(first.clone());
             while let Some(key) = from {
                 if !go_on() {
                     return Ok(None);
                 }
-                from = self.hash_slice(family, &key, &mut hasher)?;
+                from = self.hash_slice(family, &key, hasher)?;
             }
         }
         Ok(Some(hasher.finalize().into()))

@@ -33,7 +33,7 @@ pub fn with_node_state(now: &Placement, id: NodeId, state: NodeState) -> Result<
         let most = now.shards.iter().map(|shard| shard.replicas.len()).max().unwrap_or(0);
         if next.nodes.iter().all(|node| !holds(node)) || (left < wanted_replicas(now) && most > left) {
             return Err(Refused(format!(
-                "without node {} the cluster keeps {left} replicas of each shard instead of {}; join another node first, or \
+                "without node {} the cluster keeps {left} replicas of each shard instead of {} (the number is odd, for a majority); join another node first, or \
                  drain this one and then lower the replication factor",
                 id.0,
                 wanted_replicas(now)

@@ -156,7 +156,7 @@ fn a_node_that_is_needed_cannot_be_decommissioned() {
     let refused = with_node_state(&settled, NodeId(2), NodeState::Decommissioning).expect_err("only three nodes");
     assert_eq!(
         refused.0,
-        "without node 2 the cluster keeps 1 replicas of each shard instead of 3; join another node first, or drain this one \
+        "without node 2 the cluster keeps 1 replicas of each shard instead of 3 (the number is odd, for a majority); join another node first, or drain this one \
          and then lower the replication factor"
     );
 }
