@@ -76,7 +76,7 @@ class Files(Case):
         run("promtool", "check", "config", "--syntax-only", DEPLOY / "compose/prometheus.yaml")
 
     def test_systemd_units(self) -> None:
-        for role in ("node", "gateway", "curator", "backup"):
+        for role in ("node", "gateway", "curator", "backup", "standalone"):
             text = (DEPLOY / f"systemd/waggle-{role}.service").read_text()
             unit = self.dir / f"waggle-{role}.service"
             unit.write_text(text.replace("ExecStart=waggle", f"ExecStart={WAGGLE}"))

@@ -14,7 +14,7 @@ use tonic::transport::Channel;
 use tonic::{Code, Response, Status, Streaming};
 use waggle_client::failure::{self, Failure};
 use waggle_config::GatewayConfig;
-use waggle_domain::cluster::meta::{NodeId, Placement, ShardId};
+use waggle_domain::cluster::meta::{NodeId, NodeState, Placement, ShardId};
 use waggle_node::NoPeers;
 use waggle_proto::introduction::Introduction;
 use waggle_proto::wire::archive_service_client::ArchiveServiceClient;

@@ -9,10 +9,10 @@ const OUTPUTS = {
     "src/api/openapi.d.ts": `canonicalize_node dedup_candidates get_node_history get_stats list_conflicts
       list_context_scopes memory_capabilities memory_replay query_graph resolve_conflict store_edge store_node
       get_node get_edge list_graph list_turns import_file list_tenants list_keys create_key get_cluster list_sites
-      list_conditions      list_approvals get_approval decide_approval list_audit_events read_audit_chain
+      list_conditions list_approvals get_approval decide_approval list_audit_events read_audit_chain
       convert_file handoff name_authors prime_context get_page recall_for_prompt
       get_me claim_key list_people add_person update_person remove_person get_usage list_names
-      list_trash restore_trash empty_trash list_grants end_grant`,
+      list_trash restore_trash empty_trash list_grants end_grant get_team invite erase show_recalled`,
     "../../typescript/src/openapi.ts":
         "delete_node get_node get_node_history prime_context query_graph store_node update_node",
 };

@@ -2,12 +2,12 @@
 import { App } from "@modelcontextprotocol/ext-apps";
 import { render } from "preact";
 import { useState } from "preact/hooks";
-import type { Tools } from "./api/types.ts";
+import type { Tools, TurnHit } from "./api/types.ts";
 import { GraphView } from "./graph/GraphView.tsx";
 import { merge, titleOf, type Graph } from "./graph/model.ts";
 import { useAction } from "./ui/async.ts";
 import { MemoryBadges } from "./ui/badges.tsx";
-import { shorten, words } from "./ui/format.ts";
+import { capitalize, formatTime, shorten, words } from "./ui/format.ts";
 import { Empty, ErrorNotice, Spinner } from "./ui/states.tsx";
 import { applyTheme } from "./ui/theme.ts";
 
@@ -79,15 +79,31 @@ function Result({ initial }: { initial: Graph }) {
     );
 }
 
+function Turns({ turns }: { turns: TurnHit[] }) {
+    return (
+        <ol class="stack selection" aria-label="Turns">
+            {turns.map(({ turn_id, role, written_by, observed_at, text }) => (
+                <li key={turn_id} class="turn" data-role={role}>
+                    <small>{[capitalize(role), written_by, formatTime(observed_at)].filter(Boolean).join(" · ")}</small>
+                    <p class="text">{text}</p>
+                </li>
+            ))}
+        </ol>
+    );
+}
+
 const fail = (error: unknown) => render(<ErrorNotice error={error} />, document.body);
 
 app.addEventListener("toolresult", (result) => {
     try {
         const graph = merge(graphOf(result));
-        const view = graph.memories.length ? (
-            <Result key={graph} initial={graph} />
-        ) : (
-            <Empty title="No memories found" />
+        const { replay_hits: turns = [] } = (result.structuredContent ?? {}) as Partial<Tools["query_graph"]["output"]>;
+        const view = (
+            <>
+                {graph.memories.length > 0 && <Result key={graph} initial={graph} />}
+                {turns.length > 0 && <Turns turns={turns} />}
+                {!graph.memories.length && !turns.length && <Empty title="No memories found" />}
+            </>
         );
         render(view, document.body);
     } catch (error) {

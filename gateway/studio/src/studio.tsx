@@ -15,6 +15,10 @@ import { Overview } from "./overview/Overview.tsx";
 import { ClaimKey } from "./people/ClaimKey.tsx";
 import { loadNames } from "./people/load.ts";
 import { People } from "./people/People.tsx";
+import { Project } from "./project/Project.tsx";
+import { Search } from "./search/Search.tsx";
+import { loadTeam } from "./team/api.ts";
+import { FIRST_ADMINISTRATOR, Setup } from "./team/Setup.tsx";
 import { Transfer } from "./transfer/Transfer.tsx";
 import { Trash } from "./trash/Trash.tsx";
 import { useLoad } from "./ui/async.ts";
@@ -27,6 +31,11 @@ import { WorkspaceContext } from "./workspace.ts";
 
 const TOAST_MS = 6000;
 const PAGES = [
+    { id: "project", title: "Project" },
+    { id: "activity", title: "Activity" },
+    { id: "search", title: "Search" },
+];
+const MORE_PAGES = [
     { id: "memories", title: "Memories" },
     { id: "conversations", title: "Conversations" },
     { id: "context", title: "What agents see" },
@@ -36,10 +45,8 @@ const PAGES = [
     { id: "trash", title: "Trash" },
     { id: "sign-ins", title: "Sign-ins" },
 ];
-const ADMIN_PAGES = [
-    { id: "overview", title: "Overview" },
-    { id: "people", title: "People" },
-];
+const PEOPLE = { id: "people", title: "People" };
+const OVERVIEW = { id: "overview", title: "Overview" };
 
 async function identify() {
     const identity = await tool("memory_capabilities", {});
@@ -63,8 +70,18 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
     const [toast, setToast] = useState("");
     const me = useLoad(loadMe, revision).data;
     const names = useLoad(loadNames, revision).data;
-    const pages = identity.scopes.includes("admin:read") && names !== null ? [...PAGES, ...ADMIN_PAGES] : PAGES;
-    const page = pages.find(({ id }) => id === pageOf(route))?.id ?? "memories";
+    const isAdministrator = identity.scopes.includes("admin:read") && names !== null;
+    const canManage = isAdministrator && identity.scopes.includes("admin:write");
+    const team = useLoad(
+        useCallback(async () => (canManage && names ? loadTeam() : undefined), [canManage, names]),
+    ).data;
+    const pages = isAdministrator ? [...PAGES, PEOPLE] : PAGES;
+    const more = isAdministrator ? [...MORE_PAGES, OVERVIEW] : MORE_PAGES;
+    const isNew = team?.repositories === null && names?.length === 1 && names[0]?.name === FIRST_ADMINISTRATOR;
+    useEffect(() => {
+        if (isNew && !route.page) navigate({ page: "setup" });
+    }, [isNew, route.page]);
+    const page = [...pages, ...more, { id: "setup" }].find(({ id }) => id === pageOf(route))?.id ?? "project";
     const workspace = useMemo(() => {
         const changed = (message: string) => {
             setToast(message);
@@ -75,13 +92,14 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
             author: identity.author,
             canWrite,
             canApprove,
+            team,
             project,
             authorFilter,
             names: names ?? [],
             revision,
             changed,
         };
-    }, [identity, canWrite, project, authorFilter, names, revision]);
+    }, [identity, canWrite, team, project, authorFilter, names, revision]);
     useEffect(() => {
         const timer = setTimeout(() => setToast(""), TOAST_MS);
         return () => clearTimeout(timer);
@@ -94,12 +112,14 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
     // Agents add approvals at any time, so they are loaded again on each page.
     const approvals = useLoad(loadApprovals, `${revision} ${page}`);
     const waiting = (stats.data?.open_conflicts ?? 0) + (approvals.data?.pending.length ?? 0);
-    const projects = new Set([...(useLoad(loadProjects, revision).data ?? []), project].filter(Boolean).sort());
+    const recent = useLoad(loadProjects, revision);
+    const projects = new Set([...(recent.data ?? []), project].filter(Boolean).sort());
 
     return (
         <WorkspaceContext.Provider value={workspace}>
             <Shell
-                pages={pages.map((entry) => (entry.id === "inbox" ? { ...entry, count: waiting } : entry))}
+                pages={pages}
+                more={more.map((entry) => (entry.id === "inbox" ? { ...entry, count: waiting } : entry))}
                 page={page}
                 warnings={me?.warnings}
                 signOut={signOut}
@@ -134,11 +154,15 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
                     </>
                 }
             >
+                {page === "project" && <Project recent={recent} />}
+                {page === "activity" && <Conversations key={project} route={route} title="Activity" />}
+                {page === "search" && <Search query={route.q ?? ""} />}
+                {page === "setup" && me?.person && <Setup own={me.person} />}
                 {page === "graph" && <Explore route={route} />}
                 {page === "memories" && (
                     <Memories key={project} selected={route.memory} total={stats.data?.total_nodes} />
                 )}
-                {page === "conversations" && <Conversations key={project} route={route} />}
+                {page === "conversations" && <Conversations key={project} route={route} title="Conversations" />}
                 {page === "context" && <AgentContext key={project} />}
                 {page === "inbox" && <Inbox key={project} approvals={approvals} />}
                 {page === "transfer" && <Transfer />}
@@ -151,9 +175,7 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
                 )}
                 {page === "sign-ins" && <Grants signOut={signOut} />}
                 {page === "overview" && <Overview />}
-                {page === "people" && (
-                    <People ownId={me?.person?.id} canManage={identity.scopes.includes("admin:write")} />
-                )}
+                {page === "people" && <People ownId={me?.person?.id} canManage={canManage} />}
             </Shell>
             <div class="toast" role="status">
                 {toast}

@@ -1,11 +1,13 @@
 import { createContext } from "preact";
 import { useContext } from "preact/hooks";
-import type { PersonName } from "./api/types.ts";
+import type { PersonName, Team } from "./api/types.ts";
 
 export interface Workspace {
     author: string;
     canWrite: boolean;
     canApprove: boolean;
+    /** The tenant's settings, if the reader can administer it from here. */
+    team?: Team;
     /** Empty for all projects. */
     project: string;
     /** The ID of the person whose memories and conversations are listed. Empty for everybody. */

@@ -38,7 +38,7 @@ test("10,000 memories and 200 conversations are paged, filtered, changed and del
         };
     });
     await api.call("POST", "/api/graph/import", { schema_version: 7, nodes, edges: [], transcripts });
-    await signIn(page, api);
+    await signIn(page, api, "#page=memories");
     const status = page.getByText(/^Page \d/);
     await expect(rows(page).first()).toContainText("Shelf 9999");
     await expectAccessible(page);

@@ -22,7 +22,7 @@ interface Ready {
     sites?: Ready[];
 }
 
-function binary(): string {
+export function binary(): string {
     if (!process.env.WAGGLE_BIN) throw new Error("Set WAGGLE_BIN to the waggle binary.");
     return process.env.WAGGLE_BIN;
 }

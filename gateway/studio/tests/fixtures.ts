@@ -92,7 +92,14 @@ export async function signInAtGateway(page: Page, link: string, secret: string):
 export const button = (scope: Page | Locator, name: string) => scope.getByRole("button", { name, exact: true });
 export const results = (page: Page) => page.getByRole("list", { name: "Results" }).getByRole("listitem");
 export const inspector = (page: Page) => page.getByRole("region", { name: "Inspector" });
-export const openPage = (page: Page, name: string) => page.getByRole("navigation").getByRole("link", { name }).click();
+
+export async function openPage(page: Page, name: string): Promise<void> {
+    const navigation = page.getByRole("navigation");
+    const link = navigation.getByRole("link", { name, includeHidden: true });
+    await link.waitFor({ state: "attached" });
+    if (await link.isHidden()) await navigation.locator("summary").click();
+    await link.click();
+}
 
 /** Cytoscape registers itself on its container. */
 type Canvas = HTMLElement & { _cyreg: { cy: Core } };

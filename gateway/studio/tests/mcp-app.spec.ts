@@ -8,6 +8,7 @@ test("the MCP App draws a tool result and expands it through the host", async ({
         ids.unshift(await api.store(content));
         await api.link(ids[1] ?? "", "depends_on", ids[0] ?? "");
     }
+    await api.call("POST", "/api/transcripts", { text: "Where do the invoices go?", role: "user", session_id: "s" });
     const [host] = buildSync({
         entryPoints: ["tests/mcp-host.ts"],
         bundle: true,
@@ -28,7 +29,8 @@ test("the MCP App draws a tool result and expands it through the host", async ({
     await expect(canvas).toHaveAccessibleName("Graph of 3 memories and 2 links");
     await expect(app.locator("html")).toHaveAttribute("data-theme", "dark");
     await canvas.click(await drawn(canvas, ids[3] ?? ""));
-    await expect(app.getByRole("paragraph")).toHaveText(`Invoices are archived ${markup}`);
+    await expect(app.getByRole("list", { name: "Turns" })).toContainText("Where do the invoices go?");
+    await expect(app.getByRole("main").getByRole("paragraph")).toHaveText(`Invoices are archived ${markup}`);
     await expect(app.locator(".injected")).toHaveCount(0);
 
     await app.getByLabel("Memory", { exact: true }).selectOption("Priya owns the budget");

@@ -3,17 +3,18 @@ import { expect, test } from "./fixtures.ts";
 
 interface Entry {
     version: string;
-    remotes: [{ url: string; headers: [{ name: string; value: string; isSecret: boolean }] }];
+    remotes: [{ url: string; headers?: object[] }];
 }
 
-test("server.json reaches a gateway of its version", async ({ api }) => {
+test("server.json needs no key, and reaches a gateway of its version", async ({ api }) => {
     const entry = JSON.parse(readFileSync("../../server.json", "utf8")) as Entry;
     const [remote] = entry.remotes;
-    const [header] = remote.headers;
-    expect(header.isSecret).toBe(true);
-    const response = await fetch(remote.url.replace("https://{waggle_host}", api.url), {
+    const url = remote.url.replace("https://{waggle_host}", api.url);
+    expect(remote.headers).toBeUndefined();
+    expect((await fetch(url, { method: "POST" })).headers.get("www-authenticate")).toContain("resource_metadata");
+    const response = await fetch(url, {
         method: "POST",
-        headers: { [header.name]: header.value.replace("{api_key}", api.key), "content-type": "application/json" },
+        headers: { authorization: `Bearer ${api.key}`, "content-type": "application/json" },
         body: JSON.stringify({ jsonrpc: "2.0", id: 1, method: "tools/call", params: { name: "memory_capabilities" } }),
     });
     expect(await response.json()).toMatchObject({

@@ -113,7 +113,8 @@ impl Archive<'_> {
     async fn memories(&self, arguments: &str) -> Result<BTreeSet<String>> {
         self.operator.json(&self.restore(arguments)).await?;
         let data = self.operator.folder.join("restored");
-        let files = Disk::read(&data)?.files_with("zanzibar");
+        let disk = Disk::read(&data)?;
+        let files = disk.files_with("zanzibar");
         ensure!(files.is_empty(), "{arguments}: erased text is in {files:?}");
         let (offline, mut ids) = (Offline::open(&data)?, BTreeSet::new());
         offline.edit(|tables| {

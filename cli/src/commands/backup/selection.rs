@@ -39,7 +39,7 @@ fn moment_before(text: &str, now: Millis) -> Option<Millis> {
     }
     let now = jiff::Timestamp::from_millisecond(now.0)
         .ok()?
-        .to_zoned(jiff::tz::TimeZone::UTC);
+        .to_zoned_datetime(jiff::tz::TimeZone::UTC);
     Some(Millis(
         now.checked_add(text.parse::<jiff::Span>().ok()?)
             .ok()?

@@ -191,7 +191,7 @@ fn gateway_file(layout: &Layout, number: u64, listen: SocketAddr, admin: SocketA
         .collect();
     let secrets = layout.node_dir(1).join("secrets");
     // A cluster of an earlier release exposes nothing more.
-    let earlier = std::fs::read_to_string(layout.gateway_config(1));
+    let earlier = fs::read_to_string(layout.gateway_config(1));
     let tenant_admin = if earlier.is_ok_and(|text| !text.contains("tenant_admin = \"on\"")) {
         "off"
     } else {

@@ -40,6 +40,7 @@ export type Session = With<Schemas["ScopeDetail"], "session_id">;
 export type Key = Schemas["Key"];
 export type Person = Schemas["Person"];
 export type PersonName = Schemas["PersonName"];
+export type Team = Schemas["Team"];
 export type Approval = Schemas["Approval"];
 export type AuditEvent = Schemas["AuditEvent"];
 export type AuditQuery = NonNullable<operations["list_audit_events"]["parameters"]["query"]>;

@@ -16,10 +16,48 @@ interface Props<T> {
     children: (identity: T, signOut: () => void) => ComponentChildren;
 }
 
+/** Takes an invitation out of the address, so that it stays in no history. */
+function takeInvitation(): string | undefined {
+    const invitation = new URLSearchParams(location.hash.slice(1)).get("invitation") ?? undefined;
+    if (invitation) history.replaceState(null, "", location.pathname);
+    return invitation;
+}
+
+async function accept(invitation: string): Promise<void> {
+    const provider = await findProvider();
+    if (!provider || !isGateway(provider)) throw new Error("This gateway takes no invitations.");
+    await startSignIn(provider, invitation);
+}
+
+function Invitation({ invitation }: { invitation: string }) {
+    const action = useAction();
+    return (
+        <>
+            <p>You are invited. The invitation works once, so accept it in the browser that you normally use.</p>
+            <button
+                type="button"
+                class="primary"
+                aria-disabled={action.busy}
+                onClick={() => action.run(() => accept(invitation))}
+            >
+                Accept the invitation
+            </button>
+            <ErrorNotice error={action.error} />
+            {!!action.error && <SingleSignOn />}
+        </>
+    );
+}
+
 /** Shows its children once the gateway has accepted a credential. */
 export function SignIn<T>({ purpose, hint, identify, singleSignOn, children }: Props<T>) {
     const [state, setState] = useState<{ identity?: T; error?: unknown; restoring?: boolean }>({ restoring: true });
 
+    const [invitation, setInvitation] = useState(takeInvitation);
+    useEffect(() => {
+        const look = () => setInvitation((known) => takeInvitation() ?? known);
+        addEventListener("hashchange", look);
+        return () => removeEventListener("hashchange", look);
+    }, []);
     const session = useRef<Session | undefined>(undefined);
 
     const signOut = useCallback((error?: Error) => {
@@ -67,7 +105,7 @@ export function SignIn<T>({ purpose, hint, identify, singleSignOn, children }: P
         session.current?.revoke().catch((error: unknown) => setState((now) => ({ ...now, error })));
     };
 
-    if (state.identity !== undefined) return <>{children(state.identity, leave)}</>;
+    if (state.identity !== undefined && !invitation) return <>{children(state.identity, leave)}</>;
     return (
         <main class="sign-in">
             {state.restoring ? (
@@ -80,8 +118,20 @@ export function SignIn<T>({ purpose, hint, identify, singleSignOn, children }: P
                         <p class="muted">{purpose}</p>
                     </div>
                     <ErrorNotice error={state.error} />
-                    {singleSignOn && <SingleSignOn />}
-                    <KeyForm hint={hint} signIn={(access) => signIn(new Session({ access }))} />
+                    {invitation ? (
+                        <Invitation invitation={invitation} />
+                    ) : (
+                        <>
+                            {singleSignOn && <SingleSignOn />}
+                            <KeyForm
+                                hint={hint}
+                                signIn={(access) => {
+                                    const [given] = /(?<=^|#invitation=)wgi_\S+$/.exec(access) ?? [];
+                                    return given && singleSignOn ? accept(given) : signIn(new Session({ access }));
+                                }}
+                            />
+                        </>
+                    )}
                 </div>
             )}
         </main>
@@ -101,6 +151,7 @@ function KeyForm({ hint, signIn }: { hint: string; signIn: (key: string) => Prom
             }}
         >
             <TextField label="API key" type="password" hint={hint} value={key} onChange={setKey} required />
+            <ErrorNotice error={action.error} />
             <button class="primary" aria-disabled={action.busy}>
                 Sign in
             </button>

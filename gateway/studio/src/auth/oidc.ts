@@ -57,7 +57,8 @@ async function discover(provider: Provider) {
     return { server: await oauth.processDiscoveryResponse(issuer, response), options };
 }
 
-export async function startSignIn(provider: Provider): Promise<void> {
+/** With an invitation, this page fills in the gateway's form itself. */
+export async function startSignIn(provider: Provider, invitation?: string): Promise<void> {
     if (isGateway(provider) && redirectUri() !== `${provider.issuer}/studio/`) {
         throw new Error(`This sign-in works only at ${provider.issuer}/studio/. Open Studio there, or use an API key.`);
     }
@@ -87,7 +88,21 @@ export async function startSignIn(provider: Provider): Promise<void> {
     };
     for (const [name, value] of Object.entries(parameters)) if (value) url.searchParams.set(name, value);
     sessionStorage.setItem(STORAGE_KEY, JSON.stringify(attempt));
-    location.assign(url);
+    location.assign(invitation ? await consent(url, invitation) : url);
+}
+
+/** Returns the address to which the gateway sends the browser back. */
+async function consent(url: URL, secret: string): Promise<string> {
+    const form = await (await reach(url, {})).text();
+    const [, sealed = ""] = /name="request" value="([^"]*)"/.exec(form) ?? [];
+    const body = new URLSearchParams({ request: sealed, secret });
+    const response = await reach(new URL("oauth/consent", BASE), { method: "POST", body });
+    if (response.redirected) return response.url;
+    throw new Error(
+        response.status === 400
+            ? "This invitation is unknown, used or expired. If you used it in this browser, continue with Waggle sign-in. Otherwise ask your administrator for a new one."
+            : `The gateway responded with HTTP ${response.status}. Try again.`,
+    );
 }
 
 /** Returns the tokens if this page load is the provider's callback. */

@@ -32,6 +32,39 @@ export async function setPinned(id: string, pinned: boolean): Promise<void> {
     });
 }
 
+/** The project that stands for every repository. */
+export const EVERYWHERE = ".all";
+/** The tags that decide a line's section and place. */
+const PAGE_TAGS = ["constraint", "requirement", "trap", "todo", "pinned"];
+
+export async function applyEverywhere({ id, label, content, node_type, tags = [] }: FullMemory): Promise<void> {
+    const body = {
+        label,
+        content,
+        node_type,
+        project: EVERYWHERE,
+        tags: tags.filter((tag) => PAGE_TAGS.includes(tag)),
+    };
+    const stored = await request<{ id: string }>("POST", "api/graph/nodes", { body });
+    if (stored.id !== id) await request("PATCH", memoryPath(id), { body: { valid_to: "now" } });
+}
+
+/** The most that one request takes. */
+const HANDLES_PER_REQUEST = 50;
+
+/** The handles in an episode's activity, of what its agent was told. */
+export const recalledIn = (activity: string) =>
+    /^Activity:(?:\n.*)*?\nrecalled: (.*)$/.exec(activity)?.[1]?.match(/#\w{8}/g) ?? [];
+
+export async function loadRecalled(project: string, all: string[]): Promise<Line[]> {
+    const lines = [];
+    for (let first = 0; first < all.length; first += HANDLES_PER_REQUEST) {
+        const body = { project, handles: all.slice(first, first + HANDLES_PER_REQUEST) };
+        lines.push(...(await request<Context>("POST", "api/recalled", { body })).lines);
+    }
+    return lines;
+}
+
 /** As `waggle page export`: one line in which only simple code spans are markup. */
 function escaped(text: string): string {
     const line = text.trim().replace(/\s+/g, " ");

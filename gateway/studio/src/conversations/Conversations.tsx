@@ -4,7 +4,7 @@ import type { Session } from "../api/types.ts";
 import { AuthorFilter } from "../people/AuthorFilter.tsx";
 import { fetchPages, useLoad } from "../ui/async.ts";
 import { Author } from "../ui/Author.tsx";
-import { count, countMemories, formatDate, projectName, shorten } from "../ui/format.ts";
+import { count, countMemories, projectName, shorten } from "../ui/format.ts";
 import { usePaged } from "../ui/paged.ts";
 import { Pager } from "../ui/Pager.tsx";
 import { href, navigate, toConversation, type Route } from "../ui/route.ts";
@@ -21,7 +21,8 @@ async function loadSessions(project: string, person: string) {
     );
     const sessions = pages
         .flatMap((page) => page.details)
-        .filter((detail): detail is Session => detail.kind === "session" && !!detail.turns);
+        .filter((detail): detail is Session => detail.kind === "session" && !!detail.turns)
+        .sort((a, b) => timeOf(b).localeCompare(timeOf(a)));
     return { sessions, truncated: !!pages.at(-1)?.next_cursor || pages[0].warnings?.includes("list_cut") };
 }
 
@@ -31,7 +32,12 @@ function titleOf({ title = "", session_id }: Session): string {
     return shorten(typed || title.replace(/<[^>]*>?/g, " ").trim() || session_id, 90);
 }
 
-export function Conversations({ route: { session, of: project = "" } }: { route: Route }) {
+const timeOf = (session: Session) => session.ended_at ?? session.last_used_at ?? "";
+const dayOf = (session: Session | undefined) =>
+    session && timeOf(session) && new Date(timeOf(session)).toLocaleDateString("en", { dateStyle: "full" });
+
+export function Conversations({ route, title }: { route: Route; title: string }) {
+    const { session, of: project = "", page } = route;
     const { project: scope, authorFilter, revision } = useWorkspace();
     const [filter, setFilter] = useState("");
     const loaded = useLoad(
@@ -46,7 +52,7 @@ export function Conversations({ route: { session, of: project = "" } }: { route:
     const { shown, ...pager } = usePaged(matching, PAGE_SIZE);
     return (
         <main class="explore">
-            <h1 class="visually-hidden">Conversations</h1>
+            <h1 class="visually-hidden">{title}</h1>
             <section class="list" aria-label="All conversations">
                 <div class="row">
                     <input
@@ -66,16 +72,18 @@ export function Conversations({ route: { session, of: project = "" } }: { route:
                                 <p class="notice">These are the most recent ones. Choose a project to see others.</p>
                             )}
                             <ul class="results" aria-label="Conversations">
-                                {shown.map((other) => (
+                                {shown.map((other, at) => (
                                     <li key={JSON.stringify([other.project, other.session_id])}>
+                                        {dayOf(other) !== dayOf(shown[at - 1]) && <h2 class="day">{dayOf(other)}</h2>}
                                         <a
                                             class="result"
-                                            href={href(toConversation(other.session_id, other.project))}
+                                            href={href({ ...toConversation(other.session_id, other.project), page })}
                                             aria-current={isOpen(other)}
                                         >
                                             <span class="excerpt">{titleOf(other)}</span>
                                             <span class="badges">
-                                                {other.last_used_at && `${formatDate(other.last_used_at)} · `}
+                                                {timeOf(other) &&
+                                                    `${new Date(timeOf(other)).toLocaleTimeString("en", { timeStyle: "short" })} · `}
                                                 {count(other.turns ?? 0, "turn")} · {countMemories(other.nodes ?? 0)}
                                                 {other.author && (
                                                     <span class="project">
@@ -102,7 +110,7 @@ export function Conversations({ route: { session, of: project = "" } }: { route:
                             project={project}
                             session={session}
                             title={opened ? titleOf(opened) : session}
-                            onDeleted={() => navigate(toConversation())}
+                            onDeleted={() => navigate({ ...toConversation(), page })}
                         />
                     ) : (
                         <Empty title="Choose a conversation">Hooks and imports record them word for word.</Empty>

@@ -1,5 +1,7 @@
 import { useCallback, useState } from "preact/hooks";
 import type { Turn } from "../api/types.ts";
+import { Lines } from "../context/Lines.tsx";
+import { loadRecalled, recalledIn } from "../context/load.ts";
 import { deleteConversation, deleteTurn, EFFECTS } from "../inspector/DeleteTurns.tsx";
 import { UndoNote } from "../trash/UndoNote.tsx";
 import { useLoad } from "../ui/async.ts";
@@ -86,7 +88,9 @@ export function Reader({ project, session, title, onDeleted }: Props) {
 }
 
 function Message({ turn, onDelete }: { turn: Turn; onDelete?: () => void }) {
-    const { role, author, observed_at, node_ids = [], text = "" } = turn;
+    const { role, author, observed_at, node_ids = [] } = turn;
+    const handles = role === "tool" ? recalledIn(turn.text ?? "") : [];
+    const text = handles.length ? (turn.text ?? "").replace(/\nrecalled: .*$/, "") : (turn.text ?? "");
     return (
         <li class="turn" data-role={role}>
             <div class="row between">
@@ -120,6 +124,37 @@ function Message({ turn, onDelete }: { turn: Turn; onDelete?: () => void }) {
                     <p class="text">{text}</p>
                 </details>
             )}
+            {handles.length > 0 && <Recalled project={turn.project ?? ""} handles={handles.join(" ")} />}
         </li>
+    );
+}
+
+function Recalled({ project, handles }: { project: string; handles: string }) {
+    const { revision } = useWorkspace();
+    const [isOpen, setOpen] = useState(false);
+    const loaded = useLoad(
+        useCallback(
+            async () => (isOpen ? loadRecalled(project, handles.split(" ")) : undefined),
+            [isOpen, project, handles],
+        ),
+        revision,
+    );
+    return (
+        <details onToggle={(event) => setOpen(event.currentTarget.open)}>
+            <summary>What the agent was told</summary>
+            {isOpen && (
+                <Await value={loaded}>
+                    {(lines = []) => (
+                        <>
+                            <p class="muted">
+                                The hooks added these lines because they were on the project page or matched the prompt.
+                                They are shown as they read now, without any that you cannot read or that were erased.
+                            </p>
+                            <Lines lines={lines} />
+                        </>
+                    )}
+                </Await>
+            )}
+        </details>
     );
 }

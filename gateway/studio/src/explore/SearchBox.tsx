@@ -3,13 +3,13 @@ import { Icon } from "../ui/Icon.tsx";
 import { navigate, toSearch } from "../ui/route.ts";
 import { useShortcut } from "../ui/shortcut.ts";
 
-export function SearchBox({ query }: { query: string }) {
+export function SearchBox({ query, page = "graph" }: { query: string; page?: string }) {
     const input = useRef<HTMLInputElement>(null);
     const [text, setText] = useState(query);
     // A deferred effect could overwrite what the user has typed since the render.
     useLayoutEffect(() => setText(query), [query]);
     useShortcut("/", () => input.current?.select());
-    const submit = (q: string) => navigate(toSearch(q.trim()));
+    const submit = (q: string) => navigate({ ...toSearch(q.trim()), page });
     return (
         <form
             role="search"

@@ -2,6 +2,7 @@ import { useCallback, useEffect, useRef } from "preact/hooks";
 import type { Turn } from "../api/types.ts";
 import { loadTurns } from "../conversations/turns.ts";
 import { useLoad } from "../ui/async.ts";
+import { Author } from "../ui/Author.tsx";
 import { Dialog } from "../ui/Dialog.tsx";
 import { capitalize, formatTime, shorten } from "../ui/format.ts";
 import { Markdown } from "../ui/Markdown.tsx";
@@ -11,7 +12,18 @@ import { DeleteTurns } from "./DeleteTurns.tsx";
 import { Highlighted } from "./Highlighted.tsx";
 
 interface Props {
-    turn: Pick<Turn, "transcript_id" | "project" | "session_id" | "turn_index" | "role" | "text" | "observed_at">;
+    turn: Pick<
+        Turn,
+        | "transcript_id"
+        | "project"
+        | "session_id"
+        | "turn_index"
+        | "role"
+        | "text"
+        | "observed_at"
+        | "author"
+        | "person"
+    >;
     spans: number[][];
     onClose: () => void;
 }
@@ -52,7 +64,13 @@ export function Conversation({ turn, spans, onClose }: Props) {
                                 ref={isCurrent ? current : null}
                             >
                                 <small>
-                                    {capitalize(other.role)} · {formatTime(other.observed_at)}
+                                    {capitalize(other.role)} ·{" "}
+                                    {other.role === "user" && other.author && (
+                                        <>
+                                            <Author id={other.author} person={other.person} /> ·{" "}
+                                        </>
+                                    )}
+                                    {formatTime(other.observed_at)}
                                 </small>
                                 {isCurrent && spans.length ? (
                                     <Highlighted text={other.text ?? ""} spans={spans} />

@@ -62,7 +62,7 @@ export function Overview() {
     );
 }
 
-function Totals({ usage: { total, recalled, recalled_from_colleagues: shared } }: { usage: Usage }) {
+export function Totals({ usage: { total, recalled, recalled_from_colleagues: shared } }: { usage: Usage }) {
     return (
         <dl class="totals">
             <div class="card">

@@ -1,10 +1,15 @@
 import { useState } from "preact/hooks";
 import type { Person } from "../api/types.ts";
+import { Totals } from "../overview/Overview.tsx";
+import { loadUsage } from "../overview/usage.ts";
+import { InvitePerson } from "../team/Invitations.tsx";
+import { EditRepositories } from "../team/Repositories.tsx";
 import { useLoad } from "../ui/async.ts";
 import { Icon } from "../ui/Icon.tsx";
+import { href } from "../ui/route.ts";
 import { Await } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
-import { ReadmitPerson, RemovePerson } from "./access.tsx";
+import { ChangeRole, ReadmitPerson, RemovePerson } from "./access.tsx";
 import { loadPeople } from "./load.ts";
 import { PeopleTable, type Change } from "./PeopleTable.tsx";
 import { PersonForm } from "./PersonForm.tsx";
@@ -12,11 +17,16 @@ import { PersonForm } from "./PersonForm.tsx";
 const searchable = ({ name, id, groups, credentials }: Person) =>
     [name, id, ...groups, ...credentials.map(({ author }) => author)].join(" ").toLowerCase();
 
+const USAGE_DAYS = 14;
+const loadRecentUsage = () => loadUsage(USAGE_DAYS);
+
 export function People({ ownId, canManage }: { ownId?: string; canManage: boolean }) {
-    const loaded = useLoad(loadPeople, useWorkspace().revision);
+    const { revision, team } = useWorkspace();
+    const loaded = useLoad(loadPeople, revision);
+    const usage = useLoad(loadRecentUsage);
     const [search, setSearch] = useState("");
     const [chosenGroup, setGroup] = useState("");
-    const [change, setChange] = useState<Change | { kind: "add" }>();
+    const [change, setChange] = useState<Change | { kind: "add" | "new" | "repositories" }>();
     const groups = [...new Set(loaded.data?.people.flatMap((person) => person.groups))].sort();
     // A group ends when its last member leaves it.
     const group = groups.includes(chosenGroup) ? chosenGroup : "";
@@ -48,13 +58,34 @@ export function People({ ownId, canManage }: { ownId?: string; canManage: boolea
                             </option>
                         ))}
                     </select>
+                    {team && (
+                        <>
+                            <button type="button" onClick={() => setChange({ kind: "repositories" })}>
+                                Repositories
+                            </button>
+                            <button type="button" class="primary" onClick={() => setChange({ kind: "new" })}>
+                                Invite
+                            </button>
+                        </>
+                    )}
                     {canManage && (
-                        <button type="button" class="primary" onClick={() => setChange({ kind: "add" })}>
+                        <button
+                            type="button"
+                            class={team ? undefined : "primary"}
+                            onClick={() => setChange({ kind: "add" })}
+                        >
                             <Icon name="plus" /> Add person
                         </button>
                     )}
                 </div>
             </div>
+            <section class="stack" aria-label="Use of memory">
+                <Await value={usage}>{(found) => <Totals usage={found} />}</Await>
+                <p class="muted">
+                    These figures cover the last {USAGE_DAYS} days.{" "}
+                    <a href={href({ page: "overview" })}>See them by person and day</a>
+                </p>
+            </section>
             <Await value={loaded}>
                 {({ people, truncated }) => (
                     <>
@@ -68,6 +99,10 @@ export function People({ ownId, canManage }: { ownId?: string; canManage: boolea
                     </>
                 )}
             </Await>
+            {change?.kind === "new" && <InvitePerson onClose={close} />}
+            {change?.kind === "invite" && <InvitePerson person={change.person} onClose={close} />}
+            {change?.kind === "role" && <ChangeRole person={change.person} onClose={close} />}
+            {change?.kind === "repositories" && team && <EditRepositories team={team} onClose={close} />}
             {change?.kind === "add" && <PersonForm knownGroups={groups} onClose={close} />}
             {change?.kind === "edit" && <PersonForm person={change.person} knownGroups={groups} onClose={close} />}
             {change?.kind === "remove" && <RemovePerson person={change.person} onClose={close} />}

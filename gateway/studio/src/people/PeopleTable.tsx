@@ -5,11 +5,12 @@ import { Pager } from "../ui/Pager.tsx";
 import { href, toAuthor } from "../ui/route.ts";
 import { Empty } from "../ui/states.tsx";
 import { Table } from "../ui/Table.tsx";
+import { useWorkspace } from "../workspace.ts";
 
 const PAGE_SIZE = 50;
 
 export interface Change {
-    kind: "edit" | "remove" | "readmit";
+    kind: "edit" | "remove" | "readmit" | "invite" | "role";
     person: Person;
 }
 
@@ -39,6 +40,9 @@ export function PeopleTable({ people, ...props }: Props & { people: Person[] }) 
 
 function PersonRow({ person, ownId, onChange }: Props & { person: Person }) {
     const { id, name, kind, groups, credentials, removed_at } = person;
+    const { team } = useWorkspace();
+    const isPromoted = team?.administrators.includes(id);
+    const canInvite = team && !removed_at && kind === "person";
     return (
         <tr>
             <th scope="row">
@@ -46,6 +50,7 @@ function PersonRow({ person, ownId, onChange }: Props & { person: Person }) {
                 <span class="badges">
                     <code>{id}</code>
                     {id === ownId && <span class="badge good">you</span>}
+                    {isPromoted && <span class="badge">administrator</span>}
                     {kind !== "person" && <span class="badge">{kind}</span>}
                     {removed_at && <span class="badge bad">removed {formatDate(removed_at)}</span>}
                 </span>
@@ -71,6 +76,24 @@ function PersonRow({ person, ownId, onChange }: Props & { person: Person }) {
                                 onClick={() => onChange({ kind: "edit", person })}
                             >
                                 Edit
+                            </button>
+                        )}
+                        {canInvite && (
+                            <button
+                                type="button"
+                                aria-label={`Invite again: ${name}`}
+                                onClick={() => onChange({ kind: "invite", person })}
+                            >
+                                Invite again
+                            </button>
+                        )}
+                        {canInvite && id !== ownId && (
+                            <button
+                                type="button"
+                                aria-label={`${isPromoted ? "Demote" : "Promote"} ${name}`}
+                                onClick={() => onChange({ kind: "role", person })}
+                            >
+                                {isPromoted ? "Demote" : "Promote"}
                             </button>
                         )}
                         {!removed_at && id !== ownId && (

@@ -2,7 +2,11 @@
 import { useState } from "preact/hooks";
 import { request } from "../api/client.ts";
 import type { Person } from "../api/types.ts";
+import { setAdministrator } from "../team/api.ts";
+import { erase } from "../team/Erase.tsx";
+import { InvitePerson } from "../team/Invitations.tsx";
 import { Dialog, FormDialog } from "../ui/Dialog.tsx";
+import { Checkbox } from "../ui/fields.tsx";
 import { useWorkspace } from "../workspace.ts";
 import { personPath } from "./load.ts";
 
@@ -15,7 +19,7 @@ interface Props {
 export function KeyCommand({ person, onClose }: Props) {
     return (
         <Dialog title="Next, create a key" onClose={onClose}>
-            <p>To give “{person.name}” a key, run:</p>
+            <p>To give “{person.name}” a key, run this on the server, with --tenant-id if you use the operator key:</p>
             <code class="secret">waggle key create --person {person.id} --name laptop</code>
             <div class="row end">
                 <button type="button" class="primary" onClick={onClose} autofocus>
@@ -26,27 +30,65 @@ export function KeyCommand({ person, onClose }: Props) {
     );
 }
 
+/** Other gateways accept a removed person's credentials for this long. */
+const KEY_CACHE_MS = 4_000;
+
+async function eraseWork({ id, credentials }: Person): Promise<void> {
+    await new Promise((resolve) => setTimeout(resolve, KEY_CACHE_MS));
+    for (const below of ["", "/*"]) await erase({ whole_project: `.personal/${id}${below}` });
+    if (credentials[0]) await erase({ author: credentials[0].author });
+}
+
 export function RemovePerson({ person, onClose }: Props) {
-    const { changed } = useWorkspace();
+    const { changed, team } = useWorkspace();
+    const [erases, setErases] = useState(false);
     const remove = async () => {
-        await request("DELETE", personPath(person.id));
+        const removed = await request<Person>("DELETE", personPath(person.id));
+        if (erases) await eraseWork(removed);
         onClose();
-        changed(`Removed ${person.name}.`);
+        changed(`Removed ${person.name}${erases ? ", and erased what they wrote" : ""}.`);
     };
     return (
         <FormDialog title="Remove this person?" submit="Remove" danger onSubmit={remove} onClose={onClose}>
+            <p>Every key of “{person.name}” is revoked, and they can no longer sign in.</p>
+            {team ? (
+                <Checkbox value={erases} onChange={setErases}>
+                    Also erase their personal memory and all that they wrote. This cannot be undone.
+                </Checkbox>
+            ) : (
+                <>
+                    <p>What they wrote is kept. To erase that too, run:</p>
+                    <code class="secret">waggle person remove {person.id} --erase</code>
+                </>
+            )}
+        </FormDialog>
+    );
+}
+
+export function ChangeRole({ person, onClose }: Props) {
+    const { changed, team } = useWorkspace();
+    const isPromoted = !!team?.administrators.includes(person.id);
+    const verb = isPromoted ? "Demote" : "Promote";
+    const change = async () => {
+        await setAdministrator(person.id, !isPromoted);
+        onClose();
+        changed(`${verb}d ${person.name}.`);
+    };
+    return (
+        <FormDialog title={`${verb} this person?`} submit={verb} onSubmit={change} onClose={onClose}>
             <p>
-                Every key of “{person.name}” is revoked, and they can no longer sign in. What they wrote is kept. To
-                erase that too, run:
+                {isPromoted
+                    ? `“${person.name}” stops being an administrator within seconds.`
+                    : `From their next sign-in, “${person.name}” can invite, promote and remove people, and erase anything. Their agents get no further rights.`}
             </p>
-            <code class="secret">waggle person remove {person.id} --erase</code>
         </FormDialog>
     );
 }
 
 export function ReadmitPerson({ person, onClose }: Props) {
-    const { changed } = useWorkspace();
+    const { changed, team } = useWorkspace();
     const [done, setDone] = useState(false);
+    if (done && team && person.kind === "person") return <InvitePerson person={person} onClose={onClose} />;
     if (done) return <KeyCommand person={person} onClose={onClose} />;
     const readmit = async () => {
         await request("PATCH", personPath(person.id), { body: { readmit: true } });

@@ -15,8 +15,9 @@ export function navigate(changes: Route): void {
     location.hash = href(changes);
 }
 
-/** Without a page, a search or a link opens the graph. */
-export const pageOf = ({ page, q, link }: Route) => page ?? ((q ?? link) ? "graph" : "memories");
+/** Without a page, a search or a link opens the graph, and a memory the list. */
+export const pageOf = ({ page, q, link, memory }: Route) =>
+    page ?? ((q ?? link) ? "graph" : memory ? "memories" : "project");
 
 /** The list and the graph both have an inspector. */
 export function toMemory(id?: string): Route {

@@ -20,12 +20,14 @@ pub(crate) struct Statement {
 /// By the fingerprint of their item.
 pub(super) type Statements = HashMap<u64, Arc<[Statement]>>;
 
+type Known = Option<Arc<[Statement]>>;
+
 /// An entry with one statement.
 const ENTRY_BYTES: usize = 80;
 
 impl TenantIndex {
     /// Each of these items that is a memory or a user's turn, with its fingerprint and its statements if they are known.
-    pub(crate) fn statements(&self, items: &[Item]) -> Vec<(Item, u64, Option<Arc<[Statement]>>)> {
+    pub(crate) fn statements(&self, items: &[Item]) -> Vec<(Item, u64, Known)> {
         let known = self.statements.lock();
         let of_item = |item: &Item| {
             let slot = *self.slots.get(item)? as usize;

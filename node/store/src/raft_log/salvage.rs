@@ -10,6 +10,8 @@ use super::stored::{decode, load, malformed, scan};
 use crate::fault::Fault;
 use crate::open::Database;
 
+type Encoded = Vec<u8>;
+
 impl Database {
     /// The newest entry that this node has of a shard, applied or not. Checks the whole log.
     pub fn last_entry(&self, shard: ShardId) -> Result<Option<LogId>, Fault> {
@@ -34,7 +36,7 @@ impl Database {
         shard: ShardId,
         first: u64,
         bytes_max: usize,
-    ) -> Result<Option<(Vec<Vec<u8>>, bool)>, Fault> {
+    ) -> Result<Option<(Vec<Encoded>, bool)>, Fault> {
         let end = self.last_applied(shard)?.map_or(0, |applied| applied.index + 1);
         let (mut commands, mut bytes, mut next) = (Vec::new(), 0, first);
         if first >= end {

@@ -1,0 +1,79 @@
+import { useState } from "preact/hooks";
+import type { Person } from "../api/types.ts";
+import { Dialog, FormDialog } from "../ui/Dialog.tsx";
+import { TextField } from "../ui/fields.tsx";
+import { useWorkspace } from "../workspace.ts";
+import { GATEWAY_URL, invite, type Invited } from "./api.ts";
+
+export function ConnectCommands() {
+    return (
+        <>
+            <code class="secret">curl -fsS {GATEWAY_URL}/install.sh | sh</code>
+            <code class="secret">~/.local/bin/waggle connect {GATEWAY_URL}</code>
+        </>
+    );
+}
+
+export function Links({ invited }: { invited: Invited[] }) {
+    return (
+        <>
+            <p>Send each link privately. It works once, within seven days, and is shown only now.</p>
+            <ul class="stack" aria-label="Invitations">
+                {invited.map(({ name, link }) => (
+                    <li key={link}>
+                        <strong>{name}</strong>
+                        <code class="secret">{link}</code>
+                    </li>
+                ))}
+            </ul>
+        </>
+    );
+}
+
+/** Invites a new person, or a listed one again. */
+export function InvitePerson({ person, onClose }: { person?: Person; onClose: () => void }) {
+    const { changed, names } = useWorkspace();
+    const [name, setName] = useState(person?.name ?? "");
+    const [invited, setInvited] = useState<Invited>();
+    if (invited) {
+        return (
+            <Dialog title="Invitation" onClose={onClose}>
+                <Links invited={[invited]} />
+                <div class="row end">
+                    <button type="button" class="primary" onClick={onClose} autofocus>
+                        Done
+                    </button>
+                </div>
+            </Dialog>
+        );
+    }
+    const create = async () => {
+        if (!person && names.some((known) => known.name.toLowerCase() === name.trim().toLowerCase()))
+            throw new Error(
+                "Somebody of this name is listed already. Choose Invite again beside them, or give another name.",
+            );
+        setInvited(await invite(name.trim(), person?.id));
+        changed(`Invited ${name.trim()}.`);
+    };
+    return (
+        <FormDialog
+            title={person ? "Invite again?" : "Invite a person"}
+            submit="Create link"
+            onSubmit={create}
+            onClose={onClose}
+        >
+            {person ? (
+                <p>Whoever opens the link acts as “{person.name}”, and can read their personal memory.</p>
+            ) : (
+                <TextField
+                    label="Name"
+                    hint="As colleagues see it."
+                    value={name}
+                    onChange={setName}
+                    required
+                    autofocus
+                />
+            )}
+        </FormDialog>
+    );
+}

@@ -1,0 +1,75 @@
+import { useState } from "preact/hooks";
+import { tool } from "../api/client.ts";
+import type { Team } from "../api/types.ts";
+import { FormDialog } from "../ui/Dialog.tsx";
+import { Checkbox, TextField } from "../ui/fields.tsx";
+import { useWorkspace } from "../workspace.ts";
+import { loadTeam, repositoryName, setRepositories, splitLines } from "./api.ts";
+
+export function RepositoriesField(props: { value: string; onChange: (value: string) => void; required?: boolean }) {
+    return (
+        <TextField
+            label="Shared repositories"
+            hint="One on each line, such as github.com/acme/api or github.com/acme/*. Colleagues can read the conversations in these. Any other stays personal."
+            rows={3}
+            {...props}
+        />
+    );
+}
+
+export function EditRepositories({ team, onClose }: { team: Team; onClose: () => void }) {
+    const { changed } = useWorkspace();
+    const [text, setText] = useState(team.repositories?.join("\n") ?? "*");
+    const [aliases, setAliases] = useState(team.aliases.join("\n"));
+    const save = async () => {
+        await setRepositories({ repositories: splitLines(text).map(repositoryName), aliases: splitLines(aliases) });
+        onClose();
+        changed("Saved the repositories. What is already stored stays where it is.");
+    };
+    return (
+        <FormDialog title="Repositories" submit="Save" onSubmit={save} onClose={onClose}>
+            <RepositoriesField value={text} onChange={setText} />
+            <TextField
+                label="Renamed repositories"
+                hint="Each line is NEW=OLD."
+                rows={2}
+                value={aliases}
+                onChange={setAliases}
+            />
+        </FormDialog>
+    );
+}
+
+/** Lets a repository's new name lead to `project`. */
+export function RenameRepository({ project, onClose }: { project: string; onClose: () => void }) {
+    const { changed } = useWorkspace();
+    const [name, setName] = useState("");
+    const [isUsed, setUsed] = useState(false);
+    const [isAccepted, setAccepted] = useState(false);
+    const save = async () => {
+        const [given, aliases] = [repositoryName(name), (await loadTeam())?.aliases ?? []];
+        const { total_nodes, total_turns } = await tool("get_stats", { project: given });
+        if (total_nodes + total_turns > 0 && !isAccepted) return setUsed(true);
+        await setRepositories({ aliases: [...aliases, `${given}=${project}`] });
+        onClose();
+        changed(`Agents in ${given} now use this memory.`);
+    };
+    return (
+        <FormDialog title="Was this repository renamed?" submit="Keep its memory" onSubmit={save} onClose={onClose}>
+            <p>Its memory stays under “{project}”, and agents that use the new name get it too.</p>
+            <TextField
+                label="New name"
+                placeholder="github.com/acme/atlas"
+                value={name}
+                onChange={setName}
+                required
+                autofocus
+            />
+            {isUsed && (
+                <Checkbox value={isAccepted} onChange={setAccepted}>
+                    The new name has memory of its own already. Hide that for as long as it is listed as renamed.
+                </Checkbox>
+            )}
+        </FormDialog>
+    );
+}
