@@ -134,6 +134,7 @@ pub(crate) struct AgentContext {
     pub(crate) others: Vec<ContextLine>,
     pub(crate) sections: Vec<String>,
     pub(crate) readers: String,
+    pub(crate) records_recalled: bool,
     pub(crate) warnings: Vec<String>,
 }
 

@@ -217,12 +217,13 @@ impl Auth {
 
     /// The holder of a key whose secret was checked before.
     pub(crate) async fn caller_of_key_id(&self, id: &str) -> Result<Caller, Fault> {
-        let info = self
-            .find(id)
-            .await?
+        let row = self.find(id).await?;
+        let info = row
             .key
             .ok_or_else(|| refused("the key behind this sign-in is gone; sign in again"))?;
-        self.holder(info).map_err(|(fault, _)| fault)
+        let mut caller = self.holder(info).map_err(|(fault, _)| fault)?;
+        caller.identity.has_secret = row.secret_hash != waggle_domain::cluster::meta::ApiKey::NO_SECRET;
+        Ok(caller)
     }
 
     pub(crate) async fn caller_of_key(&self, key: &str) -> Result<Caller, Fault> {

@@ -22,8 +22,8 @@ pub enum Standing {
     Health,
 }
 
-/// Log odds from which a sentence counts as a fact, or as about health.
-const FACT_MIN: f32 = 0.0;
+/// Log odds from which a sentence counts as a fact, or as about health. A lost fact costs more than a kept request.
+const FACT_MIN: f32 = -1.0;
 const HEALTH_MIN: f32 = 0.0;
 const QUESTION_MARKS: [char; 4] = ['?', '？', '¿', '؟'];
 const CLAUSE_ENDS: [char; 8] = [',', ';', '，', '、', '；', '،', '—', '–'];

@@ -235,7 +235,10 @@ impl NewCluster {
                 "run `waggle node --config {}`, restart the gateways, and join more nodes from empty directories",
                 config.display()
             ),
-            None => format!("run `waggle dev --data {}`", dir.root().display()),
+            None => format!(
+                "run `waggle standalone --url URL --data {0}`, or `waggle dev --data {0}` if that made the backup",
+                dir.root().display()
+            ),
         };
         let text = format!(
             "Created cluster {} on node {} with {shards} data shards: {} tenants, {} memories.\n\

@@ -373,6 +373,13 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
                 let mut marks = |line: &_| tree.as_mut().map(|tree| tree.marks(line)).unwrap_or_default();
                 let mut lines = context::page(&pages, &mut conversation, &mut marks);
                 let matching = context::matches(&matches, &mut conversation, &mut marks);
+                // An earlier server would refuse a later import of the same activity without them.
+                if recalled
+                    .iter()
+                    .any(|context| !context.lines.is_empty() && !context.records_recalled)
+                {
+                    conversation.recalled.clear();
+                }
                 lines.extend((!lines.is_empty() && !matching.is_empty()).then(|| "## For this prompt".to_owned()));
                 reply.context.extend(context::render(&[lines, matching].concat()));
             }

@@ -102,8 +102,9 @@ pub fn login(args: &Login) -> Result<()> {
     args.output.show(&report, || {
         if args.admin {
             return format!(
-                "Signed in as an administrator of {}.\nNext: `waggle person list`\n",
-                context.tenant
+                "Signed in as an administrator of {}.\nNext: `waggle person list --url {}`\n",
+                context.tenant,
+                without_mcp(&context.mcp_url)
             );
         }
         format!(
@@ -148,7 +149,7 @@ pub(crate) fn sign_in(args: &Login) -> Result<(Context, Capabilities)> {
     if args.admin && !user.scopes.iter().any(|scope| scope == "admin:write") {
         let failure = Failure::new(failure::PERMISSION, "you are not an administrator");
         return Err(failure
-            .next("ask one to promote you, in Studio or with `waggle person promote`")
+            .next("ask one to promote you, and sign in by invitation or with your account, not with an API key")
             .into());
     }
     // A person who was invited again is another author, and keeps the spool that has their waiting messages.
@@ -160,7 +161,8 @@ pub(crate) fn sign_in(args: &Login) -> Result<(Context, Capabilities)> {
         .unwrap_or_default();
     sign_in.save(&file)?;
     Network::save(&gateway, sign_in.ca_file.as_deref())?;
-    let own_file = context::saved_sign_in(&gateway).unwrap_or(file);
+    let key = context::saved_key(&gateway).filter(|key| args.admin && key.is_file());
+    let own_file = key.or_else(|| context::saved_sign_in(&gateway)).unwrap_or(file);
     let context = Context {
         admin_url: args
             .admin_url
@@ -173,7 +175,7 @@ pub(crate) fn sign_in(args: &Login) -> Result<(Context, Capabilities)> {
         operator_key_file: own_file,
         data_dir: PathBuf::new(),
     };
-    if !args.admin || !Context::load(context::LOGIN)?.is_some_and(|known| known.is_exactly_at(&context.mcp_url)) {
+    if !args.admin || context::names().is_empty() {
         context.save(context::LOGIN)?;
     }
     if sign_in.refresh_token.is_none() {

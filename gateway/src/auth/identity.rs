@@ -30,6 +30,10 @@ pub(crate) struct Identity {
     pub(crate) grant: Option<Arc<str>>,
     /// That grant is for an agent or another application, and not for Studio or the CLI.
     pub(crate) is_other_client: bool,
+    /// The grant rests on an API key, and not on an invitation or an account.
+    pub(crate) has_secret: bool,
+    /// A person is looking at the result, so it is no recall by an agent.
+    pub(crate) is_viewer: bool,
     /// When the notice that this grant will end is due, and when it ends.
     pub(crate) grant_end: Option<(Millis, Millis)>,
 }

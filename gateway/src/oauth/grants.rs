@@ -67,7 +67,8 @@ pub(super) struct Account {
 }
 
 impl Subject {
-    /// The person as they are now, with those of the client's scopes that they have. A promotion counts only in Studio and the CLI.
+    /// The person as they are now, with those of the client's scopes that they have. A promotion counts only in Studio and
+    /// the CLI, and never with an API key, which an agent may hold.
     pub(super) async fn caller(&self, app: &App, terms: &Terms) -> Result<Caller, Fault> {
         let (scope, administration) = (&terms.scope, KeyScopes::ADMIN_READ.with(KeyScopes::ADMIN_WRITE));
         let mut caller = match self {
@@ -77,6 +78,9 @@ impl Subject {
         caller.identity.is_other_client = terms.client_id != super::OWN_CLIENT;
         if !caller.identity.is_other_client
             && common(scopes_in(scope), administration) != KeyScopes::default()
+            && caller.permissions.is_none()
+            && caller.grants.is_empty()
+            && !caller.identity.has_secret
             && let Some(person) = caller.person()
             && Box::pin(app.sharing.of(app, &caller.tenant))
                 .await?

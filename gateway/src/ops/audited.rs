@@ -4,6 +4,7 @@ use waggle_domain::base::id::TenantId;
 use waggle_domain::governance::audit::Chain;
 
 use super::operation::{Access, Entry};
+use super::registry::QUERIED;
 use crate::audit::recorder::Group;
 use crate::auth::Caller;
 use crate::fault::Fault;
@@ -42,6 +43,7 @@ pub(super) fn record(
         Err(_) if is_denied => ("denied", ("permission.denied", "operation")),
         Err(_) => ("failed", ("operation.failed", "operation")),
         Ok(_) if is_search => ("ok", ("erase.searched", "graph")),
+        Ok(_) if caller.identity.is_viewer && entry.read_event == QUERIED => ("ok", (QUERIED.0, "view")),
         Ok(_) if entry.is_read_only() => ("ok", entry.read_event),
         // Nodes carry these out under their own name, or without any command.
         Ok(_) if is_operator_call => ("ok", ("cluster.operation", "cluster")),

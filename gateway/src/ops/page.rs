@@ -1,5 +1,6 @@
 //! What hooks give a coding agent: the project page, and at most three lines for a prompt.
 
+use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::kind::{Confidence, Kind};
 use waggle_domain::base::owner::person_of;
 use waggle_domain::state::curation::{PINNED, TAG, TRAP};
@@ -54,6 +55,8 @@ output! {
         others?: Vec<ContextLine>,
         /// Who can read what the caller now says in this project: `you`, `team`, or `nobody` if it would be refused.
         readers?: &'static str,
+        /// An episode's activity may carry the handles of these lines.
+        records_recalled?: bool,
         warnings?: Vec<String>,
     }
 
@@ -174,7 +177,12 @@ fn thread_line(names: &Names<'_>, thread: &wire::Thread) -> Option<ContextLine> 
 }
 
 /// The memories among the lines are audited, and count as used, so that retention spares them.
-fn reply(context: AgentContext, lines: impl Iterator<Item = ContextLine>) -> Reply<AgentContext> {
+fn reply(cx: &Context<'_>, mut context: AgentContext, lines: impl Iterator<Item = ContextLine>) -> Reply<AgentContext> {
+    context.records_recalled = cx
+        .app
+        .cluster
+        .known_placement()
+        .is_some_and(|known| known.format >= FormatVersion::FIFTH.0);
     let item = |line: ContextLine| match line.node_id.parse::<uuid::Uuid>() {
         Ok(id) => Item::memory(list!(AgentContext.lines), line, id.as_bytes()),
         Err(_) => {
@@ -237,7 +245,7 @@ impl Operation for GetPage {
                 .chain(cx.caller.expiry_warnings(cx.now))
                 .collect(),
         };
-        Ok(reply(context, shown.iter().filter_map(line)))
+        Ok(reply(cx, context, shown.iter().filter_map(line)))
     }
 }
 
@@ -313,7 +321,7 @@ impl Operation for RecallForPrompt {
                 .collect(),
             ..AgentContext::default()
         };
-        Ok(reply(context, lines.into_iter()))
+        Ok(reply(cx, context, lines.into_iter()))
     }
 }
 
@@ -329,6 +337,8 @@ impl Operation for ShowRecalled {
             let handle = waggle_domain::base::handle::Handle::parse(&text.0).map(|handle| handle.0);
             handle.ok_or_else(|| Fault::validation("handles", "a handle is # and eight letters or digits"))
         };
+        // An earlier node would ignore `recalled_in`.
+        cx.require_format(FormatVersion::FIFTH).await?;
         let request = wire::ResolveHandlesRequest {
             context: None,
             handles: self.handles.0.iter().map(handle).collect::<Result<_, _>>()?,
@@ -345,7 +355,7 @@ impl Operation for ShowRecalled {
             let memory = memory.and_then(|hit| memory_line(&names, hit, &PassageFinder::default()));
             memory.or_else(|| Some(exchange_line(&names, std::slice::from_ref(turn?))))
         };
-        let mut reply = reply(AgentContext::default(), found.ids.iter().filter_map(line));
+        let mut reply = reply(cx, AgentContext::default(), found.ids.iter().filter_map(line));
         reply.answer.counts_as_use = false;
         Ok(reply)
     }

@@ -387,7 +387,10 @@ impl Operation for RemovePerson {
         }
         let id = person_id(&self.id)?;
         // A readmission must not bring the promotion back.
-        super::admin::team::demote(cx, &tenant(cx).await?, self.id).await?;
-        apply(cx, &id, PeopleChange::Remove(id.clone())).await
+        let demoted = super::admin::team::demote(cx, &tenant(cx).await?, self.id)
+            .await
+            .map(drop);
+        let removed = apply(cx, &id, PeopleChange::Remove(id.clone())).await?;
+        demoted.map(|()| removed)
     }
 }

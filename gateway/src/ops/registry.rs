@@ -25,7 +25,7 @@ const OPERATOR_READ: Access = Access::Operator(KeyScopes::ADMIN_READ);
 const OPERATOR_WRITE: Access = Access::Operator(KeyScopes::ADMIN_WRITE);
 
 // What a read leaves in the audit log, unless it is the default of `Entry::new`.
-const QUERIED: (&str, &str) = ("graph.query.executed", "node");
+pub(super) const QUERIED: (&str, &str) = ("graph.query.executed", "node");
 const DIFF_READ: (&str, &str) = ("graph.diff.read", "graph");
 const SNAPSHOT_READ: (&str, &str) = ("graph.snapshot.read", "graph");
 const TRANSCRIPT_READ: (&str, &str) = ("transcript.read", "transcript");

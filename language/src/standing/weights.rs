@@ -1,7 +1,8 @@
-//! A table of token weights, which `scripts/profile/train.py` writes.
+//! A table of token weights, which `scripts/profile/train_weights.py` writes.
 //!
 //! The file has two intercepts as little-endian `f32`, and then the tokens of a unigram vocabulary in byte order. A token is its
-//! cost, its two weights, its length and its text, in which a space starts a word.
+//! cost, four weights, its length and its text, in which a space starts a word. The weights are for a fact, for health, and for a
+//! fact where the token is among a sentence's first two and last two.
 
 use std::sync::LazyLock;
 
@@ -9,7 +10,7 @@ use unicode_normalization::UnicodeNormalization as _;
 
 static TABLE: &[u8] = include_bytes!("weights.bin");
 const INTERCEPT_BYTES: usize = 8;
-const HEADER_BYTES: usize = 4;
+const HEADER_BYTES: usize = 6;
 const WEIGHT_UNIT: f32 = 0.25;
 /// The cost of skipping a character that no token has, which is above that of any token.
 const UNKNOWN_COST: u32 = 300;
@@ -28,21 +29,27 @@ fn piece(at: u32) -> &'static [u8] {
     &TABLE[text..text + usize::from(TABLE[text - 1])]
 }
 
-/// The cheapest way found so far to cut the beginning of a word into tokens.
+/// The cheapest way found so far to cut the beginning of a text into tokens.
 #[derive(Clone, Copy, Default)]
 struct Path {
     cost: u32,
     tokens: u32,
     sums: [i32; 2],
+    /// The weights of its first two tokens together, and of each of its last two.
+    start: i32,
+    end: [i32; 2],
 }
 
 impl Path {
     fn with_token(self, at: u32) -> Self {
         let header = &TABLE[at as usize..];
+        let weight = |number: usize| i32::from(header[1 + number].cast_signed());
         Self {
             cost: self.cost + u32::from(header[0]),
             tokens: self.tokens + 1,
-            sums: [0, 1].map(|head| self.sums[head] + i32::from(header[1 + head].cast_signed())),
+            sums: [0, 1].map(|head| self.sums[head] + weight(head)),
+            start: self.start + if self.tokens < 2 { weight(2) } else { 0 },
+            end: [self.end[1], weight(3)],
         }
     }
 }
@@ -87,7 +94,11 @@ pub(super) fn log_odds(text: &str) -> [f32; 2] {
     let path = best_path(&words.flat_map(|word| [" ", word]).collect::<String>());
     let (intercepts, _) = TABLE[..INTERCEPT_BYTES].as_chunks();
     let scale = WEIGHT_UNIT / (path.tokens.max(1) as f32).sqrt();
-    [0, 1].map(|head| f32::from_le_bytes(intercepts[head]) + path.sums[head] as f32 * scale)
+    let [fact, health] = [0, 1].map(|head| f32::from_le_bytes(intercepts[head]) + path.sums[head] as f32 * scale);
+    [
+        fact + (path.start + path.end[0] + path.end[1]) as f32 * WEIGHT_UNIT,
+        health,
+    ]
 }
 
 #[test]

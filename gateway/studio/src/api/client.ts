@@ -51,7 +51,8 @@ export async function send(
         if (value !== undefined && value !== null && value !== "") url.searchParams.set(name, String(value));
     }
     const used = credential;
-    const headers = new Headers(extra);
+    // What a person looks at is not counted as a recall.
+    const headers = new Headers({ ...extra, "waggle-viewer": "studio" });
     if (body) headers.set("content-type", body instanceof Blob ? "application/octet-stream" : "application/json");
     const attempt = (token?: string) => {
         if (token) headers.set("authorization", `Bearer ${token}`);

@@ -196,8 +196,12 @@ impl Rebuild {
 
     pub(super) fn load_rows(&mut self, mut rows: Vec<(Key, Row)>) -> Result<(), RebuildError> {
         rows.retain(|(key, row)| restore::is_backed_up(key, row, self.tenant.as_ref()));
-        for (key, row) in &rows {
-            match (key, row) {
+        for (key, row) in &mut rows {
+            // A later demotion leaves no record that a restore could replay.
+            if let Row::Policy(policy) = row {
+                policy.texts.remove(crate::federation::team::ADMINISTRATORS);
+            }
+            match (&*key, &*row) {
                 (_, Row::Stamp(stamp)) => self.stamp = self.stamp.max(*stamp),
                 (_, Row::TenantInfo(_)) => self.counts.tenants += 1,
                 (_, Row::Memory(_)) => self.counts.memories += 1,

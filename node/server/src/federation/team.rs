@@ -11,7 +11,7 @@ use super::Site;
 use crate::error::CallError;
 
 /// No section of a policy file has this name, so applying a file keeps it.
-const ADMINISTRATORS: &str = "people.administrators";
+pub(crate) const ADMINISTRATORS: &str = "people.administrators";
 const ADMINISTRATORS_MAX: usize = 64;
 
 /// The IDs of the people who were promoted.

@@ -121,7 +121,7 @@ impl Tally {
     fn add(&mut self, Event { at, activity, .. }: Event) {
         let count = |name: &str| activity.counts.get(name).copied().unwrap_or(0);
         let (recalls, writes) = match activity.event_type.as_str() {
-            RECALL => (count("calls"), 0),
+            RECALL if activity.resource_type != "view" => (count("calls"), 0),
             "graph.node.updated" => (0, 1),
             kind if WRITES.contains(&kind) => (0, count("nodes") + count("merged") + count("transcripts")),
             _ => return,

@@ -1,11 +1,14 @@
 #!/usr/bin/env python3
-"""Train the token weights that rank a user's statements for a profile, and write them into the sources: train.py [CACHE]
+"""Train the token weights that rank a user's statements for a profile, and write them into the sources
+
+usage: train_weights.py [CACHE]
 
 Needs numpy, scipy, scikit-learn, safetensors, tokenizers below 1.0 and huggingface_hub. The examples beside this file are invented
 and model-labelled. CACHE names a file that keeps the tokens' vectors, which take some minutes, between runs.
 
 Each token has two unit vectors: its input embedding, and the model's embedding of that token alone. A sentence is the sum of its
-tokens' vectors over the root of their count, so each logistic regression on that folds into one weight for each token.
+tokens' vectors over the root of their count, so a logistic regression on that folds into one weight for each token. The regression
+for facts also sees the first two and the last two tokens, because that is where languages mark a request. Both see which tokens occur.
 """
 
 import importlib
@@ -13,6 +16,7 @@ import json
 import struct
 import sys
 import unicodedata
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -20,7 +24,9 @@ MODEL = "sentence-transformers/paraphrase-multilingual-MiniLM-L12-v2"
 HERE = Path(__file__).parent
 TABLE = HERE.parent.parent / "language/src/standing/weights.bin"
 LAYERS, HEADS, BATCH = 12, 12, 2048
-REGULARISATION = 10.0
+REGULARISATION = 5.0
+# The scales of a token's own feature and of a sentence's ends, against that of its vectors.
+OWN_WEIGHT, END_WEIGHT = 0.7, 0.5
 # The units of a stored log probability and of a stored weight, as in weights.rs.
 COST_UNIT, WEIGHT_UNIT = 0.1, 0.25
 
@@ -97,21 +103,37 @@ def main() -> None:
     sentences = [[row_of[token] for token in ids if token in row_of] for ids in encoded]
     centre = alone[sorted({row for rows in sentences for row in rows})].mean(0)
     vectors = numpy.hstack([unit(inputs), unit(alone - centre)])
-    features = numpy.stack([vectors[rows].sum(0) / len(rows) ** 0.5 for rows in sentences])
-    regression = importlib.import_module("sklearn.linear_model").LogisticRegression
-    fitted = [
-        regression(C=REGULARISATION, class_weight="balanced", max_iter=2000).fit(
-            features, [label in positive for label, _ in examples]
-        )
-        for positive in (("fact", "health"), ("health",))
-    ]
-    weights = numpy.stack([vectors @ one.coef_[0] for one in fitted], axis=1)
+    sparse = importlib.import_module("scipy.sparse")
+
+    def counts(part: slice, scale: Callable[[int], float]) -> Any:
+        cells = [(scale(len(rows)), at, row) for at, rows in enumerate(sentences) for row in rows[part]]
+        values, ats, rows = zip(*cells, strict=True)
+        return sparse.csr_matrix((values, (ats, rows)), shape=(len(sentences), len(kept)))
+
+    def fit(parts: list[Any], positive: tuple[str, ...]) -> tuple[float, list[Any]]:
+        """The intercept, and each token's weight in each part."""
+        seen = numpy.unique(parts[0].indices)
+        features = sparse.hstack([block for part in parts for block in (part[:, seen] @ vectors[seen], part[:, seen] * OWN_WEIGHT)])
+        regression = importlib.import_module("sklearn.linear_model").LogisticRegression
+        fitted = regression(C=REGULARISATION, class_weight="balanced", max_iter=2000)
+        fitted.fit(features.tocsr(), [label in positive for label, _ in examples])
+        weights = []
+        for shared, own in (numpy.split(block, [vectors.shape[1]]) for block in numpy.split(fitted.coef_[0], len(parts))):
+            weights.append(vectors @ shared.astype(vectors.dtype))
+            weights[-1][seen] += own * OWN_WEIGHT
+        return fitted.intercept_[0], weights
+
+    whole = counts(slice(None), lambda length: length**-0.5)
+    start, end = (counts(part, lambda _: END_WEIGHT) for part in (slice(2), slice(-2, None)))
+    fact_intercept, (fact, at_start, at_end) = fit([whole, start, end], ("fact", "health"))
+    health_intercept, (health,) = fit([whole], ("health",))
+    weights = numpy.stack([fact, health, at_start * END_WEIGHT, at_end * END_WEIGHT], axis=1)
     stored = numpy.rint(weights / WEIGHT_UNIT).clip(-127, 127).astype(int)
 
-    table = bytearray(struct.pack("<2f", *(one.intercept_[0] for one in fitted)))
+    table = bytearray(struct.pack("<2f", fact_intercept, health_intercept))
     for piece, token in sorted((vocabulary[token][0].replace("▁", " ").encode(), token) for token in kept):
         cost = min(255, round(-vocabulary[token][1] / COST_UNIT))
-        table += struct.pack("<B2bB", cost, *stored[row_of[token]], len(piece)) + piece
+        table += struct.pack("<B4bB", cost, *stored[row_of[token]], len(piece)) + piece
     TABLE.write_bytes(table)
     print(f"{len(examples)} examples, {len(kept)} tokens, {len(table)} bytes")
 
