@@ -234,6 +234,7 @@ impl Operation for GetPage {
         let (shown, others) = found.nodes.split_at(length.min(found.nodes.len()));
         let line = |hit| memory_line(&names, hit, &PassageFinder::default());
         let context = AgentContext {
+            records_recalled: false,
             lines: Vec::new(),
             sections: SECTIONS.to_vec(),
             readers: readers(cx, &self.project.0).await,
