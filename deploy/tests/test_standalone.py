@@ -3,6 +3,7 @@
 import json
 import socket
 import subprocess
+from datetime import UTC, datetime
 
 from support import ROOT, WAGGLE, Case, clean_environment, run, until
 
@@ -45,8 +46,12 @@ class Standalone(Case):
                 key = json.loads(self.call("key", "create", "--tenant-id", "team", "--name", "Ana", key=operator))["key"]
                 self.call("memory", "add", "Billing deploys on Fridays", key=key)
                 until("a backup", lambda: json.loads(self.call("backup", "list", "--from", "backups", "--json"))["periods"])
+            before = datetime.now(UTC)
             server.terminate()
             self.assertEqual(server.wait(), 0)
+            if is_first:
+                (period,) = json.loads(self.call("backup", "list", "--from", "backups", "--json"))["periods"]
+                self.assertGreater(datetime.fromisoformat(period["until"]), before)
 
         config, certificates = data / "config/standalone.toml", data / "certificates"
 

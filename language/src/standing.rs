@@ -1,8 +1,10 @@
 //! Which of a user's sentences describe the user beyond one conversation, in any language.
 
+mod sentences;
 mod subjects;
 mod weights;
 
+pub use sentences::own_sentences;
 pub use subjects::by_subject;
 
 use crate::text::cues::{informative_terms, is_hypothetical};

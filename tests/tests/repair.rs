@@ -82,14 +82,21 @@ async fn a_damaged_replica_is_found_reported_across_a_restart_and_replaced_once_
     let mut ids = writers.end().await?;
 
     let victim = cluster.busiest_leader().await?;
-    for flips in [false, true] {
-        cluster.kill_nine(victim)?;
-        if flips {
-            flip_a_bit(&cluster.node(victim)?.data_dir)?;
-        }
-        cluster.start_node(victim)?;
-        cluster.whole().await?;
-    }
+    // A start writes the log to table files.
+    cluster.kill_nine(victim)?;
+    cluster.start_node(victim)?;
+    cluster.whole().await?;
+    cluster.kill_nine(victim)?;
+    let data_dir = cluster.node(victim)?.data_dir.clone();
+    flip_a_bit(&data_dir)?;
+    cluster.start_node(victim)?;
+    until(&cluster, "/api/admin/cluster", |_| {
+        data_dir.join("store/damage").exists()
+    })
+    .await?;
+    // If a compaction has found it, the node exits, and its supervisor starts it again.
+    cluster.kill_nine(victim)?;
+    cluster.start_node(victim)?;
     until_condition(&cluster, "replica_damaged").await?;
     let verified = cluster.admin("/api/admin/shards/1/digests").await?;
     ensure!(

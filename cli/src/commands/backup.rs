@@ -23,6 +23,7 @@ use crate::progress::Progress;
 use crate::roles::rebuild::NewCluster;
 pub(crate) use create::{in_background, interval};
 pub(crate) use encryption::IdentityArgs;
+pub(crate) use follow::stop::finish;
 use location::Location;
 use manifest::Found;
 use report::{describe, summary};

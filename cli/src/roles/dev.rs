@@ -233,7 +233,7 @@ async fn serve(args: Args, settings: settings::Settings) -> Result<()> {
     }
     node.set_federation_verify_interval(settings.verify_interval);
     node.set_federation_listen(args.federation_listen.unwrap_or(args.listen));
-    let (running, channel) = home.serve(node, &tasks).await?;
+    let (running, channel) = home.serve(node, tasks.stopping(), &tasks).await?;
 
     let mut bootstrap = home.bootstrap(channel.clone(), &*clock);
     bootstrap.operator(&claimed.dir.operator_key(), "dev").await?;

@@ -9,6 +9,7 @@ use hyper_util::rt::TokioIo;
 use tokio::net::{UnixListener, UnixStream};
 use tokio_stream::StreamExt as _;
 use tokio_stream::wrappers::UnixListenerStream;
+use tokio_util::sync::CancellationToken;
 use tonic::transport::{Channel, Endpoint, Server, Uri};
 use waggle_client::failure::{self, Failure};
 use waggle_config::runtime::tasks::{Kind, Tasks};
@@ -30,15 +31,15 @@ fn is_trusted(stream: &UnixStream, owner: u32) -> bool {
 }
 
 /// The caller holds the lock of the directory.
-pub(super) fn serve(dir: &Path, node: &Node, tasks: &Tasks) -> Result<()> {
+pub(super) fn serve(dir: &Path, node: &Node, until: CancellationToken, tasks: &Tasks) -> Result<()> {
     let (address, owner) = (address(dir)?, dir.metadata()?.uid());
     let _ = std::fs::remove_file(&address);
     let incoming = UnixListenerStream::new(UnixListener::bind(&address)?);
     let incoming = incoming.filter(move |stream| stream.as_ref().is_ok_and(|stream| is_trusted(stream, owner)));
-    let (server, stopping) = (Server::builder().add_routes(node.services()), tasks.stopping());
+    let server = Server::builder().add_routes(node.services());
     tasks.spawn(Kind::Service, "backup socket", async move {
         if let Err(error) = server
-            .serve_with_incoming_shutdown(incoming, stopping.cancelled_owned())
+            .serve_with_incoming_shutdown(incoming, until.cancelled_owned())
             .await
         {
             tracing::error!(%error, "the socket for backups closed");

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result};
+use tokio_util::sync::CancellationToken;
 use tonic::transport::Channel;
 use waggle_config::identity;
 use waggle_config::limits::RPC_BYTES_MAX;
@@ -58,10 +59,15 @@ impl Home {
         }
     }
 
-    /// Serves a started node to this process and to `waggle backup create`.
-    pub(super) async fn serve(&self, node: Node, tasks: &Tasks) -> Result<(RunningNode, Channel)> {
+    /// Serves a started node to this process and `until` then to `waggle backup create`.
+    pub(super) async fn serve(
+        &self,
+        node: Node,
+        until: CancellationToken,
+        tasks: &Tasks,
+    ) -> Result<(RunningNode, Channel)> {
         node.finalize_if_alone().await.context("upgrade the data format")?;
-        if let Err(error) = super::local_socket::serve(self.claimed.dir.root(), &node, tasks) {
+        if let Err(error) = super::local_socket::serve(self.claimed.dir.root(), &node, until, tasks) {
             tracing::warn!("`waggle backup create` cannot reach this server: {error:#}");
         }
         let (channel, incoming) = channel::in_memory();

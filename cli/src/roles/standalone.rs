@@ -103,7 +103,8 @@ async fn serve(
     let (public, admin) = gateway::listeners(config, &clock, &tasks)?;
     let admin_scheme = if admin.tls.is_some() { "https" } else { "http" };
     let node = start_node(args, home, node_config, &clock).await?;
-    let (running, channel) = home.serve(node, &tasks).await?;
+    let drained = CancellationToken::new();
+    let (running, channel) = home.serve(node, drained.clone(), &tasks).await?;
     home.bootstrap(channel.clone(), &*clock)
         .operator(&dir.operator_key(), config.environment())
         .await?;
@@ -130,7 +131,6 @@ async fn serve(
         conformance: false,
     };
     let gateway = gateway::configure(Gateway::bind(options).await?, config, &tasks)?;
-    let drained = CancellationToken::new();
     metrics_listener::serve(config.metrics(), gateway.monitoring_routes(), drained.clone(), &tasks).await?;
     let link = first_link(args, home, config, (&gateway, channel), &*clock).await?;
 
@@ -164,6 +164,7 @@ async fn serve(
     }
 
     gateway.serve(tasks.stopping()).await?;
+    tokio::task::spawn_blocking(crate::commands::backup::finish).await?;
     drained.cancel();
     running.end(&tasks).await?;
     dev::ended_well(&tasks)

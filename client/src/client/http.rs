@@ -60,7 +60,11 @@ pub(crate) fn unreachable(url: &str, cause: &dyn std::error::Error) -> Failure {
 
 /// What to do about a connection that failed in TLS or at a proxy, by the innermost error. None: neither is the cause.
 pub(crate) fn tls_advice(cause: &str) -> Option<&'static str> {
-    const ADVICE: [(&str, &str); 8] = [
+    const ADVICE: [(&str, &str); 9] = [
+        (
+            "CaUsedAsEndEntity",
+            "the server's certificate is marked as a CA; make a self-signed one with `-addext basicConstraints=critical,CA:FALSE`",
+        ),
         (
             "proxy authorization required",
             "your proxy wants a password: set HTTPS_PROXY=http://USER:PASSWORD@HOST:PORT, and run `waggle connect URL` again to save it",

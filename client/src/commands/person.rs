@@ -231,7 +231,15 @@ pub fn run(verb: &Verb) -> Result<()> {
             return common.output.show(&response, || outcome.to_owned());
         }
         Verb::List(_) => {
-            let (response, people) = list(&client, tenant)?;
+            let (response, mut people) = list(&client, tenant)?;
+            // A gateway of an earlier release has no such route.
+            let team = client
+                .get(&format!("/api/admin/team?tenant_id={tenant}"))
+                .unwrap_or_default();
+            let promoted = team["administrators"].as_array().map(Vec::as_slice).unwrap_or_default();
+            for person in people.iter_mut().filter(|person| promoted.contains(&json!(person.id))) {
+                "administrator".clone_into(&mut person.kind);
+            }
             return common.output.show(&response, || people_table(&people));
         }
         Verb::Add(Add {

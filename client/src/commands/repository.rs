@@ -25,7 +25,7 @@ pub enum Verb {
 #[derive(clap::Args)]
 pub struct Names {
     /// Such as github.com/acme/api or 'github.com/acme/*'.
-    #[arg(required = true)]
+    #[arg(required = true, value_parser = name)]
     names: Vec<String>,
     #[command(flatten)]
     common: Common,
@@ -34,8 +34,10 @@ pub struct Names {
 #[derive(clap::Args)]
 pub struct Rename {
     /// The name under which the memory is stored.
+    #[arg(value_parser = name)]
     old: String,
     /// The name that the repository has now.
+    #[arg(value_parser = name)]
     new: String,
     #[command(flatten)]
     common: Common,
@@ -45,6 +47,14 @@ pub struct Rename {
 struct Team {
     repositories: Option<Vec<String>>,
     aliases: Vec<String>,
+}
+
+/// A project's name, also from the address of a clone.
+fn name(text: &str) -> Result<String, String> {
+    if !text.contains(':') {
+        return Ok(text.trim_end_matches('/').trim_end_matches(".git").to_owned());
+    }
+    crate::project::Project::name_of_remote(text).ok_or_else(|| "give a name such as github.com/acme/api".to_owned())
 }
 
 pub fn run(verb: &Verb) -> Result<()> {

@@ -19,7 +19,12 @@ pub struct Args {
 }
 
 pub fn run(args: &Args) -> Result<()> {
-    let client = args.client.public()?;
+    // Somebody may have signed in only with `waggle login --admin`.
+    let client = args.client.public().or_else(|error| {
+        let administrator = args.client.admin().ok().filter(|_| !args.claim).ok_or(error);
+        administrator
+            .inspect(|_| crate::output::print_error("This sign-in is only for administration; your agents have none."))
+    })?;
     let response = if args.claim {
         client.post("/api/me/claim", &json!({}))?
     } else {

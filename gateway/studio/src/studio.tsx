@@ -18,7 +18,7 @@ import { People } from "./people/People.tsx";
 import { Project } from "./project/Project.tsx";
 import { Search } from "./search/Search.tsx";
 import { loadTeam } from "./team/api.ts";
-import { FIRST_ADMINISTRATOR, Setup } from "./team/Setup.tsx";
+import { FIRST_ADMINISTRATOR, Restored, Setup } from "./team/Setup.tsx";
 import { Transfer } from "./transfer/Transfer.tsx";
 import { Trash } from "./trash/Trash.tsx";
 import { useLoad } from "./ui/async.ts";
@@ -77,11 +77,14 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
     ).data;
     const pages = isAdministrator ? [...PAGES, PEOPLE] : PAGES;
     const more = isAdministrator ? [...MORE_PAGES, OVERVIEW] : MORE_PAGES;
-    const isNew = team?.repositories === null && names?.length === 1 && names[0]?.name === FIRST_ADMINISTRATOR;
+    const isFirst = me?.person?.name === FIRST_ADMINISTRATOR && team?.administrators.length === 1;
+    const start = isFirst && names && (names.length > 1 ? "restored" : team.repositories === null && "setup");
     useEffect(() => {
-        if (isNew && !route.page) navigate({ page: "setup" });
-    }, [isNew, route.page]);
-    const page = [...pages, ...more, { id: "setup" }].find(({ id }) => id === pageOf(route))?.id ?? "project";
+        if (start && !route.page) navigate({ page: start });
+    }, [start, route.page]);
+    const page =
+        [...pages, ...more, { id: "setup" }, { id: "restored" }].find(({ id }) => id === pageOf(route))?.id ??
+        "project";
     const workspace = useMemo(() => {
         const changed = (message: string) => {
             setToast(message);
@@ -158,6 +161,7 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
                 {page === "activity" && <Conversations key={project} route={route} title="Activity" />}
                 {page === "search" && <Search query={route.q ?? ""} />}
                 {page === "setup" && me?.person && <Setup own={me.person} />}
+                {page === "restored" && me?.person && <Restored own={me.person} />}
                 {page === "graph" && <Explore route={route} />}
                 {page === "memories" && (
                     <Memories key={project} selected={route.memory} total={stats.data?.total_nodes} />

@@ -60,7 +60,8 @@ async function inspect(page: Page, name: string): Promise<void> {
             await page.emulateMedia({ colorScheme });
             await expect(page.locator("html")).toHaveAttribute("data-theme", colorScheme);
             const path = join(process.env.SCREENSHOTS ?? "", `${name}-${width}-${colorScheme}.png`);
-            await page.screenshot({ path, style: ".toast { display: none }" });
+            await expect(page.locator(".toast")).toBeEmpty({ timeout: 10_000 });
+            await page.screenshot({ path });
         }
     }
 }
@@ -165,7 +166,7 @@ test("a lead sets up a team and does the daily jobs", async ({ page, browser }) 
         await test.step("find who decided something", async () => {
             await search("which library draws the legend");
             const match = results(page).filter({ hasText: "Whole conversation" }).filter({ hasText: "plotly" }).first();
-            await expect(match).toContainText("Ben: no, too heavy");
+            await expect(match).toContainText("Ben:no, too heavy");
             await inspect(page, "search");
         });
 

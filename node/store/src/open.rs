@@ -62,8 +62,14 @@ impl Database {
             detail: error.into_string(),
         };
         let cache = block_cache(options.block_cache_bytes);
-        let families = Family::ALL
-            .map(|family| ColumnFamilyDescriptor::new(family.name(), family_options(family, options, &cache)));
+        let damage = Damage::load(directory.path());
+        // A compaction that meets a corrupt block stops all writes, and would do so after every start.
+        let is_corrupt = damage.all().values().any(|cause| cause.contains("Corruption"));
+        let families = Family::ALL.map(|family| {
+            let mut options = family_options(family, options, &cache);
+            options.set_disable_auto_compactions(is_corrupt);
+            ColumnFamilyDescriptor::new(family.name(), options)
+        });
         let rocks_options = database_options(options, fresh).map_err(failed)?;
         if !fresh {
             make_room(&directory, options);
@@ -74,7 +80,7 @@ impl Database {
             rocks,
             #[cfg(feature = "planted-bugs")]
             syncs: crate::planted::Syncs::open(directory.path()).expect("open the mark of syncs"),
-            damage: Damage::load(directory.path()),
+            damage,
             row_sums: RowSums::default(),
             directory,
             identity,

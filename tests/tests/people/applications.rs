@@ -75,7 +75,7 @@ async fn health_and_stored_facts_outlast_chat_in_another_language() -> Result<()
         say(
             &shop,
             USER,
-            &format!("Ich besitze ein Gemälde von Pier {number}. Stell den Wecker auf {number} Uhr."),
+            &format!("Ich besitze ein Gemälde von Pier {number}. Bitte storniere den Wecker."),
         )
         .await?;
     }

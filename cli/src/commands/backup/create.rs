@@ -92,7 +92,7 @@ pub(crate) fn in_background(data: &std::path::Path, to: &str, options: &[String]
     let args = <Line as clap::Parser>::try_parse_from(fixed.iter().chain(options))?.args;
     Location::open(to, true)?;
     Ok(move || {
-        while let Err(error) = run(&args) {
+        while let Err(error) = create(&args) {
             tracing::error!("continuous backup failed, and is tried again: {error:#}");
             #[expect(clippy::disallowed_methods, reason = "a schedule waits for a time")]
             std::thread::sleep(Duration::from_secs(60));
@@ -101,6 +101,13 @@ pub(crate) fn in_background(data: &std::path::Path, to: &str, options: &[String]
 }
 
 pub(super) fn run(args: &Args) -> Result<()> {
+    if args.follow.is_some_and(|when| when != When::Never) {
+        follow::stop::on_signals()?;
+    }
+    create(args)
+}
+
+fn create(args: &Args) -> Result<()> {
     // A backup holds every tenant's text.
     rustix::process::umask(rustix::fs::Mode::from_raw_mode(0o077));
     let may_follow = args.follow.is_some_and(|when| when != When::Never);

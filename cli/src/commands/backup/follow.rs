@@ -5,6 +5,7 @@
 
 mod keep;
 mod log;
+pub(super) mod stop;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -44,6 +45,9 @@ pub(crate) fn run(settings: &Settings<'_>) -> ! {
         let mut retry = Retry::new(settings.every);
         let mut is_replaced = Arc::new(AtomicBool::new(false));
         loop {
+            while stop::is_asked() {
+                std::thread::park();
+            }
             let Taken {
                 log,
                 reader,

@@ -43,7 +43,7 @@ pub(super) fn check(client: &Client) -> Option<Check> {
             format!(
                 "{other} of {total} sampled texts are not English, and the built-in model finds those only by keyword"
             ),
-            "install the multilingual model on the server, as `waggle explain models` describes",
+            "install paraphrase-multilingual-MiniLM-L12-v2 on the server, and name it in embedding.model",
         )
     })
 }

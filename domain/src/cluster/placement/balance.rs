@@ -83,6 +83,8 @@ struct Place<'a> {
     zone: &'a str,
     weight: u32,
     held: usize,
+    /// Its load with one more replica.
+    load_after: u64,
     /// It can give a replica away, or get one.
     is_stable: bool,
     is_able: bool,
@@ -105,6 +107,7 @@ impl<'a> Places<'a> {
                     zone: &node.zone,
                     weight: node.weight,
                     held: 0,
+                    load_after: 0,
                     is_stable: is_active && health.answers(),
                     is_able: is_active && health == Health::Able,
                 };
@@ -116,17 +119,22 @@ impl<'a> Places<'a> {
                 place.held += 1;
             }
         }
+        for place in nodes.values_mut() {
+            place.load_after = load(place.held + 1, place.weight);
+        }
         Self { placement, nodes }
     }
 
     fn best_move(&self, wanted: usize) -> Option<(Gain, ShardId, NodeId)> {
         let shards = self.placement.shards.iter();
         let complete = shards.filter(|shard| shard.replicas.len() == wanted);
-        complete.filter_map(|shard| self.best_of(shard)).max()
+        let mut able: Vec<_> = self.nodes.iter().filter(|(_, place)| place.is_able).collect();
+        able.sort_by_key(|(_, place)| place.load_after);
+        complete.filter_map(|shard| self.best_of(shard, &able)).max()
     }
 
-    /// The best node for a replica of this shard that lies elsewhere.
-    fn best_of(&self, shard: &ShardPlacement) -> Option<(Gain, ShardId, NodeId)> {
+    /// The best node for a replica of this shard that lies elsewhere. `able` has the least loaded nodes first.
+    fn best_of(&self, shard: &ShardPlacement, able: &[(&NodeId, &Place<'_>)]) -> Option<(Gain, ShardId, NodeId)> {
         let holders: Vec<&Place<'_>> = shard
             .replicas
             .iter()
@@ -137,10 +145,14 @@ impl<'a> Places<'a> {
         }
         let in_zone = |zone: &str| holders.iter().filter(|holder| holder.zone == zone).count();
         let is_holder = |node: NodeId| shard.replicas.iter().any(|replica| replica.node == node);
-        let free = self
-            .nodes
+        // A shard that has no zone twice gains only from a node that would bear less.
+        let has_zone_twice = holders.iter().any(|holder| in_zone(holder.zone) > 1);
+        let heaviest = holders.iter().map(|holder| load(holder.held, holder.weight)).max()?;
+        let useful = able
             .iter()
-            .filter(|(node, place)| place.is_able && !is_holder(**node));
+            .copied()
+            .take_while(|(_, place)| has_zone_twice || place.load_after < heaviest);
+        let free = useful.filter(|(node, _)| !is_holder(**node));
         let moves = free.flat_map(|(node, place)| {
             holders.iter().filter_map(move |from| {
                 let (gains, loses) = (
@@ -148,11 +160,16 @@ impl<'a> Places<'a> {
                     in_zone(from.zone) == 1 && from.zone != place.zone,
                 );
                 // With the replica, the other node still bears less than this one did: so the moves end.
-                let (before, after) = (load(from.held, from.weight), load(place.held + 1, place.weight));
+                let (before, after) = (load(from.held, from.weight), place.load_after);
                 let is_better = (gains && !loses) || (gains == loses && after < before);
                 let lighter = before.saturating_sub(load(place.held, place.weight));
-                let gain = (gains && !loses, lighter, score(shard.shard, *node));
-                is_better.then_some((gain, shard.shard, *node))
+                is_better.then(|| {
+                    (
+                        (gains && !loses, lighter, score(shard.shard, *node)),
+                        shard.shard,
+                        *node,
+                    )
+                })
             })
         });
         moves.max()

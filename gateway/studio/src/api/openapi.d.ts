@@ -8,19 +8,23 @@
 // af24fd929fe383f5 dedup_candidates
 // 112671c33b1ead4b empty_trash
 // e331d4380cbd7ed8 end_grant
+// 00ac3fa8943c49da erase
 // 62426016739897cc get_approval
 // 1f4de411b32d173c get_cluster
 // 3d15bc6345251e67 get_edge
 // bf45f0ad29bde4ba get_me
 // 1c9a54e99c979fa8 get_node
 // 5af9e19420674548 get_node_history
-// d71699ea5c64dcc5 get_page
+// dbf60f5a7acf928f get_page
 // 6da1e767bc3c18a1 get_stats
+// 3a47e3855db5e8f7 get_team
 // a8da51e2adab05ec get_usage
 // f5ae5481299edbd7 handoff
 // 7ad7c60f6f57252b import_file
+// 747a98e14e1cf0e8 invite
 // 9b89de51a2cd7c52 list_approvals
 // 82b081c8a62db1c7 list_audit_events
+// cac69d1cec9d4fe4 list_conditions
 // 02501d69f7faaf75 list_conflicts
 // 5aec9eef8d9477ef list_context_scopes
 // 3a5034e6905748e2 list_grants
@@ -38,10 +42,11 @@
 // 2b5bccbbb4ca993d prime_context
 // 8441bcdfe769caa7 query_graph
 // cbf27528e262029a read_audit_chain
-// 9d527cce6d576a39 recall_for_prompt
+// a773373e66a7e0ab recall_for_prompt
 // c1dd722a900dbf5b remove_person
 // 5519dfba553d8841 resolve_conflict
 // 6df75b80bbb1370b restore_trash
+// 96f18e8e67bc2a63 show_recalled
 // b802c632faecc61f store_edge
 // 0ca6e8352a8e2a50 store_node
 // 733299c1d711e0e7 update_person
@@ -94,6 +99,54 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/admin/cluster/conditions": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get: operations["list_conditions"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/admin/erasures": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post: operations["erase"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/admin/invitations": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post: operations["invite"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/admin/keys": {
         parameters: {
             query?: never;
@@ -118,6 +171,22 @@ export interface paths {
             cookie?: never;
         };
         get: operations["list_sites"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/admin/team": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get: operations["get_team"];
         put?: never;
         post?: never;
         delete?: never;
@@ -430,6 +499,22 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/recalled": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post: operations["show_recalled"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/tools/canonicalize_node": {
         parameters: {
             query?: never;
@@ -726,6 +811,7 @@ export interface components {
             lines: components["schemas"]["ContextLine"][];
             others?: components["schemas"]["ContextLine"][];
             readers?: string;
+            records_recalled?: boolean;
             sections?: string[];
             warnings?: string[];
         };
@@ -898,6 +984,15 @@ export interface components {
             replication: number;
             shards: components["schemas"]["ShardStatus"][];
         };
+        Condition: {
+            message: string;
+            name: string;
+            remedy: string;
+            severity: components["schemas"]["Severity"];
+        };
+        Conditions: {
+            conditions: components["schemas"]["Condition"][];
+        };
         Conflict: {
             edge_id: string;
             reason?: string;
@@ -945,6 +1040,7 @@ export interface components {
             branch?: string;
             commit?: string;
             content: string;
+            everywhere?: boolean;
             evidence_count?: number;
             files?: string[];
             node_id?: string;
@@ -1044,6 +1140,20 @@ export interface components {
         EntryError: {
             error: string;
             error_code: string;
+        };
+        ErasedPage: {
+            dry_run: boolean;
+            evidence: number;
+            links: number;
+            memories: number;
+            next: string | null;
+            residue?: {
+                [key: string]: number;
+            } | null;
+            review?: string[];
+            sessions: number;
+            tenant_id: string;
+            turns: number;
         };
         Error: {
             current_version?: number;
@@ -1229,6 +1339,13 @@ export interface components {
             period_from?: string | null;
             period_to?: string | null;
             words?: string[];
+        };
+        Invitation: {
+            expires_at: string;
+            invitation: string;
+            key_id: string;
+            link?: string | null;
+            tenant_id: string;
         };
         Invited: {
             addresses: string[];
@@ -1638,6 +1755,7 @@ export interface components {
             name: string;
             version: string;
         };
+        Severity: "critical" | "warning";
         ShardStatus: {
             leader: number | null;
             replicas: components["schemas"]["ReplicaStatus"][];
@@ -1751,6 +1869,12 @@ export interface components {
         };
         Subject: components["schemas"]["Node"] | components["schemas"]["Tombstone"] | {
             id: string;
+        };
+        Team: {
+            administrators: string[];
+            aliases: string[];
+            repositories: string[] | null;
+            tenant_id: string;
         };
         TenantPage: {
             next?: string | null;
@@ -1996,6 +2120,118 @@ export interface operations {
             };
         };
     };
+    list_conditions: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Conditions"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Error"];
+                };
+            };
+        };
+    };
+    erase: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    after?: string | null;
+                    author?: string | null;
+                    dry_run?: boolean;
+                    memory_id?: string | null;
+                    pattern?: string | null;
+                    project?: string;
+                    session_id?: string | null;
+                    tenant_id?: string;
+                    text?: string | null;
+                    whole_project?: string | null;
+                };
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ErasedPage"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Error"];
+                };
+            };
+        };
+    };
+    invite: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    created_by?: string;
+                    expires_at?: string | null;
+                    expires_in_days?: number | null;
+                    name?: string;
+                    permissions?: string[] | null;
+                    person?: string | null;
+                    restore?: boolean;
+                    scopes?: ("graph:read" | "graph:write" | "admin:read" | "admin:write")[];
+                    service?: boolean;
+                    tenant_id?: string;
+                    unlimited?: boolean;
+                };
+            };
+        };
+        responses: {
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Invitation"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Error"];
+                };
+            };
+        };
+    };
     list_keys: {
         parameters: {
             query?: {
@@ -2086,6 +2322,35 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Result"] | null;
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Error"];
+                };
+            };
+        };
+    };
+    get_team: {
+        parameters: {
+            query?: {
+                tenant_id?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Team"];
                 };
             };
             default: {
@@ -2781,6 +3046,40 @@ export interface operations {
                     first?: boolean;
                     project?: string;
                     prompt: string;
+                };
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AgentContext"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Error"];
+                };
+            };
+        };
+    };
+    show_recalled: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    handles: string[];
+                    project?: string;
                 };
             };
         };

@@ -66,7 +66,14 @@ function Byline({ line }: { line: Line }) {
     return (
         <span class="badges">
             <span>
-                {date} · by {speaker ? <Author id={speaker} /> : <Author id={line.author} person={line.person} />}
+                {date} · by{" "}
+                {speaker ? (
+                    <Author id={speaker} />
+                ) : line.origin === "curated" ? (
+                    <Author id={line.author} person={line.person} />
+                ) : (
+                    "you"
+                )}
             </span>
             {labels
                 .filter((label) => !label.startsWith("by "))

@@ -119,7 +119,7 @@ function Message({ turn, onDelete }: { turn: Turn; onDelete?: () => void }) {
             {role === "user" || role === "assistant" ? (
                 <Markdown text={text} />
             ) : (
-                <details>
+                <details hidden={text === "Activity:"}>
                     <summary>{shorten(text.slice(0, 400), 100)}</summary>
                     <p class="text">{text}</p>
                 </details>

@@ -165,8 +165,8 @@ function Following({ turn: { role, author, person, text = "" }, isEnd }: { turn:
                     "Program"
                 )}
                 :
-            </strong>{" "}
-            {shorten(text, FOLLOWING_CHARACTERS)}
+            </strong>
+            <Markdown text={shorten(text, FOLLOWING_CHARACTERS)} />
         </li>
     );
 }

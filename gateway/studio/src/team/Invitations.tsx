@@ -1,11 +1,26 @@
 import { useState } from "preact/hooks";
 import type { Person } from "../api/types.ts";
+import { useLoad } from "../ui/async.ts";
 import { Dialog, FormDialog } from "../ui/Dialog.tsx";
 import { TextField } from "../ui/fields.tsx";
 import { useWorkspace } from "../workspace.ts";
 import { GATEWAY_URL, invite, type Invited } from "./api.ts";
 
+const hasDownloads = async () => (await fetch(`${GATEWAY_URL}/downloads/SHA256SUMS`)).ok;
+
 export function ConnectCommands() {
+    const { data, loading } = useLoad(hasDownloads);
+    if (loading) return null;
+    if (!data) {
+        return (
+            <>
+                <code class="secret">waggle connect {GATEWAY_URL}</code>
+                <p class="muted">
+                    This server does not hand out the program waggle yet. Its operator can add it with --downloads.
+                </p>
+            </>
+        );
+    }
     return (
         <>
             <code class="secret">curl -fsS {GATEWAY_URL}/install.sh | sh</code>
@@ -20,7 +35,7 @@ export function Links({ invited }: { invited: Invited[] }) {
             <p>Send each link privately. It works once, within seven days, and is shown only now.</p>
             <ul class="stack" aria-label="Invitations">
                 {invited.map(({ name, link }) => (
-                    <li key={link}>
+                    <li key={link} class="stack">
                         <strong>{name}</strong>
                         <code class="secret">{link}</code>
                     </li>

@@ -1,18 +1,82 @@
 // The first administrator's one page.
 import { useState } from "preact/hooks";
-import { request } from "../api/client.ts";
+import { patiently, request } from "../api/client.ts";
 import type { PersonName } from "../api/types.ts";
-import { personPath } from "../people/load.ts";
-import { useAction } from "../ui/async.ts";
-import { TextField } from "../ui/fields.tsx";
+import { loadPeople, personPath } from "../people/load.ts";
+import { useAction, useLoad } from "../ui/async.ts";
+import { SelectField, TextField } from "../ui/fields.tsx";
 import { ErrorNotice } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
-import { invite, repositoryName, setRepositories, splitLines, type Invited } from "./api.ts";
+import { invite, repositoryName, setAdministrator, setRepositories, splitLines, type Invited } from "./api.ts";
 import { ConnectCommands, Links } from "./Invitations.tsx";
 import { RepositoriesField } from "./Repositories.tsx";
 
 /** The name that `waggle standalone` gives them. */
 export const FIRST_ADMINISTRATOR = "Administrator";
+
+/** No sign-in survives a restore, so its first administrator invites the listed people again, and themselves among them. */
+export function Restored({ own }: { own: PersonName }) {
+    const people = useLoad(loadPeople);
+    const [chosen, setChosen] = useState("");
+    const [done, setDone] = useState<{ link: string; invited: Invited[] }>();
+    const action = useAction();
+    const listed =
+        people.data?.people.filter(({ id, kind, removed_at }) => id !== own.id && kind === "person" && !removed_at) ??
+        [];
+    const save = async () => {
+        if (!chosen) throw new Error("Choose your name.");
+        await setAdministrator(chosen, true);
+        const all = [];
+        for (const { id, name } of listed) all.push({ id, ...(await patiently(() => invite(name, id))) });
+        setDone({
+            link: all.find(({ id }) => id === chosen)?.link ?? "",
+            invited: all.filter(({ id }) => id !== chosen),
+        });
+    };
+    return (
+        <main class="page">
+            <h1>Bring your team back</h1>
+            <section class="card stack">
+                {done ? (
+                    <>
+                        <Links invited={done.invited} />
+                        <p>
+                            When you have copied them, <a href={done.link}>continue under your own name</a>. Under
+                            People, then remove “{own.name}” and promote the other administrators again.
+                        </p>
+                    </>
+                ) : (
+                    <>
+                        <p>
+                            A restore ends every sign-in and promotion. Say who you are, and everybody gets a new link
+                            to their own memory.
+                        </p>
+                        <SelectField
+                            label="Your name"
+                            options={Object.fromEntries([
+                                ["", "Choose"] as const,
+                                ...listed.map(({ id, name }) => [id, name] as const),
+                            ])}
+                            value={chosen}
+                            onChange={setChosen}
+                        />
+                        <ErrorNotice error={action.error ?? people.error} />
+                        <div class="row end">
+                            <button
+                                type="button"
+                                class="primary"
+                                aria-disabled={action.busy}
+                                onClick={() => action.run(save)}
+                            >
+                                Invite everybody again
+                            </button>
+                        </div>
+                    </>
+                )}
+            </section>
+        </main>
+    );
+}
 
 export function Setup({ own }: { own: PersonName }) {
     const { changed } = useWorkspace();

@@ -13,7 +13,7 @@ use waggle_domain::graph::memory::{Memory, PASTED, State, TurnSpan};
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::curation::is_extracted;
 use waggle_language::deleted::without_deleted;
-use waggle_language::standing::{Score, by_subject};
+use waggle_language::standing::{Score, by_subject, own_sentences};
 
 use super::candidates::{self, Candidate, Class, Weights};
 use super::quotes::{Quote, is_curated_turn};
@@ -27,6 +27,8 @@ const LINES_MAX: usize = 150;
 const HEALTH_LINES_MAX: usize = LINES_MAX / 3;
 /// Statements that are read in the search for the lines of one list.
 const READS_MAX: usize = 2_000;
+/// Log odds above which facts are equally certain, so that the newest come first.
+const CERTAIN: f32 = 3.0;
 /// What a line costs beside its text.
 const LINE_OVERHEAD_BYTES: usize = 20;
 
@@ -103,7 +105,7 @@ pub fn profile(source: Source<'_>, request: &Request) -> Vec<ProfileLine> {
     let mut others: Vec<ProfileLine> = stored.take(LINES_MAX).collect();
     let said = reader.best(
         said.into_iter().filter(is_fact),
-        |score| score.fact,
+        |score| score.fact.min(CERTAIN),
         LINES_MAX - others.len(),
     );
     others.extend(with_changes(said));
@@ -175,6 +177,19 @@ impl Reader<'_> {
             && has(memory, "speaker:user")
             && !has(memory, PASTED)
             && self.is_users(&memory.author)
+            && self.is_in_own_words(memory)
+    }
+
+    /// True also if its turns are gone.
+    fn is_in_own_words(&self, memory: &Memory) -> bool {
+        let rows = self.source.rows;
+        let is_own = |span: TurnSpan| {
+            let overlaps = |range: &Range<usize>| (span.start as usize) < range.end && range.start < span.end as usize;
+            rows.turn(span.turn)
+                .is_none_or(|turn| own_sentences(&turn.text).iter().any(overlaps))
+        };
+        let evidence = evidence_of(rows, memory);
+        evidence.is_empty() || evidence.into_iter().any(|evidence| evidence.turn.is_none_or(is_own))
     }
 
     /// In a team's project, "I" is the reader alone.

@@ -4,11 +4,9 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::ops::Range;
 use std::sync::{Arc, LazyLock};
 
-use unicode_segmentation::UnicodeSegmentation as _;
 use waggle_domain::base::id::Item;
 use waggle_domain::state::tables::typed::TenantRows;
-use waggle_language::quotation::{is_mostly_kept, unquoted};
-use waggle_language::standing::{Score, continues};
+use waggle_language::standing::{Score, own_sentences};
 
 use super::quotes::MESSAGE_BYTES_MAX;
 use crate::index::{Items, Statement};
@@ -48,7 +46,11 @@ pub(super) fn words(text: &str) -> String {
     let words = lower
         .split(|c: char| !c.is_alphanumeric())
         .filter(|word| !word.is_empty());
-    words.flat_map(|word| [" ", word]).chain([" "]).collect()
+    words
+        .flat_map(|word| [" ", word])
+        .chain([" "])
+        .collect::<String>()
+        .replace(" i m ", " i am ")
 }
 
 /// `None` if the item cannot be read.
@@ -74,25 +76,4 @@ fn read(rows: TenantRows<'_>, item: Item) -> Option<Arc<[Statement]>> {
         Some(statement(&text, range, score))
     });
     Some(facts.collect())
-}
-
-/// The sentences of a message that are neither quoted nor pasted.
-fn own_sentences(text: &str) -> Vec<Range<usize>> {
-    let mut ranges: Vec<Range<usize>> = Vec::new();
-    for (start, sentence) in text
-        .split_sentence_bound_indices()
-        .filter(|(_, sentence)| !sentence.trim().is_empty())
-    {
-        let end = start + sentence.trim_end().len();
-        match ranges
-            .last_mut()
-            .filter(|last| continues(&text[(**last).clone()], sentence))
-        {
-            Some(last) => last.end = end,
-            None => ranges.push(start..end),
-        }
-    }
-    let own = unquoted(text);
-    ranges.retain(|range| is_mostly_kept(&own, range.clone()));
-    ranges
 }

@@ -229,9 +229,9 @@ impl<'a> Log<'a> {
 
     /// Runs until a newer base has replaced this one. `needs_base` is told why if this log can no longer restore new moments.
     pub(super) fn follow(mut self, mut reader: ShardReader, is_replaced: &AtomicBool, needs_base: &SyncSender<String>) {
-        let (mut checked_at, mut has_failed) = (Instant::now(), false);
+        let (mut checked_at, mut has_failed, _following) = (Instant::now(), false, super::stop::hold());
         loop {
-            let is_last = is_replaced.load(Ordering::Relaxed);
+            let is_last = is_replaced.load(Ordering::Relaxed) || super::stop::is_asked();
             let has_more = self.catch_up(&reader);
             let mut why = self.problem().err().map(|why| why.to_string());
             if checked_at.elapsed() >= HEARTBEAT_EVERY || is_last {
