@@ -223,7 +223,9 @@ impl Process {
         let deadline = Instant::now() + longest;
         loop {
             if let Some(status) = child.try_wait().with_context(|| format!("look after {}", self.name))? {
-                ensure!(status.success(), "{} ended with {status} after SIGTERM", self.name);
+                // A node stops at once when a compaction meets the damage.
+                let is_expected = status.success() || self.is_damaged;
+                ensure!(is_expected, "{} ended with {status} after SIGTERM", self.name);
                 return Ok(());
             }
             if Instant::now() > deadline {
