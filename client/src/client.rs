@@ -9,6 +9,8 @@ mod pages;
 pub(crate) mod recall;
 mod refusal;
 pub(crate) mod sign_in;
+#[cfg(target_os = "linux")]
+mod system_roots;
 mod url;
 
 use std::env;

@@ -87,6 +87,11 @@ impl Network {
 
     /// Adds the saved CAs to the system's, so that a gateway can move to a public certificate.
     pub(super) fn trust(&self, builder: ClientBuilder) -> ClientBuilder {
+        #[cfg(target_os = "linux")]
+        let builder = match super::system_roots::load() {
+            Some(roots) => builder.tls_certs_only(roots),
+            None => builder,
+        };
         let system = self
             .system_ca_file
             .iter()
