@@ -72,6 +72,7 @@ kinds! {
     BACKUP_MISSING = "backup_missing" Warning,
     BACKUP_OLD = "backup_old" Warning,
     ARCHIVE_BEHIND = "archive_behind" Warning,
+    INDEX_BUDGET_LOW = "index_budget_low" Warning,
     GATEWAY_WARNING = "gateway_warning" Warning,
 }
 
@@ -181,6 +182,13 @@ fn of_cluster(cluster: &Cluster<'_>, now: Millis) -> Vec<Condition> {
     }
     for (node, findings) in cluster.findings() {
         all.extend(certificates(&node.to_string(), &findings.certificates, now));
+        if findings.insufficient_index_bytes > 0 {
+            let mebibytes = findings.insufficient_index_bytes >> 20;
+            all.push(INDEX_BUDGET_LOW.with(
+                format!("the recall indexes in use on {node} need more than {mebibytes} MiB, so searches are slower or incomplete"),
+                "raise recall.index_bytes_max on that node, and restart it",
+            ));
+        }
     }
     all.extend(backup(cluster, now));
     let archived_until = cluster.findings().map(|(_, findings)| findings.archived_until).max();

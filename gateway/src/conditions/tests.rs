@@ -76,6 +76,10 @@ fn findings_become_conditions() {
         at(1, |found| found.archived_until = NOW.0 - Millis::DAY),
         ["archive_behind"]
     );
+    assert_eq!(
+        at(1, |found| found.insufficient_index_bytes = 1 << 24),
+        ["index_budget_low"]
+    );
     assert!(at(1, |found| found.last_backup_at = 0).is_empty());
     assert_eq!(at(0, |found| found.last_backup_at = 0), ["backup_missing"]);
     assert_eq!(at(0, |found| found.last_backup_at -= 2 * Millis::DAY), ["backup_old"]);

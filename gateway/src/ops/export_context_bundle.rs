@@ -94,6 +94,7 @@ impl Operation for ExportContextBundle {
             weak_links: self.include_low_confidence_edges,
             ..self.target.describe(cx, Format::Bundle)
         };
+        let mut warnings = Vec::new();
         let (mode, retrieval_mode, hits, turns) = match self.mode {
             Mode::Graph => ("graph", "", None, Vec::new()),
             Mode::Prime => {
@@ -104,6 +105,7 @@ impl Operation for ExportContextBundle {
                     ..Default::default()
                 };
                 let found = cx.send(request).await?;
+                warnings = found.warnings;
                 ("prime", "", Some(found.nodes), found.turns)
             }
             Mode::Query => {
@@ -117,9 +119,11 @@ impl Operation for ExportContextBundle {
                     ..Default::default()
                 };
                 let found = cx.send(request).await?;
+                warnings = found.warnings;
                 ("query", retrieval_mode, Some(found.nodes), found.turns)
             }
         };
+        let cut = Some("index_incomplete").filter(|flag| warnings.iter().any(|warning| warning.starts_with(flag)));
         let (form, format) = match self.format {
             Form::Markdown => (BundleFormat::Markdown, "markdown"),
             Form::Json => (BundleFormat::Json, "json"),
@@ -174,7 +178,7 @@ impl Operation for ExportContextBundle {
                     node_count: bundle.node_count,
                     edge_count: bundle.edge_count,
                     token_estimate: bundle.token_estimate,
-                    truncation_flags: bundle.truncation_flags,
+                    truncation_flags: bundle.truncation_flags.into_iter().chain(cut).collect(),
                     redactions: bundle.redactions,
                     content: contents.next(),
                     content_json: contents.next(),

@@ -7,11 +7,15 @@
 //!
 //! Nothing here reads rows: whoever loads gives a [`Source`]. Dropping the cache loses nothing.
 
+mod budget;
 mod entries;
 mod parts;
+mod scan;
 
 pub use parts::Part;
 use parts::Place;
+use scan::Paged;
+pub use scan::Scan;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -95,10 +99,6 @@ pub struct IndexCache {
     compactions: AtomicU64,
 }
 
-/// Documents of one page of a load: small enough that a writer never waits long for the lock, and that a page of the longest
-/// turns, of 1 MiB each, fits into memory beside everything else.
-const PAGE: usize = 64;
-
 impl IndexCache {
     /// An empty cache for indexes of one model.
     pub fn new(model: &str, dimensions: usize, budget_bytes: usize) -> Self {
@@ -138,10 +138,12 @@ impl IndexCache {
         let of_shard = entries.by_home.range((Home { shard, tenant }, Part::Whole)..);
         let mut used: Vec<(u64, &TenantId)> = of_shard
             .take_while(|((home, _), _)| home.shard == shard)
-            .filter(|((_, part), entry)| *part == Part::Whole && entry.used_at.elapsed() < lately)
+            .filter(|(_, entry)| entry.used_at.elapsed() < lately)
             .map(|((home, _), entry)| (entry.used, &home.tenant))
             .collect();
         used.sort_unstable_by_key(|(at, _)| std::cmp::Reverse(*at));
+        let mut seen = BTreeSet::new();
+        used.retain(|(_, tenant)| seen.insert(*tenant));
         used.into_iter().take(most).map(|(_, tenant)| tenant.clone()).collect()
     }
 
@@ -149,7 +151,7 @@ impl IndexCache {
     /// does yet, else waits for whoever does. Blocks: call it from a thread made for that. A failed load leaves nothing
     /// behind, and the next caller tries again.
     pub fn load<S: Source>(&self, home: &Home, source: &S) -> Result<Handle, S::Error> {
-        self.load_with(&(home.clone(), Part::Whole), source, TenantIndex::new)
+        self.load_with(&(home.clone(), Part::Whole), &Paged(source), TenantIndex::new)
     }
 
     /// As [`Self::load`], for an index with or without vectors. A cached index of the other sort is replaced.
@@ -159,7 +161,11 @@ impl IndexCache {
             self.forget(home);
         }
         if external {
-            self.load_with(&(home.clone(), Part::Whole), source, TenantIndex::without_vectors)
+            self.load_with(
+                &(home.clone(), Part::Whole),
+                &Paged(source),
+                TenantIndex::without_vectors,
+            )
         } else {
             self.load(home, source)
         }
@@ -170,7 +176,7 @@ impl IndexCache {
         (&self.model, self.dimensions)
     }
 
-    fn load_with<S: Source>(
+    fn load_with<S: Scan>(
         &self,
         place: &Place,
         source: &S,
@@ -207,6 +213,7 @@ impl IndexCache {
                             used_at: Instant::now(),
                             bytes: 0,
                             items: 0,
+                            can_be_cut: false,
                             loading: true,
                             missed: BTreeSet::new(),
                             reading: 0,
@@ -240,6 +247,7 @@ impl IndexCache {
             guard.done = true;
             drop(guard);
             self.evict(place);
+            self.drop_if_outgrown(place);
             // Else it was forgotten meanwhile, together with what changed since, or because other rows took the place of those
             // that it was read from.
             if let Some(handle) = caught_up {
@@ -248,25 +256,37 @@ impl IndexCache {
         }
     }
 
-    /// Reads all rows, with the lock of the index given back between pages.
-    fn fill<S: Source>(&self, place: &Place, source: &S, index: &Arc<RwLock<TenantIndex>>) -> Result<(), S::Error> {
-        let mut last: Option<Document> = None;
-        loop {
-            let page = source.page(&place.0.tenant, last.as_ref(), PAGE)?;
-            if page.is_empty() {
-                index.write().shrink();
-                return Ok(());
-            }
+    /// Reads all rows. The index is locked only to add a page that has been analysed.
+    fn fill<S: Scan>(&self, place: &Place, source: &S, index: &Arc<RwLock<TenantIndex>>) -> Result<(), S::Error> {
+        let add = |page: &[Document]| {
+            let mut analyzer = index.read().analyzer();
+            let words: Vec<_> = page.iter().map(|document| analyzer.words(document)).collect();
             let mut writing = index.write();
-            page.iter().for_each(|document| writing.upsert(document));
-            self.count(place, index, &writing);
-            last = page.into_iter().next_back();
+            for (document, words) in page.iter().zip(&words) {
+                writing.upsert_analyzed(document, Some(words));
+            }
+            let bytes = self.count(place, index, &writing);
+            drop(writing);
+            self.evict(place);
+            bytes < self.share_max()
+        };
+        let is_complete = source.scan(&place.0.tenant, &add)?;
+        let mut writing = index.write();
+        writing.shrink();
+        writing.is_cut = !is_complete;
+        let (bytes, mut entries) = (writing.resident_bytes(), self.entries.lock());
+        if !is_complete {
+            entries.note_shortage();
         }
+        if let Some(entry) = Self::own(&mut entries, place, index) {
+            entry.can_be_cut = S::CAN_BE_CUT && bytes <= self.budget_bytes;
+        }
+        Ok(())
     }
 
     /// Reads what changed since the index was filled, under one lock of the index: a search finds all of a change or nothing.
     /// None if the index was forgotten meanwhile.
-    fn catch_up<S: Source>(
+    fn catch_up<S: Scan>(
         &self,
         place: &Place,
         source: &S,
@@ -295,7 +315,7 @@ impl IndexCache {
         }))
     }
 
-    fn count(&self, place: &Place, index: &Arc<RwLock<TenantIndex>>, counted: &TenantIndex) {
+    fn count(&self, place: &Place, index: &Arc<RwLock<TenantIndex>>, counted: &TenantIndex) -> usize {
         let (items, bytes) = (counted.len(), counted.resident_bytes());
         let mut entries = self.entries.lock();
         if let Some(entry) = Self::own(&mut entries, place, index) {
@@ -303,6 +323,7 @@ impl IndexCache {
             let before = std::mem::replace(&mut entry.bytes, bytes);
             entries.bytes = entries.bytes + bytes - before;
         }
+        bytes
     }
 
     /// The entry if it is still the one of this load: a tenant may have been forgotten and begun again meanwhile.
@@ -339,32 +360,6 @@ impl IndexCache {
         });
         drop(entries);
         self.loaded.notify_all();
-    }
-
-    /// Makes room, but never by `keep`, which is in use, nor by one that loads. So one tenant above the budget stays
-    /// alone rather than being built again for each of its queries.
-    fn evict(&self, keep: &Place) {
-        let mut entries = self.entries.lock();
-        if entries.bytes <= self.budget_bytes {
-            return;
-        }
-        let others = entries.by_home.iter();
-        let mut others: Vec<(u64, usize, Place)> = others
-            .filter(|(home, entry)| {
-                *home != keep && !entry.is_busy() && (home.0 != keep.0 || entry.used_at.elapsed() > parts::IDLE_MAX)
-            })
-            .map(|(home, entry)| (entry.used, entry.bytes, home.clone()))
-            .collect();
-        others.sort_unstable_by_key(|(used, ..)| *used);
-        // Small ones a little more than needed: looking at all of them for each new one would cost more than the new one.
-        let spare = self.budget_bytes / 32;
-        for (_, bytes, home) in others {
-            if entries.bytes <= self.budget_bytes && (entries.bytes <= self.budget_bytes - spare || bytes > spare) {
-                break;
-            }
-            entries.remove(&home);
-            self.evictions.fetch_add(1, Ordering::Relaxed);
-        }
     }
 
     /// For metrics.

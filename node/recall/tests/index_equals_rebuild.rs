@@ -1,7 +1,9 @@
 //! I-24: after any history an index answers as one that was built anew from what is left, bit for bit.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
+use parking_lot::RwLock;
 use waggle_domain::base::id::{Item, MemoryId, TurnId};
 use waggle_domain::base::kind::{Confidence, Kind};
 use waggle_domain::base::time::Millis;
@@ -213,4 +215,28 @@ fn a_compaction_changes_no_answer_and_gives_bytes_back() {
     assert_eq!(index.len(), 0);
     assert_same(&mut random, &index, &living);
     assert!(index.resident_bytes() <= before);
+}
+
+#[test]
+fn combined_projects_answer_as_one_index_does() {
+    for seed in 0..12 {
+        let (mut random, mut living) = (Random(seed), BTreeMap::new());
+        let projects = [(); 5].map(|()| Arc::new(RwLock::new(TenantIndex::new("test", 32))));
+        // One stays empty. A memory and the turns that it came from are in the same project.
+        let project_of = |id: [u8; 16]| usize::from(id[7] / 8 % 4);
+        for _ in 0..600 {
+            let mut document = random.document(250);
+            let project = project_of(match document.item {
+                Item::Memory(id) => id.bytes(),
+                Item::Turn(id) => id.bytes(),
+            });
+            document.project_key = format!("p{project}");
+            document.from_turns.retain(|turn| project_of(turn.bytes()) == project);
+            projects[project].write().upsert(&document);
+            living.insert(document.item, document);
+        }
+        let combined = TenantIndex::combining("test", 32, projects.to_vec(), false);
+        assert!(living.keys().all(|item| combined.contains(*item)));
+        assert_same(&mut random, &combined, &living);
+    }
 }

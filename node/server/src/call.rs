@@ -13,10 +13,10 @@ use waggle_domain::state::command::{Command, Request};
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::CallContext;
-use waggle_recall::cache::Part;
 use waggle_shard::{Proposal, Unavailable};
 
 use crate::engine::embed::CacheScope;
+use crate::engine::indexes::{Cover, Reach};
 use crate::engine::{Engine, fitness};
 use crate::error::CallError;
 
@@ -225,21 +225,26 @@ impl Call {
         }
     }
 
-    /// The index that serves a project.
-    pub(crate) async fn part(&self, project_key: &str) -> Result<Part, CallError> {
-        let (tenant, key) = (self.tenant.clone(), project_key.to_owned());
+    /// The indexes that this call needs.
+    pub(crate) async fn cover(&self, reach: Reach) -> Result<Cover, CallError> {
+        let (shard, tenant, permissions) = (self.shard, self.tenant.clone(), self.view());
         self.engine
-            .few_rows(self.shard, move |engine, tables| {
-                engine.part(TenantRows::new(tables, &tenant), &key)
+            .few_rows(shard, move |engine, tables| {
+                engine.cover(shard, TenantRows::new(tables, &tenant), &reach, permissions.as_ref())
             })
             .await
     }
 
-    /// Waits until that index is loaded.
+    /// Waits until they are loaded.
+    pub(crate) async fn warm_for(&self, reach: Reach) -> Result<Cover, CallError> {
+        let cover = self.cover(reach).await?;
+        self.engine.warm(&cover).await?;
+        Ok(cover)
+    }
+
+    /// The same for a project, or for the items without one.
     pub(crate) async fn warm(&self, project_key: &str) -> Result<(), CallError> {
-        self.engine
-            .warm_part(self.shard, &self.tenant, &self.part(project_key).await?)
-            .await
+        self.warm_for(Reach::Project(project_key.to_owned())).await.map(|_| ())
     }
 
     /// Whether this write can look for similar memories. Only the leader is to load an index for it; and a large one
@@ -250,8 +255,8 @@ impl Call {
             // The proposal says why not.
             return Ok(false);
         }
-        let part = self.part(project_key).await?;
-        let warm = self.engine.warm_or_partial(self.shard, &self.tenant, &part);
+        let cover = self.cover(Reach::Project(project_key.to_owned())).await?;
+        let warm = self.engine.warm_or_partial(&cover);
         match tokio::time::timeout(INDEX_WAIT_MAX, warm).await {
             Ok(warmed) => warmed.map(|partial| partial.is_none()),
             Err(_) => Ok(false),

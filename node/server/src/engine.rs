@@ -4,7 +4,7 @@ mod corrupt;
 pub(crate) mod disks;
 pub(crate) mod embed;
 pub(crate) mod fitness;
-mod indexes;
+pub(crate) mod indexes;
 pub(crate) mod indexing;
 pub(crate) mod kept_files;
 pub(crate) mod known;
@@ -125,6 +125,8 @@ pub(crate) struct Engine {
     pub(crate) long_texts: Semaphore,
     /// Recall indexes that are loaded at the same time.
     pub(crate) loads: Arc<Semaphore>,
+    /// Tenants whose projects are being loaded for a search that has stopped waiting.
+    pub(crate) warming: Mutex<BTreeSet<waggle_recall::cache::Home>>,
     /// Exports in progress: each holds a view of the tables, which keeps old rows on disk.
     pub(crate) exports: Places,
     /// Ends the streams that last as long as a connection, so that the server in front can end.

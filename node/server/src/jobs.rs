@@ -4,6 +4,7 @@
 mod expiry;
 mod key_expiry;
 mod late_vectors;
+mod preload;
 mod qdrant;
 pub(crate) mod reembed;
 pub(crate) mod retention;
@@ -29,6 +30,7 @@ use crate::engine::Engine;
 pub(crate) use expiry::{Files, RequestIds};
 pub(crate) use key_expiry::KeyExpiry;
 pub(crate) use late_vectors::LateVectors;
+pub(crate) use preload::{Preload, in_use, is_worth_loading};
 pub(crate) use qdrant::QdrantSync;
 pub use runner::JobStatus;
 pub(crate) use runner::{Board, Job, Round, Scope};

@@ -264,6 +264,7 @@ impl Node {
         jobs.start(cluster::Moves::new(engine()));
         jobs.start(jobs::LateVectors::new(engine(), observer));
         jobs.start(jobs::Sentences(engine()));
+        jobs.start(jobs::Preload::new(engine()));
         jobs.start(jobs::QdrantSync(engine()));
         jobs.start(jobs::RequestIds(engine()));
         jobs.start(jobs::Verification::new(engine()));

@@ -16,6 +16,7 @@ use waggle_recall::index::Filter;
 use crate::call::Call;
 use crate::engine::Engine;
 pub(crate) use crate::engine::embed::passages::meaning_of;
+use crate::engine::indexes::Reach;
 use crate::error::CallError;
 
 /// Below it two memories are not even possible duplicates.
@@ -173,7 +174,9 @@ pub(crate) fn neighbours(
     if vector.model != engine.embedder.model() {
         return None;
     }
-    let index = engine.project_index(shard, rows, project_key).ok()?;
+    let index = engine
+        .index_for(shard, rows.tenant(), &Reach::Project(project_key.to_owned()))
+        .ok()?;
     let filter = Filter {
         items: waggle_recall::index::Items::Memories,
         projects: Some(vec![project_key.to_owned()]),

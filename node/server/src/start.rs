@@ -132,6 +132,7 @@ pub(crate) async fn start(options: NodeOptions, clock: Arc<dyn Clock>) -> Result
         reads,
         long_texts: Semaphore::new(processors),
         loads: Arc::new(Semaphore::new(processors)),
+        warming: Default::default(),
         exports: Places::new(EXPORTS_MAX, EXPORTS_PER_TENANT_MAX),
         ending: CancellationToken::new(),
         disks: RwLock::default(),

@@ -18,6 +18,7 @@ use crate::keys::{self, decode_key, encode_key};
 use crate::open::Database;
 use crate::snapshot;
 
+mod prefetch;
 mod transaction;
 
 pub use transaction::ShardTransaction;

@@ -54,8 +54,6 @@ async fn a_project_is_served_whole_without_loading_the_others() -> Result<()> {
         [false, true, true, false]
     );
     assert!(ana.briefings("shop").await?[0].contains("metric units"));
-    let stats = ana.tool("get_stats", json!({})).await?.to_string();
-    assert!(stats.contains("not_loaded"), "{stats}");
 
     ana.store("", "fact", "Ferry captains wear hats").await?;
     ana.tool("delete_node", json!({"node_id": ferry["id"]})).await?;

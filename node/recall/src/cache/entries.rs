@@ -19,9 +19,15 @@ pub(super) struct Entries {
     pub(super) clock: u64,
     /// Counts changes that were noted.
     pub(super) noted: u64,
+    /// When the budget last made a search slower or incomplete.
+    pub(super) shortage_at: Option<Instant>,
 }
 
 impl Entries {
+    pub(super) fn note_shortage(&mut self) {
+        self.shortage_at = Some(Instant::now());
+    }
+
     pub(super) fn remove(&mut self, home: &Place) -> Option<Entry> {
         let entry = self.by_home.remove(home)?;
         self.bytes -= entry.bytes;
@@ -36,6 +42,8 @@ pub(super) struct Entry {
     pub(super) bytes: usize,
     /// Living items when it was last brought up to date.
     pub(super) items: usize,
+    /// Loading it again would bring it within the budget.
+    pub(super) can_be_cut: bool,
     /// The first load is not through yet.
     pub(super) loading: bool,
     /// What changed since it was read for the index.

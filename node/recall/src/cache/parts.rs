@@ -1,24 +1,18 @@
 //! Indexes of parts of a large tenant. A call that names a project then costs what that project holds, and does not wait for
 //! the others to load.
 
-use std::time::Duration;
-
 use waggle_domain::base::id::Item;
-use waggle_domain::graph::transcript::Counters;
 use waggle_domain::state::tables::typed::TenantRows;
 
 use super::entries::{Entries, Entry, MISSED_MIN};
-use super::{Handle, Home, IndexCache, Source};
+use super::scan::Paged;
+use super::{Handle, Home, IndexCache, Scan, Source};
 use crate::index::TenantIndex;
 
 /// A smaller tenant has one index, which loads in about half a second.
 const TENANT_ITEMS_MIN: u64 = 20_000;
-/// Each project's index repeats the items without a project. They may be as many as its own, or so many.
-const REPEATED_ITEMS_MAX: u64 = 2_000;
 /// Indexes of one tenant. An edit or a deletion is noted in each.
-const PARTS_MAX: usize = 256;
-/// A tenant's indexes evict each other only after so long without use. Otherwise two large ones would load in turns.
-pub(super) const IDLE_MAX: Duration = Duration::from_secs(3_600);
+const PARTS_MAX: usize = Part::COMBINED_MAX + 16;
 
 /// What an index covers.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -27,32 +21,44 @@ pub enum Part {
     Whole,
     /// The preferences of all projects, which follow their authors into any briefing.
     Preferences,
-    /// The project with this key, and the items without a project.
+    /// The project with this key. The empty key stands for the items without a project.
     Project(String),
 }
 
 pub(super) type Place = (Home, Part);
 
 impl Part {
+    /// A search of a tenant with more projects than this uses one index of them all.
+    pub const COMBINED_MAX: usize = 4_096;
+
     /// The index that serves a project. It depends on the rows alone, so that replicas rank alike.
     pub fn serving(rows: TenantRows<'_>, project_key: &str) -> Self {
-        let items = |counters: Counters| counters.memories() + counters.turns;
-        let total = items(rows.state().counters);
-        if project_key.is_empty() || total < TENANT_ITEMS_MIN {
-            return Self::Whole;
-        }
-        let [own, repeated] =
-            [project_key, ""].map(|key| rows.project(key).map_or(0, |project| items(project.counters)));
-        if repeated > own.max(REPEATED_ITEMS_MAX) || own + repeated > total / 2 {
+        if project_key.is_empty() || !Self::divides(rows) {
             return Self::Whole;
         }
         Self::Project(project_key.to_owned())
+    }
+
+    /// Whether a tenant is large enough to have an index for each project.
+    pub fn divides(rows: TenantRows<'_>) -> bool {
+        let counters = rows.state().counters;
+        counters.memories() + counters.turns >= TENANT_ITEMS_MIN
+    }
+
+    /// All memories without their words and vectors, for lists. No project's key has a NUL.
+    pub fn listing() -> Self {
+        Self::Project("\0".to_owned())
     }
 }
 
 impl IndexCache {
     /// As [`Self::load`], from a source that has only this part.
     pub fn load_part<S: Source>(&self, home: &Home, part: &Part, source: &S) -> Result<Handle, S::Error> {
+        self.load_with(&(home.clone(), part.clone()), &Paged(source), TenantIndex::new)
+    }
+
+    /// As [`Self::load_part`], within the budget.
+    pub fn scan_part<S: Scan>(&self, home: &Home, part: &Part, source: &S) -> Result<Handle, S::Error> {
         self.load_with(&(home.clone(), part.clone()), source, TenantIndex::new)
     }
 
@@ -117,6 +123,9 @@ impl Entries {
     }
 
     pub(super) fn make_room_for_part(&mut self, home: &Home) {
+        if self.by_home.len() < PARTS_MAX {
+            return;
+        }
         let projects = self
             .of(home)
             .filter(|(place, entry)| matches!(place.1, Part::Project(_)) && !entry.is_busy());

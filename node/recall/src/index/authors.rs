@@ -1,20 +1,30 @@
 //! Memories by who stored them.
 
+use std::sync::Arc;
+
 use waggle_domain::base::id::{Item, Principal};
 use waggle_domain::base::kind::Kind;
 
+use super::columns::Age;
 use super::{TenantIndex, each_bit};
+use crate::lexical::bit;
 
 impl TenantIndex {
-    /// A number that is the same for the memories of one author.
-    pub(crate) fn author_of(&self, item: Item) -> u32 {
-        self.slots
-            .get(&item)
-            .map_or(0, |slot| self.columns.author[*slot as usize])
+    pub(crate) fn author_of(&self, item: Item) -> Option<Arc<str>> {
+        self.with_slot(item, |index, slot| {
+            index.names.authors.shared(index.columns.author[slot])
+        })?
     }
 
     /// The preferences that these authors gave a coding client in any project, after all of one project. Newest first.
     pub fn preferences_of(&self, authors: &[Principal], project_key: &str) -> Vec<Item> {
+        let mut found = self.gather(|index| index.own_preferences_of(authors, project_key));
+        found.sort_unstable();
+        found.into_iter().map(|(_, (_, item))| item).collect()
+    }
+
+    /// Each with whether it is from another project.
+    fn own_preferences_of(&self, authors: &[Principal], project_key: &str) -> Vec<(bool, Age)> {
         let (columns, names) = (&self.columns, &self.names);
         let authors: Vec<u32> = authors
             .iter()
@@ -29,9 +39,8 @@ impl TenantIndex {
                 && (Some(columns.project[slot]) == project
                     || (authors.contains(&columns.author[slot]) && agents.contains(&columns.agent[slot])))
         };
-        let mut slots: Vec<u32> = each_bit(&self.alive).filter(|slot| is_wanted(*slot as usize)).collect();
-        let is_elsewhere = |slot: &u32| Some(columns.project[*slot as usize]) != project;
-        slots.sort_unstable_by(|a, b| is_elsewhere(a).cmp(&is_elsewhere(b)).then(columns.tie(*a, *b)));
-        slots.into_iter().map(|slot| columns.item[slot as usize]).collect()
+        let slots = each_bit(&self.memories).filter(|slot| bit(&self.alive, *slot) && is_wanted(*slot as usize));
+        let placed = |slot: u32| (Some(columns.project[slot as usize]) != project, columns.age(slot));
+        slots.map(placed).collect()
     }
 }

@@ -31,10 +31,24 @@ impl TenantIndex {
         after: Option<u128>,
         limit: usize,
     ) -> Vec<(u128, MemoryId)> {
-        let mut passes = Vec::new();
-        Compiled::new(filter, &self.names)
-            .permitted(permissions, &self.names)
-            .mark(self, &mut passes);
+        let mut found = self.gather(|index| index.positions(authors, (filter, permissions), newest_first, after));
+        if found.len() > limit {
+            found.select_nth_unstable(limit);
+            found.truncate(limit);
+        }
+        found.sort_unstable();
+        found
+    }
+
+    fn positions(
+        &self,
+        authors: &[String],
+        (filter, permissions): (&Filter, Option<&Permissions>),
+        newest_first: bool,
+        after: Option<u128>,
+    ) -> Vec<(u128, MemoryId)> {
+        let compiled = Compiled::new(filter, &self.names).permitted(permissions, &self.names);
+        let passes = compiled.passing(self);
         let numbers: Vec<u32> = authors
             .iter()
             .filter_map(|author| self.names.authors.find(author))
@@ -50,12 +64,6 @@ impl TenantIndex {
             let position = u128::from(time) << ID_BITS | u128::from_be_bytes(id.bytes()) & ((1 << ID_BITS) - 1);
             Some((if newest_first { !position } else { position }, id))
         });
-        let mut found: Vec<_> = positioned.filter(|(position, _)| Some(*position) > after).collect();
-        if found.len() > limit {
-            found.select_nth_unstable(limit);
-            found.truncate(limit);
-        }
-        found.sort_unstable();
-        found
+        positioned.filter(|(position, _)| Some(*position) > after).collect()
     }
 }

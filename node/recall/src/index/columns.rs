@@ -1,5 +1,7 @@
 //! What the index knows of each slot beside words and vector: one column for each thing that filters or ranking look at.
 
+use std::cmp::Reverse;
+
 use waggle_domain::base::id::{Item, TurnId};
 use waggle_domain::base::kind::Confidence;
 use waggle_domain::base::time::Millis;
@@ -19,6 +21,9 @@ pub(super) mod flag {
     /// A turn with the role `system`. In an episode, it is a prompt that no person wrote.
     pub(in crate::index) const BY_SYSTEM: u16 = 256;
 }
+
+/// Orders items of any segment: newer first, then by id.
+pub(super) type Age = (Reverse<i64>, Item);
 
 /// An open end.
 pub(super) const NEVER: i64 = i64::MAX;
@@ -143,6 +148,10 @@ impl Columns {
         self.valid_from[b]
             .cmp(&self.valid_from[a])
             .then(self.item[a].cmp(&self.item[b]))
+    }
+
+    pub(super) fn age(&self, slot: u32) -> Age {
+        (Reverse(self.valid_from[slot as usize]), self.item[slot as usize])
     }
 
     pub(super) fn valid_from(&self, slot: usize) -> Millis {

@@ -17,6 +17,7 @@ impl TenantIndex {
         let mut renumbered: Vec<u32> = vec![u32::MAX; self.columns.len()];
         let mut fresh = Self::new(&self.model, self.dimensions);
         fresh.external = self.external;
+        fresh.is_cut = self.is_cut;
         fresh.latest_start = self.latest_start;
         fresh.fingerprints = self.fingerprints.clone();
         fresh.statements = std::mem::take(&mut self.statements);

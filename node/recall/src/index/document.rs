@@ -125,6 +125,15 @@ impl Document {
         }
     }
 
+    /// The time that a period is compared with.
+    pub(super) fn when(&self) -> Millis {
+        if self.valid_from_stated {
+            self.valid_from
+        } else {
+            self.observed_at
+        }
+    }
+
     /// Whether it was said, and not by the user.
     pub(super) fn is_secondary(&self) -> bool {
         let mut roles = self

@@ -1,13 +1,16 @@
 //! What an explanation adds to an answer: what was left out and why, and what each hit matched.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
+use waggle_domain::base::id::Item;
 use waggle_language::text::QueryTerms;
 
 use super::filter::{Compiled, Verdict};
+use super::lanes::{self, Lane};
+use super::meaning::Pool;
 use super::query::{Counts, Hit, IndexQuery};
-use super::search::{Found, Scratch};
-use super::{TenantIndex, each_bit, top};
+use super::search::Scratch;
+use super::{TenantIndex, each_bit};
 use crate::lexical::bit;
 
 impl TenantIndex {
@@ -51,31 +54,36 @@ impl TenantIndex {
             },
         );
     }
+}
 
-    pub(super) fn explain(&self, terms: &QueryTerms, words: Found, meaning: Found, hits: &mut [Hit]) {
-        let mut place_of: HashMap<u32, usize> = HashMap::new();
-        for (place, hit) in hits.iter().enumerate() {
-            if let Some(slot) = self.slots.get(&hit.item) {
-                place_of.insert(*slot, place);
-            }
-        }
-        for term in terms.terms.iter().filter(|term| term.form.is_word()) {
-            self.lexicon.slots_of(&term.text, |slot| {
-                if let Some(hit) = place_of.get(&slot).and_then(|place| hits.get_mut(*place)) {
+/// Gives each hit the words that it contains, and its rank in each lane.
+pub(super) fn add_matches(
+    indexes: &[&TenantIndex],
+    terms: &QueryTerms,
+    (by_words, pools): (&[Lane], &[Pool]),
+    hits: &mut [Hit],
+) {
+    let mut hits: HashMap<Item, &mut Hit> = hits.iter_mut().map(|hit| (hit.item, hit)).collect();
+    for index in indexes {
+        let own: HashSet<u32> = hits.keys().filter_map(|item| index.slots.get(item).copied()).collect();
+        for term in terms.terms.iter().filter(|term| term.form.is_word() && !own.is_empty()) {
+            index.lexicon.slots_of(&term.text, |slot| {
+                if own.contains(&slot)
+                    && let Some(hit) = hits.get_mut(&index.columns.item[slot as usize])
+                {
                     hit.matched_terms.push(term.text.clone());
                 }
             });
         }
-        for (mut lane, is_words) in [(words, true), (meaning, false)] {
-            top::sort(&self.columns, &mut lane);
-            for (rank, (_, slot)) in (1_u32..).zip(lane) {
-                if let Some(hit) = place_of.get(&slot).and_then(|place| hits.get_mut(*place)) {
-                    if is_words {
-                        hit.lexical_rank = Some(rank);
-                    } else {
-                        hit.dense_rank = Some(rank);
-                    }
-                }
+    }
+    let words = lanes::ranked(indexes, by_words.iter().map(|lane| &lane.found), usize::MAX);
+    let meaning = lanes::ranked(indexes, pools.iter().map(|pool| &pool.nearest), usize::MAX);
+    for (lane, is_words) in [(words, true), (meaning, false)] {
+        for (rank, (segment, (_, slot))) in (1_u32..).zip(lane) {
+            match hits.get_mut(&indexes[segment].columns.item[slot as usize]) {
+                Some(hit) if is_words => hit.lexical_rank = Some(rank),
+                Some(hit) => hit.dense_rank = Some(rank),
+                None => {}
             }
         }
     }

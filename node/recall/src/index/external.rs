@@ -7,10 +7,12 @@ use std::collections::HashMap;
 use waggle_domain::base::id::Item;
 use waggle_domain::graph::memory::Vector;
 
+use super::centring::centre;
 use super::filter::{Compiled, Verdict};
+use super::lanes::Lane;
 use super::meaning::Pool;
 use super::query::{Filter, IndexQuery, QueryVector};
-use super::search::{Found, Scratch};
+use super::search::{Found, Segment};
 use super::top::Top;
 use super::{TenantIndex, each_bit};
 use crate::lexical::bit;
@@ -92,15 +94,14 @@ impl TenantIndex {
         &self,
         query: &IndexQuery<'_>,
         external: External<'_>,
-        by_words: &Found,
-        passed: usize,
-        scratch: &mut Scratch,
+        by_words: &Lane,
+        segment: &mut Segment<'_>,
     ) -> Pool {
         let Some(vector) = query.vector else {
-            return self.pool(query, by_words, Found::new(), scratch, |_| None, |_| None);
+            return self.pool(by_words, Lane::default(), segment.scratch, |_| None, |_| None);
         };
         let stored = |slot: u32| self.stored(slot, vector.components.len(), external.vector_of);
-        let centred = self.centre(vector, (&scratch.passes, passed), query.tuning, |slot, sum| {
+        let centred = centre(std::slice::from_ref(segment), vector, query.tuning, |_, slot, sum| {
             let Some(stored) = stored(slot) else { return false };
             let scale = f32::from_bits(stored.scale_bits);
             let components = sum.iter_mut().zip(&stored.components);
@@ -120,12 +121,16 @@ impl TenantIndex {
             let (whole, part) = dots(&stored, centred_vector);
             Some(self.meaning(slot, whole, part) - centred.offset)
         };
-        let slots = self.slots_to_compare(external.candidates, by_words, passed, &scratch.passes);
-        let nearest = self.nearest_of(query, &slots, scratch, meaning_of);
+        let Segment { scratch, passed, .. } = segment;
+        let slots = self.slots_to_compare(external.candidates, &by_words.found, *passed, &scratch.passes);
+        let nearest = Lane {
+            found: self.nearest_of(query, &slots, scratch, meaning_of),
+            leading: query.tuning.neighbours_of,
+        };
         let cosine_of = |slot: u32| cosines.borrow().get(&slot).copied();
         Pool {
             is_centred: centred.is_centred,
-            ..self.pool(query, by_words, nearest, scratch, meaning_of, cosine_of)
+            ..self.pool(by_words, nearest, scratch, meaning_of, cosine_of)
         }
     }
 

@@ -206,9 +206,23 @@ impl Compiled {
 
     /// Marks what passes in `bits`; returns how many are in scope and how many pass.
     pub(super) fn mark(&self, index: &TenantIndex, bits: &mut Vec<u64>) -> (usize, usize) {
-        let columns = &index.columns;
         bits.clear();
         bits.extend_from_slice(&index.alive);
+        self.narrow(index, bits)
+    }
+
+    /// What passes, for a caller that needs no counts. A search for memories then looks at no turn.
+    pub(super) fn passing(&self, index: &TenantIndex) -> Vec<u64> {
+        let mut bits = index.alive.clone();
+        if self.items == Items::Memories {
+            keep_memories(index, &mut bits);
+        }
+        self.narrow(index, &mut bits);
+        bits
+    }
+
+    fn narrow(&self, index: &TenantIndex, bits: &mut [u64]) -> (usize, usize) {
+        let columns = &index.columns;
         if self.namespaces.is_some() || self.permitted.is_some() {
             keep(bits, |slot| self.readable(columns, slot));
         }
@@ -221,12 +235,7 @@ impl Compiled {
             keep(bits, |slot| self.recorded(columns, slot));
         }
         if self.items == Items::Memories {
-            // Most items are turns, and this pass is vectorised.
-            for (word, kinds) in bits.iter_mut().zip(columns.kind.chunks(64)) {
-                if kinds.iter().fold(0, |any, kind| any | kind) == 0 {
-                    *word = 0;
-                }
-            }
+            keep_memories(index, bits);
         }
         if self.items != Items::Both || self.kinds.is_some() || !self.tags.is_empty() {
             keep(bits, |slot| self.of_type(columns, slot));
@@ -248,7 +257,12 @@ impl Compiled {
     }
 }
 
-fn keep(bits: &mut [u64], passes: impl Fn(usize) -> bool) {
+fn keep_memories(index: &TenantIndex, bits: &mut [u64]) {
+    let memories = index.memories.iter().chain(std::iter::repeat(&0));
+    bits.iter_mut().zip(memories).for_each(|(word, kept)| *word &= kept);
+}
+
+pub(super) fn keep(bits: &mut [u64], passes: impl Fn(usize) -> bool) {
     for (index, word) in bits.iter_mut().enumerate() {
         let mut left = *word;
         while left != 0 {

@@ -49,6 +49,10 @@ impl Interner {
         self.names.get(number as usize).map_or("", |name| name)
     }
 
+    pub(super) fn shared(&self, number: u32) -> Option<Arc<str>> {
+        self.names.get(number as usize).cloned()
+    }
+
     /// For each number, whether its name passes.
     pub(super) fn table(&self, passes: impl Fn(&str) -> bool) -> Vec<bool> {
         self.names.iter().map(|name| passes(name)).collect()

@@ -3,15 +3,28 @@
 use crate::lexical::bit;
 use crate::vectors::{NO_ROW, Query};
 
+use super::centring::centre;
+use super::lanes::{self, Lane};
 use super::query::IndexQuery;
-use super::search::{Found, Scratch};
+use super::search::{Found, Scratch, Segment};
 use super::top::Top;
 use super::{TenantIndex, each_bit};
 
-/// Rows that the sign scan hands to the exact comparison.
+/// Rows that the sign scan hands to the exact comparison. A segment gets the square root of its share of the scope, because
+/// the nearest rows may all be in a small one.
 const SHORTLIST: usize = 2_000;
 
-/// The candidates of a search.
+/// Which vectors are compared exactly.
+#[derive(Clone, Copy)]
+enum Compared {
+    /// All, in one scan.
+    All,
+    /// Those that pass the filter, one by one.
+    Passing,
+    Shortlist,
+}
+
+/// The candidates of a search in one segment.
 #[derive(Default)]
 pub(super) struct Pool {
     /// The nearest by meaning.
@@ -24,38 +37,90 @@ pub(super) struct Pool {
     pub(super) is_centred: bool,
 }
 
-impl TenantIndex {
-    pub(super) fn search_meaning(
-        &self,
-        query: &IndexQuery<'_>,
-        by_words: &Found,
-        passed: usize,
-        scratch: &mut Scratch,
-    ) -> Pool {
-        let Some(vector) = query.vector.filter(|vector| vector.components.len() == self.dimensions) else {
-            return self.pool(query, by_words, Found::new(), scratch, |_| None, |_| None);
+pub(super) fn search(
+    indexes: &[&TenantIndex],
+    segments: &mut [Segment<'_>],
+    query: &IndexQuery<'_>,
+    by_words: &[Lane],
+) -> Vec<Pool> {
+    let first = indexes[0];
+    let Some(vector) = query
+        .vector
+        .filter(|vector| vector.components.len() == first.dimensions)
+    else {
+        let pool = |(one, by_words): (&mut Segment<'_>, &Lane)| {
+            one.index
+                .pool(by_words, Lane::default(), one.scratch, |_| None, |_| None)
         };
-        let centred = self.centre(vector, (&scratch.passes, passed), query.tuning, |slot, sum| {
-            let row = self.row_of(slot);
-            row.inspect(|row| self.vectors.add_to(*row, sum)).is_some()
+        return segments.iter_mut().zip(by_words).map(pool).collect();
+    };
+    let centred = centre(segments, vector, query.tuning, |index, slot, sum| {
+        let row = index.row_of(slot);
+        row.inspect(|row| index.vectors.add_to(*row, sum)).is_some()
+    });
+    let given = first.vectors.query(vector.components, vector.scale);
+    let prepared = first.vectors.query(&centred.components, centred.scale);
+    let meaning_of = |index: &TenantIndex, slot: u32| {
+        let (whole, part) = index.dots(&prepared, slot)?;
+        Some(index.meaning(slot, whole, part) - centred.offset)
+    };
+    let compared = compared(segments, query.tuning.exact_scan_max);
+    let passed: usize = segments.iter().map(|one| one.passed).sum();
+    let found = segments.iter_mut().map(|one| {
+        let (index, passes) = (one.index, &one.scratch.passes);
+        let slots = match compared {
+            _ if one.passed == 0 => return Found::new(),
+            Compared::All => return index.scan(query, &prepared, centred.offset, one.scratch),
+            Compared::Passing => each_bit(passes).collect(),
+            Compared::Shortlist => {
+                let count = SHORTLIST as f32 * (one.passed as f32 / passed as f32).sqrt();
+                index.shortlist(&prepared, (count as usize).max(SHORTLIST / 10), passes)
+            }
+        };
+        index.nearest_of(query, &slots, one.scratch, |slot| meaning_of(index, slot))
+    });
+    let nearest = lanes::best(indexes, found.collect(), query.tuning);
+    let pools = segments
+        .iter_mut()
+        .zip(by_words)
+        .zip(nearest)
+        .map(|((one, by_words), nearest)| {
+            let index = one.index;
+            let cosine_of = |slot: u32| index.dots(&given, slot).map(|(whole, part)| whole.max(part));
+            Pool {
+                is_centred: centred.is_centred,
+                ..index.pool(
+                    by_words,
+                    nearest,
+                    one.scratch,
+                    |slot| meaning_of(index, slot),
+                    cosine_of,
+                )
+            }
         });
-        let given = self.vectors.query(vector.components, vector.scale);
-        let prepared = self.vectors.query(&centred.components, centred.scale);
-        let meaning_of = |slot: u32| {
-            let (whole, part) = self.dots(&prepared, slot)?;
-            Some(self.meaning(slot, whole, part) - centred.offset)
-        };
-        let nearest = match self.shortlist(query, &prepared, passed, &scratch.passes) {
-            Some(slots) => self.nearest_of(query, &slots, scratch, meaning_of),
-            None => self.scan(query, &prepared, centred.offset, scratch),
-        };
-        let cosine_of = |slot: u32| self.dots(&given, slot).map(|(whole, part)| whole.max(part));
-        Pool {
-            is_centred: centred.is_centred,
-            ..self.pool(query, by_words, nearest, scratch, meaning_of, cosine_of)
-        }
-    }
+    pools.collect()
+}
 
+fn compared(segments: &[Segment<'_>], exact_max: usize) -> Compared {
+    let is_within = |count: &dyn Fn(&Segment<'_>) -> usize| segments.iter().map(count).sum::<usize>() <= exact_max;
+    let passing_rows = |one: &Segment<'_>| {
+        let passages = one
+            .index
+            .passage_rows
+            .iter()
+            .filter(|(slot, _)| bit(&one.scratch.passes, **slot));
+        one.passed + passages.map(|(_, rows)| rows.len()).sum::<usize>()
+    };
+    if is_within(&|one| one.index.vectors.len() + one.index.passages.len()) {
+        Compared::All
+    } else if is_within(&|one| one.passed) && is_within(&passing_rows) {
+        Compared::Passing
+    } else {
+        Compared::Shortlist
+    }
+}
+
+impl TenantIndex {
     /// A long memory is as near as its best passage. A message is half that, half its whole text, because a single sentence
     /// of it may not be what it is about. `part` is NaN for an item with one vector.
     pub(super) fn meaning(&self, slot: u32, whole: f32, part: f32) -> f32 {
@@ -66,22 +131,14 @@ impl TenantIndex {
         }
     }
 
-    /// The slots worth comparing; None if the index is small enough to compare all.
-    fn shortlist(&self, query: &IndexQuery<'_>, prepared: &Query, passed: usize, passes: &[u64]) -> Option<Vec<u32>> {
-        let exact_max = query.tuning.exact_scan_max;
-        if self.vectors.len() + self.passages.len() <= exact_max {
-            return None;
-        }
+    /// The slots worth comparing.
+    fn shortlist(&self, prepared: &Query, count: usize, passes: &[u64]) -> Vec<u32> {
         let wanted = |slot| bit(passes, slot);
-        let with_passages = self.passage_rows.iter().filter(|(slot, _)| wanted(**slot));
-        if passed <= exact_max && passed + with_passages.map(|(_, rows)| rows.len()).sum::<usize>() <= exact_max {
-            return Some(each_bit(passes).collect());
-        }
-        let mut slots = self.vectors.shortlist(prepared, SHORTLIST, wanted);
-        slots.extend(self.passages.shortlist(prepared, SHORTLIST, wanted));
+        let mut slots = self.vectors.shortlist(prepared, count, wanted);
+        slots.extend(self.passages.shortlist(prepared, count, wanted));
         slots.sort_unstable();
         slots.dedup();
-        Some(slots)
+        slots
     }
 
     /// Compares every vector that passes the filter.
@@ -122,16 +179,20 @@ impl TenantIndex {
     /// Joins both sorts of candidates, and compares those that were not compared yet.
     pub(super) fn pool(
         &self,
-        query: &IndexQuery<'_>,
-        by_words: &Found,
-        nearest: Found,
+        by_words: &Lane,
+        nearest: Lane,
         scratch: &mut Scratch,
         meaning_of: impl Fn(u32) -> Option<f32>,
         cosine_of: impl Fn(u32) -> Option<f32>,
     ) -> Pool {
-        let mut slots: Vec<u32> = by_words.iter().chain(&nearest).map(|(_, slot)| *slot).collect();
-        for found in [by_words, &nearest] {
-            for (_, slot) in found.iter().take(query.tuning.neighbours_of) {
+        let mut slots: Vec<u32> = by_words
+            .found
+            .iter()
+            .chain(&nearest.found)
+            .map(|(_, slot)| *slot)
+            .collect();
+        for lane in [by_words, &nearest] {
+            for (_, slot) in lane.found.iter().take(lane.leading) {
                 let [_, before, after, _] = self.around(*slot as usize, &scratch.passes);
                 slots.extend(before.into_iter().chain(after));
             }
@@ -147,7 +208,7 @@ impl TenantIndex {
         };
         Pool {
             cosines: slots.iter().map(compare).collect(),
-            nearest,
+            nearest: nearest.found,
             slots,
             is_centred: false,
         }

@@ -16,13 +16,17 @@ mod explain;
 mod external;
 mod filter;
 mod interner;
+mod lanes;
 mod meaning;
 mod metadata;
 mod names;
 mod nearest;
+mod newest;
 mod query;
+mod ranking;
 mod scoring;
 mod search;
+mod segments;
 mod statements;
 mod terms;
 mod top;
@@ -35,13 +39,14 @@ use waggle_domain::base::handle::Handle;
 use waggle_domain::base::id::{Item, TurnId};
 use waggle_domain::base::kind::Confidence;
 use waggle_language::text;
-use waggle_language::text::calendar::Day;
 
 use crate::lexical::{Lexicon, each_bit};
 use crate::vectors::{NO_ROW, Vectors};
 use chains::{Chains, NO_CHAIN};
 use columns::{Also, Columns, Lists, NEVER, Row, flag};
 use names::{Names, Speakers};
+use segments::Segments;
+use terms::Words;
 
 pub use document::Document;
 pub use external::{Candidates, External};
@@ -64,6 +69,8 @@ pub struct TenantIndex {
     columns: Columns,
     /// One bit a slot.
     alive: Vec<u64>,
+    /// One bit a slot, set for a memory.
+    memories: Vec<u64>,
     dead: usize,
     total_length: u64,
     awaiting: usize,
@@ -85,17 +92,17 @@ pub struct TenantIndex {
     /// Slots of the memories that came from a turn, which may itself be absent.
     memories_of: HashMap<TurnId, Vec<u32>>,
     speakers: Speakers,
-    /// The terms of the day of the last document, which is that of the next one, too, as a rule.
-    day_terms: (Option<Day>, Vec<String>),
     fingerprints: RandomState,
     statements: parking_lot::Mutex<statements::Statements>,
+    /// Set in an index that holds nothing itself, and answers from others.
+    segments: Segments,
+    /// Items were left out for lack of room.
+    pub(crate) is_cut: bool,
 }
 
 impl TenantIndex {
     pub(crate) fn is_explicit(&self, item: Item) -> bool {
-        self.slots
-            .get(&item)
-            .is_some_and(|slot| self.columns.confidence[*slot as usize] == Confidence::Explicit)
+        self.with_slot(item, |index, slot| index.columns.confidence[slot]) == Some(Confidence::Explicit)
     }
 
     /// An empty index for the vectors of one model. Vectors of another model, or of other dimensions, are treated as
@@ -108,6 +115,7 @@ impl TenantIndex {
             slots: HashMap::new(),
             columns: Columns::default(),
             alive: Vec::new(),
+            memories: Vec::new(),
             dead: 0,
             total_length: 0,
             awaiting: 0,
@@ -123,9 +131,10 @@ impl TenantIndex {
             chains: Chains::default(),
             memories_of: HashMap::new(),
             speakers: Speakers::default(),
-            day_terms: (None, Vec::new()),
             fingerprints: RandomState::new(),
             statements: parking_lot::Mutex::default(),
+            segments: Segments::default(),
+            is_cut: false,
         }
     }
 
@@ -136,45 +145,53 @@ impl TenantIndex {
 
     /// Living items.
     pub fn len(&self) -> usize {
-        self.slots.len()
+        self.sum(|index| index.slots.len())
     }
 
     /// Whether nothing lives in it.
     pub fn is_empty(&self) -> bool {
-        self.slots.is_empty()
+        self.len() == 0
+    }
+
+    /// Whether it lacks items that did not fit into the node's budget.
+    pub fn is_cut(&self) -> bool {
+        self.is_cut
     }
 
     /// Whether it holds the item.
     pub fn contains(&self, item: Item) -> bool {
-        self.slots.contains_key(&item)
+        self.with_slot(item, |_, _| ()).is_some()
     }
 
     /// The items that have this handle; more than one only by a collision.
     pub fn with_handle(&self, handle: Handle) -> Vec<Item> {
         let level = handle.0.trailing_zeros() as u8;
-        let slots = each_bit(&self.alive).filter(|slot| self.columns.sample_level[*slot as usize] == level);
-        let items = slots.map(|slot| self.columns.item[slot as usize]);
-        items.filter(|item| handle_of(*item) == handle).collect()
+        self.gather(|index| {
+            let slots = each_bit(&index.alive).filter(|slot| index.columns.sample_level[*slot as usize] == level);
+            let items = slots.map(|slot| index.columns.item[slot as usize]);
+            items.filter(|item| handle_of(*item) == handle).collect()
+        })
     }
 
     /// Items with a vector.
     pub fn vector_count(&self) -> usize {
-        self.vectors.len()
+        self.sum(|index| index.vectors.len())
     }
 
     /// Items whose vector is to come.
     pub fn awaiting_count(&self) -> usize {
-        self.awaiting
+        self.sum(|index| index.awaiting)
     }
 
     /// Items that a filter leaves and that still wait for their vector.
     pub fn awaiting_in_scope(&self, filter: &Filter) -> usize {
-        if self.awaiting == 0 {
-            return 0;
-        }
-        let mut bits = Vec::new();
-        filter::Compiled::new(filter, &self.names).mark(self, &mut bits);
-        self.awaiting_among(&bits)
+        self.sum(|index| {
+            let mut bits = Vec::new();
+            if index.awaiting > 0 {
+                filter::Compiled::new(filter, &index.names).mark(index, &mut bits);
+            }
+            index.awaiting_among(&bits)
+        })
     }
 
     fn awaiting_among(&self, bits: &[u64]) -> usize {
@@ -188,15 +205,16 @@ impl TenantIndex {
 
     /// Adds a document or replaces what it was before. Costs what the document costs, whatever the size of the index.
     pub fn upsert(&mut self, document: &Document) {
+        self.upsert_analyzed(document, None);
+    }
+
+    /// `words` come from this index's [`Self::analyzer`].
+    pub(crate) fn upsert_analyzed(&mut self, document: &Document, words: Option<&Words>) {
         let speaker = match document.speaker.as_str() {
             "" if document.kind.is_none() => text::speaker_of(&document.text).unwrap_or(""),
             given => given,
         };
-        let when = if document.valid_from_stated {
-            document.valid_from
-        } else {
-            document.observed_at
-        };
+        let when = document.when();
         let fingerprint = self.fingerprints.hash_one((
             (
                 &document.namespace,
@@ -215,7 +233,10 @@ impl TenantIndex {
                 if known.is_some() {
                     self.remove(document.item);
                 }
-                self.insert(document, speaker, when.0, fingerprint)
+                match words {
+                    Some(words) => self.insert(document, speaker, words, fingerprint),
+                    None => self.insert(document, speaker, &self.analyzer().words(document), fingerprint),
+                }
             }
         };
         self.set_changeable(slot, document);
@@ -257,9 +278,10 @@ impl TenantIndex {
         self.awaiting = self.awaiting + usize::from(awaits) - usize::from(awaited);
     }
 
-    fn insert(&mut self, document: &Document, speaker: &str, when: i64, fingerprint: u64) -> u32 {
+    fn insert(&mut self, document: &Document, speaker: &str, words: &Words, fingerprint: u64) -> u32 {
         let slot = self.columns.len() as u32;
-        let (length, flags) = self.index_words(slot, document, when);
+        let (length, flags, when) = (words.length, words.flags, document.when().0);
+        self.post_words(slot, words);
         let mut row = Row {
             item: document.item,
             flags,
@@ -304,6 +326,9 @@ impl TenantIndex {
     /// Finds its neighbours and, for a memory, its turns.
     fn link(&mut self, slot: u32, row: &mut Row) {
         row.chain = NO_CHAIN;
+        if row.kind != 0 {
+            set_bit(&mut self.memories, slot);
+        }
         if row.turn_index != u32::MAX {
             row.chain = self.chains.insert((row.project, row.session), row.turn_index, slot);
         }
@@ -362,7 +387,7 @@ impl TenantIndex {
             + self.columns.resident_bytes()
             + self.boxed
             + self.statement_bytes()
-            + (self.alive.capacity() + self.ending.capacity()) * 8
+            + (self.alive.capacity() + self.memories.capacity() + self.ending.capacity()) * 8
             + self.lexicon.resident_bytes()
             + self.vectors.resident_bytes()
             + self.passages.resident_bytes()

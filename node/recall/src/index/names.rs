@@ -82,20 +82,9 @@ impl Speakers {
         }
     }
 
-    /// The one speaker whom these terms name; None if they name nobody, or several.
-    pub(super) fn named<'a>(&self, terms: impl Iterator<Item = &'a str>) -> Option<u32> {
-        let mut named: Option<u32> = None;
-        for term in terms {
-            for speaker in self.by_word.get(term).into_iter().flatten() {
-                let alive = self.counts.get(*speaker as usize).is_some_and(|count| *count > 0);
-                match named {
-                    _ if !alive => {}
-                    None => named = Some(*speaker),
-                    Some(other) if other != *speaker => return None,
-                    Some(_) => {}
-                }
-            }
-        }
-        named
+    /// The speakers whom a term names.
+    pub(super) fn named(&self, term: &str) -> impl Iterator<Item = u32> {
+        let speakers = self.by_word.get(term).into_iter().flatten().copied();
+        speakers.filter(|speaker| self.counts.get(*speaker as usize).is_some_and(|count| *count > 0))
     }
 }

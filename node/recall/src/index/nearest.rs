@@ -35,6 +35,20 @@ impl TenantIndex {
         if components.len() != self.dimensions {
             return Vec::new();
         }
+        let mut found = self.gather(|index| index.own_nearest(text, (components, scale), filter, limit));
+        // Stable, so that ties keep the order that their segment gave them.
+        found.sort_by(|a, b| b.1.total_cmp(&a.1));
+        found.truncate(limit);
+        found
+    }
+
+    fn own_nearest(
+        &self,
+        text: &str,
+        (components, scale): (&[i8], f32),
+        filter: &Filter,
+        limit: usize,
+    ) -> Vec<(Item, f32)> {
         let compiled = Compiled::new(filter, &self.names);
         let prepared = self.vectors.query(components, scale);
         let mut top = Top::new(&self.columns, limit);
@@ -43,8 +57,7 @@ impl TenantIndex {
             self.vectors
                 .compare(&prepared, &rows, |slot, cosine| top.offer(cosine, slot));
         } else {
-            let mut passes = Vec::new();
-            compiled.mark(self, &mut passes);
+            let passes = compiled.passing(self);
             self.vectors.scan(
                 &prepared,
                 |slot| bit(&passes, slot),
@@ -68,23 +81,26 @@ impl TenantIndex {
         (filter, permissions): (&Filter, Option<&Permissions>),
         limit: usize,
     ) -> Vec<Item> {
-        if self.lexicon.frequency(term) > COMPARED_MAX {
+        if self.sum(|index| index.lexicon.frequency(term)) > COMPARED_MAX {
             return Vec::new();
         }
-        let compiled = Compiled::new(filter, &self.names).permitted(permissions, &self.names);
-        let mut top = Top::new(&self.columns, limit);
-        self.lexicon.slots_of(term, |slot| {
-            let at = slot as usize;
-            if bit(&self.alive, slot)
-                && self.columns.valid_from(at) > after
-                && self.columns.flags[at] & (flag::SECONDARY | flag::LONG | flag::ENDS_WITH_QUESTION) == 0
-                && compiled.verdict(&self.columns, at) == Verdict::Passes
-            {
-                top.offer(0.0, slot);
-            }
+        let mut found = self.gather(|index| {
+            let compiled = Compiled::new(filter, &index.names).permitted(permissions, &index.names);
+            let (columns, mut found) = (&index.columns, Vec::new());
+            index.lexicon.slots_of(term, |slot| {
+                let at = slot as usize;
+                if bit(&index.alive, slot)
+                    && columns.valid_from(at) > after
+                    && columns.flags[at] & (flag::SECONDARY | flag::LONG | flag::ENDS_WITH_QUESTION) == 0
+                    && compiled.verdict(columns, at) == Verdict::Passes
+                {
+                    found.push(columns.age(slot));
+                }
+            });
+            found
         });
-        let found = top.sorted().into_iter().take(limit);
-        found.map(|(_, slot)| self.columns.item[slot as usize]).collect()
+        found.sort_unstable();
+        found.into_iter().take(limit).map(|(_, item)| item).collect()
     }
 
     /// Slots, dead ones included, that hold one of the rarest words of `text`.

@@ -13,6 +13,7 @@ use super::columns::flag;
 use super::filter::Compiled;
 use super::meaning::Pool;
 use super::query::{Hit, IndexQuery};
+use super::ranking::{Overall, Place};
 use super::search::Scratch;
 use crate::lexical::bit;
 use crate::rank::Parts;
@@ -21,14 +22,15 @@ use crate::rank::score::{Signals, Similarity, score};
 /// Terms of a document whose vector reflects each of them.
 const SHORT_TERMS_MAX: u16 = 24;
 /// Candidates that are returned when nothing matches.
-const CLOSEST_MAX: usize = 8;
+pub(super) const CLOSEST_MAX: usize = 8;
 /// A result is weak unless one of its first hits is strong.
-const JUDGED_HITS: usize = 5;
+pub(super) const JUDGED_HITS: usize = 5;
 const IDF_WEIGHT: f32 = 0.3;
 const STRONG: f32 = 0.55;
 /// Where all of a scope is on the query's subject, centring leaves no hit a high score.
 const STRONG_COSINE: f32 = 0.55;
 
+/// Scores one segment.
 pub(super) struct Scorer<'a> {
     pub(super) index: &'a TenantIndex,
     pub(super) query: &'a IndexQuery<'a>,
@@ -46,7 +48,18 @@ struct Scored {
     superseded: bool,
 }
 
-impl Scorer<'_> {
+impl<'a> Scorer<'a> {
+    pub(super) fn named_speakers(&self) -> impl Iterator<Item = &'a str> + use<'a> {
+        let (index, words) = (self.index, self.terms.terms.iter().filter(|term| term.form.is_word()));
+        let numbers = words.flat_map(|term| index.speakers.named(&term.text));
+        numbers.map(|speaker| index.names.speakers.name(speaker))
+    }
+
+    pub(super) fn best_said(&self) -> Option<Similarity> {
+        let said = self.candidates().filter(|(slot, _)| self.conversation(*slot).is_some());
+        said.map(|(slot, _)| self.similarity(slot)).reduce(Similarity::max)
+    }
+
     /// A few plain words in common are no match where the vectors disagree: "which shampoo should I use" and "We use
     /// PostgreSQL". They are where there is no vector to trust, and so is an identifier. `known` says which terms occur.
     pub(super) fn anything_matches(&self, known: &[bool]) -> bool {
@@ -75,16 +88,16 @@ impl Scorer<'_> {
             })
     }
 
-    /// Best first, and whether they are weak. `idf_share` is the share of the query's idf in words that occur.
-    pub(super) fn hits(&self, idf_share: f32) -> (Vec<Hit>, bool) {
+    /// Best first. `judged` gets the first few, each with whether it is strong.
+    pub(super) fn hits(
+        &self,
+        overall: Overall<'_>,
+        idf_share: f32,
+        judged: &mut Vec<(Place, bool)>,
+    ) -> Vec<(Place, Hit)> {
         let tuning = self.query.tuning;
-        let best = self
-            .pool
-            .nearest
-            .iter()
-            .fold(0.0, |best, (meaning, _)| f32::max(best, *meaning));
-        let floor = tuning.centred_floor.max(tuning.centred_share * best);
-        let scored = self.scored(|signals, cosine| {
+        let floor = tuning.centred_floor.max(tuning.centred_share * overall.best_meaning);
+        let scored = self.scored(overall, |signals, cosine| {
             let related = signals.own.meaning + tuning.question_weight * signals.question_words;
             signals.own.words > 0.0
                 || cosine.is_some_and(|cosine| cosine >= tuning.meaning_floor)
@@ -95,13 +108,9 @@ impl Scorer<'_> {
                 || one.cosine.is_some_and(|cosine| cosine >= STRONG_COSINE)
         };
         // A few words that were cut out of a turn resemble many a question by chance.
-        let mut leading = scored
-            .iter()
-            .filter(|one| !self.is_part_of_a_turn(one.slot as usize))
-            .take(JUDGED_HITS)
-            .peekable();
-        let is_weak = leading.peek().is_some() && !leading.any(is_strong);
-        (self.merge(scored, self.query.limit), is_weak)
+        let leading = scored.iter().filter(|one| !self.is_part_of_a_turn(one.slot as usize));
+        judged.extend(leading.take(JUDGED_HITS).map(|one| (self.place(one), is_strong(one))));
+        self.merge(scored, self.query.limit)
     }
 
     /// Whether it was extracted from a turn that passes the filter.
@@ -121,8 +130,8 @@ impl Scorer<'_> {
     }
 
     /// By similarity alone: the other terms of a score would outweigh it here.
-    pub(super) fn closest(&self) -> Vec<Hit> {
-        let mut scored = self.scored(|_, _| true);
+    pub(super) fn closest(&self, overall: Overall<'_>) -> Vec<(Place, Hit)> {
+        let mut scored = self.scored(overall, |_, _| true);
         for one in &mut scored {
             one.score = self.similarity(one.slot as usize).combined(self.query.tuning);
         }
@@ -155,7 +164,7 @@ impl Scorer<'_> {
     }
 
     /// The candidates that `is_hit` accepts, best first.
-    fn scored(&self, is_hit: impl Fn(&Signals, Option<f32>) -> bool) -> Vec<Scored> {
+    fn scored(&self, overall: Overall<'_>, is_hit: impl Fn(&Signals, Option<f32>) -> bool) -> Vec<Scored> {
         let (index, columns, query) = (self.index, &self.index.columns, self.query);
         let mut best: BTreeMap<(u32, u32), Similarity> = BTreeMap::new();
         for (slot, _) in self.candidates() {
@@ -165,9 +174,7 @@ impl Scorer<'_> {
                 *best = best.max(own);
             }
         }
-        let best_of_all = best.values().copied().reduce(Similarity::max);
-        let words = self.terms.terms.iter().filter(|term| term.form.is_word());
-        let named = index.speakers.named(words.map(|term| term.text.as_str()));
+        let named = overall.speaker.and_then(|name| index.names.speakers.find(name));
         let session = index.names.sessions.find(query.prefer.session).filter(|n| *n != 0);
         let agent = index.names.agents.find(query.prefer.agent_key).filter(|n| *n != 0);
         let analysis = &self.terms.analysis;
@@ -188,7 +195,7 @@ impl Scorer<'_> {
             let question = around[1].filter(asks_briefly).filter(|_| flags & flag::SECONDARY == 0);
             let conversation = match self.conversation(slot) {
                 Some(conversation) => best[&conversation],
-                None => best_of_all.map_or(own, |best| best.max(own)),
+                None => overall.best_said.map_or(own, |best| best.max(own)),
             };
             let peers = around.into_iter().flatten().map(|near| near as usize);
             let peers = peers.filter(|near| (columns.flags[*near] ^ flags) & flag::SECONDARY == 0);
@@ -230,7 +237,15 @@ impl Scorer<'_> {
         scored
     }
 
-    /// What still holds before what is superseded, then by score, then the newer one, then by id.
+    fn place(&self, one: &Scored) -> Place {
+        Place {
+            superseded: one.superseded,
+            score: one.score,
+            age: self.index.columns.age(one.slot),
+        }
+    }
+
+    /// The order of [`Place`]s, without reading the columns unless there is a tie.
     fn order(&self, a: &Scored, b: &Scored) -> Ordering {
         let by_score = a.superseded.cmp(&b.superseded).then(b.score.total_cmp(&a.score));
         by_score.then_with(|| self.index.columns.tie(a.slot, b.slot))
@@ -265,7 +280,7 @@ impl Scorer<'_> {
 
     /// One hit for a memory and the turns it came from: the memory, with the better score of the two. A turn with several
     /// memories lends its score to the best of them only; else one utterance would fill the answer.
-    fn merge(&self, scored: Vec<Scored>, limit: usize) -> Vec<Hit> {
+    fn merge(&self, scored: Vec<Scored>, limit: usize) -> Vec<(Place, Hit)> {
         let columns = &self.index.columns;
         let turn_at = |place: usize| match columns.item[scored[place].slot as usize] {
             Item::Turn(turn) => Some(turn),
@@ -294,7 +309,10 @@ impl Scorer<'_> {
         merged.retain(|_| is_taken.next() != Some(true));
         merged.sort_by(|(a, _), (b, _)| self.order(a, b));
         merged.truncate(limit);
-        merged.into_iter().map(|(one, turns)| self.hit(one, turns)).collect()
+        merged
+            .into_iter()
+            .map(|(one, turns)| (self.place(&one), self.hit(one, turns)))
+            .collect()
     }
 
     fn hit(&self, one: Scored, turns: Vec<TurnId>) -> Hit {

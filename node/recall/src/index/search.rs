@@ -9,14 +9,14 @@ use waggle_language::text::{self, Form, QueryTerms};
 
 use super::external::External;
 use super::filter::Compiled;
+use super::lanes::{self, Lane};
 use super::query::{Counts, Hit, IndexAnswer, IndexQuery};
-use super::scoring::Scorer;
 use super::top::Top;
-use super::{TenantIndex, each_bit};
+use super::{TenantIndex, explain, meaning, ranking};
 use crate::lexical::{Collection, Weighted, bit};
 use crate::vectors::NO_ROW;
 
-/// Numbers of one search, one place a slot. A thread keeps them for its next search.
+/// Numbers of one search, one place a slot. A thread keeps those of the largest segment for its next search.
 #[derive(Default)]
 pub(super) struct Scratch {
     pub(super) passes: Vec<u64>,
@@ -33,15 +33,33 @@ thread_local! {
 /// What a lane found: its best, and among them the very best, whose neighbours count, first.
 pub(super) type Found = Vec<(f32, u32)>;
 
+/// One index that a search reads.
+pub(super) struct Segment<'a> {
+    pub(super) index: &'a TenantIndex,
+    pub(super) filter: Compiled,
+    pub(super) scratch: &'a mut Scratch,
+    /// Items that pass the filter.
+    pub(super) passed: usize,
+}
+
+/// What the keyword lane found.
+pub(super) struct ByWords {
+    pub(super) lanes: Vec<Lane>,
+    /// For each term, whether a document that passes the filter contains it.
+    pub(super) known: Vec<bool>,
+    /// The share of the query's idf in words that occur.
+    pub(super) idf_share: f32,
+}
+
 impl TenantIndex {
-    /// Answers a query. Takes no lock and reads no clock; an answer depends on the living documents and the query only.
+    /// Answers a query. Reads no clock; an answer depends on the living documents and the query only.
     pub fn search(&self, query: &IndexQuery<'_>) -> IndexAnswer {
         self.search_permitted(query, None)
     }
 
     /// As [`Self::search`], among the documents that `permissions` allow.
     pub fn search_permitted(&self, query: &IndexQuery<'_>, permissions: Option<&Permissions>) -> IndexAnswer {
-        SCRATCH.with_borrow_mut(|scratch| self.search_with(query, permissions, None, scratch))
+        self.search_with(query, permissions, None)
     }
 
     /// As [`Self::search_permitted`]. An index that holds its vectors ignores `external`.
@@ -51,8 +69,7 @@ impl TenantIndex {
         permissions: Option<&Permissions>,
         external: External<'_>,
     ) -> IndexAnswer {
-        let external = self.external.then_some(external);
-        SCRATCH.with_borrow_mut(|scratch| self.search_with(query, permissions, external, scratch))
+        self.search_with(query, permissions, self.external.then_some(external))
     }
 
     fn search_with(
@@ -60,103 +77,80 @@ impl TenantIndex {
         query: &IndexQuery<'_>,
         permissions: Option<&Permissions>,
         external: Option<External<'_>>,
-        scratch: &mut Scratch,
     ) -> IndexAnswer {
+        self.with_segments(|indexes| {
+            let mut scratches: Vec<Scratch> = indexes.iter().map(|_| Scratch::default()).collect();
+            let largest = (0..indexes.len()).max_by_key(|number| indexes[*number].columns.len());
+            scratches[largest.unwrap_or(0)] = SCRATCH.take();
+            let mut answer = IndexAnswer::default();
+            let marked = indexes.iter().zip(&mut scratches).map(|(index, scratch)| {
+                let filter = Compiled::new(query.filter, &index.names).permitted(permissions, &index.names);
+                let (in_scope, passed) = filter.mark(index, &mut scratch.passes);
+                answer.awaiting_vectors += index.awaiting_among(&scratch.passes);
+                answer.counts = Counts {
+                    documents: answer.counts.documents + if permissions.is_some() { in_scope } else { index.len() },
+                    in_scope: answer.counts.in_scope + in_scope,
+                    passed: answer.counts.passed + passed,
+                    ..Counts::default()
+                };
+                Segment {
+                    index,
+                    filter,
+                    scratch,
+                    passed,
+                }
+            });
+            let mut segments: Vec<Segment<'_>> = marked.collect();
+            self.search_segments(indexes, &mut segments, query, external, &mut answer);
+            SCRATCH.set(scratches.swap_remove(largest.unwrap_or(0)));
+            answer
+        })
+    }
+
+    fn search_segments(
+        &self,
+        indexes: &[&Self],
+        segments: &mut [Segment<'_>],
+        query: &IndexQuery<'_>,
+        external: Option<External<'_>>,
+        answer: &mut IndexAnswer,
+    ) {
         let terms = text::query_terms(query.text);
-        let filter = Compiled::new(query.filter, &self.names).permitted(permissions, &self.names);
-        let (in_scope, passed) = filter.mark(self, &mut scratch.passes);
-        let mut answer = IndexAnswer {
-            query_terms: terms.words,
-            awaiting_vectors: self.awaiting_among(&scratch.passes),
-            counts: Counts {
-                documents: if permissions.is_some() { in_scope } else { self.len() },
-                in_scope,
-                passed,
-                ..Counts::default()
-            },
-            ..IndexAnswer::default()
-        };
+        answer.query_terms = terms.words;
         if query.text.trim().is_empty() && query.vector.is_none() {
-            answer.hits = self.newest(query, &scratch.passes);
-            answer.candidates = passed;
-            return answer;
+            let passing = segments.iter().map(|one| (one.index, one.scratch.passes.as_slice()));
+            let newest = self.newest_among(passing, query.limit);
+            answer.hits = newest.into_iter().map(|item| Hit::implied(item, 1.0)).collect();
+            answer.candidates = answer.counts.passed;
+            return;
         }
-        let (by_words, (known, idf_share)) = self.search_words(query, &terms, passed, scratch);
-        scratch.meaning.clear();
-        scratch.meaning.resize(self.columns.len(), f32::NAN);
-        let pool = match external {
-            Some(external) => self.search_stored_vectors(query, external, &by_words, passed, scratch),
-            None => self.search_meaning(query, &by_words, passed, scratch),
-        };
-        let scorer = Scorer {
-            index: self,
-            query,
-            terms: &terms,
-            filter: &filter,
-            scratch,
-            pool: &pool,
-        };
-        answer.candidates = pool.slots.len();
-        answer.best_cosine = pool.cosines.iter().flatten().copied().reduce(f32::max);
-        answer.no_match = !scorer.anything_matches(&known);
-        if answer.no_match {
-            answer.closest = scorer.closest();
-        } else {
-            (answer.hits, answer.weak) = scorer.hits(idf_share);
+        let by_words = search_words(indexes, segments, query, &terms);
+        for Segment { index, scratch, .. } in segments.iter_mut() {
+            scratch.meaning.clear();
+            scratch.meaning.resize(index.columns.len(), f32::NAN);
         }
+        let pools = match (external, &mut *segments) {
+            (Some(external), [only]) => vec![self.search_stored_vectors(query, external, &by_words.lanes[0], only)],
+            (_, segments) => meaning::search(indexes, segments, query, &by_words.lanes),
+        };
+        answer.candidates = pools.iter().map(|pool| pool.slots.len()).sum();
+        let cosines = pools.iter().flat_map(|pool| &pool.cosines);
+        answer.best_cosine = cosines.flatten().copied().reduce(f32::max);
+        let homes = ranking::rank(segments, &pools, (query, &terms), &by_words, answer);
+        self.note_segments(homes.into_iter());
         if query.explain || answer.hits.is_empty() {
-            self.count_removed(query, &filter, scratch, &mut answer.counts);
+            for one in segments.iter() {
+                one.index
+                    .count_removed(query, &one.filter, one.scratch, &mut answer.counts);
+            }
         }
         if query.explain {
-            self.explain(&terms, by_words, pool.nearest, &mut answer.hits);
+            explain::add_matches(indexes, &terms, (&by_words.lanes, &pools), &mut answer.hits);
         }
-        answer
     }
 
-    /// No words and no meaning: what passes, newest first.
-    fn newest(&self, query: &IndexQuery<'_>, passes: &[u64]) -> Vec<Hit> {
-        let mut top = Top::new(&self.columns, query.limit);
-        each_bit(passes).for_each(|slot| top.offer(1.0, slot));
-        let mut found = top.sorted();
-        found.truncate(query.limit);
-        found
-            .into_iter()
-            .map(|(score, slot)| Hit::implied(self.columns.item[slot as usize], score))
-            .collect()
-    }
-
-    /// The best documents by BM25, and for each term whether a document that passes the filter contains it.
-    fn search_words(
-        &self,
-        query: &IndexQuery<'_>,
-        terms: &QueryTerms,
-        passed: usize,
-        scratch: &mut Scratch,
-    ) -> (Found, (Vec<bool>, f32)) {
-        scratch.words.clear();
-        scratch.words.resize(self.columns.len(), 0.0);
-        let weighted: Vec<Weighted<'_>> = terms
-            .terms
-            .iter()
-            .map(|term| Weighted {
-                text: &term.text,
-                weight: if term.form == Form::Written {
-                    query.tuning.written_form_weight
-                } else {
-                    1.0
-                },
-                is_word: term.form.is_word(),
-            })
-            .collect();
-        let collection = Collection {
-            count: passed,
-            average_length: self.total_length as f32 / self.len().max(1) as f32,
-            lengths: &self.columns.length,
-            counted: (self.dead > 0 || passed < self.len()).then_some(&scratch.passes),
-            k1: query.tuning.k1,
-            b: query.tuning.b,
-        };
-        let known = self.lexicon.score(&weighted, &collection, &mut scratch.words);
+    /// The best documents of this segment by their BM25 in `scratch`.
+    fn best_by_words(&self, query: &IndexQuery<'_>, scratch: &Scratch) -> Found {
         let mut top = Top::new(&self.columns, query.tuning.candidates_per_lane);
         for (first, scores) in (0..).step_by(64).zip(scratch.words.chunks(64)) {
             // Most blocks hold nothing that can still win, and this test takes a few vector instructions.
@@ -169,7 +163,7 @@ impl TenantIndex {
                 }
             }
         }
-        (top.finish(query.tuning.neighbours_of), known)
+        top.finish(query.tuning.neighbours_of)
     }
 
     /// The turns around a turn that the filter leaves, too: what may not be read may not lend its score either.
@@ -185,13 +179,65 @@ impl TenantIndex {
 
     /// The time that a period is compared with: a stated start, or else when it was said.
     pub(crate) fn time_of(&self, item: Item) -> Option<Millis> {
-        Some(Millis(self.columns.when[*self.slots.get(&item)? as usize]))
+        self.with_slot(item, |index, slot| Millis(index.columns.when[slot]))
     }
 
     /// Whether an item has a vector in the index.
     pub fn has_vector(&self, item: Item) -> bool {
-        self.slots
-            .get(&item)
-            .is_some_and(|slot| self.columns.vector_row[*slot as usize] != NO_ROW)
+        self.with_slot(item, |index, slot| index.columns.vector_row[slot] != NO_ROW) == Some(true)
+    }
+}
+
+/// BM25, with the terms' frequencies and the average length of all segments together.
+fn search_words(
+    indexes: &[&TenantIndex],
+    segments: &mut [Segment<'_>],
+    query: &IndexQuery<'_>,
+    terms: &QueryTerms,
+) -> ByWords {
+    let weighted: Vec<Weighted<'_>> = terms
+        .terms
+        .iter()
+        .map(|term| Weighted {
+            text: &term.text,
+            weight: if term.form == Form::Written {
+                query.tuning.written_form_weight
+            } else {
+                1.0
+            },
+            is_word: term.form.is_word(),
+        })
+        .collect();
+    let frequency = |term: &Weighted<'_>| -> usize {
+        let own = segments.iter().map(|one| {
+            let leaves_out = one.index.dead > 0 || one.passed < one.index.len();
+            let counted = leaves_out.then_some(one.scratch.passes.as_slice());
+            one.index.lexicon.frequency_among(term.text, counted)
+        });
+        own.sum()
+    };
+    let frequencies: Vec<usize> = weighted.iter().map(frequency).collect();
+    let total_length: u64 = indexes.iter().map(|index| index.total_length).sum();
+    let documents: usize = indexes.iter().map(|index| index.len()).sum();
+    let (count, mut idf_share) = (segments.iter().map(|one| one.passed).sum(), 0.0);
+    let found = segments.iter_mut().map(|Segment { index, scratch, .. }| {
+        let collection = Collection {
+            count,
+            average_length: total_length as f32 / documents.max(1) as f32,
+            lengths: &index.columns.length,
+            frequencies: &frequencies,
+            k1: query.tuning.k1,
+            b: query.tuning.b,
+        };
+        scratch.words.clear();
+        scratch.words.resize(index.columns.len(), 0.0);
+        idf_share = index.lexicon.score(&weighted, &collection, &mut scratch.words);
+        index.best_by_words(query, scratch)
+    });
+    let lanes = lanes::best(indexes, found.collect(), query.tuning);
+    ByWords {
+        lanes,
+        known: frequencies.iter().map(|frequency| *frequency > 0).collect(),
+        idf_share,
     }
 }

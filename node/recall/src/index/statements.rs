@@ -28,21 +28,22 @@ const ENTRY_BYTES: usize = 80;
 impl TenantIndex {
     /// Each of these items that is a memory or a user's turn, with its fingerprint and its statements if they are known.
     pub(crate) fn statements(&self, items: &[Item]) -> Vec<(Item, u64, Known)> {
-        let known = self.statements.lock();
         let of_item = |item: &Item| {
-            let slot = *self.slots.get(item)? as usize;
-            let fingerprint = self.columns.fingerprint[slot];
-            let is_own = self.columns.flags[slot] & super::flag::SECONDARY == 0 || !self.columns.is_turn(slot);
-            is_own.then(|| (*item, fingerprint, known.get(&fingerprint).cloned()))
+            self.with_slot(*item, |index, slot| {
+                let fingerprint = index.columns.fingerprint[slot];
+                let is_own = index.columns.flags[slot] & super::flag::SECONDARY == 0 || !index.columns.is_turn(slot);
+                is_own.then(|| (*item, fingerprint, index.statements.lock().get(&fingerprint).cloned()))
+            })?
         };
         items.iter().filter_map(of_item).collect()
     }
 
     pub(crate) fn keep_statements(&self, item: Item, fingerprint: u64, statements: Arc<[Statement]>) {
-        let slot = self.slots.get(&item);
-        if slot.is_some_and(|slot| self.columns.fingerprint[*slot as usize] == fingerprint) {
-            self.statements.lock().insert(fingerprint, statements);
-        }
+        self.with_slot(item, |index, slot| {
+            if index.columns.fingerprint[slot] == fingerprint {
+                index.statements.lock().insert(fingerprint, statements);
+            }
+        });
     }
 
     pub(super) fn statement_bytes(&self) -> usize {

@@ -1,22 +1,48 @@
-//! Puts a document's terms into the lexicon: a short text as a whole, a long one passage by passage.
+//! Analyses a document into hashed terms: a short text as a whole, a long one passage by passage.
+
+use std::hash::{BuildHasher as _, RandomState};
 
 use waggle_language::text::calendar::Day;
 use waggle_language::text::{self, Context, Form, Limits};
 
 use super::columns::flag;
 use super::{Document, TenantIndex};
-use crate::lexical::Lexicon;
 
 /// A passage ends with the first sentence that makes it this long.
 const PASSAGE_BYTES_MIN: usize = 160;
 /// A passage without the end of a sentence ends at the next space, and a text up to this long is not divided.
 const PASSAGE_BYTES_MAX: usize = 400;
 
+/// A document's terms. Finding them needs no access to the index, so several threads can prepare a load.
+#[derive(Default)]
+pub(crate) struct Words {
+    /// Those of each passage, then those of the document as a whole; each run is sorted.
+    hashes: Vec<u64>,
+    /// Where each passage ends in `hashes`, and its length.
+    passages: Vec<(usize, u16)>,
+    pub(super) length: u16,
+    pub(super) flags: u16,
+}
+
+impl Words {
+    fn sort_last_run(&mut self) {
+        let start = self.passages.last().map_or(0, |(end, _)| *end);
+        self.hashes[start..].sort_unstable();
+    }
+}
+
+/// Analyses documents for one index.
+pub(crate) struct Analyzer {
+    hasher: RandomState,
+    /// The terms of the day of the last document, which is usually that of the next one.
+    day_terms: (Option<Day>, Vec<u64>),
+}
+
 /// Reads the texts of one document, up to [`Limits::DOCUMENT`] terms for each.
 struct Reader<'a> {
-    lexicon: &'a mut Lexicon,
+    hasher: &'a RandomState,
     context: Context,
-    flags: u16,
+    words: Words,
 }
 
 impl Reader<'_> {
@@ -28,14 +54,14 @@ impl Reader<'_> {
         };
         let seen = text::analyze(text, &self.context, &limits, &mut |term, _| {
             *terms_left -= 1;
-            self.lexicon.count(term);
+            self.words.hashes.push(self.hasher.hash_one(term));
         });
         for (holds, bit) in [
             (seen.negated, flag::NEGATED),
             (seen.says_when, flag::SAYS_WHEN),
             (seen.says_number, flag::SAYS_NUMBER),
         ] {
-            self.flags |= if holds { bit } else { 0 };
+            self.words.flags |= if holds { bit } else { 0 };
         }
         seen.length
     }
@@ -45,13 +71,14 @@ impl Reader<'_> {
     }
 
     /// Returns the length of the average passage.
-    fn read_passages(&mut self, slot: u32, text: &str) -> u32 {
+    fn read_passages(&mut self, text: &str) -> u32 {
         let (mut rest, mut terms_left) = (text, Limits::DOCUMENT.terms);
         let (mut count, mut total) = (0, 0);
         while !rest.is_empty() && terms_left > 0 {
             let (passage, later) = rest.split_at(passage_end(rest));
             let length = self.read(passage, &mut terms_left);
-            self.lexicon.commit_passage(slot, saturated(length));
+            self.words.sort_last_run();
+            self.words.passages.push((self.words.hashes.len(), saturated(length)));
             (rest, count, total) = (later, count + 1, total + length);
         }
         total / u32::max(count, 1)
@@ -59,17 +86,35 @@ impl Reader<'_> {
 }
 
 impl TenantIndex {
-    /// Returns the document's length and flags.
-    pub(super) fn index_words(&mut self, slot: u32, document: &Document, when: i64) -> (u16, u16) {
-        let day = Day::of_millis(when);
+    pub(crate) fn analyzer(&self) -> Analyzer {
+        Analyzer {
+            hasher: self.lexicon.hasher.clone(),
+            day_terms: (None, Vec::new()),
+        }
+    }
+
+    pub(super) fn post_words(&mut self, slot: u32, words: &Words) {
+        let mut start = 0;
+        for (end, length) in &words.passages {
+            self.lexicon.commit_passage(slot, *length, &words.hashes[start..*end]);
+            start = *end;
+        }
+        self.lexicon.commit(slot, &words.hashes[start..]);
+    }
+}
+
+impl Analyzer {
+    pub(crate) fn words(&mut self, document: &Document) -> Words {
+        let day = Day::of_millis(document.when().0);
         let mut reader = Reader {
-            lexicon: &mut self.lexicon,
+            hasher: &self.hasher,
             context: Context::said_on(Some(day)),
-            flags: 0,
+            words: Words::default(),
         };
+        reader.words.hashes.reserve(document.text.len().min(1 << 16) / 4 + 16);
         let is_long = document.text.len() > PASSAGE_BYTES_MAX;
         let mut length = if is_long {
-            reader.read_passages(slot, &document.text)
+            reader.read_passages(&document.text)
         } else {
             reader.read_whole(&document.text)
         };
@@ -85,7 +130,7 @@ impl TenantIndex {
         for other in others.chain([&document.speaker]) {
             length = length.saturating_add(reader.read_whole(other));
         }
-        let mut flags = reader.flags;
+        let mut words = reader.words;
         for (holds, bit) in [
             (document.tags.iter().any(|tag| tag == "negated"), flag::NEGATED),
             (document.is_secondary(), flag::SECONDARY),
@@ -94,21 +139,22 @@ impl TenantIndex {
             (document.is_turn_of("speaker:tool"), flag::BY_TOOL),
             (document.is_turn_of("speaker:system"), flag::BY_SYSTEM),
         ] {
-            flags |= if holds { bit } else { 0 };
+            words.flags |= if holds { bit } else { 0 };
         }
         // The date is the same for all of a session: it is no part of the length.
         if self.day_terms.0 != Some(day) {
             let mut terms = Vec::new();
             text::date_terms(day, &mut |term, form| {
                 if form != Form::Written {
-                    terms.push(term.to_owned());
+                    terms.push(self.hasher.hash_one(term));
                 }
             });
             self.day_terms = (Some(day), terms);
         }
-        self.day_terms.1.iter().for_each(|term| self.lexicon.count(term));
-        self.lexicon.commit(slot);
-        (saturated(length), flags)
+        words.hashes.extend(&self.day_terms.1);
+        words.sort_last_run();
+        words.length = saturated(length);
+        words
     }
 }
 

@@ -69,7 +69,7 @@ impl<'a> Top<'a> {
 }
 
 /// Best first.
-pub(super) fn sort(columns: &Columns, found: &mut [(f32, u32)]) {
+fn sort(columns: &Columns, found: &mut [(f32, u32)]) {
     found.sort_unstable_by(|a, b| order(columns, a, b));
 }
 

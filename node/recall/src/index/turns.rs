@@ -24,52 +24,53 @@ pub(crate) struct IndexedTurn {
 
 impl TenantIndex {
     pub(crate) fn turn(&self, id: TurnId) -> Option<IndexedTurn> {
-        self.turn_in(*self.slots.get(&Item::Turn(id))?)
+        self.with_slot(Item::Turn(id), |index, slot| index.turn_in(slot as u32))?
     }
 
-    /// The numbers of the agents that are coding clients.
-    pub(crate) fn coding_agents(&self) -> impl Iterator<Item = u32> {
+    pub(crate) fn has_coding_agents(&self) -> bool {
+        self.sum(|index| index.coding_agents().count()) > 0
+    }
+
+    /// The numbers of this segment's agents that are coding clients.
+    pub(super) fn coding_agents(&self) -> impl Iterator<Item = u32> {
         CODING_CLIENTS.iter().filter_map(|name| self.names.agents.find(name))
     }
 
     /// A turn, if it is in a named session of a coding client.
     pub(crate) fn coding_turn(&self, id: TurnId) -> Option<IndexedTurn> {
-        let slot = *self.slots.get(&Item::Turn(id))?;
-        let is_coding = self
-            .coding_agents()
-            .any(|agent| agent == self.columns.agent[slot as usize]);
-        self.turn_in(slot)
-            .filter(|_| is_coding && self.columns.session[slot as usize] != 0)
+        self.with_slot(Item::Turn(id), |index, slot| {
+            let is_coding = index.coding_agents().any(|agent| agent == index.columns.agent[slot]);
+            index
+                .turn_in(slot as u32)
+                .filter(|_| is_coding && index.columns.session[slot] != 0)
+        })?
     }
 
     /// The turns at these positions of a turn's session, in order. Who may read one may read them all.
     pub(crate) fn turns_near(&self, id: TurnId, positions: RangeInclusive<u32>) -> Vec<IndexedTurn> {
-        let Some(slot) = self.slots.get(&Item::Turn(id)).map(|slot| *slot as usize) else {
-            return Vec::new();
-        };
-        let slots = self.chains.within(self.columns.chain[slot], positions);
-        slots.filter_map(|slot| self.turn_in(slot)).collect()
+        let near = self.with_slot(Item::Turn(id), |index, slot| {
+            let slots = index.chains.within(index.columns.chain[slot], positions);
+            slots.filter_map(|slot| index.turn_in(slot)).collect()
+        });
+        near.unwrap_or_default()
     }
 
     /// False for a memory that came from no turn, and for a reply that is long itself.
     pub(crate) fn may_have_short_reply(&self, item: Item) -> bool {
-        self.slots
-            .get(&item)
-            .map(|slot| *slot as usize)
-            .is_none_or(|slot| match item {
-                Item::Memory(_) => !self.columns.source_turns(slot).is_empty(),
-                Item::Turn(_) => {
-                    self.columns.flags[slot] & (flag::SECONDARY | flag::LONG | flag::BY_TOOL)
-                        != flag::SECONDARY | flag::LONG
-                }
-            })
+        let may = self.with_slot(item, |index, slot| match item {
+            Item::Memory(_) => !index.columns.source_turns(slot).is_empty(),
+            Item::Turn(_) => {
+                index.columns.flags[slot] & (flag::SECONDARY | flag::LONG | flag::BY_TOOL)
+                    != flag::SECONDARY | flag::LONG
+            }
+        });
+        may.unwrap_or(true)
     }
 
     /// False if no memory that the item is, or is the source of, has an end.
     pub(crate) fn may_be_replaced(&self, item: Item) -> bool {
-        let has_end = |slot: &u32| self.columns.valid_to[*slot as usize] != NEVER;
         match item {
-            Item::Memory(_) => self.slots.get(&item).is_none_or(has_end),
+            Item::Memory(_) => self.with_slot(item, |index, slot| index.columns.valid_to[slot]) != Some(NEVER),
             // The index knows only the first turns of a memory.
             Item::Turn(_) => self.ended > 0,
         }

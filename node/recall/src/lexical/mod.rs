@@ -22,10 +22,8 @@ pub(crate) struct Lexicon {
     /// Of the document that is being added.
     first_passage: u32,
     /// Keyed, so that nobody can choose words whose hashes collide.
-    hasher: RandomState,
+    pub(crate) hasher: RandomState,
     posting_bytes: usize,
-    /// Reused while counting the terms of one document.
-    counting: Vec<u64>,
 }
 
 type Terms = HashMap<u64, Postings, BuildHasherDefault<AlreadyHashed>>;
@@ -54,8 +52,8 @@ pub(crate) struct Collection<'a> {
     pub(crate) average_length: f32,
     /// Terms of each slot; for a long text, of its average passage.
     pub(crate) lengths: &'a [u16],
-    /// Which slots count, as bits; None while all do.
-    pub(crate) counted: Option<&'a [u64]>,
+    /// For each term of the query, in how many of the `count` documents it stands.
+    pub(crate) frequencies: &'a [usize],
     pub(crate) k1: f32,
     pub(crate) b: f32,
 }
@@ -69,18 +67,11 @@ impl Lexicon {
             first_passage: 0,
             hasher: RandomState::new(),
             posting_bytes: 0,
-            counting: Vec::new(),
         }
     }
 
-    /// Notes a term of the document that [`Self::commit`] will name.
-    pub(crate) fn count(&mut self, term: &str) {
-        let hash = self.hasher.hash_one(term);
-        self.counting.push(hash);
-    }
-
-    /// Adds the noted terms to `slot`, which must be higher than all before.
-    pub(crate) fn commit(&mut self, slot: u32) {
+    /// Adds terms, as sorted hashes, to `slot`, which must be higher than all before.
+    pub(crate) fn commit(&mut self, slot: u32, hashes: &[u64]) {
         let is_long = self.passages.last().is_some_and(|last| last.slot == slot);
         let is_counted = |hash, _: &Postings| {
             is_long
@@ -89,19 +80,14 @@ impl Lexicon {
                     .get(&hash)
                     .is_some_and(|long| long.reaches(self.first_passage))
         };
-        self.posting_bytes += post(&mut self.terms, &mut self.counting, slot, is_counted);
+        self.posting_bytes += post(&mut self.terms, hashes, slot, is_counted);
         self.first_passage = self.passages.len() as u32;
     }
 
-    /// Adds the noted terms as one more passage of the slot that [`Self::commit`] will name.
-    pub(crate) fn commit_passage(&mut self, slot: u32, length: u16) {
+    /// Adds terms as one more passage of the slot that [`Self::commit`] will name.
+    pub(crate) fn commit_passage(&mut self, slot: u32, length: u16, hashes: &[u64]) {
         let is_counted = |_, postings: &Postings| postings.reaches(self.first_passage);
-        self.posting_bytes += post(
-            &mut self.passage_terms,
-            &mut self.counting,
-            self.passages.len() as u32,
-            is_counted,
-        );
+        self.posting_bytes += post(&mut self.passage_terms, hashes, self.passages.len() as u32, is_counted);
         self.passages.push(Passage { slot, length });
     }
 
@@ -114,14 +100,8 @@ impl Lexicon {
     }
 
     /// Adds each slot's BM25 to `scores`, divided by the summed idf of all query words. A word that occurs nowhere counts in
-    /// that sum, so a chance match on one word stays small. Returns which of the terms exist among what counts.
-    /// The second result is the share of the query's idf in words that occur.
-    pub(crate) fn score(
-        &self,
-        terms: &[Weighted<'_>],
-        collection: &Collection<'_>,
-        scores: &mut [f32],
-    ) -> (Vec<bool>, f32) {
+    /// that sum, so a chance match on one word stays small. Returns the share of the query's idf in words that occur.
+    pub(crate) fn score(&self, terms: &[Weighted<'_>], collection: &Collection<'_>, scores: &mut [f32]) -> f32 {
         let average = collection.average_length;
         // Lengths repeat, so their part of the formula is worked out once for each that is common.
         let norm =
@@ -129,17 +109,14 @@ impl Lexicon {
         let table: Vec<f32> = (0..256_u16).map(norm).collect();
         let norm = |length: u16| table.get(usize::from(length)).copied().unwrap_or_else(|| norm(length));
         let hashes: Vec<u64> = terms.iter().map(|term| self.hasher.hash_one(term.text)).collect();
-        let frequencies: Vec<usize> = hashes
-            .iter()
-            .map(|hash| self.slots_with(*hash, collection.counted))
-            .collect();
+        let frequencies = collection.frequencies;
         let rarity = |frequency: usize| idf(collection.count.max(1), frequency);
-        let words = terms.iter().zip(&frequencies).filter(|(term, _)| term.is_word);
+        let words = terms.iter().zip(frequencies).filter(|(term, _)| term.is_word);
         let occurring = words.clone().filter(|(_, frequency)| **frequency > 0);
         let occurring: f32 = occurring.map(|(_, frequency)| rarity(*frequency)).sum();
         let full: f32 = words.map(|(_, frequency)| rarity(*frequency)).sum();
         let mut in_passages = Vec::new();
-        for ((term, hash), frequency) in terms.iter().zip(&hashes).zip(&frequencies) {
+        for ((term, hash), frequency) in terms.iter().zip(&hashes).zip(frequencies) {
             // What holds the term outside is scored all the same: an empty answer tells that it exists.
             let gain = term.weight * rarity((*frequency).max(1)) * (collection.k1 + 1.0) / full.max(f32::EPSILON);
             if let Some(postings) = self.terms.get(hash) {
@@ -154,15 +131,17 @@ impl Lexicon {
             in_passages.extend(self.passage_terms.get(hash).map(|postings| (gain, postings)));
         }
         self.add_best_passages(&in_passages, norm, scores);
-        (
-            frequencies.iter().map(|frequency| *frequency > 0).collect(),
-            occurring / full.max(f32::EPSILON),
-        )
+        occurring / full.max(f32::EPSILON)
     }
 
     /// In how many slots the term stands, dead ones included.
     pub(crate) fn frequency(&self, term: &str) -> usize {
         self.slots_with(self.hasher.hash_one(term), None)
+    }
+
+    /// The same among the slots that are set in `counted`, if that is given.
+    pub(crate) fn frequency_among(&self, term: &str, counted: Option<&[u64]>) -> usize {
+        self.slots_with(self.hasher.hash_one(term), counted)
     }
 
     /// Calls `found` once for each slot that holds the term.
@@ -258,7 +237,6 @@ impl Lexicon {
             passage_terms,
             passages,
             hasher: self.hasher.clone(),
-            counting: Vec::new(),
         };
         for hash in self.passage_terms.keys() {
             let mut repeats = kept.slots_with(*hash, None);
@@ -279,18 +257,16 @@ impl Lexicon {
     }
 }
 
-/// Empties `counted` into the postings of `number`, and returns the bytes that they grew by.
-fn post(terms: &mut Terms, counted: &mut Vec<u64>, number: u32, is_counted: impl Fn(u64, &Postings) -> bool) -> usize {
-    counted.sort_unstable();
+/// Adds `number` to the postings of these hashes, and returns the bytes that they grew by.
+fn post(terms: &mut Terms, hashes: &[u64], number: u32, is_counted: impl Fn(u64, &Postings) -> bool) -> usize {
     let mut grown = 0;
-    for same in counted.chunk_by(|a, b| a == b) {
+    for same in hashes.chunk_by(|a, b| a == b) {
         let postings = terms.entry(same[0]).or_default();
         let (before, is_counted) = (postings.bytes_used(), is_counted(same[0], postings));
         postings.push(number, same.len());
         postings.discount(usize::from(is_counted));
         grown += postings.bytes_used() - before;
     }
-    counted.clear();
     grown
 }
 

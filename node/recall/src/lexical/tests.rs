@@ -2,15 +2,21 @@
 
 use super::*;
 
+fn hashes(lexicon: &Lexicon, text: &str) -> Vec<u64> {
+    let mut hashes: Vec<u64> = text.split(' ').map(|word| lexicon.hasher.hash_one(word)).collect();
+    hashes.sort_unstable();
+    hashes
+}
+
 #[test]
 fn a_text_scores_as_its_best_passage_across_windows() {
     let mut lexicon = Lexicon::new();
     for slot in 0..WINDOW as u32 {
         for passage in 0..3 {
-            lexicon.count("fox");
-            lexicon.commit_passage(slot, if passage == slot / 2 % 3 { 1 } else { 9 });
+            let length = if passage == slot / 2 % 3 { 1 } else { 9 };
+            lexicon.commit_passage(slot, length, &hashes(&lexicon, "fox"));
         }
-        lexicon.commit(slot);
+        lexicon.commit(slot, &[]);
     }
     let (postings, mut scores) = (lexicon.passage_terms.values().next().unwrap(), vec![1.0; WINDOW]);
     lexicon.add_best_passages(&[(1.0, postings), (2.0, postings)], f32::from, &mut scores);
@@ -21,11 +27,9 @@ fn a_text_scores_as_its_best_passage_across_windows() {
 fn a_document_counts_once_in_however_many_passages_a_term_stands() {
     let add = |lexicon: &mut Lexicon, slot, passages: &[&str], label| {
         for passage in passages {
-            lexicon.count(passage);
-            lexicon.commit_passage(slot, 1);
+            lexicon.commit_passage(slot, 1, &hashes(lexicon, passage));
         }
-        lexicon.count(label);
-        lexicon.commit(slot);
+        lexicon.commit(slot, &hashes(lexicon, label));
     };
     let slots = |lexicon: &Lexicon| {
         let mut slots = Vec::new();
@@ -52,15 +56,14 @@ fn rare_words_and_short_texts_score_higher() {
         .iter()
         .enumerate()
     {
-        text.split(' ').for_each(|word| lexicon.count(word));
-        lexicon.commit(slot as u32);
+        lexicon.commit(slot as u32, &hashes(&lexicon, text));
     }
     let mut scores = [0.0; 3];
     let collection = Collection {
         count: 3,
         average_length: 13.0 / 3.0,
         lengths: &[2, 2, 9],
-        counted: None,
+        frequencies: &["red", "fox"].map(|word| lexicon.frequency(word)),
         k1: 0.9,
         b: 0.4,
     };
@@ -76,7 +79,7 @@ fn rare_words_and_short_texts_score_higher() {
             is_word: true,
         },
     ];
-    assert_eq!(lexicon.score(&terms, &collection, &mut scores).0, [true, true]);
+    assert_eq!(lexicon.score(&terms, &collection, &mut scores), 1.0);
     assert!(scores[0] > scores[2] && scores[2] > scores[1], "{scores:?}");
     let kept = lexicon.compacted(|slot| slot.checked_sub(1));
     let mut slots = Vec::new();

@@ -118,10 +118,6 @@ fn bare(word: &str) -> String {
     word.trim_end_matches("'s").trim_end_matches("’s").to_owned()
 }
 
-pub(super) fn list(cx: &Context<'_>, limit: usize) -> IndexAnswer {
-    ask_index(cx, "", &cx.filter, (limit, cx.tuning))
-}
-
 /// The best few of a search that matched nothing. A small scope is searched again with a centred query.
 pub(super) fn closest(cx: &Context<'_>, answer: &mut IndexAnswer) -> Vec<Hit> {
     if answer.closest.is_empty() || answer.counts.passed as f32 > 4.0 * cx.tuning.centring_half_count {

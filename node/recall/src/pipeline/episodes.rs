@@ -32,7 +32,7 @@ pub(super) fn similarity(cx: &Context<'_>, hit: &Hit) -> f32 {
 }
 
 pub(super) fn rank(cx: &Context<'_>, query: &str, hits: &mut [Hit]) {
-    if query.trim().is_empty() || cx.source.index.read().coding_agents().next().is_none() {
+    if query.trim().is_empty() || !cx.source.index.read().has_coding_agents() {
         return;
     }
     let count = hits.iter().take(WINDOW).take_while(|hit| !hit.superseded).count();

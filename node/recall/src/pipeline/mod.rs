@@ -60,8 +60,9 @@ pub struct Source<'a> {
 
 /// What passes a request's filters, newest first and up to its limit.
 pub(crate) fn newest(source: Source<'_>, request: &Request) -> Vec<Item> {
-    let hits = candidates::list(&Context::new(source, request), request.limit).hits;
-    hits.into_iter().map(|hit| hit.item).collect()
+    let cx = Context::new(source, request);
+    let index = source.index.read();
+    index.newest(&cx.filter, cx.rows.permissions(), request.limit)
 }
 
 /// Answers a question.

@@ -15,7 +15,6 @@ use waggle_domain::base::id::TenantId;
 use waggle_domain::cluster::meta::{NodeId, ShardId};
 use waggle_proto::wire;
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
-use waggle_recall::cache::Part;
 use waggle_shard::{ShardHandle, Unavailable};
 
 use super::leading::answers;
@@ -100,8 +99,11 @@ async fn falls_silent(handle: &ShardHandle, follower: u64) {
 /// Reads an index until it lacks next to nothing. Each round brings what came during the one before, which is less: the first write of
 /// the new leader finds little to read, and all others wait for that.
 async fn catch_up(engine: &Arc<Engine>, shard: ShardId, tenant: &TenantId) -> Result<(), CallError> {
-    for _ in 0..ROUNDS_MAX {
-        engine.warm_up_to(shard, tenant, &Part::Whole, BEHIND_MAX).await?;
+    let covers = crate::jobs::in_use(engine, shard, tenant.clone()).await?;
+    for cover in std::iter::repeat_n(&covers, ROUNDS_MAX).flatten() {
+        if crate::jobs::is_worth_loading(engine, cover) {
+            engine.warm_up_to(cover, BEHIND_MAX).await?;
+        }
     }
     Ok(())
 }

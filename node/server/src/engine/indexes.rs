@@ -1,9 +1,13 @@
 //! The recall indexes of tenants, as calls ask for them.
 
+mod cover;
+
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use parking_lot::RwLock;
+use tokio::time::Instant;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::state::tables::typed::TenantRows;
@@ -11,15 +15,20 @@ use waggle_recall::cache::{Handle, Home, Part};
 use waggle_recall::index::TenantIndex;
 
 use super::Engine;
-use crate::engine::indexing::RowSource;
+use crate::engine::indexing::{PartScan, RowSource};
 use crate::error::CallError;
+pub(crate) use cover::{Cover, Reach, occupied_projects};
+
+type Index = Arc<RwLock<TenantIndex>>;
 
 /// How often it is looked whether an index that somebody loads is there.
 const WARM_POLL: Duration = Duration::from_millis(10);
 /// Changes that a read puts into an index by itself, in some ten milliseconds.
 const WARM_BEHIND_MAX: usize = 256;
-/// Loaded items from which a recall stops waiting for the rest: about half a second of loading.
+/// Loaded items from which a recall stops waiting for the rest.
 const PARTIAL_ITEMS_MIN: usize = 50_000;
+/// How long a search of many projects waits at least, because most of them may be loaded already.
+const COMBINED_WAIT_MIN: Duration = Duration::from_millis(500);
 /// How long a recall waits for an index of fewer items, which only very long texts take.
 const WARM_WAIT_MAX: Duration = Duration::from_secs(10);
 
@@ -31,87 +40,101 @@ pub(crate) struct IndexStatus {
 }
 
 impl Engine {
-    /// Waits until a tenant's index is here and lacks few changes. To load a large one takes seconds: whoever waits for it this
-    /// way holds no place that the reads of others need.
-    pub(crate) async fn warm(self: &Arc<Self>, shard: ShardId, tenant: &TenantId) -> Result<(), CallError> {
-        self.warm_part(shard, tenant, &Part::Whole).await
-    }
-
-    pub(crate) async fn warm_part(
-        self: &Arc<Self>,
-        shard: ShardId,
-        tenant: &TenantId,
-        part: &Part,
-    ) -> Result<(), CallError> {
-        self.warm_up_to(shard, tenant, part, WARM_BEHIND_MAX).await
-    }
-
-    /// The index that serves a project, by the tenant's unrestricted rows. Qdrant answers for the whole tenant.
-    pub(crate) fn part(&self, rows: TenantRows<'_>, project_key: &str) -> Part {
-        if self.qdrant.is_configured() && super::qdrant::is_enabled(rows) {
-            Part::Whole
+    /// The parts that are searched. One project and the items without a project always are, even if they evict each other.
+    fn chosen(&self, cover: &Cover) -> Vec<Part> {
+        if cover.may_be_cut {
+            self.indexes.fitting(&cover.home, &cover.parts)
         } else {
-            Part::serving(rows, project_key)
+            cover.parts.iter().map(|(part, _)| part.clone()).collect()
         }
     }
 
-    /// As [`Self::warm`], but gives the part that is loaded so far rather than wait for a large index.
-    pub(crate) async fn warm_or_partial(
-        self: &Arc<Self>,
-        shard: ShardId,
-        tenant: &TenantId,
-        part: &Part,
-    ) -> Result<Option<Arc<RwLock<TenantIndex>>>, CallError> {
+    /// Waits until the indexes are here and lack few changes. To load a large one takes seconds: whoever waits for it this
+    /// way holds no place that the reads of others need.
+    pub(crate) async fn warm(self: &Arc<Self>, cover: &Cover) -> Result<(), CallError> {
+        self.warm_up_to(cover, WARM_BEHIND_MAX).await
+    }
+
+    /// As [`Self::warm`], with another number of changes that each may lack. While they are read more may come.
+    pub(crate) async fn warm_up_to(self: &Arc<Self>, cover: &Cover, behind_max: usize) -> Result<(), CallError> {
+        // The first choice rests on estimated sizes.
+        for _ in 0..=usize::from(cover.may_be_cut) {
+            for part in self.chosen(cover) {
+                self.warm_part(cover, &part, behind_max).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// As [`Self::warm`], but gives what is loaded so far rather than wait for many items. The load then goes on.
+    pub(crate) async fn warm_or_partial(self: &Arc<Self>, cover: &Cover) -> Result<Option<Index>, CallError> {
         let partial = async {
-            let home = Home {
-                shard,
-                tenant: tenant.clone(),
-            };
-            let deadline = tokio::time::Instant::now() + WARM_WAIT_MAX;
+            let began = Instant::now();
+            if cover.may_be_cut {
+                tokio::time::sleep(COMBINED_WAIT_MIN).await;
+            }
             loop {
-                if let Some(loading) = self.indexes.lookup_part(&home, part).filter(|handle| !handle.complete)
-                    && (loading.items >= PARTIAL_ITEMS_MIN || tokio::time::Instant::now() >= deadline)
-                {
-                    return loading.index;
+                let parts = cover.parts.iter();
+                let loaded: Vec<Handle> = parts
+                    .filter_map(|(part, _)| self.indexes.lookup_part(&cover.home, part))
+                    .collect();
+                let items: usize = loaded.iter().map(|handle| handle.items).sum();
+                let is_loading = cover.may_be_cut || loaded.iter().any(|handle| !handle.complete);
+                if is_loading && (items >= PARTIAL_ITEMS_MIN || began.elapsed() >= WARM_WAIT_MAX) {
+                    return loaded;
                 }
                 tokio::time::sleep(WARM_POLL).await;
             }
         };
-        tokio::select! {
+        let loaded = tokio::select! {
             biased;
-            warmed = self.warm_part(shard, tenant, part) => warmed.map(|()| None),
-            index = partial => Ok(Some(index)),
+            warmed = self.warm(cover) => return warmed.map(|()| None),
+            loaded = partial => loaded,
+        };
+        if cover.may_be_cut {
+            self.warm_in_background(cover);
         }
+        let indexes = loaded.into_iter().map(|handle| handle.index).collect();
+        self.blocking(move |engine| Ok(Some(engine.combined(indexes, false))))
+            .await
     }
 
-    /// As [`Self::warm`], with another number of changes that it may lack. While it is read more may come.
-    pub(crate) async fn warm_up_to(
-        self: &Arc<Self>,
-        shard: ShardId,
-        tenant: &TenantId,
-        part: &Part,
-        behind_max: usize,
-    ) -> Result<(), CallError> {
-        let home = Home {
-            shard,
-            tenant: tenant.clone(),
-        };
+    /// At most once at a time for each tenant.
+    fn warm_in_background(self: &Arc<Self>, cover: &Cover) {
+        if !self.warming.lock().insert(cover.home.clone()) {
+            return;
+        }
+        let (engine, cover) = (Arc::clone(self), cover.clone());
+        #[expect(
+            clippy::disallowed_methods,
+            reason = "it outlives the call, and ends with the load or its first error"
+        )]
+        tokio::spawn(async move {
+            if let Err(error) = engine.warm(&cover).await {
+                tracing::debug!(tenant = %cover.home.tenant, ?error, "an index was not loaded");
+            }
+            engine.warming.lock().remove(&cover.home);
+        });
+    }
+
+    async fn warm_part(self: &Arc<Self>, cover: &Cover, part: &Part, behind_max: usize) -> Result<(), CallError> {
         let is_near = |handle: &Handle| handle.complete && handle.behind <= behind_max;
         loop {
-            match self.indexes.lookup_part(&home, part) {
+            match self.indexes.lookup_part(&cover.home, part) {
                 Some(handle) if is_near(&handle) => return Ok(()),
                 Some(handle) if handle.busy => tokio::time::sleep(WARM_POLL).await,
                 _ => {
                     let place = Arc::clone(&self.loads).acquire_owned().await;
-                    let known = self.indexes.lookup_part(&home, part);
+                    let known = self.indexes.lookup_part(&cover.home, part);
                     if known.is_some_and(|handle| handle.busy || is_near(&handle)) {
                         continue;
                     }
-                    let (engine, tenant, part) = (Arc::clone(self), tenant.clone(), part.clone());
+                    let (engine, home, part) = (Arc::clone(self), cover.home.clone(), part.clone());
+                    let is_divided = cover.is_divided;
                     // It holds its place to the end, also when nobody waits for it any more.
                     let loaded = tokio::task::spawn_blocking(move || {
                         let _place = place;
-                        engine.index_of(shard, &tenant, &part).map(|_| ())
+                        engine.load(&home, &part, is_divided).map(|_| ())
                     });
                     let loaded = loaded.await;
                     return loaded.map_err(|failed| CallError::of_task("load a recall index", &failed))?;
@@ -120,49 +143,53 @@ impl Engine {
         }
     }
 
-    /// The complete index of a tenant as of now, loaded on first use: see [`Self::warm`]. Blocks.
-    pub(crate) fn index(&self, shard: ShardId, tenant: &TenantId) -> Result<Arc<RwLock<TenantIndex>>, CallError> {
-        self.index_of(shard, tenant, &Part::Whole)
+    /// One index of all that a cover holds as of now, loaded on first use: see [`Self::warm`]. Blocks.
+    pub(crate) fn index(&self, cover: &Cover) -> Result<Index, CallError> {
+        let chosen = self.chosen(cover);
+        let indexes = chosen.iter().map(|part| self.load(&cover.home, part, cover.is_divided));
+        Ok(self.combined(indexes.collect::<Result<_, _>>()?, chosen.len() < cover.parts.len()))
     }
 
-    /// As [`Self::index`], for one that has at least this project.
-    pub(crate) fn project_index(
-        &self,
-        shard: ShardId,
-        rows: TenantRows<'_>,
-        project_key: &str,
-    ) -> Result<Arc<RwLock<TenantIndex>>, CallError> {
-        let part = self.database.read(shard, |tables| {
-            self.part(TenantRows::new(tables, rows.tenant()), project_key)
+    /// As [`Self::index`], with a cover chosen now.
+    pub(crate) fn index_for(&self, shard: ShardId, tenant: &TenantId, reach: &Reach) -> Result<Index, CallError> {
+        self.index(&self.unrestricted_cover(shard, tenant, reach)?)
+    }
+
+    fn unrestricted_cover(&self, shard: ShardId, tenant: &TenantId, reach: &Reach) -> Result<Cover, CallError> {
+        let cover = self.database.read(shard, |tables| {
+            self.cover(shard, TenantRows::new(tables, tenant), reach, None)
         });
-        self.index_of(
-            shard,
-            rows.tenant(),
-            &part.map_err(|fault| CallError::unreadable("choose a recall index", &fault))?,
-        )
+        cover.map_err(|fault| CallError::unreadable("choose a recall index", &fault))
     }
 
-    pub(crate) fn index_of(
-        &self,
-        shard: ShardId,
-        tenant: &TenantId,
-        part: &Part,
-    ) -> Result<Arc<RwLock<TenantIndex>>, CallError> {
-        let source = RowSource::new(&self.database, shard);
-        let home = Home {
-            shard,
-            tenant: tenant.clone(),
+    fn combined(&self, indexes: Vec<Index>, is_cut: bool) -> Index {
+        match indexes.as_slice() {
+            [only] if !is_cut => Arc::clone(only),
+            _ => {
+                let (model, dimensions) = self.indexes.vector_space();
+                Arc::new(RwLock::new(TenantIndex::combining(model, dimensions, indexes, is_cut)))
+            }
+        }
+    }
+
+    fn load(&self, home: &Home, part: &Part, is_divided: bool) -> Result<Index, CallError> {
+        let source = RowSource::new(&self.database, home.shard);
+        let scan = PartScan {
+            engine: self,
+            shard: home.shard,
+            part,
+            lacks_sentences: AtomicBool::new(false),
         };
-        let loaded = if *part != Part::Whole {
-            self.indexes.load_part(&home, part, &source.of_part(part))
-        } else if self.qdrant.is_configured() {
+        let loaded = if *part == Part::Whole && self.qdrant.is_configured() {
             self.indexes
-                .load_as(&home, &source, crate::engine::qdrant::adopt(self, &home)?)
+                .load_as(home, &source, crate::engine::qdrant::adopt(self, home)?)
+        } else if is_divided {
+            self.indexes.scan_part(home, part, &scan)
         } else {
-            self.indexes.load(&home, &source)
+            self.indexes.load(home, &source)
         };
-        if source.lacks_sentences.get() {
-            self.embedder.without_sentences.lock().insert(home);
+        if source.lacks_sentences.get() || scan.lacks_sentences.into_inner() {
+            self.embedder.without_sentences.lock().insert(home.clone());
         }
         match loaded {
             Ok(handle) => Ok(handle.index),
@@ -170,12 +197,15 @@ impl Engine {
         }
     }
 
-    /// How a tenant's index stands, without loading it. A restricted caller does not learn its size.
+    /// How the indexes of a search of the whole tenant stand, without loading them. A restricted caller does not learn its size.
     pub(crate) fn index_status(&self, shard: ShardId, rows: TenantRows<'_>) -> IndexStatus {
-        let home = Home {
-            shard,
-            tenant: rows.tenant().clone(),
-        };
+        let cover = self.unrestricted_cover(shard, rows.tenant(), &Reach::Tenant).ok();
+        let handles: Option<Vec<Handle>> = cover.and_then(|Cover { home, parts, .. }| {
+            parts
+                .iter()
+                .map(|(part, _)| self.indexes.lookup_part(&home, part))
+                .collect()
+        });
         let shown = |size: usize| {
             if rows
                 .permissions()
@@ -186,20 +216,20 @@ impl Engine {
                 size
             }
         };
-        match self.indexes.lookup(&home) {
+        match handles {
             None => IndexStatus {
                 word: "not_loaded",
                 bytes: 0,
                 documents: 0,
             },
-            Some(handle) => IndexStatus {
-                word: match (handle.complete, handle.behind) {
-                    (false, _) => "loading",
-                    (true, 0) => "loaded",
-                    (true, _) => "behind",
+            Some(handles) => IndexStatus {
+                word: match () {
+                    () if handles.iter().any(|handle| !handle.complete) => "loading",
+                    () if handles.iter().any(|handle| handle.behind > 0) => "behind",
+                    () => "loaded",
                 },
-                bytes: shown(handle.bytes),
-                documents: shown(handle.items),
+                bytes: shown(handles.iter().map(|handle| handle.bytes).sum()),
+                documents: shown(handles.iter().map(|handle| handle.items).sum()),
             },
         }
     }

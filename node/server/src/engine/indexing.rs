@@ -3,6 +3,8 @@
 
 mod parts;
 
+pub(crate) use parts::PartScan;
+
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};

@@ -51,6 +51,7 @@ impl Engine {
             last_backup_at: self.last_backup.get().map_or(0, |at| at.0),
             archived_until: self.last_backup.archived_until().map_or(0, |at| at.0),
             repair_after_ms: u64::try_from(self.repair.upkeep().repair_after.as_millis()).unwrap_or(u64::MAX),
+            insufficient_index_bytes: self.indexes.insufficient_budget().map_or(0, |bytes| bytes as u64),
             is_repair_paused: self.repair.is_paused.load(Ordering::Relaxed) && self.shards.get(ShardId::META).is_some(),
         }
     }

@@ -11,6 +11,7 @@ use waggle_proto::wire::{ReadIndexReply, ReadIndexRequest};
 use waggle_recall::cache::Home;
 
 use crate::call::Call;
+use crate::engine::indexes::Reach;
 use crate::engine::qdrant::mirror::{Mirror, Snapshot};
 use crate::engine::{Engine, qdrant};
 use crate::error::CallError;
@@ -99,6 +100,8 @@ async fn catch_up(call: &Call, leader: NodeId, project_key: &str) -> Result<Opti
         mirror = Some(watch);
     }
     // A load that outlasts the wait goes on, for later calls.
-    call.warm(project_key).await.map_err(|_| "behind")?;
+    call.warm_for(Reach::of_search(project_key))
+        .await
+        .map_err(|_| "behind")?;
     Ok(mirror)
 }

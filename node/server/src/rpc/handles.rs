@@ -13,12 +13,12 @@ use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::deleted::without_deleted;
 use waggle_language::passage::PassageFinder;
 use waggle_proto::wire::{self, ResolveHandlesReply, ResolveHandlesRequest};
-use waggle_recall::cache::{Home, Part};
 use waggle_recall::index::TenantIndex;
 
 use super::views;
 use crate::call::Call;
 use crate::engine::Engine;
+use crate::engine::indexes::Reach;
 use crate::error::CallError;
 
 /// A list of ids, and the few other id fields of a call.
@@ -65,14 +65,9 @@ fn only_id(rows: TenantRows<'_>, handle: Handle, items: BTreeSet<Item>) -> Resul
 }
 
 async fn resolve(call: &Call, handles: Vec<Handle>) -> Result<ResolveHandlesReply, CallError> {
-    let home = Home {
-        shard: call.shard,
-        tenant: call.tenant.clone(),
-    };
-    // No project has this key, so the answer says whether the tenant has one index.
-    let is_whole = call.part("\0").await? == Part::Whole;
-    if is_whole {
-        call.engine.warm(home.shard, &home.tenant).await?;
+    let cover = call.cover(Reach::Listing).await?;
+    if !cover.is_divided {
+        call.engine.warm(&cover).await?;
     }
     call.read(move |engine, rows| {
         let ids = |items: &dyn Fn(Handle) -> BTreeSet<Item>| {
@@ -81,17 +76,13 @@ async fn resolve(call: &Call, handles: Vec<Handle>) -> Result<ResolveHandlesRepl
                 .map(|handle| only_id(rows, *handle, items(*handle)))
                 .collect::<Result<Vec<_>, _>>()
         };
-        let ids = if is_whole {
-            let index = [engine.index(home.shard, &home.tenant)?];
+        let home = &cover.home;
+        let ids = if !cover.is_divided {
+            let index = [engine.index(&cover)?];
             ids(&|handle| items_in(&index, handle))?
         } else {
             // A handle comes from a recent result, whose index is usually still loaded. Reading every ID is the next cheapest way.
-            let loaded: Vec<_> = engine
-                .indexes
-                .loaded(&home)
-                .into_iter()
-                .map(|part| part.index)
-                .collect();
+            let loaded: Vec<_> = engine.indexes.loaded(home).into_iter().map(|part| part.index).collect();
             ids(&|handle| items_in(&loaded, handle)).or_else(|_| {
                 let all = engine.items_with_handles(home.shard, &home.tenant, &handles)?;
                 ids(&|handle| {
@@ -112,15 +103,12 @@ async fn resolve(call: &Call, handles: Vec<Handle>) -> Result<ResolveHandlesRepl
 
 /// Hooks recall from a project, and from the reader's preferences in all others.
 async fn recalled(call: &Call, project_key: String, handles: Vec<Handle>) -> Result<ResolveHandlesReply, CallError> {
-    let (shard, mut parts) = (call.shard, vec![call.part(&project_key).await?]);
-    if parts != [Part::Whole] {
-        parts.push(Part::Preferences);
-    }
-    for part in &parts {
-        call.engine.warm_part(shard, &call.tenant, part).await?;
+    let mut covers = vec![call.warm_for(Reach::Project(project_key)).await?];
+    if covers[0].is_divided {
+        covers.push(call.warm_for(Reach::Preferences).await?);
     }
     call.read(move |engine, rows| {
-        let indexes = parts.iter().map(|part| engine.index_of(shard, rows.tenant(), part));
+        let indexes = covers.iter().map(|cover| engine.index(cover));
         let (indexes, now) = (indexes.collect::<Result<Vec<_>, _>>()?, engine.now(rows));
         let mut reply = ResolveHandlesReply::default();
         let excerpt = |text: &str| PassageFinder::default().excerpt(text, EXCERPT_BYTES);

@@ -9,7 +9,6 @@ use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::passage::PassageFinder;
 use waggle_proto::wire::{self, NodeHit, PrimeItem, PrimeReply, PrimeRequest, PrimeSection, QueryRequest, ReadPoint};
 use waggle_recall::briefing::{self, Briefing, Line, Page, ProfileLine, Quote, Subject};
-use waggle_recall::cache::Part;
 use waggle_recall::pipeline::{Request, Source};
 use waggle_recall::rank::durability::MODEL;
 
@@ -18,6 +17,7 @@ use super::query::{self, Fetched};
 use super::views;
 use crate::call::Call;
 use crate::engine::Engine;
+use crate::engine::indexes::Reach;
 use crate::error::CallError;
 
 /// Memories, and turns, that a briefing's query finds.
@@ -37,7 +37,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, message: PrimeRequest) -> Resul
     };
     let (mut request, fetched) = query::fetch(&call, question).await?;
     request.reader = message.personal.then(|| Arc::clone(&call.viewer));
-    if message.personal && fetched.part != Part::Whole {
+    if message.personal && fetched.cover.is_one_project() {
         request.preferences = Box::pin(preferences(&call)).await?;
     }
     let quotes = if message.page || message.profile {
@@ -47,7 +47,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, message: PrimeRequest) -> Resul
     };
     call.read(move |engine, rows| {
         request.now = engine.now(rows);
-        let index = fetched.index(engine, rows)?;
+        let index = fetched.index(engine)?;
         if message.profile {
             return Ok(profile(fetched.source(engine, rows, &index), &request));
         }
@@ -55,10 +55,10 @@ pub(super) async fn handle(engine: &Arc<Engine>, message: PrimeRequest) -> Resul
             return Ok(page(fetched.source(engine, rows, &index), &request));
         }
         let mut briefing = briefing::compose(fetched.source(engine, rows, &index), &request, &quotes);
-        let mut warnings = fetched.warnings(&request, &briefing.recall);
+        let mut warnings = fetched.warnings(&request, &briefing.recall, &index);
         // Without a query nothing is sought by meaning, and texts without vectors are found like any other.
         if request.query.trim().is_empty() {
-            warnings.retain(|warning| warning == query::INDEX_WARMING);
+            warnings.retain(|warning| [query::INDEX_WARMING, query::INDEX_INCOMPLETE].contains(&warning.as_str()));
         }
         briefing.recall.entries.retain(|_| message.include_evidence);
         Ok(PrimeReply {
@@ -78,10 +78,10 @@ async fn preferences(call: &Call) -> Result<Option<Vec<waggle_domain::base::id::
     let Some(person) = &call.viewer.person else {
         return Ok(None);
     };
-    let (shard, personal, reader) = (call.shard, person.project(), Arc::clone(&call.viewer));
-    call.engine.warm_part(shard, &call.tenant, &Part::Preferences).await?;
-    call.read(move |engine, rows| {
-        let index = engine.index_of(shard, rows.tenant(), &Part::Preferences)?;
+    let (personal, reader) = (person.project(), Arc::clone(&call.viewer));
+    let cover = call.warm_for(Reach::Preferences).await?;
+    call.read(move |engine, _| {
+        let index = engine.index(&cover)?;
         Ok(Some(index.read().preferences_of(&reader.authors, &personal)))
     })
     .await
@@ -145,7 +145,7 @@ async fn quotes(call: &Call, request: &Request, fetched: &Arc<Fetched>) -> Resul
     }
     let (request, fetched) = (request.clone(), Arc::clone(fetched));
     let quotable = call.read(move |engine, rows| {
-        let index = fetched.index(engine, rows)?;
+        let index = fetched.index(engine)?;
         Ok(briefing::quotable(fetched.source(engine, rows, &index), &request))
     });
     // Quotes are stored text that the caller may read, so the whole tenant shares their vectors.

@@ -11,7 +11,6 @@ use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::query_request::Mode;
 use waggle_proto::wire::{self, QueryReply, QueryRequest};
-use waggle_recall::cache::Part;
 use waggle_recall::index::{Candidates, Items, TenantIndex, metadata_tags};
 use waggle_recall::pipeline::{self, Recall, Request, Source};
 use waggle_recall::rank::Tuning;
@@ -19,10 +18,13 @@ use waggle_recall::rank::Tuning;
 use super::hits;
 use crate::call::Call;
 use crate::engine::Engine;
+use crate::engine::indexes::{Cover, Reach};
 use crate::error::CallError;
 
 pub(super) const INDEX_WARMING: &str =
     "index_warming: the recall index is still loading, so results are incomplete; retry shortly";
+pub(super) const INDEX_INCOMPLETE: &str = "index_incomplete: some projects or older conversations were not searched, \
+     because their indexes do not fit; name a project, or ask the operator to raise recall.index_bytes_max";
 const PERIOD_ONLY: &str = "period_only: nothing matches the query's words, so the hits are everything from its period";
 const RERANK_CUT: &str = "rerank_cut: the time for reranking ran out, so the last hits are in their original order";
 const RERANK_SKIPPED: &str = "rerank_skipped: the node is busy, so hits are in their original order";
@@ -50,7 +52,7 @@ async fn recall(engine: &Arc<Engine>, message: QueryRequest, rerank: bool) -> Re
     let (mut request, fetched) = fetch(&call, message).await?;
     call.read(move |engine, rows| {
         request.now = engine.now(rows);
-        let index = fetched.index(engine, rows)?;
+        let index = fetched.index(engine)?;
         let reranker = engine
             .reranker
             .get()
@@ -70,7 +72,7 @@ async fn recall(engine: &Arc<Engine>, message: QueryRequest, rerank: bool) -> Re
             ..fetched.source(engine, rows, &index)
         };
         let (recall, threads) = pipeline::recall_with_threads(source, &request);
-        let mut warnings = fetched.warnings(&request, &recall);
+        let mut warnings = fetched.warnings(&request, &recall, &index);
         let was_skipped = reranker.is_some() && slot.is_none() && recall.entries.len() > 1;
         warnings.extend(was_skipped.then(|| RERANK_SKIPPED.to_owned()));
         warnings.extend(was_cut.get().then(|| RERANK_CUT.to_owned()));
@@ -94,7 +96,7 @@ async fn recall(engine: &Arc<Engine>, message: QueryRequest, rerank: bool) -> Re
 /// What recall needs from outside the tenant's rows.
 pub(super) struct Fetched {
     pub(super) shard: ShardId,
-    pub(super) part: Part,
+    pub(super) cover: Cover,
     /// Set while the tenant's index loads.
     partial_index: Option<Arc<RwLock<TenantIndex>>>,
     candidates: Option<Candidates>,
@@ -136,11 +138,11 @@ pub(super) async fn fetch(call: &Call, message: QueryRequest) -> Result<(Request
         return Err(CallError::not_leader(0));
     }
     warnings.extend(failure.map(|cause| format!("embedding_failed: {cause}")));
-    let part = call.part(&project_key).await?;
+    let cover = call.cover(Reach::of_search(&project_key)).await?;
     let partial_index = if message.shows_warnings {
-        engine.warm_or_partial(shard, &call.tenant, &part).await?
+        engine.warm_or_partial(&cover).await?
     } else {
-        engine.warm_part(shard, &call.tenant, &part).await?;
+        engine.warm(&cover).await?;
         None
     };
     let (candidates, fallback) = match partial_index {
@@ -157,7 +159,7 @@ pub(super) async fn fetch(call: &Call, message: QueryRequest) -> Result<(Request
     let fetched = Fetched {
         tuning,
         shard,
-        part,
+        cover,
         partial_index,
         candidates,
         warnings: fallback.into_iter().chain(warnings).collect(),
@@ -166,10 +168,10 @@ pub(super) async fn fetch(call: &Call, message: QueryRequest) -> Result<(Request
 }
 
 impl Fetched {
-    pub(super) fn index(&self, engine: &Engine, rows: TenantRows<'_>) -> Result<Arc<RwLock<TenantIndex>>, CallError> {
+    pub(super) fn index(&self, engine: &Engine) -> Result<Arc<RwLock<TenantIndex>>, CallError> {
         match &self.partial_index {
             Some(index) => Ok(Arc::clone(index)),
-            None => engine.index_of(self.shard, rows.tenant(), &self.part),
+            None => engine.index(&self.cover),
         }
     }
 
@@ -189,8 +191,8 @@ impl Fetched {
         }
     }
 
-    pub(super) fn warnings(&self, request: &Request, recall: &Recall) -> Vec<String> {
-        let mut warnings = Vec::new();
+    pub(super) fn warnings(&self, request: &Request, recall: &Recall, index: &RwLock<TenantIndex>) -> Vec<String> {
+        let mut warnings = Vec::from_iter(index.read().is_cut().then(|| INDEX_INCOMPLETE.to_owned()));
         if request.as_of.is_some() && request.include_invalidated {
             warnings.push("as_of_overrides_include_invalidated".to_owned());
         }

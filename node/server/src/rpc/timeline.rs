@@ -50,11 +50,11 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: TimelineRequest) -> Re
         ));
     }
     let by_query = by_query || (request.by_time_said && id.is_none());
-    let found = if by_query {
+    let (found, is_cut) = if by_query {
         recalled(engine, &request).await?
     } else {
         call.linearize().await?;
-        Vec::new()
+        (Vec::new(), false)
     };
     call.read(move |engine, rows| {
         let until = request.until.map_or(engine.now(rows), Millis);
@@ -81,14 +81,14 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: TimelineRequest) -> Re
         Ok(TimelineReply {
             items,
             until: until.0,
-            more,
+            more: more || is_cut,
         })
     })
     .await
 }
 
-/// What a query finds, by the same recall as query_graph, closed ones too.
-async fn recalled(engine: &Arc<Engine>, request: &TimelineRequest) -> Result<Vec<MemoryId>, CallError> {
+/// What a query finds, by the same recall as query_graph, closed ones too, and whether the search was incomplete.
+async fn recalled(engine: &Arc<Engine>, request: &TimelineRequest) -> Result<(Vec<MemoryId>, bool), CallError> {
     let question = QueryRequest {
         context: request.context.clone(),
         scope: request.scope.clone(),
@@ -104,8 +104,9 @@ async fn recalled(engine: &Arc<Engine>, request: &TimelineRequest) -> Result<Vec
     };
     let reply = query::without_reranking(engine, question).await?;
     let ids = reply.nodes.iter().filter_map(|hit| hit.memory.as_ref());
-    ids.map(|memory| wire::memory_id("node_id", &memory.id).map_err(CallError::from))
-        .collect()
+    let ids = ids.map(|memory| wire::memory_id("node_id", &memory.id));
+    let is_cut = reply.warnings.iter().any(|warning| warning == query::INDEX_INCOMPLETE);
+    Ok((ids.collect::<Result<_, _>>()?, is_cut))
 }
 
 /// A memory and its neighbourhood; an erased one is alone.

@@ -27,6 +27,7 @@ use waggle_recall::pipeline::{Request, Source};
 use super::{POSITIONS_MAX, header_at, session_of};
 use crate::call::Call;
 use crate::engine::Engine;
+use crate::engine::indexes::Reach;
 use crate::error::CallError;
 
 const SESSIONS_PER_PAGE: usize = 1_000;
@@ -151,7 +152,7 @@ pub(super) async fn next_turns(call: &Call, request: Read) -> Result<CurationRep
 
 /// The project's page, without the lines that belong to the whole tenant.
 pub(super) fn page_of(engine: &Engine, rows: TenantRows<'_>, shard: ShardId, scope: &Scope) -> Result<Page, CallError> {
-    let index = engine.project_index(shard, rows, &scope.project_key())?;
+    let index = engine.index_for(shard, rows.tenant(), &Reach::Project(scope.project_key()))?;
     let source = Source {
         rows,
         index: &index,
@@ -278,7 +279,7 @@ fn neighbours(
     probes: &[(String, Vector)],
 ) -> Result<Vec<MemoryId>, CallError> {
     let (index, project_key) = (
-        engine.project_index(shard, rows, &scope.project_key())?,
+        engine.index_for(shard, rows.tenant(), &Reach::Project(scope.project_key()))?,
         scope.project_key(),
     );
     let mut ids = Vec::new();

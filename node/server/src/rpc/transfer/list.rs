@@ -17,6 +17,7 @@ use waggle_recall::index::{Filter, Items, StateFilter, TenantIndex};
 
 use crate::call::Call;
 use crate::engine::Engine;
+use crate::engine::indexes::Reach;
 use crate::error::CallError;
 use crate::rpc::scoped::Scoped;
 use crate::rpc::store_memory::kind_of;
@@ -54,8 +55,12 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ListRequest) -> Result
     call.linearize().await?;
     let shard = call.shard;
     let is_by_time = what == What::Memories && request.order() != Order::Id;
+    let reach = match project_key.as_str() {
+        "" => Reach::Listing,
+        _ => Reach::Project(project_key),
+    };
     if is_by_time {
-        call.warm(&project_key).await?;
+        call.warm_for(reach.clone()).await?;
     }
     call.read(move |engine, rows| {
         let now = engine.now(rows);
@@ -67,7 +72,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ListRequest) -> Result
         };
         let mut reply = match what {
             _ if is_by_time => page.memories_by_time(
-                &*engine.project_index(shard, rows, &project_key)?,
+                &*engine.index_for(shard, rows.tenant(), &reach)?,
                 after.map(u128::from_be_bytes),
             ),
             What::Memories => page.memories(after.map(MemoryId::from_bytes)),

@@ -32,6 +32,8 @@ const SETTINGS: [(&str, &str); 2] = [
     ("WAGGLE__GATEWAY__FOLLOWER_READS", "never"),
     ("WAGGLE__NODE__STORE_BYTES_MAX", "256MiB"),
 ];
+/// Enough for the whole year.
+const INDEX_BYTES: u64 = 2 << 30;
 /// Leadership returns to the preferred node about 10 s after a start.
 const REBALANCED_AFTER: Duration = Duration::from_secs(15);
 
@@ -133,7 +135,13 @@ fn session(offline: &Offline, corpus: &Corpus, number: u64, project: String, at:
 }
 
 async fn start(data: &Path) -> Result<Cluster> {
-    let cluster = Cluster::start_in(data, 3, 1, &SETTINGS)?;
+    start_with_budget(data, INDEX_BYTES).await
+}
+
+async fn start_with_budget(data: &Path, index_bytes: u64) -> Result<Cluster> {
+    let budget: &str = format!("{}MiB", index_bytes >> 20).leak();
+    let settings = [SETTINGS[0], SETTINGS[1], ("WAGGLE__RECALL__INDEX_BYTES_MAX", budget)];
+    let cluster = Cluster::start_in(data, 3, 1, &settings)?;
     cluster.whole().await?;
     Ok(cluster)
 }

@@ -1,19 +1,22 @@
 //! Measures the filled clusters side by side. They take turns call by call, because a shared machine's speed drifts.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 use waggle_tests::cluster::Cluster;
-use waggle_tests::machine::{disk_bytes, millis, quantile, resident_bytes};
+use waggle_tests::machine::{cpu_seconds, disk_bytes, millis, quantile, resident_bytes};
 
-use super::{PROJECTS, REBALANCED_AFTER, start};
+use super::{PROJECTS, REBALANCED_AFTER, start, start_with_budget};
 use crate::large::{Corpus, WAIT_MAX, idle};
 
 const CALLS: u64 = 100;
 const SCOPES: [(&str, &str); 3] = [("fixed", "p0"), ("median", "p50"), ("largest", "p1")];
+/// The least `recall.index_bytes_max`.
+const BUDGET_MIN: u64 = 16 << 20;
 const POLL: Duration = Duration::from_millis(50);
 
 type Figures = BTreeMap<String, Value>;
@@ -61,16 +64,65 @@ impl Size<'_> {
         let began = Instant::now();
         while self.call("question", project, 0).await?.contains("index_warming") {
             ensure!(began.elapsed() < WAIT_MAX, "the index is still loading");
-            tokio::time::sleep(Duration::from_millis(250)).await;
+            tokio::time::sleep(Duration::from_millis(50)).await;
         }
         Ok(began.elapsed())
     }
 
     async fn time_loads(&mut self, prefix: &str, scopes: &[(&str, &str)]) -> Result<()> {
         for (name, project) in scopes {
+            let before = self.cpu_seconds();
             let time = millis(self.load(project).await?);
+            let cpu = ((self.cpu_seconds() - before) * 1_000.0).round();
+            self.figures.insert(format!("{prefix}{name}_load_cpu_ms"), json!(cpu));
             self.figures.insert(format!("{prefix}{name}_load_ms"), json!(time));
         }
+        Ok(())
+    }
+
+    /// Of the nodes that are running.
+    fn cpu_seconds(&self) -> f64 {
+        (1..=3)
+            .filter_map(|id| cpu_seconds(self.cluster.node(id).ok()?.pid).ok())
+            .sum()
+    }
+
+    /// The most that any node's indexes hold.
+    async fn index_bytes(&self) -> Result<u64> {
+        let status = self.cluster.admin("/status").await?;
+        let nodes = status["nodes"].as_array().into_iter().flatten();
+        nodes
+            .filter_map(|node| node["index_bytes"].as_u64())
+            .max()
+            .context("no node reports its indexes")
+    }
+
+    /// Asks every project twice, and then the whole tenant, while the indexes are watched.
+    async fn call_all_projects(&mut self) -> Result<()> {
+        let (most, mut times, mut incomplete) = (Cell::new(0), Vec::new(), 0);
+        let watch = async {
+            while let Ok(bytes) = self.index_bytes().await {
+                most.set(most.get().max(bytes));
+                tokio::time::sleep(4 * POLL).await;
+            }
+        };
+        let calls = async {
+            let projects = (0..2 * PROJECTS).map(|number| format!("p{}", number * 37 % PROJECTS));
+            for project in projects.chain([String::new()]) {
+                times.push(self.load(&project).await?.as_micros() as u64);
+                incomplete += u32::from(self.call("question", &project, 1).await?.contains("index_incomplete"));
+            }
+            anyhow::Ok(())
+        };
+        tokio::select! {
+            () = watch => anyhow::bail!("the indexes could not be watched"),
+            done = calls => done?,
+        }
+        times.sort_unstable();
+        let quantiles = [50, 99].map(|share| (format!("quarter_question_p{share}_ms"), json!(quantile(&times, share))));
+        self.figures.extend(quantiles);
+        self.figures.insert("quarter_incomplete".to_owned(), json!(incomplete));
+        self.note_bytes("quarter_indexes_most", most.get());
         Ok(())
     }
 
@@ -159,6 +211,7 @@ pub(super) async fn all(filled: &[(u64, PathBuf)], corpus: &Corpus) -> Result<Ve
             "the leader changed during the measurement"
         );
         size.note_bytes("resident_with_tenant", resident_bytes(node.pid)?);
+        size.note_bytes("indexes", size.index_bytes().await?);
         size.note_bytes("disk", disk_bytes(&node.data_dir.join("store/db"))?);
         let killed_at = Instant::now();
         size.cluster.kill_nine(node.id)?;
@@ -168,8 +221,22 @@ pub(super) async fn all(filled: &[(u64, PathBuf)], corpus: &Corpus) -> Result<Ve
         size.time_loads("failover_", &SCOPES).await?;
     }
     time_projects(&mut sizes, "failover_").await?;
-    sizes
-        .into_iter()
-        .map(|size| size.cluster.stop().map(|()| size.figures))
-        .collect()
+
+    let mut all = Vec::new();
+    for (mut size, (_, data)) in sizes.into_iter().zip(filled) {
+        let budget = size.figures["indexes_mb"].as_u64().unwrap_or(0) * 1_000_000 / 4;
+        if budget >= BUDGET_MIN {
+            eprintln!("calling all projects with a quarter of the budget");
+            size.cluster.stop()?;
+            size.cluster = start_with_budget(data, budget).await?;
+            tokio::time::sleep(REBALANCED_AFTER).await;
+            size.note_bytes("quarter_budget", budget >> 20 << 20);
+            size.call_all_projects().await?;
+            let node = size.cluster.node(leader(&size.cluster, None).await?)?;
+            size.note_bytes("quarter_resident", resident_bytes(node.pid)?);
+        }
+        size.cluster.stop()?;
+        all.push(size.figures);
+    }
+    Ok(all)
 }

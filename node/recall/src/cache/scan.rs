@@ -1,0 +1,47 @@
+//! How a load reads its documents.
+
+use waggle_domain::base::id::{Item, TenantId};
+
+use super::Source;
+use crate::index::Document;
+
+/// Few enough that a page of the longest turns, of 1 MiB each, fits into memory beside everything else.
+const PAGE: usize = 64;
+
+/// A source that chooses its own order and threads.
+pub trait Scan {
+    /// Why a read failed.
+    type Error;
+    /// Whether [`Self::scan`] heeds the budget.
+    const CAN_BE_CUT: bool = true;
+
+    /// Passes pages of documents to `add`, which returns whether there is room for more. Returns whether it passed all.
+    fn scan(&self, tenant: &TenantId, add: &(dyn Fn(&[Document]) -> bool + Sync)) -> Result<bool, Self::Error>;
+
+    /// As [`Source::document`].
+    fn document(&self, tenant: &TenantId, item: Item) -> Result<Option<Document>, Self::Error>;
+}
+
+/// Reads a source page by page, to its end.
+pub(super) struct Paged<'a, S>(pub(super) &'a S);
+
+impl<S: Source> Scan for Paged<'_, S> {
+    type Error = S::Error;
+    const CAN_BE_CUT: bool = false;
+
+    fn scan(&self, tenant: &TenantId, add: &(dyn Fn(&[Document]) -> bool + Sync)) -> Result<bool, S::Error> {
+        let mut last: Option<Document> = None;
+        loop {
+            let page = self.0.page(tenant, last.as_ref(), PAGE)?;
+            if page.is_empty() {
+                return Ok(true);
+            }
+            add(&page);
+            last = page.into_iter().next_back();
+        }
+    }
+
+    fn document(&self, tenant: &TenantId, item: Item) -> Result<Option<Document>, S::Error> {
+        self.0.document(tenant, item)
+    }
+}

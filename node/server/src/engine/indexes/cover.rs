@@ -1,0 +1,119 @@
+//! Chooses the indexes that a call needs.
+
+use std::cmp::Reverse;
+
+use waggle_domain::base::time::Millis;
+use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::governance::permissions::Permissions;
+use waggle_domain::state::tables::typed::TenantRows;
+use waggle_recall::cache::{Home, Part};
+
+use crate::engine::{Engine, qdrant};
+
+/// What a call reads of a tenant.
+#[derive(Clone)]
+pub(crate) enum Reach {
+    Tenant,
+    /// A project, and the items without one. The empty key means only those.
+    Project(String),
+    /// All memories, without their words and vectors.
+    Listing,
+    /// The same of the preferences.
+    Preferences,
+}
+
+impl Reach {
+    /// A search that names no project covers all.
+    pub(crate) fn of_search(project_key: &str) -> Self {
+        match project_key {
+            "" => Self::Tenant,
+            key => Self::Project(key.to_owned()),
+        }
+    }
+}
+
+/// The indexes that hold what a call reads.
+#[derive(Clone)]
+pub(crate) struct Cover {
+    pub(crate) home: Home,
+    /// Each with its number of items, where that decides whether it fits.
+    pub(crate) parts: Vec<(Part, usize)>,
+    /// False for a tenant with one index.
+    pub(crate) is_divided: bool,
+    /// Whether parts may be left out, with a warning, to stay within the budget.
+    pub(crate) may_be_cut: bool,
+}
+
+impl Cover {
+    pub(crate) fn is_one_project(&self) -> bool {
+        self.is_divided && !self.may_be_cut && self.parts.iter().all(|(part, _)| *part != Part::Whole)
+    }
+}
+
+/// A project that holds anything.
+pub(crate) struct Occupied {
+    pub(crate) key: String,
+    pub(crate) items: usize,
+    pub(crate) written_at: Millis,
+}
+
+/// The last written first. `None` if there are too many to combine.
+pub(crate) fn occupied_projects(rows: TenantRows<'_>) -> Option<Vec<Occupied>> {
+    let keys = Some(rows.project_keys("", Part::COMBINED_MAX + 1)).filter(|all| all.len() <= Part::COMBINED_MAX)?;
+    let projects = rows.projects(keys.len());
+    let occupied = keys.into_iter().zip(projects).map(|(key, project)| Occupied {
+        key,
+        items: (project.counters.memories() + project.counters.turns) as usize,
+        written_at: project.last_used_at,
+    });
+    let mut occupied: Vec<Occupied> = occupied.filter(|project| project.items > 0).collect();
+    occupied.sort_by_key(|project| Reverse(project.written_at));
+    Some(occupied)
+}
+
+impl Engine {
+    /// Whether a tenant has an index for each project. Qdrant answers for the whole tenant.
+    pub(crate) fn divides(&self, rows: TenantRows<'_>) -> bool {
+        Part::divides(rows) && !(self.qdrant.is_configured() && qdrant::is_enabled(rows))
+    }
+
+    /// `rows` are unrestricted. Projects that `permissions` hide are not loaded.
+    pub(crate) fn cover(
+        &self,
+        shard: ShardId,
+        rows: TenantRows<'_>,
+        reach: &Reach,
+        permissions: Option<&Permissions>,
+    ) -> Cover {
+        let (is_divided, mut may_be_cut) = (self.divides(rows), false);
+        let parts = match reach {
+            _ if !is_divided => vec![(Part::Whole, 0)],
+            Reach::Listing => vec![(Part::listing(), 0)],
+            Reach::Preferences => vec![(Part::Preferences, 0)],
+            Reach::Project(key) => {
+                let shared = rows.project("").map(|project| project.counters);
+                let has_shared = !key.is_empty() && shared.is_some_and(|count| count.memories() + count.turns > 0);
+                let keys = [key.as_str()].into_iter().chain(has_shared.then_some(""));
+                keys.map(|key| (Part::Project(key.to_owned()), 0)).collect()
+            }
+            Reach::Tenant => match occupied_projects(rows) {
+                None => vec![(Part::Whole, 0)],
+                Some(mut projects) => {
+                    may_be_cut = true;
+                    projects.retain(|project| !permissions.is_some_and(|view| view.hides(&project.key)));
+                    let part = |project: Occupied| (Part::Project(project.key), project.items);
+                    projects.into_iter().map(part).collect()
+                }
+            },
+        };
+        Cover {
+            home: Home {
+                shard,
+                tenant: rows.tenant().clone(),
+            },
+            parts,
+            is_divided,
+            may_be_cut,
+        }
+    }
+}
