@@ -10,6 +10,7 @@ import json
 import os
 import random
 import socket
+import statistics
 import subprocess
 import sys
 import tempfile
@@ -17,6 +18,7 @@ import time
 import urllib.request
 import uuid
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -292,6 +294,63 @@ def measure(workspace: Workspace, count: int, with_import: bool) -> dict[str, fl
     return row
 
 
+def write_for(cluster: Cluster, key: Path, seconds: float) -> list[float]:
+    """Stores memories with four clients. Returns when each was acknowledged."""
+    until = time.monotonic() + seconds
+
+    def client(_: int) -> list[float]:
+        times = []
+        while time.monotonic() < until:
+            text = f"Build {uuid.uuid4().int} passed"
+            cluster.call(key, "tools/store_node", {"label": text, "content": text, "node_type": "note"})
+            times.append(time.monotonic())
+        return times
+
+    with ThreadPoolExecutor(4) as pool:
+        return sorted(at for times in pool.map(client, range(4)) for at in times)
+
+
+def measure_following(workspace: Workspace, seconds: int) -> dict[str, float]:
+    """Alternates writing with and without a follower, and then restores a short and a long log after killing the follower."""
+    for verb in ("create-ca", "create-node --id 1", "create-gateway --id 1"):
+        workspace.run(f"cert {verb} --dir tls")
+    source = Cluster(workspace, "source")
+    row: dict[str, float] = {}
+    source.initialise()
+
+    @contextmanager
+    def following(location: str) -> Iterator[None]:
+        with workspace.server(f"backup create --config source-gateway.toml --to {location} --follow", "follow.log"):
+            time.sleep(3)
+            yield
+
+    def restore(name: str, written: list[float], before: int) -> None:
+        Cluster(workspace, name)
+        result = workspace.run(f"backup restore --from {name}-log --config {name}-node.toml {SECRETS} --json")
+        kept = result.json()["memories"] - before
+        row[f"{name}_log_writes"] = len(written)
+        row[f"{name}_lost_s"] = written[-1] - written[kept - 1]
+        row[f"{name}_restore_peak_mib"] = result.peak_mib
+
+    with source.running():
+        key, stored = source.create_tenant(), 0
+        for name, length in (("short", seconds), ("long", 5 * seconds)):
+            print(f"writing a {name} log", file=sys.stderr)
+            with following(f"{name}-log"):
+                written = write_for(source, key, length)
+            restore(name, written, stored)
+            stored += len(written)
+        ratios = []
+        for number in range(5):
+            print(f"comparing, round {number + 1} of 5", file=sys.stderr)
+            source.settle(key)
+            alone = len(write_for(source, key, seconds))
+            source.settle(key)
+            with following(f"round-{number}"):
+                ratios.append(len(write_for(source, key, seconds)) / alone)
+    return row | {"following_throughput_ratio": statistics.median(ratios)}
+
+
 def sizes(text: str) -> list[int]:
     counts = [int(part) for part in text.split(",")]
     if min(counts) < 1:
@@ -305,13 +364,14 @@ def main() -> None:
     parser.add_argument("--sizes", type=sizes, default="10000,100000", help="memories (default: %(default)s)")
     parser.add_argument("--directory", help="where to put temporary data, preferably on a real disk")
     parser.add_argument("--no-import", action="store_true", help="skip the export and import, which load all data again")
+    parser.add_argument("--follow", action="store_true", help="measure continuous backup instead; --sizes are then seconds of writing")
     arguments = parser.parse_args()
     rows = []
     for count in arguments.sizes:
         with tempfile.TemporaryDirectory(prefix="waggle-bench-", dir=arguments.directory) as folder:
             try:
                 workspace = Workspace(arguments.binary.resolve(), Path(folder).resolve())
-                row = measure(workspace, count, not arguments.no_import)
+                row = measure_following(workspace, count) if arguments.follow else measure(workspace, count, not arguments.no_import)
             except (RuntimeError, OSError) as error:
                 sys.exit(f"error: {error}")
         rows.append({name: round(value, 2) for name, value in row.items()})
