@@ -167,7 +167,13 @@ fn main() -> ExitCode {
     }
     let outcome = match cli.command {
         Command::Dev(args) => roles::dev::run(args),
-        Command::Standalone(args) => roles::standalone::run(&args),
+        Command::Standalone(args) => {
+            let backup = roles::standalone::Backup {
+                prepare: commands::backup::in_background,
+                finish: commands::backup::finish,
+            };
+            roles::standalone::run(&args, &backup)
+        }
         Command::Client(command) => return command.run(),
         Command::Node(args) => roles::node::run(args),
         Command::Gateway(args) => roles::gateway::run(args),

@@ -89,7 +89,7 @@ async fn a_search_of_the_tenant_combines_the_projects_indexes() -> Result<()> {
     let status = async || anyhow::Ok(client.call("get_stats", json!({})).await?.ok()?.structured.to_string());
     eventually(async || {
         ensure!(
-            status().await?.contains(r#""index_status":"loaded""#),
+            status().await?.contains(r#""state":"loaded""#),
             "recent projects are preloaded"
         );
         Ok(())

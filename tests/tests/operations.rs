@@ -8,6 +8,9 @@ use waggle_tests::world::World;
 
 const SCOPES: [&str; 4] = ["graph:read", "graph:write", "admin:read", "admin:write"];
 const MARKER: &str = "zebracorn";
+/// The admin operations that `gateway.tenant_admin` also serves on the public listener.
+const ON_BOTH_LISTENERS: &str = "admin_list_people admin_add_person admin_update_person admin_remove_person get_team \
+    set_repositories promote demote list_keys invite revoke_key erase get_erasure";
 
 /// A valid value for a required argument. Ids are those of another tenant.
 fn example(name: &str, schema: &Value, foreign: &[String; 3]) -> Value {
@@ -119,8 +122,17 @@ async fn each_operation_needs_its_scopes_and_stays_in_its_tenant() -> Result<()>
             };
             let name = format!("{method} {template}");
             ensure!(send(base, "wg_none").await?.0 == 401, "{name} without a valid key");
+            let id = operation["operationId"].as_str().context("an operation's ID")?;
+            let is_on_both = ON_BOTH_LISTENERS
+                .split(' ')
+                .any(|one| one == id.trim_end_matches(['_', '1', '2']));
+            let (status_elsewhere, key) = if is_on_both {
+                (401, "wg_none")
+            } else {
+                (404, keys[9].2.as_str())
+            };
             ensure!(
-                send(elsewhere, &keys[9].2).await?.0 == 404,
+                send(elsewhere, key).await?.0 == status_elsewhere,
                 "{name} on the other listener"
             );
             if !is_admin {
@@ -144,6 +156,14 @@ async fn each_operation_needs_its_scopes_and_stays_in_its_tenant() -> Result<()>
                     && (template != "/api/trash/empty" || scopes.contains(&"admin:write"));
                 let is_allowed = has_scopes && (*tenant == "system" || operation["x-operator-only"] == false);
                 let mut results = vec![send(base, key).await?];
+                if is_on_both && !is_allowed {
+                    results.push(send(elsewhere, key).await?);
+                } else if is_on_both {
+                    ensure!(
+                        !send(elsewhere, key).await?.1.contains(MARKER),
+                        "{name} shows another tenant's memory"
+                    );
+                }
                 if let Some(tool) = template.strip_prefix("/api/tools/") {
                     let result = world.client(key)?.call(tool, body.clone()).await?;
                     let status = result.structured["status_code"].as_u64().unwrap_or(200);

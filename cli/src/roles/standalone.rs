@@ -27,7 +27,7 @@ use super::{dev, gateway, logging, metrics_listener, node, observe, shutdown};
 
 #[derive(clap::Args)]
 pub(crate) struct Args {
-    /// The address at which people reach this server, such as https://memory.example.org.
+    /// The address at which people reach this server, such as `https://memory.example.org`.
     #[arg(long, value_name = "URL", value_parser = config::url)]
     url: String,
     /// Data directory. Default: ~/.local/share/waggle-standalone.
@@ -69,7 +69,15 @@ pub(crate) struct Args {
     json: bool,
 }
 
-pub(crate) fn run(args: &Args) -> Result<()> {
+/// Continuous backup, which belongs to the commands above the roles.
+pub(crate) struct Backup<Work> {
+    /// Takes the data directory, the location and further options. Returns the work for a thread.
+    pub(crate) prepare: fn(&std::path::Path, &str, &[String]) -> Result<Work>,
+    /// Archives what is left.
+    pub(crate) finish: fn(),
+}
+
+pub(crate) fn run(args: &Args, follower: &Backup<impl FnOnce() + Send + 'static>) -> Result<()> {
     dev::keep_files_private();
     let clock: Arc<dyn Clock> = Arc::new(System::new());
     let root = args
@@ -85,9 +93,15 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     let backup = args
         .backup_to
         .as_deref()
-        .map(|to| crate::commands::backup::in_background(home.claimed.dir.root(), to, &options));
+        .map(|to| (follower.prepare)(home.claimed.dir.root(), to, &options));
     let backup = backup.transpose()?;
-    dev::runtime()?.block_on(Box::pin(serve(args, &home, (&node, &gateway), clock, backup)))
+    dev::runtime()?.block_on(Box::pin(serve(
+        args,
+        &home,
+        (&node, &gateway),
+        clock,
+        (backup, follower.finish),
+    )))
 }
 
 async fn serve(
@@ -95,7 +109,7 @@ async fn serve(
     home: &Home,
     (node_config, config): (&NodeConfig, &GatewayConfig),
     clock: Arc<dyn Clock>,
-    backup: Option<impl FnOnce() + Send + 'static>,
+    (backup, finish_backup): (Option<impl FnOnce() + Send + 'static>, fn()),
 ) -> Result<()> {
     let (tasks, dir) = (Tasks::new(), &home.claimed.dir);
     shutdown::on_signals(&tasks)?;
@@ -164,7 +178,7 @@ async fn serve(
     }
 
     gateway.serve(tasks.stopping()).await?;
-    tokio::task::spawn_blocking(crate::commands::backup::finish).await?;
+    tokio::task::spawn_blocking(finish_backup).await?;
     drained.cancel();
     running.end(&tasks).await?;
     dev::ended_well(&tasks)

@@ -2,6 +2,8 @@
 
 use anyhow::{Context, Result, bail, ensure};
 use serde_json::{Value, json};
+use waggle_domain::base::handle::Handle;
+use waggle_domain::base::id::MemoryId;
 use waggle_tests::cluster::Cluster;
 use waggle_tests::server::Dev;
 use waggle_tests::site::{Site, eventually};
@@ -19,13 +21,13 @@ const OTHER_USER: &str = "shop/users/zebracort";
 /// Reads that must show the owner something private, which proves that the sample request reaches it.
 const SHOW_DATA: &str = "download_export export_context_bundle get_edge get_node get_node_history get_page get_related get_stats \
     get_topics graph_diff list_conflicts list_context_scopes list_edges list_graph list_nodes list_transcripts list_turns \
-    list_uncurated memory_replay prime_context query_graph recall_for_prompt search get_context timeline";
+    list_uncurated memory_replay prime_context query_graph recall_for_prompt search get_context show_recalled timeline";
 /// Reads that return counts, links to a download, settings, or what the sample lacks. They are searched all the same.
 const SHOW_NO_DATA: &str = "dedup_candidates download_link export_graph_backup export_graph_html export_markdown_vault \
     get_approval get_me get_transcript_stats get_usage list_approvals list_names list_people list_users memory_capabilities \
     end_grant list_grants list_restore_erasures list_trash \
     name_authors read_uncurated stream_approvals admin_list_people compare_replicas get_audit_retention get_cluster get_erasure \
-    get_policy get_quotas get_retention get_tenant list_keys list_moves list_quarantine list_retention_runs list_sites list_tenants";
+    get_team list_conditions get_load get_policy get_quotas get_retention get_tenant list_keys list_moves list_quarantine list_retention_runs list_sites list_tenants";
 /// The audit log has the IDs of all memories, and no text.
 const SHOW_IDS: &str = "list_audit_events read_audit_chain";
 
@@ -60,6 +62,10 @@ fn request(route: (&str, &str, &Value), ids: &[String; 3], project: &str) -> Res
         .filter(|(name, _)| properties[*name].is_object())
     {
         body[name] = value.clone();
+    }
+    if template == "/api/recalled" {
+        let id: MemoryId = ids[0].parse().ok().context("a memory's ID")?;
+        body["handles"] = json!([Handle::of(&id.bytes()).to_string()]);
     }
     if ["/api/search", "/api/context"].contains(&template) {
         body["query"] = json!("victim boats");

@@ -78,9 +78,9 @@ impl Engine {
                 let loaded: Vec<Handle> = parts
                     .filter_map(|(part, _)| self.indexes.lookup_part(&cover.home, part))
                     .collect();
-                let items: usize = loaded.iter().map(|handle| handle.items).sum();
-                let is_loading = cover.may_be_cut || loaded.iter().any(|handle| !handle.complete);
-                if is_loading && (items >= PARTIAL_ITEMS_MIN || began.elapsed() >= WARM_WAIT_MAX) {
+                let counted = loaded.iter().filter(|handle| cover.may_be_cut || !handle.complete);
+                let items = counted.map(|handle| handle.items).reduce(|sum, items| sum + items);
+                if items.is_some_and(|items| items >= PARTIAL_ITEMS_MIN || began.elapsed() >= WARM_WAIT_MAX) {
                     return loaded;
                 }
                 tokio::time::sleep(WARM_POLL).await;

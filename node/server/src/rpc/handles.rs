@@ -103,7 +103,7 @@ async fn resolve(call: &Call, handles: Vec<Handle>) -> Result<ResolveHandlesRepl
 
 /// Hooks recall from a project, and from the reader's preferences in all others.
 async fn recalled(call: &Call, project_key: String, handles: Vec<Handle>) -> Result<ResolveHandlesReply, CallError> {
-    let mut covers = vec![call.warm_for(Reach::Project(project_key)).await?];
+    let mut covers = vec![call.warm_for(Reach::of_search(&project_key)).await?];
     if covers[0].is_divided {
         covers.push(call.warm_for(Reach::Preferences).await?);
     }
