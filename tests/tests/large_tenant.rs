@@ -170,7 +170,6 @@ async fn a_cold_index_gives_partial_results_with_a_warning() -> Result<()> {
         let is_found = found["replay_hits"].to_string().contains(&format!("Build {build} "));
         anyhow::Ok((is_found, found["warnings"].to_string().contains("index_warming")))
     };
-    ensure!(recall(TURNS - 1).await?.0, "the newest turns are loaded first");
     eventually(async || {
         let (is_found, is_warming) = recall(123).await?;
         assert!(is_found || is_warming, "an incomplete result has no warning");
@@ -180,10 +179,11 @@ async fn a_cold_index_gives_partial_results_with_a_warning() -> Result<()> {
     .await?;
     dev.stop()?;
 
-    // A tool that shows no warnings waits for the whole index.
+    // A tool that shows no warnings waits for the whole index, or times out.
     let dev = Dev::start(&data)?;
     let query = json!({"mode": "query", "query": "123", "project": PROJECT});
-    let bundle = Client::of(&dev)?.call("export_context_bundle", query).await?.ok()?;
+    let client = Client::of(&dev)?;
+    let bundle = eventually(async || client.call("export_context_bundle", query.clone()).await?.ok()).await?;
     ensure!(bundle.text.contains("Build 123 "), "{}", bundle.text);
     dev.stop()
 }

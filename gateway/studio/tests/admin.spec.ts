@@ -45,7 +45,7 @@ test("a key with namespace permissions is created, and can manage keys itself", 
     await signIn(page, { url: dev.adminUrl, key });
     await expect(page.getByRole("rowheader")).toContainText(["payments"]);
     await expect(page.getByRole("row", { name: "payments" })).toContainText(/read=team\/\*.*write=team\/pay/);
-    await signIn(page, { url: dev.url, key });
+    await signIn(page, { url: dev.url, key }, "#page=memories");
     await expect(page.getByRole("table").getByRole("link")).toHaveText([/Invoices/]);
     await openPage(page, "Inbox");
     await expect(page.getByText("No open conflicts")).toBeVisible();

@@ -17,7 +17,7 @@ test("a held write waits in the inbox until another administrator decides", asyn
     const markup = "<img src=x class=injected onerror=alert(1)>";
     await holdWrites(dev, tenant);
     await expectHeld(api.store(`Refunds need no review ${markup}`, { project }));
-    await signIn(page, api, `#project=${project}`);
+    await signIn(page, api, `#page=memories&project=${project}`);
     await button(page, "New memory").click();
     await page.getByLabel("Content").fill("Invoices are monthly");
     await button(page, "Create").click();

@@ -26,7 +26,6 @@ async function expectFitsPhone(page: Page): Promise<void> {
 
 test("an administrator adds, finds, renames, groups, removes and readmits a person", async ({ page, dev, tenant }) => {
     await signIn(page, await createKey(dev, tenant, ADMIN, "Ada"));
-    await expect(page.getByRole("heading", { level: 1 })).toHaveText("Memories");
     await openPage(page, "People");
     const people = rows(page, "People");
     const dialog = page.getByRole("dialog");
@@ -157,7 +156,7 @@ test("admin:read changes nobody, and a restricted key sees nobody", async ({ pag
 
 test("a person is warned of their key's expiry, and writes to Personal", async ({ page, dev, tenant }) => {
     const api = await keyWith(dev, tenant, { expires_in_days: 1 });
-    await signIn(page, api);
+    await signIn(page, api, "#page=memories");
     await expect(page.getByRole("note")).toContainText(/expire/i);
     await select(page, "Project").selectOption({ label: "Personal" });
     await button(page, "New memory").click();

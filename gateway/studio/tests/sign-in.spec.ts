@@ -15,13 +15,13 @@ test("a key signs in, survives a reload, and is signed out when revoked", async 
     }
     await expectAccessible(page);
 
-    await signIn(page, api);
+    await signIn(page, api, "#page=memories");
     await page.reload();
     await expect(page.getByText("No memories yet")).toBeVisible();
     await button(page, "Sign out").click();
     expect(await page.evaluate(() => sessionStorage.length + localStorage.length)).toBe(0);
 
-    await signIn(page, api);
+    await signIn(page, api, "#page=memories");
     await expect(page.getByText("No memories yet")).toBeVisible();
     await new Api(dev.adminUrl, dev.operatorKey).call("DELETE", `/api/admin/keys/${api.key.split("_")[2] ?? ""}`);
     await page.getByRole("searchbox").fill("anything");

@@ -122,7 +122,7 @@ pub(crate) struct Engine {
     pub(crate) options: EngineOptions,
     pub(crate) reads: Arc<Semaphore>,
     /// Long texts that are taken apart at the same time, one for each processor: more would only keep short calls waiting.
-    pub(crate) long_texts: Semaphore,
+    pub(crate) long_texts: Arc<Semaphore>,
     /// Recall indexes that are loaded at the same time.
     pub(crate) loads: Arc<Semaphore>,
     /// Tenants whose projects are being loaded for a search that has stopped waiting.
@@ -270,12 +270,17 @@ impl Engine {
         T: Send + 'static,
         F: FnOnce(&Engine) -> Result<T, CallError> + Send + 'static,
     {
-        let _turn = if bytes > LONG_TEXT_BYTES {
-            self.long_texts.acquire().await.ok()
+        let turn = if bytes > LONG_TEXT_BYTES {
+            Arc::clone(&self.long_texts).acquire_owned().await.ok()
         } else {
             None
         };
-        self.blocking(read).await
+        // The work outlives a call that times out, and must keep its turn until it ends.
+        self.blocking(move |engine| {
+            let _turn = turn;
+            read(engine)
+        })
+        .await
     }
 
     /// Reads a few rows, past the gate of a move: here if all of them lie in memory, else on a blocking thread. Handing a read over costs more

@@ -130,7 +130,7 @@ pub(crate) async fn start(options: NodeOptions, clock: Arc<dyn Clock>) -> Result
         reranker: Default::default(),
         options: engine_options,
         reads,
-        long_texts: Semaphore::new(processors),
+        long_texts: Arc::new(Semaphore::new(processors)),
         loads: Arc::new(Semaphore::new(processors)),
         warming: Default::default(),
         exports: Places::new(EXPORTS_MAX, EXPORTS_PER_TENANT_MAX),

@@ -15,7 +15,7 @@ async function search(project: string, query: string) {
     const found = await tool("query_graph", { query, project, max_nodes: MATCHES_MAX, token_budget: PAGE_BUDGET });
     const matches = (found.fusion_hits ?? []).flatMap(({ id }) => {
         const memory = found.nodes.find((node) => node.id === id);
-        const turn = found.replay_hits?.find((hit) => hit.turn_id === id && !hit.context);
+        const turn = found.replay_hits.find((hit) => hit.turn_id === id && !hit.context);
         return memory || turn ? [{ id, memory, turn }] : [];
     });
     return { matches, isWeak: !!found.weak };

@@ -37,7 +37,10 @@ export function EraseText({ text: initial, onErased, onClose }: Props) {
     const isCounted = found?.text === text;
     const submit = async () => {
         const counts = await erase({ text: text.trim(), dry_run: !isCounted });
-        if (!isCounted) return setFound({ text, counts });
+        if (!isCounted) {
+            setFound({ text, counts });
+            return;
+        }
         onClose();
         onErased(`Erased ${counts}. The server removes them from its files in the background.`);
     };

@@ -49,7 +49,10 @@ export function RenameRepository({ project, onClose }: { project: string; onClos
     const save = async () => {
         const [given, aliases] = [repositoryName(name), (await loadTeam())?.aliases ?? []];
         const { total_nodes, total_turns } = await tool("get_stats", { project: given });
-        if (total_nodes + total_turns > 0 && !isAccepted) return setUsed(true);
+        if (total_nodes + total_turns > 0 && !isAccepted) {
+            setUsed(true);
+            return;
+        }
         await setRepositories({ aliases: [...aliases, `${given}=${project}`] });
         onClose();
         changed(`Agents in ${given} now use this memory.`);
