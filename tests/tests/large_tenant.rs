@@ -11,6 +11,7 @@ use waggle_domain::graph::memory::VectorDraft;
 use waggle_domain::state::command::{NewTurn, Remember};
 use waggle_domain::state::tables::typed;
 use waggle_tests::mcp::Client;
+use waggle_tests::metrics;
 use waggle_tests::offline::{self, Offline, PROJECT};
 use waggle_tests::operator::Operator;
 use waggle_tests::server::Dev;
@@ -86,12 +87,10 @@ async fn a_search_of_the_tenant_combines_the_projects_indexes() -> Result<()> {
     fill(folder.path(), &[("a", 10_000), ("b", 10_000), ("c", 1_000)]).await?;
     let dev = Dev::start(folder.path())?;
     let client = Client::of(&dev)?;
-    let status = async || anyhow::Ok(client.call("get_stats", json!({})).await?.ok()?.structured.to_string());
     eventually(async || {
-        ensure!(
-            status().await?.contains(r#""state":"loaded""#),
-            "recent projects are preloaded"
-        );
+        let page = metrics::page(&dev.admin_url).await?;
+        let bytes = metrics::sum(&page, "waggle_storage_bytes", r#"kind="index""#);
+        ensure!(bytes > 1e6, "recent projects are preloaded");
         Ok(())
     })
     .await?;

@@ -21,6 +21,8 @@ const TEAM_READ: Access = Access::Tenant(KeyScopes::GRAPH_READ.with(KeyScopes::A
 const TEAM_WRITE: Access = Access::Tenant(KeyScopes::ADMIN_WRITE);
 const ADMIN_READ: Access = Access::Admin(KeyScopes::ADMIN_READ);
 const ADMIN_WRITE: Access = Access::Admin(KeyScopes::ADMIN_WRITE);
+/// Nobody gives a scope that they lack.
+const PROMOTE: Access = Access::Admin(KeyScopes::ADMIN_READ.with(KeyScopes::ADMIN_WRITE));
 const OPERATOR_READ: Access = Access::Operator(KeyScopes::ADMIN_READ);
 const OPERATOR_WRITE: Access = Access::Operator(KeyScopes::ADMIN_WRITE);
 
@@ -139,7 +141,7 @@ static REGISTRY: LazyLock<Vec<Entry>> = LazyLock::new(|| {
         op::<people::RemovePerson>("admin_remove_person", ADMIN_WRITE).for_laptops().at("DELETE /api/admin/people/{id}"),
         op::<team::GetTeam>("get_team", ADMIN_READ).for_laptops().at("GET /api/admin/team"),
         op::<team::SetRepositories>("set_repositories", ADMIN_WRITE).for_laptops().at("PUT /api/admin/team/repositories"),
-        op::<team::Promote>("promote", ADMIN_WRITE).for_laptops().at("PUT /api/admin/team/administrators/{id}"),
+        op::<team::Promote>("promote", PROMOTE).for_laptops().at("PUT /api/admin/team/administrators/{id}"),
         op::<team::Demote>("demote", ADMIN_WRITE).for_laptops().at("DELETE /api/admin/team/administrators/{id}"),
         op::<tenants::ListTenants>("list_tenants", ADMIN_READ).at("GET /api/admin/tenants"),
         op::<tenants::CreateTenant>("create_tenant", OPERATOR_WRITE).at("POST /api/admin/tenants").status(StatusCode::CREATED),

@@ -5,7 +5,6 @@ use std::time::Duration;
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::base::scope::name_key;
-use waggle_domain::cluster::meta::KeyScopes;
 use waggle_domain::cluster::people::PersonKind;
 use waggle_domain::governance::repositories::{SECTION, check_alias, check_entry};
 use wire::team_change::Change;
@@ -177,7 +176,6 @@ impl Operation for Promote {
     const EFFECT: Effect = Effect::IdempotentWrite;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
-        cx.caller.require(KeyScopes::ADMIN_READ)?;
         let tenant = target(cx, "").await?;
         let person = people::find(cx, &tenant, &self.id).await?;
         if person.kind != PersonKind::Person as u32 || person.removed_at.is_some() {

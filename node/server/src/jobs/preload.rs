@@ -1,7 +1,7 @@
 //! A new leader loads the indexes of the projects that are in use, before anybody asks for them.
 //!
 //! A leader that was killed tells nobody what it had loaded, so use is judged by the last write, which every replica knows.
-//! A small tenant is left alone, because its index loads in less time than an election takes.
+//! A small tenant or project is left alone, because its index loads in less time than an election takes.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -21,6 +21,7 @@ use crate::error::CallError;
 const WRITTEN_WITHIN: i64 = 1_800 * Millis::SECOND;
 /// Of each tenant.
 const PROJECTS_MAX: usize = 64;
+const PROJECT_ITEMS_MIN: usize = 2_000;
 
 pub(crate) struct Preload {
     engine: Arc<Engine>,
@@ -43,7 +44,9 @@ impl Preload {
             .engine
             .blocking(move |engine| tenants_with(engine, shard, &|rows| engine.divides(rows)));
         for tenant in large.await? {
-            self.waiting.extend(in_use(&self.engine, shard, tenant).await?);
+            let covers = in_use(&self.engine, shard, tenant).await?;
+            let is_slow = |cover: &Cover| cover.parts.iter().any(|(_, items)| *items >= PROJECT_ITEMS_MIN);
+            self.waiting.extend(covers.into_iter().filter(is_slow));
         }
         Ok(())
     }
