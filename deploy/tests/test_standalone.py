@@ -43,7 +43,7 @@ class Standalone(Case):
             self.assertEqual(bool(json.loads(server.stdout.readline())["setup_link"]), is_first)
             operator = (data / "secrets/operator-key").read_text().strip()
             if is_first:
-                key = json.loads(self.call("key", "create", "--tenant-id", "team", "--name", "Ana", key=operator))["key"]
+                key = json.loads(self.call("key", "create", "--tenant-id", "team", "--name", "Ana", key=operator))["raw_api_key"]
                 self.call("memory", "add", "Billing deploys on Fridays", key=key)
                 until("a backup", lambda: json.loads(self.call("backup", "list", "--from", "backups", "--json"))["periods"])
             before = datetime.now(UTC)

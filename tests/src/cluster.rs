@@ -169,9 +169,14 @@ impl Cluster {
     pub async fn replicas_are_equal(&self) -> Result<()> {
         let cluster = self.admin("/api/admin/cluster").await?;
         for shard in cluster["shards"].as_array().context("shards")? {
-            let compared = self
-                .admin(&format!("/api/admin/shards/{}/digests", shard["shard"]))
-                .await?;
+            let path = format!("/api/admin/shards/{}/digests", shard["shard"]);
+            let deadline = Instant::now() + WHOLE_MAX;
+            let mut compared = self.admin(&path).await?;
+            // A replica that is still catching up after a restart or a move has no digest for that entry.
+            while compared["verdict"] == "incomplete" && Instant::now() < deadline {
+                tokio::time::sleep(Duration::from_millis(200)).await;
+                compared = self.admin(&path).await?;
+            }
             ensure!(compared["equal"] == true, "{compared}");
             ensure!(compared["replicas"].as_array().map(Vec::len) == Some(3), "{compared}");
         }

@@ -70,7 +70,8 @@ test("an administrator adds, finds, renames, groups, removes and readmits a pers
     await expectFitsPhone(page);
     await button(page, "Readmit Bo").click();
     await button(dialog, "Readmit").click();
-    await button(dialog, "Done").click();
+    await expect(dialog).toContainText("Invite again?");
+    await button(dialog, "Cancel").click();
     await expect(people.last()).not.toContainText("removed");
     await people.last().getByRole("link").click();
     await expect(rows(page, "Memories")).toHaveText([/Invoices are monthly.*Bo/]);
@@ -121,7 +122,7 @@ test("a member filters memories and conversations by author, across keys", async
     await ada.store("The office is in Berlin", { project: "p" });
     await bo.store("Invoices are monthly", { project: "p" });
     await laptop.store("Releases go out on Tuesday", { project: "p" });
-    await signIn(page, ada, "#page=people");
+    await signIn(page, ada, "#page=memories");
     await expect(rows(page, "Memories")).toHaveCount(3);
     await expect(adminLinks(page)).toHaveCount(0);
     await select(page, "Author").selectOption({ label: "Bo" });
@@ -150,7 +151,7 @@ test("admin:read changes nobody, and a restricted key sees nobody", async ({ pag
     await button(page, "Sign out").click();
 
     await signIn(page, await keyWith(dev, tenant, { scopes: ADMIN, permissions: ["read=team/*"] }), "#page=people");
-    await expect(page.getByText("No memories yet")).toBeVisible();
+    await expect(page.getByText("This page is still empty")).toBeVisible();
     await expect(adminLinks(page).or(select(page, "Author")).or(page.getByRole("alert"))).toHaveCount(0);
 });
 

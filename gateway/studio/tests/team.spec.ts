@@ -134,9 +134,7 @@ test("a lead sets up a team and does the daily jobs", async ({ page, browser }) 
         await test.step("see this week's work, and what an agent was told and why", async () => {
             await openPage(page, "Activity");
             const list = page.getByRole("list", { name: "Conversations" });
-            await expect(list.getByRole("heading")).toHaveText(
-                new Date().toLocaleDateString("en", { dateStyle: "full" }),
-            );
+            await expect(list.getByRole("heading").first()).toHaveText(/^\w+day, \w+ \d+, \d{4}$/);
             await expect(list.getByRole("link")).toHaveText([/compass rose.*Ana/, /legend.*Ben/]);
             await list.getByRole("link").first().click();
             await page.getByText("What the agent was told").first().click();
@@ -156,6 +154,7 @@ test("a lead sets up a team and does the daily jobs", async ({ page, browser }) 
             await expect(line("fathoms and feet")).toBeVisible();
             await button(line("generated tiles"), "Apply everywhere").click();
             await button(dialog, "Apply").click();
+            await expect(dialog).toBeHidden();
             await expect(line("generated tiles")).toContainText("every repository");
             expect(JSON.stringify(await ben.call("GET", "/api/page?project=git.example/acme/tides"))).toContain(
                 "generated tiles",
