@@ -1,6 +1,6 @@
 # The few things that people do with this repository. Each is a script in scripts/, which works without make, too.
 
-.PHONY: help help-all semver run dist dist-client install test test-api test-clients test-client-platforms test-installers test-deploy test-runtimes test-curator test-sdks test-upgrade test-models test-model-servers test-qdrant test-s3 fuzz check bench bench-calls bench-replicas bench-mem0 bench-cluster bench-encoder bench-large bench-year bench-tenants bench-idle bench-failover bench-access bench-sign-in bench-hook bench-federation bench-transcripts bench-backup eval kills chaos model-pack
+.PHONY: help help-all semver run dist dist-client install test test-api test-clients test-client-platforms test-installers test-deploy test-runtimes test-curator test-sdks test-upgrade test-models test-model-servers test-qdrant test-s3 fuzz check bench bench-calls bench-replicas bench-mem0 bench-cluster bench-encoder bench-large bench-year bench-upkeep bench-tenants bench-idle bench-failover bench-access bench-sign-in bench-hook bench-federation bench-transcripts bench-backup eval kills chaos model-pack
 
 COMMON = run test check semver install dist dist-client bench
 LIST = awk -F ':.*\#\# ' -v common=' $(COMMON) ' -v wanted=$(1) \
@@ -96,6 +96,9 @@ bench-large: ## one tenant of up to a million memories; DATA=locomo10.json or an
 
 bench-year: ## a year of fifty people's coding sessions; DATA=locomo10.json or any text, BENCH_DATA keeps the tenants
 	@bash scripts/bench-large.sh "$(DATA)" year
+
+bench-upkeep: ## what a verification and a move cost callers; DATA is a cluster that bench-year kept; BIN=waggle skips the build
+	@python3 scripts/bench-upkeep.py "$(or $(BIN),$$(bash scripts/dist.sh)/waggle)" "$(DATA)" $(ARGS)
 
 bench-tenants: ## very many small tenants on three nodes; BENCH_SMALL_TENANTS chooses
 	@bash scripts/bench-tenants.sh

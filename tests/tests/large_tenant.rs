@@ -136,13 +136,37 @@ async fn a_search_of_the_tenant_combines_the_projects_indexes() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn what_exceeds_the_budget_is_left_out_with_a_warning() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    fill(folder.path(), &[("small", 20_000), (PROJECT, TURNS)]).await?;
+    fill(folder.path(), &[("team/small", 20_000), (PROJECT, TURNS)]).await?;
     let dev = Dev::start_in(folder.path(), &[], &[("WAGGLE__RECALL__INDEX_BYTES_MAX", "16MiB")])?;
     let client = Client::of(&dev)?;
-    assert_eq!(search(&client, "small", 5).await?, (true, false));
+    assert_eq!(search(&client, "team/small", 5).await?, (true, false));
     assert_eq!(search(&client, PROJECT, 20_000 + TURNS - 1).await?, (true, true));
     assert_eq!(search(&client, PROJECT, 20_005).await?, (false, true));
     assert!(search(&client, "", 5).await?.1);
+    let missing = json!({"query": "20005", "project": PROJECT, "retrieval_mode": "graph"});
+    let missing = client.call("query_graph", missing).await?.ok()?;
+    assert_eq!(missing.structured["empty_reason"], "index_incomplete");
+
+    // Neither a small project nor a restricted caller's own one gives way to the large one that is loaded.
+    let memory =
+        json!({"label": "Wombat", "content": "Build 7777777 was a wombat", "node_type": "fact", "project": "tiny"});
+    client.call("store_node", memory).await?.ok()?;
+    let key = Operator::of_cluster(&dev)?
+        .run("key create --tenant-id dev --name reader --read team/small")
+        .await?;
+    let reader = Client::new(&dev.mcp_url, key["raw_api_key"].as_str().unwrap_or_default())?;
+    let memory =
+        json!({"label": "Heron", "content": "Build 8888888 was a heron", "node_type": "fact", "project": "team/small"});
+    client.call("store_node", memory).await?.ok()?;
+    for (client, word) in [(&client, "wombat"), (&reader, "heron")] {
+        search(&Client::of(&dev)?, PROJECT, 20_005).await?;
+        eventually(async || {
+            let found = client.call("query_graph", json!({"query": word})).await?.ok()?;
+            ensure!(found.structured["nodes"].to_string().contains(word), "{}", found.text);
+            Ok(())
+        })
+        .await?;
+    }
     let query = json!({"mode": "query", "query": "first memory", "project": PROJECT});
     let bundle = client.call("export_context_bundle", query).await?.ok()?;
     assert!(bundle.text.contains("The first memory"), "memories are never left out");
@@ -151,7 +175,7 @@ async fn what_exceeds_the_budget_is_left_out_with_a_warning() -> Result<()> {
             .to_string()
             .contains("index_incomplete")
     );
-    assert_eq!(search(&client, "small", 5).await?, (true, false));
+    assert_eq!(search(&client, "team/small", 5).await?, (true, false));
     assert!(is_budget_low(&dev).await?);
     dev.stop()
 }

@@ -218,6 +218,8 @@ fn found(recall: &Recall) -> String {
             nodes.insert((rank + other_sides).min(nodes.len()), row);
         }
     }
+    let warning = |warning: &String| format!("warning: {warning}\n");
+    let warnings: String = recall.warnings.iter().map(warning).collect();
     if nodes.is_empty() {
         let closest = recall
             .closest
@@ -225,7 +227,7 @@ fn found(recall: &Recall) -> String {
             .map(|weak| format!("closest: {}\n", one_line(&weak.content)));
         let separator = if recall.hint.is_empty() { "" } else { ": " };
         return format!(
-            "nothing found{separator}{}\n{}",
+            "nothing found{separator}{}\n{}{warnings}",
             recall.hint,
             closest.collect::<String>()
         );
@@ -265,10 +267,7 @@ fn found(recall: &Recall) -> String {
             }
         }
     }
-    for warning in &recall.warnings {
-        shown.push_str(&format!("warning: {warning}\n"));
-    }
-    shown
+    shown + &warnings
 }
 
 fn one_line(content: &str) -> String {
@@ -327,6 +326,8 @@ open conflict between a and b
         );
         let nothing = json!({"nodes": [], "empty_reason": "no_match", "hint": "other words"});
         assert_eq!(found(&nothing), "nothing found: other words\n");
+        let partial = json!({"nodes": [], "warnings": ["index_incomplete"]});
+        assert_eq!(found(&partial), "nothing found\nwarning: index_incomplete\n");
     }
 
     #[test]

@@ -61,7 +61,12 @@ impl IndexCache {
         let (mut kept, mut total) = (Vec::new(), 0);
         for (part, items, bytes) in sized {
             let more = bytes.unwrap_or(EMPTY_BYTES + items * item_bytes);
-            let limit = bytes.map_or(self.share_max(), |_| self.budget_bytes);
+            let limit = match bytes {
+                Some(_) => self.budget_bytes,
+                // Such as the caller's personal project, which must not lose its place to a large one that was cut.
+                None if more <= self.budget_bytes / 128 => self.budget_bytes - self.budget_bytes / 16,
+                None => self.share_max(),
+            };
             if kept.is_empty() || total + more <= limit {
                 total += more;
                 kept.push(part.clone());

@@ -35,6 +35,11 @@ pub(super) fn explain(cx: &Context<'_>, found: &IndexAnswer) -> Empty {
             "the recall index is still loading; retry shortly".to_owned(),
         );
     }
+    if cx.source.index.read().is_cut() {
+        let hint = "a part of the scope was not searched, because it does not fit into recall.index_bytes_max; \
+                    name a project, or ask the operator to raise that limit";
+        return empty("index_incomplete", hint.to_owned());
+    }
     let counts = &found.counts;
     if counts.in_scope == 0 && counts.removed_by_record == 0 {
         return empty(

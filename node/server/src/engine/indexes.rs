@@ -42,11 +42,16 @@ pub(crate) struct IndexStatus {
 impl Engine {
     /// The parts that are searched. One project and the items without a project always are, even if they evict each other.
     fn chosen(&self, cover: &Cover) -> Vec<Part> {
-        if cover.may_be_cut {
-            self.indexes.fitting(&cover.home, &cover.parts)
-        } else {
-            cover.parts.iter().map(|(part, _)| part.clone()).collect()
+        if !cover.may_be_cut {
+            return cover.parts.iter().map(|(part, _)| part.clone()).collect();
         }
+        let fitting = self.indexes.fitting(&cover.home, &cover.parts);
+        if fitting.len() == cover.parts.len() || cover.foreign == 0 {
+            return fitting;
+        }
+        // What others have loaded must not take the place of the caller's own projects.
+        self.indexes
+            .fitting(&cover.home, &cover.parts[..cover.parts.len() - cover.foreign])
     }
 
     /// Waits until the indexes are here and lack few changes. To load a large one takes seconds: whoever waits for it this

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
-use waggle_domain::governance::permissions::Permissions;
+use waggle_domain::governance::permissions::{Permissions, Right};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_recall::cache::{Home, Part};
 
@@ -42,6 +42,8 @@ pub(crate) struct Cover {
     pub(crate) is_divided: bool,
     /// Whether parts may be left out, with a warning, to stay within the budget.
     pub(crate) may_be_cut: bool,
+    /// How many of the last parts are projects outside the caller's namespaces, where only single items may be readable.
+    pub(crate) foreign: usize,
 }
 
 impl Cover {
@@ -85,7 +87,7 @@ impl Engine {
         reach: &Reach,
         permissions: Option<&Permissions>,
     ) -> Cover {
-        let (is_divided, mut may_be_cut) = (self.divides(rows), false);
+        let (is_divided, mut may_be_cut, mut foreign) = (self.divides(rows), false, 0);
         let parts = match reach {
             _ if !is_divided => vec![(Part::Whole, 0)],
             Reach::Listing => vec![(Part::listing(), 0)],
@@ -101,6 +103,11 @@ impl Engine {
                 Some(mut projects) => {
                     may_be_cut = true;
                     projects.retain(|project| !permissions.is_some_and(|view| view.hides(&project.key)));
+                    let is_foreign = |project: &Occupied| {
+                        permissions.is_some_and(|view| !view.allows_project(Right::Read, &project.key))
+                    };
+                    projects.sort_by_cached_key(is_foreign);
+                    foreign = projects.iter().filter(|project| is_foreign(project)).count();
                     let part = |project: Occupied| (Part::Project(project.key), project.items);
                     projects.into_iter().map(part).collect()
                 }
@@ -114,6 +121,7 @@ impl Engine {
             parts,
             is_divided,
             may_be_cut,
+            foreign,
         }
     }
 }

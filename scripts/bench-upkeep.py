@@ -1,0 +1,107 @@
+"""Measures what a verification and a move cost the callers of a large tenant.
+
+DATA is a cluster that `make bench-year` kept in BENCH_DATA. The run adds a shard to it and moves its tenant there.
+One client alternates a search and a write. Prints one JSON line for each of the two measurements.
+"""
+
+import argparse
+import itertools
+import json
+import os
+import statistics
+import subprocess
+import sys
+import time
+import urllib.request
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+SETTLE_SECONDS = 20
+MOVE_SECONDS_MAX = 3600
+SETTINGS = {"WAGGLE__NODE__STORE_BYTES_MAX": "256MiB", "WAGGLE__RECALL__INDEX_BYTES_MAX": "2GiB"}
+
+
+class Cluster:
+    def __init__(self, binary: Path, ready: dict[str, Any]) -> None:
+        self.binary, self.ready, self.numbers = binary, ready, itertools.count(int(time.time()))
+
+    def begin(self, *arguments: str) -> subprocess.Popen[bytes]:
+        target = ["--url", self.ready["admin_url"], "--key-file", self.ready["operator_key_file"]]
+        return subprocess.Popen([self.binary, *arguments, *target], stdout=sys.stderr)
+
+    def call(self, tool: str, **arguments: str) -> float:
+        """Returns the milliseconds that the call took. An error ends the run."""
+        url = f"{self.ready['mcp_url'].removesuffix('/mcp')}/api/tools/{tool}"
+        body = json.dumps({"project": "p0", **arguments}).encode()
+        headers = {"Authorization": f"Bearer {self.ready['api_key']}", "Content-Type": "application/json"}
+        began = time.monotonic()
+        with urllib.request.urlopen(urllib.request.Request(url, body, headers)):
+            return 1000 * (time.monotonic() - began)
+
+    def load(self, goes_on: Callable[[], bool], pause: float) -> list[float]:
+        times = []
+        while goes_on():
+            text = f"Sensor {next(self.numbers)} of the greenhouse is dry"
+            times += [self.call("query_graph", query=text), self.call("store_node", label=text, content=text, node_type="fact")]
+            time.sleep(pause)
+        return times
+
+    def load_for(self, seconds: float, process: subprocess.Popen[bytes] | None = None) -> list[float]:
+        end = time.monotonic() + seconds
+        return self.load(lambda: time.monotonic() < end and (process is None or process.poll() is None), 0.02)
+
+
+def p99(times: list[float]) -> float:
+    return round(statistics.quantiles(times, n=100)[98], 1)
+
+
+def succeed(process: subprocess.Popen[bytes]) -> None:
+    if process.wait() != 0:
+        sys.exit(f"{process.args!r} exited with {process.returncode}")
+
+
+def verification(cluster: Cluster, seconds: int) -> dict[str, float]:
+    """Calls before and after the verification are the control, because the machine's speed drifts."""
+    quiet = cluster.load_for(seconds / 2)
+    began, process = time.monotonic(), cluster.begin("shard", "verify", "1")
+    busy = cluster.load_for(seconds, process)
+    succeed(process)
+    took = round(time.monotonic() - began)
+    quiet += cluster.load_for(seconds / 2)
+    return {"verify_s": took, "quiet_p99_ms": p99(quiet), "verifying_p99_ms": p99(busy), "calls": len(busy)}
+
+
+def move(cluster: Cluster) -> dict[str, float]:
+    # The command adds the shard at once. It is ended before it has moved more than a few slots there.
+    with cluster.begin("cluster", "apply", "--shards", "2") as adding:
+        cluster.load_for(5, adding)
+        adding.terminate()
+    cluster.load_for(10)
+    began = time.monotonic()
+    process = cluster.begin("shard", "move", "--tenant", "dev", "--to", "2", "--wait", str(MOVE_SECONDS_MAX))
+    times = cluster.load(lambda: process.poll() is None, 0.1)
+    succeed(process)
+    took = round(time.monotonic() - began)
+    times += cluster.load_for(5)
+    return {"move_s": took, "p99_ms": p99(times), "longest_call_ms": round(max(times)), "calls": len(times)}
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("binary", type=Path)
+    parser.add_argument("data", type=Path, metavar="DATA")
+    parser.add_argument("--seconds", type=int, default=60, help="of calls with a verification, and as many without")
+    args = parser.parse_args()
+    options = ["--nodes", "3", "--gateways", "2", "--shards", "1", "--listen", "127.0.0.1:0", "--json", "--stop-with-stdin"]
+    command = [args.binary, "dev", "--data", args.data, *options]
+    with subprocess.Popen(command, env=os.environ | SETTINGS, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as server:
+        assert server.stdout is not None
+        cluster = Cluster(args.binary, json.loads(server.stdout.readline()))
+        cluster.load_for(SETTLE_SECONDS)
+        print(json.dumps(verification(cluster, args.seconds)), flush=True)
+        print(json.dumps(move(cluster)), flush=True)
+
+
+if __name__ == "__main__":
+    main()
