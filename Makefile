@@ -97,7 +97,7 @@ bench-large: ## one tenant of up to a million memories; DATA=locomo10.json or an
 bench-year: ## a year of fifty people's coding sessions; DATA=locomo10.json or any text, BENCH_DATA keeps the tenants
 	@bash scripts/bench-large.sh "$(DATA)" year
 
-bench-upkeep: ## what a verification and a move cost callers; DATA is a cluster that bench-year kept; BIN=waggle skips the build
+bench-upkeep: ## what a restart, a verification and a move cost callers; DATA is a cluster that bench-year kept; BIN=waggle skips the build
 	@python3 scripts/bench-upkeep.py "$(or $(BIN),$$(bash scripts/dist.sh)/waggle)" "$(DATA)" $(ARGS)
 
 bench-tenants: ## very many small tenants on three nodes; BENCH_SMALL_TENANTS chooses

@@ -1,7 +1,7 @@
-"""Measures what a verification and a move cost the callers of a large tenant.
+"""Measures what a restart, a verification and a move cost the callers of a large tenant.
 
 DATA is a cluster that `make bench-year` kept in BENCH_DATA. The run adds a shard to it and moves its tenant there.
-One client alternates a search and a write. Prints one JSON line for each of the two measurements.
+One client alternates a search and a write. Prints one JSON line for each measurement.
 """
 
 import argparse
@@ -17,7 +17,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-SETTLE_SECONDS = 20
+SETTLE_SECONDS = 40
 MOVE_SECONDS_MAX = 3600
 SETTINGS = {"WAGGLE__NODE__STORE_BYTES_MAX": "256MiB", "WAGGLE__RECALL__INDEX_BYTES_MAX": "2GiB"}
 
@@ -30,14 +30,17 @@ class Cluster:
         target = ["--url", self.ready["admin_url"], "--key-file", self.ready["operator_key_file"]]
         return subprocess.Popen([self.binary, *arguments, *target], stdout=sys.stderr)
 
+    def post(self, tool: str, **arguments: str) -> bytes:
+        url = f"{self.ready['mcp_url'].removesuffix('/mcp')}/api/tools/{tool}"
+        headers = {"Authorization": f"Bearer {self.ready['api_key']}", "Content-Type": "application/json"}
+        with urllib.request.urlopen(urllib.request.Request(url, json.dumps(arguments).encode(), headers)) as response:
+            return bytes(response.read())
+
     def call(self, tool: str, **arguments: str) -> float:
         """Returns the milliseconds that the call took. An error ends the run."""
-        url = f"{self.ready['mcp_url'].removesuffix('/mcp')}/api/tools/{tool}"
-        body = json.dumps({"project": "p0", **arguments}).encode()
-        headers = {"Authorization": f"Bearer {self.ready['api_key']}", "Content-Type": "application/json"}
         began = time.monotonic()
-        with urllib.request.urlopen(urllib.request.Request(url, body, headers)):
-            return 1000 * (time.monotonic() - began)
+        self.post(tool, project="p0", **arguments)
+        return 1000 * (time.monotonic() - began)
 
     def load(self, goes_on: Callable[[], bool], pause: float) -> list[float]:
         times = []
@@ -61,15 +64,26 @@ def succeed(process: subprocess.Popen[bytes]) -> None:
         sys.exit(f"{process.args!r} exited with {process.returncode}")
 
 
+def cpu_seconds(cluster: Cluster) -> float:
+    fields = [Path(f"/proc/{node['pid']}/stat").read_text().rsplit(")", 1)[1].split() for node in cluster.ready["nodes"]]
+    return sum(int(stat[11]) + int(stat[12]) for stat in fields) / os.sysconf("SC_CLK_TCK")
+
+
+def cold_load(cluster: Cluster) -> dict[str, float]:
+    """From the cluster's start until a search of the largest project is complete."""
+    began, before = time.monotonic(), cpu_seconds(cluster)
+    while b"index_warming" in cluster.post("query_graph", project="p1", query="greenhouse"):
+        time.sleep(0.5)
+    return {"load_s": round(time.monotonic() - began, 1), "load_cpu_s": round(cpu_seconds(cluster) - before, 1)}
+
+
 def verification(cluster: Cluster, seconds: int) -> dict[str, float]:
-    """Calls before and after the verification are the control, because the machine's speed drifts."""
-    quiet = cluster.load_for(seconds / 2)
+    quiet = cluster.load_for(seconds)
     began, process = time.monotonic(), cluster.begin("shard", "verify", "1")
     busy = cluster.load_for(seconds, process)
+    print(f"p99 of {p99(quiet)} and then {p99(busy)} ms; waiting for the verification", file=sys.stderr, flush=True)
     succeed(process)
-    took = round(time.monotonic() - began)
-    quiet += cluster.load_for(seconds / 2)
-    return {"verify_s": took, "quiet_p99_ms": p99(quiet), "verifying_p99_ms": p99(busy), "calls": len(busy)}
+    return {"verify_s": round(time.monotonic() - began), "quiet_p99_ms": p99(quiet), "verifying_p99_ms": p99(busy), "calls": len(busy)}
 
 
 def move(cluster: Cluster) -> dict[str, float]:
@@ -98,6 +112,7 @@ def main() -> None:
     with subprocess.Popen(command, env=os.environ | SETTINGS, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as server:
         assert server.stdout is not None
         cluster = Cluster(args.binary, json.loads(server.stdout.readline()))
+        print(json.dumps(cold_load(cluster)), flush=True)
         cluster.load_for(SETTLE_SECONDS)
         print(json.dumps(verification(cluster, args.seconds)), flush=True)
         print(json.dumps(move(cluster)), flush=True)

@@ -126,14 +126,16 @@ async fn each_operation_needs_its_scopes_and_stays_in_its_tenant() -> Result<()>
             let is_on_both = ON_BOTH_LISTENERS
                 .split(' ')
                 .any(|one| one == id.trim_end_matches(['_', '1', '2']));
-            let (status_elsewhere, key) = if is_on_both {
-                (401, "wg_none")
+            // Another method of the same path may be served there.
+            let (statuses_elsewhere, key): (&[u16], _) = if is_on_both {
+                (&[401], "wg_none")
             } else {
-                (404, keys[9].2.as_str())
+                (&[404, 405], keys[9].2.as_str())
             };
+            let (status, text) = send(elsewhere, key).await?;
             ensure!(
-                send(elsewhere, key).await?.0 == status_elsewhere,
-                "{name} on the other listener"
+                statuses_elsewhere.contains(&status),
+                "{name} on the other listener: {status} {text}"
             );
             if !is_admin {
                 let request = world

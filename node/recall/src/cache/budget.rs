@@ -37,8 +37,9 @@ impl IndexCache {
         self.entries.lock().bytes + items * ITEM_BYTES <= self.share_max()
     }
 
-    /// Those of a tenant's parts, given with their items, that fit into the budget together; at least one. Loaded ones are
-    /// preferred, so that repeated searches do not load them in turns. The others are taken in the given order.
+    /// Those of a tenant's parts, given with their items, that fit into the budget together; at least one. Very small ones,
+    /// such as a personal project, have a reserved share. Then loaded ones are preferred, so that repeated searches do not load
+    /// them in turns. The others are taken in the given order.
     pub fn fitting(&self, home: &Home, parts: &[(Part, usize)]) -> Vec<Part> {
         let mut entries = self.entries.lock();
         entries.clock += 1;
@@ -58,16 +59,21 @@ impl IndexCache {
         // A small index is mostly overhead, and says little about the others.
         let item_bytes = (known_bytes + 10_000 * ITEM_BYTES) / (known_items + 10_000);
         sized.sort_by_key(|(_, _, bytes)| bytes.is_none());
+        let needed = |items: usize, bytes: Option<usize>| bytes.unwrap_or(EMPTY_BYTES + items * item_bytes);
         let (mut kept, mut total) = (Vec::new(), 0);
-        for (part, items, bytes) in sized {
-            let more = bytes.unwrap_or(EMPTY_BYTES + items * item_bytes);
-            let limit = match bytes {
-                Some(_) => self.budget_bytes,
-                // Such as the caller's personal project, which must not lose its place to a large one that was cut.
-                None if more <= self.budget_bytes / 128 => self.budget_bytes - self.budget_bytes / 16,
-                None => self.share_max(),
-            };
-            if kept.is_empty() || total + more <= limit {
+        sized.retain(|(part, items, bytes)| {
+            let more = needed(*items, *bytes);
+            let is_small = more <= self.budget_bytes / 128 && total + more <= self.budget_bytes / 16;
+            if is_small {
+                total += more;
+                kept.push((*part).clone());
+            }
+            !is_small
+        });
+        for (number, (part, items, bytes)) in sized.into_iter().enumerate() {
+            let more = needed(items, bytes);
+            let limit = bytes.map_or(self.share_max(), |_| self.budget_bytes);
+            if number == 0 || total + more <= limit {
                 total += more;
                 kept.push(part.clone());
             }
