@@ -25,10 +25,14 @@ SETTINGS = {"WAGGLE__NODE__STORE_BYTES_MAX": "256MiB", "WAGGLE__RECALL__INDEX_BY
 class Cluster:
     def __init__(self, binary: Path, ready: dict[str, Any]) -> None:
         self.binary, self.ready, self.numbers = binary, ready, itertools.count(int(time.time()))
+        self.target = ["--url", ready["admin_url"], "--key-file", ready["operator_key_file"]]
 
     def begin(self, *arguments: str) -> subprocess.Popen[bytes]:
-        target = ["--url", self.ready["admin_url"], "--key-file", self.ready["operator_key_file"]]
-        return subprocess.Popen([self.binary, *arguments, *target], stdout=sys.stderr)
+        return subprocess.Popen([self.binary, *arguments, *self.target], stdout=sys.stderr)
+
+    def is_moving(self) -> bool:
+        moves = json.loads(subprocess.check_output([self.binary, "shard", "moves", "--json", *self.target]))["moves"]
+        return any(move["state"] not in ("done", "aborted") for move in moves)
 
     def post(self, tool: str, **arguments: str) -> bytes:
         url = f"{self.ready['mcp_url'].removesuffix('/mcp')}/api/tools/{tool}"
@@ -91,7 +95,8 @@ def move(cluster: Cluster) -> dict[str, float]:
     with cluster.begin("cluster", "apply", "--shards", "2") as adding:
         cluster.load_for(5, adding)
         adding.terminate()
-    cluster.load_for(10)
+    while cluster.is_moving():
+        cluster.load_for(1)
     began = time.monotonic()
     process = cluster.begin("shard", "move", "--tenant", "dev", "--to", "2", "--wait", str(MOVE_SECONDS_MAX))
     times = cluster.load(lambda: process.poll() is None, 0.1)
@@ -106,6 +111,7 @@ def main() -> None:
     parser.add_argument("binary", type=Path)
     parser.add_argument("data", type=Path, metavar="DATA")
     parser.add_argument("--seconds", type=int, default=60, help="of calls with a verification, and as many without")
+    parser.add_argument("--no-verify", action="store_true")
     args = parser.parse_args()
     options = ["--nodes", "3", "--gateways", "2", "--shards", "1", "--listen", "127.0.0.1:0", "--json", "--stop-with-stdin"]
     command = [args.binary, "dev", "--data", args.data, *options]
@@ -114,7 +120,8 @@ def main() -> None:
         cluster = Cluster(args.binary, json.loads(server.stdout.readline()))
         print(json.dumps(cold_load(cluster)), flush=True)
         cluster.load_for(SETTLE_SECONDS)
-        print(json.dumps(verification(cluster, args.seconds)), flush=True)
+        if not args.no_verify:
+            print(json.dumps(verification(cluster, args.seconds)), flush=True)
         print(json.dumps(move(cluster)), flush=True)
 
 

@@ -130,7 +130,7 @@ async fn each_operation_needs_its_scopes_and_stays_in_its_tenant() -> Result<()>
             let (statuses_elsewhere, key): (&[u16], _) = if is_on_both {
                 (&[401], "wg_none")
             } else {
-                (&[404, 405], keys[9].2.as_str())
+                (&[404, 405], keys[4].2.as_str())
             };
             let (status, text) = send(elsewhere, key).await?;
             ensure!(
