@@ -28,7 +28,10 @@ const HEALTH_LINES_MAX: usize = LINES_MAX / 3;
 /// Statements that are read in the search for the lines of one list.
 const READS_MAX: usize = 2_000;
 /// Log odds above which facts are equally certain, so that the newest come first.
-const CERTAIN: f32 = 3.0;
+const CERTAIN: f32 = 6.0;
+/// The newest facts need less to come first, because languages differ in how high their facts score.
+const LIKELY: f32 = 3.0;
+const NEWEST_LINES: usize = 3;
 /// What a line costs beside its text.
 const LINE_OVERHEAD_BYTES: usize = 20;
 
@@ -103,11 +106,9 @@ pub fn profile(source: Source<'_>, request: &Request) -> Vec<ProfileLine> {
     let stored = candidates::ranked(source, &listing, &weights).into_iter();
     let stored = stored.filter_map(|(_, candidate)| reader.admit(ProfileLine::Memory(Box::new(candidate.memory))));
     let mut others: Vec<ProfileLine> = stored.take(LINES_MAX).collect();
-    let said = reader.best(
-        said.into_iter().filter(is_fact),
-        |score| score.fact.min(CERTAIN),
-        LINES_MAX - others.len(),
-    );
+    let (facts, room) = (said.into_iter().filter(is_fact), LINES_MAX - others.len());
+    let mut said = reader.best(facts.clone(), |score| score.fact.min(LIKELY), NEWEST_LINES.min(room));
+    said.extend(reader.best(facts, |score| score.fact.min(CERTAIN), room - said.len()));
     others.extend(with_changes(said));
     interleave(health.into(), others.into())
 }
