@@ -33,10 +33,10 @@ step() {
         bounded "$limit" "$@" || code=$?
     fi
     if [ $code = 0 ]; then
-        STEPS_PASSED+=("$name")
+        STEPS_PASSED+=("$name ($((SECONDS - began)) s)")
         say "   $name: ok, $((SECONDS - began)) s"
     else
-        STEPS_FAILED+=("$name")
+        STEPS_FAILED+=("$name ($((SECONDS - began)) s)")
         [ $code = 124 ] && say "   $name took longer than $limit s and was stopped"
         say "   $name: FAILED (exit code $code), $((SECONDS - began)) s"
     fi

@@ -171,12 +171,17 @@ impl Cluster {
         for shard in cluster["shards"].as_array().context("shards")? {
             let path = format!("/api/admin/shards/{}/digests", shard["shard"]);
             let deadline = Instant::now() + WHOLE_MAX;
-            let mut compared = self.admin(&path).await?;
-            // A replica that is still catching up after a restart or a move has no digest for that entry.
-            while compared["verdict"] == "incomplete" && Instant::now() < deadline {
+            // A replica that is catching up has no digest for that entry, a move adds a fourth, and a leader may be changing.
+            let compared = loop {
+                let compared = self.admin(&path).await;
+                let is_decided = compared.as_ref().is_ok_and(|it| {
+                    it["verdict"] != "incomplete" && (it["equal"] == false || it["replicas"].get(3).is_none())
+                });
+                if is_decided || Instant::now() >= deadline {
+                    break compared?;
+                }
                 tokio::time::sleep(Duration::from_millis(200)).await;
-                compared = self.admin(&path).await?;
-            }
+            };
             ensure!(compared["equal"] == true, "{compared}");
             ensure!(compared["replicas"].as_array().map(Vec::len) == Some(3), "{compared}");
         }
@@ -234,6 +239,16 @@ impl Cluster {
     pub fn start_node(&mut self, id: u64) -> Result<()> {
         let child = self.spawn(id)?;
         self.again.0.insert(id, child);
+        Ok(())
+    }
+
+    /// Starts each node again that was started from here and has exited, as a supervisor does.
+    pub fn restart_exited(&mut self) -> Result<()> {
+        for id in Vec::from_iter(self.again.0.keys().copied()) {
+            if let Some(Ok(Some(_))) = self.again.0.get_mut(&id).map(Child::try_wait) {
+                self.start_node(id)?;
+            }
+        }
         Ok(())
     }
 

@@ -12,9 +12,11 @@ use waggle_tests::metrics;
 
 const WAIT_MAX: Duration = Duration::from_secs(120);
 
-async fn until(cluster: &Cluster, path: &str, holds: impl Fn(&Value) -> bool) -> Result<Value> {
+/// Waits for a state. Meanwhile it restarts a node that has exited, as a damaged one does when a compaction meets the bad block.
+async fn until(cluster: &mut Cluster, path: &str, holds: impl Fn(&Value) -> bool) -> Result<Value> {
     let deadline = Instant::now() + WAIT_MAX;
     loop {
+        cluster.restart_exited()?;
         match cluster.admin(path).await {
             Ok(shown) if holds(&shown) => return Ok(shown),
             shown => ensure!(Instant::now() < deadline, "{path} stays at {shown:?}"),
@@ -23,9 +25,22 @@ async fn until(cluster: &Cluster, path: &str, holds: impl Fn(&Value) -> bool) ->
     }
 }
 
-async fn until_condition(cluster: &Cluster, name: &str) -> Result<Value> {
+async fn until_condition(cluster: &mut Cluster, name: &str) -> Result<Value> {
     let has = |shown: &Value| items(&shown["conditions"]).any(|condition| condition["name"] == name);
-    until(cluster, "/api/admin/cluster/conditions", has).await
+    until(cluster, "/api/admin/cluster/conditions", has)
+        .await
+        .with_context(|| format!("wait for {name}"))
+}
+
+/// A scrape leaves out a node that is slow to answer, so one page may lack the condition.
+async fn until_gauge(cluster: &mut Cluster, name: &str) -> Result<()> {
+    let deadline = Instant::now() + WAIT_MAX;
+    while metrics::sum(&metrics::page(&cluster.dev.admin_url).await?, "waggle_condition", name) < 1.0 {
+        ensure!(Instant::now() < deadline, "no gauge shows {name}");
+        cluster.restart_exited()?;
+        tokio::time::sleep(Duration::from_millis(200)).await;
+    }
+    Ok(())
 }
 
 fn items(list: &Value) -> impl Iterator<Item = &Value> {
@@ -36,23 +51,23 @@ fn replicas(shown: &Value) -> impl Iterator<Item = &Value> {
     items(&shown["shards"]).flat_map(|shard| items(&shard["replicas"]))
 }
 
-/// Flips a bit in the first block of the largest table file of memories.
-fn flip_a_bit(data_dir: &Path) -> Result<()> {
-    let mut tables = Vec::new();
+/// Flips a bit in each large table file of vectors. After a kill, any one of them may be the leftover of a compaction.
+fn flip_bits(data_dir: &Path) -> Result<()> {
+    let mut flipped = 0;
     for entry in fs::read_dir(data_dir.join("store/db"))? {
         let path = entry?.path();
-        let bytes = fs::read(&path).unwrap_or_default();
-        if path.extension().is_some_and(|it| it == "sst") && !bytes.windows(5).any(|window| window == b"raft_") {
-            tables.push((bytes, path));
+        let mut bytes = fs::read(&path).unwrap_or_default();
+        // The table's properties, at its end, name its column family.
+        let has_vectors = bytes.windows(6).rev().take(2_000).any(|window| window == b"vector");
+        if path.extension().is_some_and(|it| it == "sst") && bytes.len() > 10_000 && has_vectors {
+            let at = bytes.len() * 2 / 5;
+            bytes[at] ^= 4;
+            fs::write(path, bytes)?;
+            flipped += 1;
         }
     }
-    let (mut bytes, path) = tables
-        .into_iter()
-        .max_by_key(|(bytes, _)| bytes.len())
-        .context("a table file")?;
-    let at = bytes.len() * 2 / 5;
-    bytes[at] ^= 4;
-    Ok(fs::write(path, bytes)?)
+    ensure!(flipped > 0, "no table file has vectors");
+    Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -65,20 +80,19 @@ async fn a_damaged_replica_is_found_reported_across_a_restart_and_replaced_once_
             && replicas(shown).count() == 6
             && (1..=4).all(|node| replicas(shown).any(|it| it["node"] == node))
     };
-    until(&cluster, "/api/admin/cluster", is_spread).await?;
+    until(&mut cluster, "/api/admin/cluster", is_spread).await?;
     cluster
         .post("/api/admin/policy", &json!({"policy": "[repair]\npaused = true"}))
         .await?;
-    until_condition(&cluster, "repair_paused").await?;
+    until_condition(&mut cluster, "repair_paused").await?;
     let writers = Writers::start(&cluster, 2)?;
     writers.progress(Instant::now(), 60).await?;
+    until(&mut cluster, "/api/admin/cluster/load", |load| {
+        let load = &load["shards"][1];
+        load["bytes"].as_u64() > Some(10_000) && load["calls_per_minute"].as_u64() >= Some(30)
+    })
+    .await?;
     cluster.replicas_are_equal().await?;
-    let load = cluster.admin("/api/admin/cluster/load").await?;
-    let load = &load["shards"][1];
-    ensure!(
-        load["bytes"].as_u64() > Some(10_000) && load["calls_per_minute"].as_u64() >= Some(30),
-        "{load}"
-    );
     let mut ids = writers.end().await?;
 
     let victim = cluster.busiest_leader().await?;
@@ -88,36 +102,34 @@ async fn a_damaged_replica_is_found_reported_across_a_restart_and_replaced_once_
     cluster.whole().await?;
     cluster.kill_nine(victim)?;
     let data_dir = cluster.node(victim)?.data_dir.clone();
-    flip_a_bit(&data_dir)?;
+    flip_bits(&data_dir)?;
     cluster.start_node(victim)?;
-    until(&cluster, "/api/admin/cluster", |_| {
+    until(&mut cluster, "/api/admin/cluster", |_| {
         data_dir.join("store/damage").exists()
     })
     .await?;
-    // If a compaction has found it, the node exits, and its supervisor starts it again.
     cluster.kill_nine(victim)?;
     cluster.start_node(victim)?;
-    until_condition(&cluster, "replica_damaged").await?;
-    let verified = cluster.admin("/api/admin/shards/1/digests").await?;
-    ensure!(
-        verified["verdict"] == "damaged" && verified["damaged"] == json!([victim]),
-        "{verified}"
-    );
-    let page = metrics::page(&cluster.dev.admin_url).await?;
-    ensure!(metrics::sum(&page, "waggle_condition", "replica_damaged") >= 1.0);
+    until_condition(&mut cluster, "replica_damaged").await?;
+    // The scheduled verifications can replace this one, and the node may just be giving up its leadership.
+    until(&mut cluster, "/api/admin/shards/1/digests", |verified| {
+        verified["verdict"] == "damaged" && verified["damaged"] == json!([victim])
+    })
+    .await?;
+    until_gauge(&mut cluster, "replica_damaged").await?;
     nothing_is_lost(&cluster, &ids).await?;
 
     cluster.set("WAGGLE__NODE__VERIFY_INTERVAL", "0s");
     cluster.kill_nine(victim)?;
     cluster.start_node(victim)?;
-    until_condition(&cluster, "replica_damaged").await?;
+    until_condition(&mut cluster, "replica_damaged").await?;
     let writers = Writers::start(&cluster, 2)?;
     cluster.post("/api/admin/policy", &json!({"policy": ""})).await?;
-    until(&cluster, "/api/admin/cluster", |shown| {
+    until(&mut cluster, "/api/admin/cluster", |shown| {
         replicas(shown).all(|it| it["node"] != victim)
     })
     .await?;
-    until_condition(&cluster, "node_damaged").await?;
+    until_condition(&mut cluster, "node_damaged").await?;
     ids.extend(writers.end().await?);
     ids.sort();
     ids.dedup();

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -191,7 +191,17 @@ async fn under_faults(folder: &Path, location: &str, endpoint: Option<String>) -
         .into_iter()
         .flatten()
         .collect();
-    let periods = archive.catch_up().await?;
+    let mut periods = archive.catch_up().await?;
+    // The last check removes a segment, and needs one before it. The erasure may just have caused a new base.
+    for number in 2.. {
+        if !is_local || newest_segments(&folder.join(location))?.len() >= 2 {
+            break;
+        }
+        ensure!(number < 8, "the newest backup stays without two segments");
+        let id = store(&client, number).await?;
+        client.call("delete_node", json!({"node_id": id})).await?.ok()?;
+        periods = archive.catch_up().await?;
+    }
     follower.kill().await?;
     cluster.stop()?;
     ensure!(
@@ -233,25 +243,30 @@ async fn under_faults(folder: &Path, location: &str, endpoint: Option<String>) -
         .refused(&archive.restore(&between), 3, &Millis(periods[0].1).to_string())
         .await?;
     let verify = format!("backup verify --from {location}");
-    let id = archive.operator.json(&verify).await?["id"]
-        .as_str()
-        .context("an ID")?
-        .to_owned();
+    archive.operator.json(&verify).await?;
     if is_local {
-        names_the_last_moment_before_a_missing_file(&archive, &folder.join(location).join(id), &verify).await?;
+        names_the_last_moment_before_a_missing_file(&archive, &folder.join(location), &verify).await?;
     }
     Ok(())
 }
 
-async fn names_the_last_moment_before_a_missing_file(archive: &Archive<'_>, backup: &Path, verify: &str) -> Result<()> {
-    let files: BTreeSet<_> = fs::read_dir(backup)?
-        .map(|entry| Ok(entry?.path()))
-        .collect::<Result<_>>()?;
-    let segments: Vec<_> = files
-        .iter()
-        .filter(|path| path.to_string_lossy().contains("/log-"))
-        .collect();
-    fs::remove_file(segments.last().context("a segment")?)?;
+/// The log files of the newest complete backup, oldest first.
+fn newest_segments(location: &Path) -> Result<Vec<PathBuf>> {
+    let sorted = |folder: &Path| -> Result<BTreeSet<_>> { fs::read_dir(folder)?.map(|it| Ok(it?.path())).collect() };
+    let newest = sorted(location)?
+        .into_iter()
+        .rfind(|backup| backup.join("manifest.json").exists());
+    let is_segment = |path: &PathBuf| path.to_string_lossy().contains("/log-");
+    let files = sorted(&newest.context("a backup")?)?;
+    Ok(files.into_iter().filter(is_segment).collect())
+}
+
+async fn names_the_last_moment_before_a_missing_file(
+    archive: &Archive<'_>,
+    location: &Path,
+    verify: &str,
+) -> Result<()> {
+    fs::remove_file(newest_segments(location)?.last().context("a segment")?)?;
     archive.operator.refused(verify, 9, "is missing").await?;
     let refusal = said(&archive.operator.run(&archive.restore("")).await?);
     let moment = refusal
