@@ -14,11 +14,11 @@ use crate::text::cues::{informative_terms, is_hypothetical};
 pub enum Standing {
     /// What the user did or is doing. [`standing`] gives [`Self::Fact`] for it.
     Activity,
-    /// What the user is, has, does or likes.
+    /// What the user is, has or does.
     Fact,
-    /// What the user likes or usually does. [`standing`] gives [`Self::Fact`] for it.
+    /// What the user likes or avoids.
     Preference,
-    /// What the user cannot have or will not accept. [`standing`] gives [`Self::Fact`] for it.
+    /// What the user cannot have or will not accept. [`standing`] gives [`Self::Preference`] or [`Self::Health`] for it.
     Limit,
     /// An allergy, a medical condition or another matter of safety.
     Health,
@@ -38,6 +38,8 @@ pub struct Score {
     pub fact: f32,
     /// That it concerns a person's health or safety.
     pub health: f32,
+    /// That it says what a person likes, avoids or insists on.
+    pub preference: f32,
 }
 
 impl Score {
@@ -54,8 +56,12 @@ impl Score {
 
     /// For a text that is known to be a statement.
     pub fn of_stored(text: &str) -> Self {
-        let [fact, health] = weights::log_odds(text);
-        Self { fact, health }
+        let [fact, health, preference] = weights::log_odds(text);
+        Self {
+            fact,
+            health,
+            preference,
+        }
     }
 
     /// Whether it is a fact and not a request or small talk.
@@ -82,6 +88,8 @@ pub fn standing(sentence: &str) -> Option<Standing> {
     let score = Score::of(sentence).filter(|score| score.is_fact())?;
     Some(if score.is_health() {
         Standing::Health
+    } else if score.preference >= 0.0 {
+        Standing::Preference
     } else {
         Standing::Fact
     })
@@ -101,7 +109,11 @@ mod tests {
                 Some(Standing::Health),
             ),
             (
-                "I enjoy long ferry rides.|My boat is a ketch.|Mam dwa koty.|猫を二匹飼っています。|Ik woon in Gent.",
+                "I enjoy long ferry rides.|I avoid harbours with night life.|辛いものが好きです。",
+                Some(Standing::Preference),
+            ),
+            (
+                "My name is Tom.|My boat is a ketch.|Mam dwa koty.|猫を二匹飼っています。|Ik woon in Gent.",
                 Some(Standing::Fact),
             ),
             (

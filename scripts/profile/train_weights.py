@@ -8,7 +8,8 @@ and model-labelled. CACHE names a file that keeps the tokens' vectors, which tak
 
 Each token has two unit vectors: its input embedding, and the model's embedding of that token alone. A sentence is the sum of its
 tokens' vectors over the root of their count, so a logistic regression on that folds into one weight for each token. The regression
-for facts also sees the first two and the last two tokens, because that is where languages mark a request. Both see which tokens occur.
+for facts also sees the first two and the last two tokens, because that is where languages mark a request. All see which tokens occur.
+Only the English examples tell every preference from other facts, so the regression for preferences leaves out the other files' facts.
 """
 
 import importlib
@@ -98,7 +99,8 @@ def main() -> None:
             with cache.open("wb") as file:
                 numpy.save(file, both)
 
-    examples = [line.split("\t") for file in sorted(HERE.glob("*.tsv")) for line in file.read_text().splitlines()]
+    lines = [(file.stem, line) for file in sorted(HERE.glob("*.tsv")) for line in file.read_text().splitlines()]
+    examples = [line.split("\t") for _, line in lines]
     encoded = (tokenizer.encode(normalise(text), add_special_tokens=False).ids for _, text in examples)
     sentences = [[row_of[token] for token in ids if token in row_of] for ids in encoded]
     centre = alone[sorted({row for rows in sentences for row in rows})].mean(0)
@@ -110,13 +112,13 @@ def main() -> None:
         values, ats, rows = zip(*cells, strict=True)
         return sparse.csr_matrix((values, (ats, rows)), shape=(len(sentences), len(kept)))
 
-    def fit(parts: list[Any], positive: tuple[str, ...]) -> tuple[float, list[Any]]:
+    def fit(parts: list[Any], positive: tuple[str, ...], used: list[int]) -> tuple[float, list[Any]]:
         """The intercept, and each token's weight in each part."""
         seen = numpy.unique(parts[0].indices)
         features = sparse.hstack([block for part in parts for block in (part[:, seen] @ vectors[seen], part[:, seen] * OWN_WEIGHT)])
         regression = importlib.import_module("sklearn.linear_model").LogisticRegression
         fitted = regression(C=REGULARISATION, class_weight="balanced", max_iter=2000)
-        fitted.fit(features.tocsr(), [label in positive for label, _ in examples])
+        fitted.fit(features.tocsr()[used], [examples[at][0] in positive for at in used])
         weights = []
         for shared, own in (numpy.split(block, [vectors.shape[1]]) for block in numpy.split(fitted.coef_[0], len(parts))):
             weights.append(vectors @ shared.astype(vectors.dtype))
@@ -125,15 +127,18 @@ def main() -> None:
 
     whole = counts(slice(None), lambda length: length**-0.5)
     start, end = (counts(part, lambda _: END_WEIGHT) for part in (slice(2), slice(-2, None)))
-    fact_intercept, (fact, at_start, at_end) = fit([whole, start, end], ("fact", "health"))
-    health_intercept, (health,) = fit([whole], ("health",))
-    weights = numpy.stack([fact, health, at_start * END_WEIGHT, at_end * END_WEIGHT], axis=1)
+    every = list(range(len(examples)))
+    told_apart = [at for at, (language, line) in enumerate(lines) if language == "en" or not line.startswith("fact")]
+    fact_intercept, (fact, at_start, at_end) = fit([whole, start, end], ("fact", "health", "preference"), every)
+    health_intercept, (health,) = fit([whole], ("health",), every)
+    preference_intercept, (preference,) = fit([whole], ("preference",), told_apart)
+    weights = numpy.stack([fact, health, preference, at_start * END_WEIGHT, at_end * END_WEIGHT], axis=1)
     stored = numpy.rint(weights / WEIGHT_UNIT).clip(-127, 127).astype(int)
 
-    table = bytearray(struct.pack("<2f", fact_intercept, health_intercept))
+    table = bytearray(struct.pack("<3f", fact_intercept, health_intercept, preference_intercept))
     for piece, token in sorted((vocabulary[token][0].replace("▁", " ").encode(), token) for token in kept):
         cost = min(255, round(-vocabulary[token][1] / COST_UNIT))
-        table += struct.pack("<B4bB", cost, *stored[row_of[token]], len(piece)) + piece
+        table += struct.pack("<B5bB", cost, *stored[row_of[token]], len(piece)) + piece
     TABLE.write_bytes(table)
     print(f"{len(examples)} examples, {len(kept)} tokens, {len(table)} bytes")
 

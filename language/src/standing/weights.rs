@@ -1,16 +1,16 @@
 //! A table of token weights, which `scripts/profile/train_weights.py` writes.
 //!
-//! The file has two intercepts as little-endian `f32`, and then the tokens of a unigram vocabulary in byte order. A token is its
-//! cost, four weights, its length and its text, in which a space starts a word. The weights are for a fact, for health, and for a
-//! fact where the token is among a sentence's first two and last two.
+//! The file has three intercepts as little-endian `f32`, and then the tokens of a unigram vocabulary in byte order. A token is its
+//! cost, five weights, its length and its text, in which a space starts a word. The weights are for a fact, for health, for a
+//! preference, and for a fact where the token is among a sentence's first two and last two.
 
 use std::sync::LazyLock;
 
 use unicode_normalization::UnicodeNormalization as _;
 
 static TABLE: &[u8] = include_bytes!("weights.bin");
-const INTERCEPT_BYTES: usize = 8;
-const HEADER_BYTES: usize = 6;
+const INTERCEPT_BYTES: usize = 12;
+const HEADER_BYTES: usize = 7;
 const WEIGHT_UNIT: f32 = 0.25;
 /// The cost of skipping a character that no token has, which is above that of any token.
 const UNKNOWN_COST: u32 = 300;
@@ -34,7 +34,7 @@ fn piece(at: u32) -> &'static [u8] {
 struct Path {
     cost: u32,
     tokens: u32,
-    sums: [i32; 2],
+    sums: [i32; 3],
     /// The weights of its first two tokens together, and of each of its last two.
     start: i32,
     end: [i32; 2],
@@ -47,9 +47,9 @@ impl Path {
         Self {
             cost: self.cost + u32::from(header[0]),
             tokens: self.tokens + 1,
-            sums: [0, 1].map(|head| self.sums[head] + weight(head)),
-            start: self.start + if self.tokens < 2 { weight(2) } else { 0 },
-            end: [self.end[1], weight(3)],
+            sums: [0, 1, 2].map(|head| self.sums[head] + weight(head)),
+            start: self.start + if self.tokens < 2 { weight(3) } else { 0 },
+            end: [self.end[1], weight(4)],
         }
     }
 }
@@ -82,8 +82,8 @@ fn best_path(text: &str) -> Path {
     best[text.len()].unwrap_or_default()
 }
 
-/// The log odds of a fact and of health.
-pub(super) fn log_odds(text: &str) -> [f32; 2] {
+/// The log odds of a fact, of health and of a preference.
+pub(super) fn log_odds(text: &str) -> [f32; 3] {
     let lower = text
         .nfkc()
         .take(CHARACTERS_MAX)
@@ -94,10 +94,12 @@ pub(super) fn log_odds(text: &str) -> [f32; 2] {
     let path = best_path(&words.flat_map(|word| [" ", word]).collect::<String>());
     let (intercepts, _) = TABLE[..INTERCEPT_BYTES].as_chunks();
     let scale = WEIGHT_UNIT / (path.tokens.max(1) as f32).sqrt();
-    let [fact, health] = [0, 1].map(|head| f32::from_le_bytes(intercepts[head]) + path.sums[head] as f32 * scale);
+    let [fact, health, preference] =
+        [0, 1, 2].map(|head| f32::from_le_bytes(intercepts[head]) + path.sums[head] as f32 * scale);
     [
         fact + (path.start + path.end[0] + path.end[1]) as f32 * WEIGHT_UNIT,
         health,
+        preference,
     ]
 }
 

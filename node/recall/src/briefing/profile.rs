@@ -108,9 +108,14 @@ pub fn profile(source: Source<'_>, request: &Request) -> Vec<ProfileLine> {
     let mut others: Vec<ProfileLine> = stored.take(LINES_MAX).collect();
     let (facts, room) = (said.into_iter().filter(is_fact), LINES_MAX - others.len());
     let mut said = reader.best(facts.clone(), |score| score.fact.min(LIKELY), NEWEST_LINES.min(room));
-    said.extend(reader.best(facts, |score| score.fact.min(CERTAIN), room - said.len()));
+    said.extend(reader.best(facts, lasting, room - said.len()));
     others.extend(with_changes(said));
     interleave(health.into(), others.into())
+}
+
+/// Among equally certain facts a preference comes first, because a later request seldom has words that would find it.
+fn lasting(score: Score) -> f32 {
+    score.fact.min(CERTAIN) + score.preference.clamp(0.0, CERTAIN)
 }
 
 /// Turns statements into lines, each of which the profile has once.
