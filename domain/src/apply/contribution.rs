@@ -4,7 +4,7 @@ use super::clear::mark;
 use super::removal::{self, put_trashed};
 use super::transaction::Transaction;
 use crate::base::format::FormatVersion;
-use crate::base::id::{ErasedId, Item, MemoryId};
+use crate::base::id::{ErasedId, EvidenceId, Item, MemoryId};
 use crate::base::kind::{Confidence, Origin};
 use crate::federation::{RecordKey, Revision, Value};
 use crate::governance::erasure::Contribution;
@@ -13,7 +13,7 @@ use crate::graph::link::Link;
 use crate::graph::memory::{ChangeReason, Evidence, Memory, VectorDraft, Version};
 use crate::graph::removal::{RemovalCause, RemovalKey};
 use crate::query::erasure::contribution::{NOBODY, Remainder, without};
-use crate::query::ownership::{Act, Source, Sources};
+use crate::query::ownership::{Act, Source, Sources, conflict_copy};
 use crate::state::curation::TAG;
 use crate::state::recovery::RemovalRow;
 use crate::state::tables::{Row, TenantKey};
@@ -44,8 +44,10 @@ pub(super) fn erase(tx: &mut Transaction<'_>, erased: &Contribution) {
         lacks_wording,
         ..
     } = without(tx.rows(), &sources, erased);
+    // The original's own erasure still needs the evidence of a lost edit.
+    let is_own = |id: &&EvidenceId| sources.lost_edit().is_none_or(|edit| edit.evidence.id != **id);
     if lacks_wording && sources.is_trashed {
-        evidence.into_iter().for_each(|id| removal::erase(tx, id));
+        evidence.iter().filter(is_own).for_each(|id| removal::erase(tx, *id));
         return removal::drop_unclean(tx, &sources.memory);
     }
     let old = &sources.memory;
@@ -96,7 +98,7 @@ pub(super) fn erase(tx: &mut Transaction<'_>, erased: &Contribution) {
         }
     }
     forget_former(tx, id.into(), &|one| evidence.contains(&one.id));
-    evidence.into_iter().for_each(|id| removal::erase(tx, id));
+    evidence.iter().filter(is_own).for_each(|id| removal::erase(tx, *id));
     if has_lost_text {
         clean_links(tx, erased, &new);
     }
@@ -128,6 +130,22 @@ pub(super) fn note_former(tx: &mut Transaction<'_>, memory: MemoryId, number: u3
         bare.scope.project.clear();
         let row = RemovalRow::Trashed(Box::new(Row::Evidence(Box::new(bare))));
         removal::put(tx, RemovalKey::Former(memory.into(), number, evidence.id.into()), row);
+    }
+}
+
+/// Before a memory is deleted, its conflict copies learn who wrote them, so that a later erasure still finds them.
+pub(super) fn note_lost_edits(tx: &mut Transaction<'_>, original: &Memory) {
+    let rows = tx.rows();
+    let may_have_copies = tx.format >= FormatVersion::FIFTH
+        && (original.version > 1 || original.evidence_count > 1 || original.link_count > 0)
+        && rows.record(RecordKey::Memory(original.id)).is_some();
+    let Some(sources) = may_have_copies.then(|| Sources::read(rows, original.id)).flatten() else {
+        return;
+    };
+    for copy in conflict_copy::written_by(rows, &sources, &|source| source.act == Act::Edit) {
+        if let Some(edit) = copy.lost_edit() {
+            note_former(tx, copy.memory.id, 0, &edit.evidence);
+        }
     }
 }
 

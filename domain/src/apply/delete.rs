@@ -98,6 +98,7 @@ const ROWS_AT_ONCE: usize = 256;
 /// Erases a memory that is there, and gives the tombstone that it leaves.
 pub(super) fn erase(tx: &mut Transaction<'_>, memory: &Memory) -> Tombstone {
     let id = memory.id;
+    super::contribution::note_lost_edits(tx, memory);
     removal::memory(tx, memory);
     let deleted_links = remove_links(tx, id);
     let turns_kept = remove_evidence(tx, id);

@@ -1,6 +1,8 @@
 //! The one rule of ownership: a memory lives while somebody's evidence or edit supports it. Clearing a session, evicting a peer
 //! and erasing an author or a session all ask `Sources::outlives`. Apply uses it from format 5, so a change needs a new format.
 
+pub(crate) mod conflict_copy;
+
 use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, EvidenceId, MemoryId, Principal};
 use crate::base::scope::Scope;
@@ -64,6 +66,7 @@ impl TenantRows<'_> {
 
 #[derive(Clone, Debug)]
 pub(crate) struct Source {
+    /// Zero for the edit that a conflict copy keeps, whose evidence is stored with the original.
     pub(crate) number: u32,
     /// That of an edit has no session here, although its row names the memory's.
     pub(crate) evidence: Evidence,
@@ -82,6 +85,12 @@ impl Source {
         self.act != Act::Annotation && self.is_withdrawn && !self.evidence.text.is_empty()
     }
 
+    /// Whether it is no conversation's, and has this text.
+    pub(crate) fn quotes(&self, text: &str) -> bool {
+        self.evidence.turn.is_none()
+            && text.get(..text.floor_char_boundary(Evidence::TEXT_BYTES_MAX)) == Some(&self.evidence.text)
+    }
+
     pub(crate) fn leaves(&self, leaves: Leaves<'_>) -> bool {
         leaves(&self.evidence.scope, &self.evidence.author)
     }
@@ -97,6 +106,34 @@ pub(crate) struct Sources {
 
 impl Sources {
     pub(crate) fn read(rows: TenantRows<'_>, id: MemoryId) -> Option<Self> {
+        let mut sources = Self::read_own(rows, id)?;
+        // Once the original is deleted, the copy has that edit as former evidence.
+        let inherited = sources.lost_edit().is_some().then(|| sources.all.remove(0));
+        if let Some(mut edit) = inherited.or_else(|| conflict_copy::lost_edit(rows, &sources)) {
+            let text = sources.first_wording();
+            // If the oldest text that is left is a later edit's, nothing of the lost one remains.
+            if !sources.all.iter().any(|own| own.act == Act::Edit && own.quotes(text)) {
+                text[..text.floor_char_boundary(Evidence::TEXT_BYTES_MAX)].clone_into(&mut edit.evidence.text);
+                edit.is_withdrawn = false;
+            }
+            (edit.number, edit.act) = (0, Act::Edit);
+            sources.all.insert(0, edit);
+        }
+        Some(sources)
+    }
+
+    /// The edit that a conflict copy keeps. The copy's `author` is then only who wrote its original.
+    pub(crate) fn lost_edit(&self) -> Option<&Source> {
+        self.all.first().filter(|source| source.number == 0)
+    }
+
+    pub(crate) fn first_wording(&self) -> &str {
+        self.versions
+            .first()
+            .map_or(&self.memory.content, |first| &first.content)
+    }
+
+    fn read_own(rows: TenantRows<'_>, id: MemoryId) -> Option<Self> {
         let live = rows.memory(id);
         let is_trashed = live.is_none();
         let memory = live.or_else(|| rows.in_trash(|trash| trash.memory(id)))?;
@@ -161,6 +198,9 @@ impl Sources {
         let is_first = |source: &&Source| {
             source.number == 1 && source.act == Act::Statement && source.evidence.author == self.memory.author
         };
+        if self.lost_edit().is_some_and(|edit| edit.leaves(leaves)) {
+            return true;
+        }
         match self.quotation() {
             Some(quotation) => quotation.leaves(leaves),
             // The quotation never reached this site. The note is still not its curator's, only that site's.

@@ -2,6 +2,7 @@
 //! wrote and removed what. Nothing erased returns, and nothing goes that somebody else supports.
 
 mod authors;
+mod histories;
 mod leader;
 mod restores;
 
@@ -320,6 +321,18 @@ impl Run {
         }
     }
 
+    fn empty(&mut self, site: usize, n: u8) {
+        let batch = self.batch(site, n);
+        for (_, entry) in &batch {
+            // The peer may just have brought it back. After an erasure this site refuses that, and it returns to their trash.
+            if let (TenantKey::Memory(id), 1..) = (&entry.key, self.sites.rows(site).retention().erasures) {
+                self.kept.remove(id);
+            }
+        }
+        let (last_batch, ids) = (u64::MAX, batch.iter().map(|(id, _)| *id).collect());
+        self.recovery(site, RecoveryStep::Purge { last_batch, ids });
+    }
+
     /// At each site, as the manual says: an erasure searches only the rows of its own.
     fn erase(&mut self, word: &str) {
         for site in 0..2 {
@@ -378,13 +391,7 @@ impl Run {
             }
             (Op::Clear, _) => self.clear(site, PROJECTS[usize::from(n % 2)]),
             (Op::Untrash, _) => self.untrash(site, n),
-            (Op::Empty, _) => self.recovery(
-                site,
-                RecoveryStep::Purge {
-                    last_batch: u64::MAX,
-                    ids: self.batch(site, n).iter().map(|(id, _)| *id).collect(),
-                },
-            ),
+            (Op::Empty, _) => self.empty(site, n),
             (Op::Erase, _) if self.words > 0 => self.erase(&format!("word{}end", 1 + usize::from(n) % self.words)),
             (Op::Retention, Some(memory)) => {
                 // Each site has its own policy, and one alone would leave the other's copy.
@@ -540,26 +547,4 @@ fn each_planted_fault_is_found() {
             "{fault:?}: {found:?}"
         );
     }
-}
-
-#[test]
-fn a_lost_edit_goes_with_its_author_after_the_first_author_was_erased() {
-    use Op::*;
-    let mut run = Run::new(Fault::None, [false, true]);
-    run.erases_authors = true;
-    let history = [
-        (Curate, 0, 24),
-        (Store, 0, 0),
-        (EraseAuthor, 0, 1),
-        (Edit, 1, 6),
-        (Edit, 0, 12),
-        (Store, 0, 0),
-        (Store, 0, 0),
-        (EraseAuthor, 0, 44),
-        (EraseAuthor, 0, 186),
-    ];
-    for (op, site, n) in history {
-        run.step(op, site, n).unwrap();
-    }
-    run.finish().unwrap();
 }

@@ -87,11 +87,6 @@ impl Fields {
     }
 }
 
-pub(super) fn quotes(source: &Source, text: &str) -> bool {
-    source.evidence.turn.is_none()
-        && text.get(..text.floor_char_boundary(Evidence::TEXT_BYTES_MAX)) == Some(&source.evidence.text)
-}
-
 /// Whether one of these authors made a change for themselves, and not as the credential under which a curator ran.
 pub(super) fn is_own_change(sources: &Sources, version: &Version, is_author: &dyn Fn(&Principal) -> bool) -> bool {
     let has_evidence = || {
@@ -164,7 +159,7 @@ impl Split<'_> {
             .sources
             .all
             .iter()
-            .filter(|source| source.act != Act::Annotation && quotes(source, content));
+            .filter(|source| source.act != Act::Annotation && source.quotes(content));
         let verdicts: BTreeSet<bool> = writers.map(|source| self.goes(source)).collect();
         verdicts.first().copied().filter(|_| verdicts.len() == 1)
     }
@@ -238,7 +233,7 @@ impl Split<'_> {
         let is_whole = (source.evidence.turn.is_none() || self.starts_with_erased_edit())
             && source.evidence.text.len() + 4 <= Evidence::TEXT_BYTES_MAX;
         match self.sources.memory.aliases.iter().find(is_its) {
-            _ if quotes(source, content) => content.to_owned(),
+            _ if source.quotes(content) => content.to_owned(),
             Some(alias) => alias.text.clone(),
             None if is_whole && !source.evidence.text.trim().is_empty() => source.evidence.text.clone(),
             None => content.to_owned(),
@@ -252,7 +247,11 @@ impl Split<'_> {
         };
         let (mut clean, mut needs_review) = (first.clone(), self.erased.is_origin);
         if self.erased.is_origin {
-            (clean.label, clean.content) = (String::new(), String::new());
+            clean.label.clear();
+            // A conflict copy begins with the words of its edit, not with those of the original's author.
+            if self.sources.lost_edit().is_none_or(|edit| self.goes(edit)) {
+                clean.content.clear();
+            }
             clean.tags.retain(|tag| NEUTRAL_TAGS.contains(&tag.as_str()));
         }
         if self.starts_with_erased_edit() {
@@ -307,7 +306,7 @@ impl Split<'_> {
             // The erased author's site may have rolled back to her wording, whose evidence it had not sent.
             let is_from_her_site = self.erased.is_origin
                 && site_of(&version.replaced_by).is_some_and(|site| site_of(&self.sources.memory.author) == Some(site));
-            let is_unsupported = || !self.support().any(|source| quotes(source, &after.content));
+            let is_unsupported = || !self.support().any(|source| source.quotes(&after.content));
             match self
                 .is_erased_text(&after.content)
                 .or_else(|| (is_from_her_site && is_unsupported()).then_some(true))
@@ -388,11 +387,15 @@ pub(crate) fn without(rows: TenantRows<'_>, sources: &Sources, erased: &Contribu
         .find(|content| !content.is_empty())
         .cloned();
     // Without versions, as in a peer's copy, the evidence alone tells who wrote the present text.
-    let writer = split.support().find(|source| quotes(source, &memory.content)).or(heir);
+    let writer = split.support().find(|source| source.quotes(&memory.content)).or(heir);
     let lacks_wording = given.is_none() && writer.is_none();
     let wording = given
         .or_else(|| Some(split.wording(writer?, &memory.content)))
         .unwrap_or_else(|| memory.content.clone());
+    // The memory goes to somebody in whose words it now begins.
+    let gave_wording =
+        |source: &&Source| (!is_note || source.evidence.turn.is_none()) && split.wording(source, "") == wording;
+    let heir = heir.into_iter().chain(split.support()).find(gave_wording).or(heir);
     if let Some(last) = clean.pop() {
         (
             memory.label,
@@ -431,7 +434,7 @@ pub(crate) fn without(rows: TenantRows<'_>, sources: &Sources, erased: &Contribu
         .map(|state| &state.content)
         .filter(|text| !is_kept(text))
         .collect();
-    let only_quotes = |source: &Source| source.act == Act::Annotation && gone.iter().any(|text| quotes(source, text));
+    let only_quotes = |source: &Source| source.act == Act::Annotation && gone.iter().any(|text| source.quotes(text));
     let evidence = sources
         .all
         .iter()
@@ -440,7 +443,7 @@ pub(crate) fn without(rows: TenantRows<'_>, sources: &Sources, erased: &Contribu
     let first_writer = sources
         .all
         .iter()
-        .find(|source| source.act != Act::Annotation && quotes(source, &memory.content));
+        .find(|source| source.act != Act::Annotation && source.quotes(&memory.content));
     needs_review |= first_writer.is_some_and(|source| split.goes(source));
     memory
         .aliases

@@ -79,6 +79,9 @@ pub(crate) fn keeps_in_undo(
         searched_at: None,
         report: Screened::default(),
     };
+    // A peer's erasure names nobody here, and only its evidence shows what it meant.
+    let has_erased_source = matches!(difference, Difference::Put(Record::Memory(record), _)
+        if record.evidence.iter().any(|(_, one)| rows.was_erased(one.id)));
     let is_suspect = match (names, &mut *difference) {
         (_, Difference::Remove(..)) => return true,
         _ if kind == SelectorKind::Text => true,
@@ -121,7 +124,7 @@ pub(crate) fn keeps_in_undo(
         (Some(_), Difference::Version(..)) => true,
         _ => false,
     };
-    screen.searched_at = is_suspect.then_some(Millis(i64::MAX));
+    screen.searched_at = (is_suspect || has_erased_source).then_some(Millis(i64::MAX));
     screen.admits(difference)
 }
 

@@ -126,15 +126,13 @@ impl Run {
         for site in 0..2 {
             let rows = self.sites.rows(site);
             let review = leader::review(rows, Selector::Author(&principal(author, site))).into_iter();
-            let copies =
-                review.filter(|id| !self.sites.world.memories.contains(id) && rows.evidence(*id, 1).is_empty());
-            listed.extend(copies.filter_map(|id| {
-                Some(
-                    rows.memory(id)
-                        .or_else(|| rows.in_trash(|trash| trash.memory(id)))?
-                        .content,
-                )
-            }));
+            for id in review.filter(|id| !self.sites.world.memories.contains(id)) {
+                let first = |rows: TenantRows<'_>| {
+                    let version = rows.versions(id, usize::MAX).pop().map(|first| first.content);
+                    version.or(Some(rows.memory(id)?.content))
+                };
+                listed.extend(first(rows).or_else(|| rows.in_trash(first)));
+            }
         }
         for (word, writers) in &mut self.writers {
             let is_last = writers.remove(&author) && writers.is_empty();
@@ -167,8 +165,11 @@ impl Run {
                 let left = rows
                     .memory(old.id)
                     .or_else(|| rows.in_trash(|trash| trash.memory(old.id)));
-                let is_whole =
-                    left.is_some_and(|left| left.content == old.content || self.erased.contains(&old.content));
+                let is_whole = left.is_some_and(|left| {
+                    left.content == old.content
+                        || self.writers[&old.content].is_empty()
+                        || self.erased.contains(&old.content)
+                });
                 assert!(is_whole, "lost: somebody else's text in {old:?}");
             }
             self.forget_removed(site, &(&before & &self.named));
@@ -189,9 +190,16 @@ impl Run {
         let keys = records.map(|record| record.key).collect();
         self.sites.federate(site, 1 - site, Action::Evict(keys));
         self.assert_live(site, &due);
+        // The copy of an edit that was made here has no evidence, and names the original's author.
+        let is_own_edit = |memory: &Memory| {
+            !self.sites.world.memories.contains(&memory.id)
+                && self.writers[&memory.content]
+                    .iter()
+                    .any(|by| usize::from(*by == 2) == site)
+        };
         for memory in memories(&self.sites.models[site]) {
             assert!(
-                site_of(&memory.author).is_none() || due.iter().any(|one| one.id == memory.id),
+                site_of(&memory.author).is_none() || due.iter().any(|one| one.id == memory.id) || is_own_edit(&memory),
                 "not evicted: {memory:?}"
             );
         }

@@ -4,15 +4,15 @@ use super::{Found, Search};
 use crate::base::format::FormatVersion;
 use crate::base::id::{MemoryId, Principal};
 use crate::base::scope::Scope;
-use crate::federation::{RecordKey, Value};
+use crate::federation::RecordKey;
 use crate::governance::erasure::record::Name;
 use crate::governance::erasure::{Contribution, ErasedEdits, Target};
 use crate::graph::link::Link;
 use crate::graph::memory::{Evidence, Memory};
-use crate::query::erasure::contribution::{is_own_alias, is_own_change, quotes, without};
+use crate::query::erasure::contribution::{is_own_alias, is_own_change, without};
 use crate::query::erasure::notes::{retraction, rewordings};
 use crate::query::erasure::{derived, residue, until_format_4};
-use crate::query::ownership::{Act, Source, Sources};
+use crate::query::ownership::{Act, Source, Sources, conflict_copy};
 use crate::state::tables::typed::TenantRows;
 
 /// The longest chain of replacements that is followed.
@@ -23,6 +23,12 @@ impl Search<'_> {
     pub(in crate::query::erasure) fn memory(&self, rows: TenantRows<'_>, id: MemoryId, found: &mut Found) {
         let Some(sources) = Sources::read(rows, id) else { return };
         let own = self.own_targets(rows, &sources);
+        if !own.contains(&Target::Memory(id))
+            && self.names().any(|name| matches!(name, Name::Author(_)))
+            && conflict_copy::has_unknown_writer(rows, &sources)
+        {
+            found.review.insert(id);
+        }
         let kept = match own.last().filter(|_| rows.format() >= FormatVersion::FIFTH) {
             Some(Target::Memory(_)) => {
                 let leaves = |source: &Source| {
@@ -43,7 +49,6 @@ impl Search<'_> {
                 left.memory.content
             }
             _ => {
-                found.review.extend(self.may_have_written(rows, &sources).then_some(id));
                 return found.add(own);
             }
         };
@@ -58,25 +63,15 @@ impl Search<'_> {
     }
 
     fn lost_edits(&self, rows: TenantRows<'_>, sources: &Sources, leaves: &dyn Fn(&Source) -> bool, found: &mut Found) {
-        for copy in conflict_copies(rows, sources, leaves) {
+        for copy in conflict_copy::written_by(rows, sources, leaves) {
             // It names the original's author, but its first wording is the erased edit.
             found.add(self.contribution(&copy, true));
         }
-    }
-
-    /// Whether it is the copy of a concurrent edit whose original is gone, and with it the evidence of who made that edit.
-    fn may_have_written(&self, rows: TenantRows<'_>, sources: &Sources) -> bool {
-        let is_orphan =
-            |value: &Value| matches!(value, Value::Memory(original) if Sources::read(rows, original.id).is_none());
-        // In the trash its record has no value. A copy's ID has the time of the edit, which follows that of its original.
-        let id_time = u128::from_be_bytes(sources.memory.id.bytes()) >> 80;
-        let is_trashed_copy =
-            sources.is_trashed && i64::try_from(id_time).is_ok_and(|time| time > sources.memory.recorded_at.0);
-        sources.all.is_empty()
-            && self.names().any(|name| matches!(name, Name::Author(_)))
-            && rows
-                .record(RecordKey::Memory(sources.memory.id))
-                .is_some_and(|record| record.value().map_or(is_trashed_copy, is_orphan))
+        found.add(
+            conflict_copy::deleted(rows, sources, leaves)
+                .into_iter()
+                .map(Target::Memory),
+        );
     }
 
     fn own_targets(&self, rows: TenantRows<'_>, sources: &Sources) -> Vec<Target> {
@@ -239,37 +234,4 @@ impl Search<'_> {
                 .take(REPLACEMENTS_MAX)
                 .all(|id| rows.memory(id).is_none() || self.takes(rows, id))
     }
-}
-
-/// An edit that lost to a concurrent one at another site lives on as a memory of its own, without evidence.
-fn conflict_copies(
-    rows: TenantRows<'_>,
-    sources: &Sources,
-    leaves: &dyn Fn(&Source) -> bool,
-) -> impl Iterator<Item = Sources> {
-    let id = sources.memory.id;
-    let revisions = rows
-        .record(RecordKey::Memory(id))
-        .into_iter()
-        .flat_map(|record| record.heads.into_iter().map(|head| head.id).chain(record.superseded));
-    let is_erased = move |copy: &Sources| {
-        let mut writers = sources.all.iter().filter(|source| {
-            quotes(
-                source,
-                copy.versions
-                    .first()
-                    .map_or(&copy.memory.content, |first| &first.content),
-            )
-        });
-        writers.any(leaves)
-    };
-    let linked = rows
-        .links_at(id, usize::MAX)
-        .into_iter()
-        .chain(rows.trashed_links(id))
-        .map(move |link| link.other_end(id));
-    let candidates = revisions.map(move |revision| revision.conflict_copy(id)).chain(linked);
-    candidates
-        .filter_map(move |copy| Sources::read(rows, copy))
-        .filter(move |copy| copy.memory.recorded_at == sources.memory.recorded_at && is_erased(copy))
 }

@@ -1,0 +1,171 @@
+//! An edit that lost to a concurrent one at another site lives on as a memory of its own. That copy has no evidence and names the
+//! original's author, so only the original can tell who wrote it.
+
+use std::collections::BTreeSet;
+
+use super::{Act, Source, Sources};
+use crate::base::format::FormatVersion;
+use crate::base::id::{EvidenceId, MemoryId, Principal};
+use crate::base::scope::Scope;
+use crate::base::time::Millis;
+use crate::federation::{Record, RecordKey, RevisionId, Value};
+use crate::graph::memory::{Evidence, Memory};
+use crate::state::tables::typed::TenantRows;
+
+/// A copy's ID is a UUIDv7 with the time of its edit, which follows the making of its original. `None` for most other memories.
+fn edited_at(copy: &Sources) -> Option<Millis> {
+    let id = u128::from_be_bytes(copy.memory.id.bytes());
+    let time = i64::try_from(id >> 80).ok().map(Millis);
+    time.filter(|at| (id >> 76) & 0xf == 7 && *at > copy.memory.recorded_at)
+}
+
+/// After a rollback, only the time of an edit may be left.
+fn wrote(source: &Source, copy: &Sources) -> bool {
+    if source.evidence.text.is_empty() {
+        return source.act == Act::Edit && Some(source.evidence.observed_at) == edited_at(copy);
+    }
+    source.quotes(copy.first_wording())
+}
+
+/// Those of these memories and of its neighbours that were made with it, as a copy and its original were.
+fn relatives(rows: TenantRows<'_>, memory: &Memory, known: impl Iterator<Item = MemoryId>) -> BTreeSet<MemoryId> {
+    let links = rows
+        .links_at(memory.id, usize::MAX)
+        .into_iter()
+        .chain(rows.trashed_links(memory.id));
+    let mut ids: BTreeSet<_> = links.map(|link| link.other_end(memory.id)).chain(known).collect();
+    ids.retain(|id| {
+        let other = rows.live_or_trashed(|rows| rows.memory(*id));
+        other.is_some_and(|other| other.recorded_at == memory.recorded_at)
+    });
+    ids
+}
+
+/// The ID of the original, until the copy is edited or deleted.
+fn named_original(record: &Record, copy: MemoryId) -> Option<MemoryId> {
+    match record.value()? {
+        Value::Memory(original) if original.id != copy => Some(original.id),
+        _ => None,
+    }
+}
+
+/// The source of the original that wrote a copy. `None` if it may be that of several authors.
+pub(super) fn lost_edit(rows: TenantRows<'_>, copy: &Sources) -> Option<Source> {
+    let at = edited_at(copy).filter(|_| rows.format() >= FormatVersion::FIFTH)?;
+    let record = rows.record(RecordKey::Memory(copy.memory.id))?;
+    let originals = match named_original(&record, copy.memory.id) {
+        Some(original) => vec![rows.follow(original)],
+        None => Vec::from_iter(relatives(rows, &copy.memory, std::iter::empty())),
+    };
+    let mut edits: Vec<Source> = originals
+        .into_iter()
+        .filter(|original| *original != copy.memory.id)
+        .filter_map(|original| Sources::read_own(rows, original))
+        .filter(|original| edited_at(original).is_none_or(|other| other < at))
+        .flat_map(|original| original.all)
+        .filter(|source| source.act == Act::Edit && wrote(source, copy))
+        .collect();
+    // Evidence has only the beginning of a long text, so the time decides where it can.
+    if edits.iter().any(|edit| edit.evidence.observed_at == at) {
+        edits.retain(|edit| edit.evidence.observed_at == at);
+    }
+    let Some(edit) = edits.pop() else {
+        return peers_edit(rows, copy, &record);
+    };
+    let is_alone = edits.iter().all(|other| other.evidence.author == edit.evidence.author);
+    is_alone.then_some(edit)
+}
+
+/// A peer that has seen its edit lose never sends that evidence. The edit is then known only as that site's.
+fn peers_edit(rows: TenantRows<'_>, copy: &Sources, record: &Record) -> Option<Source> {
+    named_original(record, copy.memory.id)?;
+    let revision = &record.winner()?.id;
+    let evidence = Evidence {
+        id: EvidenceId::from_bytes(copy.memory.id.bytes()),
+        turn: None,
+        scope: Scope {
+            project: copy.memory.scope.project.clone(),
+            ..Scope::default()
+        },
+        text: String::new(),
+        observed_at: revision.stamp.wall,
+        author: Principal(format!("site:{}", revision.site)),
+    };
+    (revision.site != rows.feed_state()?.site).then_some(Source {
+        number: 0,
+        evidence,
+        act: Act::Edit,
+        is_withdrawn: false,
+    })
+}
+
+/// Whether a memory is a copy, and no evidence is left that says who wrote it.
+pub(crate) fn has_unknown_writer(rows: TenantRows<'_>, copy: &Sources) -> bool {
+    let (id, at) = (copy.memory.id, edited_at(copy));
+    let is_copy = |record: Record| {
+        named_original(&record, id).is_some()
+            || (at.is_some() && (copy.is_trashed || record.generation > 0))
+            || record.superseded.iter().any(|first| Some(first.stamp.wall) == at)
+    };
+    let is_first =
+        |source: &Source| source.evidence.turn.is_some() || (source.act != Act::Annotation && wrote(source, copy));
+    let mut known = copy
+        .all
+        .iter()
+        .filter(|source| source.evidence.id.bytes() != id.bytes());
+    !known.any(is_first) && rows.record(RecordKey::Memory(id)).is_some_and(is_copy)
+}
+
+fn revisions(rows: TenantRows<'_>, id: MemoryId) -> impl Iterator<Item = RevisionId> {
+    let record = rows.record(RecordKey::Memory(id)).into_iter();
+    record.flat_map(|record| record.heads.into_iter().map(|head| head.id).chain(record.superseded))
+}
+
+/// The copies of selected edits that were deleted for good, and that a backup could still bring back.
+pub(crate) fn deleted(rows: TenantRows<'_>, original: &Sources, leaves: &dyn Fn(&Source) -> bool) -> Vec<MemoryId> {
+    let id = original.memory.id;
+    let is_selected = |revision: &RevisionId| {
+        let mut edits = original.all.iter().filter(|source| source.act == Act::Edit);
+        edits.any(|edit| edit.evidence.observed_at == revision.stamp.wall && leaves(edit))
+    };
+    let copies = revisions(rows, id)
+        .filter(is_selected)
+        .map(|revision| revision.conflict_copy(id));
+    copies
+        .filter(|copy| rows.tombstone(*copy).is_some() && rows.trash_entry(*copy).is_none() && !rows.was_erased(*copy))
+        .collect()
+}
+
+/// The copies of a memory whose edit `leaves` selects.
+pub(crate) fn written_by(rows: TenantRows<'_>, original: &Sources, leaves: &dyn Fn(&Source) -> bool) -> Vec<Sources> {
+    let (id, all) = (original.memory.id, &original.all);
+    let selected: Vec<&Source> = all
+        .iter()
+        .filter(|source| source.number > 0 && source.act != Act::Annotation && leaves(source))
+        .collect();
+    if selected.is_empty() {
+        return Vec::new();
+    }
+    let is_selected = |copy: &Sources| {
+        let is_its = |source: &Source| match copy.lost_edit() {
+            Some(edit) => edit.evidence.id == source.evidence.id,
+            // With another writer of the same words, it stays for review.
+            None => {
+                wrote(source, copy)
+                    && all
+                        .iter()
+                        .all(|other| other.act != Act::Edit || !wrote(other, copy) || leaves(other))
+            }
+        };
+        selected.iter().copied().any(is_its)
+    };
+    relatives(
+        rows,
+        &original.memory,
+        revisions(rows, id).map(|revision| revision.conflict_copy(id)),
+    )
+    .into_iter()
+    .filter_map(|copy| Sources::read(rows, copy))
+    .filter(is_selected)
+    .collect()
+}

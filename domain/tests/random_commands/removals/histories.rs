@@ -1,0 +1,155 @@
+//! Short histories of concurrent edits and erasures, with the memories that each must leave.
+
+use super::Op::*;
+use super::{Fault, Run, memories};
+
+fn start(has_trash: [bool; 2]) -> Run {
+    let mut run = Run::new(Fault::None, has_trash);
+    run.erases_authors = true;
+    run
+}
+
+#[test]
+fn a_lost_edit_goes_with_its_author_after_the_first_author_was_erased() {
+    let mut run = start([false, true]);
+    let history = [
+        (Curate, 0, 24),
+        (Store, 0, 0),
+        (EraseAuthor, 0, 1),
+        (Edit, 1, 6),
+        (Edit, 0, 12),
+        (Store, 0, 0),
+        (Store, 0, 0),
+        (EraseAuthor, 0, 44),
+        (EraseAuthor, 0, 186),
+    ];
+    for (op, site, n) in history {
+        run.step(op, site, n).unwrap();
+    }
+    run.finish().unwrap();
+}
+
+#[test]
+fn a_lost_edit_goes_with_its_author_after_a_rollback_took_its_evidence() {
+    let history = [
+        (Curate, 1, 0),
+        (Backup, 1, 0),
+        (Settle, 0, 0),
+        (Edit, 1, 0),
+        (Edit, 0, 0),
+        (Pull, 0, 0),
+        (Restore, 1, 0),
+        (EraseAuthor, 0, 0),
+    ];
+    let mut run = start([false, true]);
+    for (op, site, n) in history {
+        run.step(op, site, n).unwrap();
+    }
+    let contents = |run: &Run| Vec::from_iter(memories(&run.sites.models[0]).into_iter().map(|one| one.content));
+    assert!(contents(&run).contains(&"word2end".to_owned()), "{:?}", contents(&run));
+    run.step(EraseAuthor, 0, 2).unwrap();
+    assert_eq!(contents(&run), [""; 0]);
+    run.finish().unwrap();
+}
+
+#[test]
+fn a_lost_edit_passes_to_its_writer_when_the_first_author_is_erased() {
+    let mut run = start([true, true]);
+    let history = [
+        (Store, 0, 0),
+        (Settle, 0, 0),
+        (Edit, 1, 0),
+        (Edit, 0, 6),
+        (EraseAuthor, 0, 0),
+    ];
+    for (op, site, n) in history {
+        run.step(op, site, n).unwrap();
+    }
+    let left = memories(&run.sites.models[0]).into_iter();
+    let left = Vec::from_iter(left.map(|one| format!("{} {}", one.content, one.author.0)));
+    assert!(
+        left.len() == 2 && left[0].starts_with("word3end") && left[1] == "word2end site:s1/key:2",
+        "{left:?}"
+    );
+    run.finish().unwrap();
+}
+
+#[test]
+fn a_lost_edit_is_still_its_writers_after_the_original_was_deleted_for_good() {
+    for (author, left) in [(0, vec!["word2end"]), (2, vec![])] {
+        let mut run = start([false, false]);
+        let history = [
+            (Store, 0, 0),
+            (Settle, 0, 0),
+            (Edit, 1, 0),
+            (Edit, 0, 6),
+            (Settle, 0, 0),
+            (Delete, 0, 0),
+            (EraseAuthor, 0, author),
+        ];
+        for (op, site, n) in history {
+            run.step(op, site, n).unwrap();
+        }
+        for model in &run.sites.models {
+            assert_eq!(Vec::from_iter(memories(model).into_iter().map(|one| one.content)), left);
+        }
+        run.finish().unwrap();
+    }
+}
+
+#[test]
+fn a_memory_passes_to_the_author_of_the_wording_that_it_gets() {
+    let mut run = start([true, true]);
+    let history = [
+        (Store, 0, 6),
+        (Settle, 0, 0),
+        (Repeat, 1, 0),
+        (Settle, 0, 0),
+        (Repeat, 0, 0),
+        (EraseAuthor, 0, 1),
+        (EraseAuthor, 0, 0),
+    ];
+    for (op, site, n) in history {
+        run.step(op, site, n).unwrap();
+    }
+    let left = memories(&run.sites.models[0]).into_iter();
+    assert_eq!(
+        Vec::from_iter(left.map(|one| format!("{} {}", one.content, one.author.0))),
+        ["word2end site:s1/key:2"]
+    );
+    run.finish().unwrap();
+}
+
+#[test]
+fn a_lost_edit_outlives_the_first_author_although_its_site_sent_no_evidence() {
+    let mut run = start([false, false]);
+    for (op, site, n) in [(Store, 0, 0), (Settle, 0, 0), (Edit, 1, 0), (Edit, 0, 6), (Pull, 1, 0)] {
+        run.step(op, site, n).unwrap();
+    }
+    for (author, left) in [(0, vec!["word3end", "word2end"]), (2, vec!["word3end"])] {
+        run.step(EraseAuthor, 0, author).unwrap();
+        for model in &run.sites.models {
+            assert_eq!(Vec::from_iter(memories(model).into_iter().map(|one| one.content)), left);
+        }
+    }
+    run.finish().unwrap();
+}
+
+#[test]
+fn no_backup_returns_the_deleted_copy_of_an_erased_edit() {
+    let mut run = start([false, false]);
+    let edits = [
+        (Store, 1, 0),
+        (Settle, 0, 0),
+        (Edit, 0, 6),
+        (Edit, 1, 0),
+        (Settle, 0, 0),
+    ];
+    let removals = [(Backup, 1, 0), (Delete, 0, 3), (EraseAuthor, 0, 1), (Restore, 1, 0)];
+    for (op, site, n) in edits.into_iter().chain(removals) {
+        run.step(op, site, n).unwrap();
+    }
+    let left = memories(&run.sites.models[1]).into_iter();
+    assert_eq!(Vec::from_iter(left.map(|one| one.content)), ["word3end"]);
+    run.finish().unwrap();
+}
