@@ -30,7 +30,7 @@ const READS_MAX: usize = 2_000;
 /// Log odds above which facts are equally certain, so that the newest come first.
 const CERTAIN: f32 = 6.0;
 /// The newest facts need less to come first, because languages differ in how high their facts score.
-const LIKELY: f32 = 3.0;
+const LIKELY: f32 = 2.5;
 const NEWEST_LINES: usize = 3;
 /// What a line costs beside its text.
 const LINE_OVERHEAD_BYTES: usize = 20;
