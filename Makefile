@@ -1,6 +1,6 @@
 # The few things that people do with this repository. Each is a script in scripts/, which works without make, too.
 
-.PHONY: help help-all semver run dist dist-client install test test-api test-clients test-client-platforms test-installers test-deploy test-runtimes test-curator test-sdks test-upgrade test-models test-model-servers test-qdrant test-s3 fuzz check bench bench-calls bench-replicas bench-mem0 bench-cluster bench-encoder bench-large bench-year bench-upkeep bench-tenants bench-idle bench-failover bench-access bench-sign-in bench-hook bench-federation bench-transcripts bench-backup eval kills chaos model-pack
+.PHONY: help help-all semver run dist dist-client install test test-long test-api test-clients test-client-platforms test-installers test-deploy test-runtimes test-curator test-sdks test-upgrade test-models test-model-servers test-qdrant test-s3 fuzz check bench bench-calls bench-replicas bench-mem0 bench-cluster bench-encoder bench-large bench-year bench-upkeep bench-tenants bench-idle bench-failover bench-access bench-sign-in bench-hook bench-federation bench-transcripts bench-backup eval kills chaos model-pack
 
 COMMON = run test check semver install dist dist-client bench
 LIST = awk -F ':.*\#\# ' -v common=' $(COMMON) ' -v wanted=$(1) \
@@ -33,6 +33,9 @@ check: ## the quick part of the tests: format, lint, clippy and tidy rules
 
 semver: ## compare the Rust API with the last release; run it before submitting
 	@bash scripts/semver.sh
+
+test-long: ## the Rust tests that take minutes each: rolling restarts, kills during a restore, federation under faults
+	@TEST_LONG=1 TEST_STEPS=tests bash scripts/test.sh
 
 test-api: ## send generated requests to every REST operation; API_SEED, API_EXAMPLES choose
 	@bash scripts/test-api.sh

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# usage: [TEST_STEPS="format lint clippy deny tests docs compatibility mcp studio"] scripts/test.sh
+# usage: [TEST_LONG=1] [TEST_STEPS="format lint clippy deny tests docs compatibility mcp studio"] scripts/test.sh
 # Everything that must be green before a change lands, from set-up to real MCP clients against a real server. Goes on
 # after a failure, so that one run shows all of them; only what cannot work without the failed step is left out.
 # docs/develop/testing.md says what each step is for.
@@ -15,6 +15,14 @@ wants() { [[ " $wanted " == *" $1 "* ]]; }
 # A change of dependencies belongs into Cargo.lock; where nobody looks, it must not happen by itself.
 locked=()
 [ -n "${CI:-}" ] && locked=(--locked)
+# Each of these takes minutes, and has a shorter relative that stays. `make test-long` runs them.
+long_tests='test(kill_nine_leaves_a_tenant_wholly_old_or_wholly_new) or test(a_rolling_restart_of_all_nodes_and_gateways)
+    or test(two_clusters_converge_under_faults) or test(shards_that_sleep_take_writes_after)
+    or test(no_operator_action_costs_another_site_a_memory) or test(original_model_on_the_portable_kernel)'
+selected="not ($long_tests)"
+[ -n "${TEST_LONG:-}" ] && selected=$long_tests
+test_log=$(mktemp)
+trap 'rm -f "$test_log"' EXIT
 
 # Tests that are ignored, or that return early on this processor.
 list_tests_not_run() {
@@ -35,7 +43,14 @@ finish() {
     wants tests && list_tests_not_run
     skip_step "long suites" "each has its make target: $(sed -nE 's/^(test-[a-z0-9-]+|semver|fuzz|kills|chaos):.*/\1/p' Makefile | xargs)"
     steps_summary
-    exit $?
+    local code=$?
+    # A build machine may keep only the end of the output.
+    [ $code = 0 ] || grep -sE -A1 '^ +(FAIL \[|Error: |thread .* panicked)' "$test_log" | cut -c1-300 | head -n 24
+    exit $code
+}
+
+run_nextest() {
+    bounded 3600 cargo nextest run ${locked[@]+"${locked[@]}"} --workspace --profile "$1" -E "$selected" 2>&1 | tee "$test_log"
 }
 
 abandon() {
@@ -76,7 +91,7 @@ if wants tests; then
         if cargo nextest --version > /dev/null 2>&1; then
             profile=default
             [ -n "${CI:-}" ] && profile=ci
-            step "tests" 3600 cargo nextest run ${locked[@]+"${locked[@]}"} --workspace --profile $profile
+            step "tests" 3600 run_nextest $profile
         else
             step "tests" 3600 cargo test ${locked[@]+"${locked[@]}"} --workspace --lib --bins --tests
         fi

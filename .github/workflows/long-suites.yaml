@@ -26,6 +26,7 @@ jobs:
           - test-models
           - test-qdrant
           - test-s3
+          - test-long
           - test-sdks
           - test-upgrade
     runs-on: ubuntu-24.04
