@@ -73,18 +73,18 @@ impl Fields {
         } else {
             self.content
         };
-        let from_content = content
-            .trim()
-            .chars()
-            .map(|c| if c.is_control() { ' ' } else { c })
-            .take(LABEL_CHARS_MAX);
         let label = if self.label.is_empty() {
-            from_content.collect()
+            label_of(&content)
         } else {
             self.label
         };
         (label, content, self.tags.into_iter().collect(), self.validity)
     }
+}
+
+fn label_of(content: &str) -> String {
+    let printable = content.trim().chars().map(|c| if c.is_control() { ' ' } else { c });
+    printable.take(LABEL_CHARS_MAX).collect()
 }
 
 /// Whether one of these authors made a change for themselves, and not as the credential under which a curator ran.
@@ -375,6 +375,16 @@ pub(crate) fn without(rows: TenantRows<'_>, sources: &Sources, erased: &Contribu
         .map(|(version, after)| split.is_erased_change(version, after))
         .collect();
     let (mut clean, mut needs_review) = split.replay(&states, &is_erased);
+
+    // An earlier erasure may have made a label of a text that goes now.
+    let erased_labels: BTreeSet<String> = states
+        .iter()
+        .filter(|state| split.is_erased_text(&state.content) == Some(true))
+        .map(|state| label_of(&state.content))
+        .collect();
+    for state in clean.iter_mut().filter(|state| erased_labels.contains(&state.label)) {
+        state.label.clear();
+    }
 
     let is_note = sources.quotation().is_some();
     let heir = split

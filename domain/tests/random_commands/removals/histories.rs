@@ -153,3 +153,16 @@ fn no_backup_returns_the_deleted_copy_of_an_erased_edit() {
     assert_eq!(Vec::from_iter(left.map(|one| one.content)), ["word3end"]);
     run.finish().unwrap();
 }
+
+#[test]
+fn a_label_that_an_erasure_made_goes_with_the_text_that_it_repeats() {
+    let mut run = start([false, false]);
+    let edits = [(Curate, 0, 42), (Edit, 0, 72), (Pull, 1, 0), (Edit, 1, 0)];
+    for (op, site, n) in edits.into_iter().chain([(EraseAuthor, 0, 1), (EraseAuthor, 0, 2)]) {
+        run.step(op, site, n).unwrap();
+    }
+    for model in &run.sites.models {
+        assert_eq!(memories(model)[0].label, "word2end");
+    }
+    run.finish().unwrap();
+}
