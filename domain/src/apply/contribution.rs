@@ -6,14 +6,15 @@ use super::transaction::Transaction;
 use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, EvidenceId, Item, MemoryId};
 use crate::base::kind::{Confidence, Origin};
-use crate::federation::{RecordKey, Revision, Value};
+use crate::federation::{FederationKey, RecordKey, Revision, Value, site_of};
 use crate::governance::erasure::Contribution;
 use crate::graph::change::ChangeKind;
 use crate::graph::link::Link;
 use crate::graph::memory::{ChangeReason, Evidence, Memory, VectorDraft, Version};
-use crate::graph::removal::{RemovalCause, RemovalKey};
+use crate::graph::removal::{Removal, RemovalCause, RemovalKey};
 use crate::query::erasure::contribution::{NOBODY, Remainder, without};
-use crate::query::ownership::{Act, Source, Sources, conflict_copy};
+use crate::query::ownership::conflict_copy::{self, DELETED_COPIES};
+use crate::query::ownership::{Act, Source, Sources};
 use crate::state::curation::TAG;
 use crate::state::recovery::RemovalRow;
 use crate::state::tables::{Row, TenantKey};
@@ -36,6 +37,12 @@ pub(super) fn erase(tx: &mut Transaction<'_>, erased: &Contribution) {
     if is_unsupported && !others().any(Source::may_return) {
         // Its last support was removed since the leader read it.
         return super::erasure::erase_memory(tx, id);
+    }
+    if sources
+        .lost_edit()
+        .is_some_and(|edit| erased.evidence.contains(&edit.evidence.id))
+    {
+        forget_deleted_copy(tx, id);
     }
     let Remainder {
         memory: mut new,
@@ -133,19 +140,77 @@ pub(super) fn note_former(tx: &mut Transaction<'_>, memory: MemoryId, number: u3
     }
 }
 
-/// Before a memory is deleted, its conflict copies learn who wrote them, so that a later erasure still finds them.
-pub(super) fn note_lost_edits(tx: &mut Transaction<'_>, original: &Memory) {
+/// A peer that has no earlier wording erases only the evidence of an edit. The version that brought the text here then names its
+/// writer instead of the site, so that an erasure at this site can still undo it. Returns whether the memory has that text now.
+pub(super) fn attribute_peers_edit(tx: &mut Transaction<'_>, id: MemoryId, erased: Evidence) -> bool {
+    let Some(memory) = tx
+        .rows()
+        .memory(id)
+        .filter(|_| erased.id.act() != Some(Act::Annotation))
+    else {
+        return false;
+    };
+    let (edit, mut after) = (Source::edit(erased), memory.content);
+    let is_repeated = |(_, one): (u32, Evidence)| Source::edit(one).quotes(&after);
+    let is_current = edit.quotes(&after) && !tx.rows().evidence(id, usize::MAX).into_iter().any(is_repeated);
+    let mut is_attributed = false;
+    for mut version in tx.rows().versions(id, usize::MAX) {
+        let after = std::mem::replace(&mut after, version.content.clone());
+        let is_from_peer = version.reason == ChangeReason::Import && site_of(&version.replaced_by).is_some();
+        if is_from_peer && version.content != after && edit.quotes(&after) {
+            version.replaced_by.clone_from(&edit.evidence.author);
+            tx.put(TenantKey::Version(id, version.version), Row::Version(Box::new(version)));
+            is_attributed = true;
+        }
+    }
+    is_current && is_attributed
+}
+
+/// Before a memory is deleted, notes who wrote its conflict copies, or who wrote it if it is one, so that a later erasure still
+/// finds them.
+pub(super) fn note_lost_edits(tx: &mut Transaction<'_>, memory: &Memory) {
     let rows = tx.rows();
-    let may_have_copies = tx.format >= FormatVersion::FIFTH
-        && (original.version > 1 || original.evidence_count > 1 || original.link_count > 0)
-        && rows.record(RecordKey::Memory(original.id)).is_some();
-    let Some(sources) = may_have_copies.then(|| Sources::read(rows, original.id)).flatten() else {
+    let may_have_conflict = tx.format >= FormatVersion::FIFTH
+        && (memory.version > 1 || memory.evidence_count != 1 || memory.link_count > 0)
+        && rows.record(RecordKey::Memory(memory.id)).is_some();
+    let Some(sources) = may_have_conflict.then(|| Sources::read(rows, memory.id)).flatten() else {
         return;
     };
     for copy in conflict_copy::written_by(rows, &sources, &|source| source.act == Act::Edit) {
         if let Some(edit) = copy.lost_edit() {
             note_former(tx, copy.memory.id, 0, &edit.evidence);
         }
+    }
+    // A peer's edit names no writer.
+    if let Some(edit) = sources
+        .lost_edit()
+        .filter(|edit| edit.evidence.id.bytes() != memory.id.bytes())
+    {
+        let named_after_copy = Evidence {
+            id: EvidenceId::from_bytes(memory.id.bytes()),
+            ..edit.evidence.clone()
+        };
+        note_former(tx, DELETED_COPIES, 0, &named_after_copy);
+    }
+}
+
+/// Forgets who wrote a deleted conflict copy, once their text in it is erased or a peer has rewritten it. Returns whether that was
+/// known.
+pub(super) fn forget_deleted_copy(tx: &mut Transaction<'_>, id: MemoryId) -> bool {
+    let key = RemovalKey::Former(DELETED_COPIES.into(), 0, id.into());
+    let is_known = tx.format >= FormatVersion::FIFTH && tx.rows().removal_row(key).is_some();
+    if is_known {
+        tx.delete(TenantKey::Removal(key));
+    }
+    is_known
+}
+
+/// An expiry stays at its site. The erasure of an expired copy that nobody has edited must reach the peers all the same, because
+/// they cannot tell who wrote it.
+pub(super) fn erase_deleted_copy(tx: &mut Transaction<'_>, id: MemoryId) {
+    let is_expired = |removal: Removal| removal.cause == RemovalCause::Expired && removal.version == 1;
+    if forget_deleted_copy(tx, id) && tx.rows().removal(id).is_some_and(is_expired) {
+        tx.delete(TenantKey::Federation(FederationKey::Reach(RecordKey::Memory(id))));
     }
 }
 

@@ -214,6 +214,7 @@ pub(super) fn erase_memory(tx: &mut Transaction<'_>, id: MemoryId) {
         super::delete::reopen_replaced(tx, &memory);
         erase(tx, &memory);
     } else if tx.format >= FormatVersion::THIRD {
+        super::contribution::erase_deleted_copy(tx, id);
         tx.erased_late.push(RecordKey::Memory(tx.rows().follow(id)));
         removal::erase(tx, tx.rows().follow(id));
     }

@@ -76,6 +76,16 @@ pub(crate) struct Source {
 }
 
 impl Source {
+    /// An edit whose evidence is not stored with the memory.
+    pub(crate) const fn edit(evidence: Evidence) -> Self {
+        Self {
+            number: 0,
+            evidence,
+            act: Act::Edit,
+            is_withdrawn: false,
+        }
+    }
+
     pub(crate) fn supports(&self) -> bool {
         self.act != Act::Annotation && !self.is_withdrawn
     }

@@ -79,6 +79,10 @@ impl<'t, 'a> Records<'t, 'a> {
         self.project();
         for (memory, evidence) in std::mem::take(&mut self.erased_evidence) {
             removal::drop_copy(self.tx, memory, &evidence);
+            // Only this site's versions can still undo the edit, so they outlive the peer's new generation.
+            if crate::apply::contribution::attribute_peers_edit(self.tx, memory, evidence) {
+                self.renewed.remove(&memory);
+            }
         }
         self.close_gaps();
         self.finish_renewals();
@@ -172,6 +176,10 @@ impl<'t, 'a> Records<'t, 'a> {
             }
             if let RecordKey::Memory(id) = record.key {
                 self.vectors.insert((id, newest.id.clone()), shipped.vector.clone());
+                // A conflict copy names its original until somebody edits it.
+                if matches!(&newest.value, Value::Memory(memory) if memory.id == id) {
+                    crate::apply::contribution::forget_deleted_copy(self.tx, id);
+                }
             }
         }
         self.receive_turn(&mut record, &shipped.vector);

@@ -37,6 +37,7 @@ pub(in crate::apply) fn erase(tx: &mut Transaction<'_>, id: impl Into<ErasedId>)
     }
     undo::before_erasure(tx);
     mark(tx, ErasedId::on_request(id));
+    crate::apply::contribution::forget_deleted_copy(tx, MemoryId::from_bytes(id.bytes()));
     let key = tx.rows().trash_entry(id).map(|entry| entry.key);
     let row = key.as_ref().and_then(|key| tx.rows().trashed(key));
     purge(tx, id);
@@ -66,13 +67,13 @@ pub(in crate::apply) fn erase(tx: &mut Transaction<'_>, id: impl Into<ErasedId>)
         }
         (Some(TenantKey::Evidence(of, _)), Some(Row::Evidence(evidence))) => {
             tx.erased_late.push(RecordKey::Evidence(evidence.id));
-            // A curator's paraphrase goes with the last turn that it rests on.
-            if tx.rows().in_trash(|trash| {
+            if tx.format >= FormatVersion::FIFTH && site_of(tx.principal).is_some() {
+                drop_copy(tx, of, &evidence);
+            } else if tx.rows().in_trash(|trash| {
                 trash.memory(of).is_some_and(|memory| is_only_curated(&memory)) && trash.evidence(of, 1).is_empty()
             }) {
+                // A curator's paraphrase goes with the last turn that it rests on.
                 erase(tx, of);
-            } else if tx.format >= FormatVersion::FIFTH && site_of(tx.principal).is_some() {
-                drop_copy(tx, of, &evidence);
             }
         }
         _ => {}

@@ -22,7 +22,7 @@ use crate::graph::memory::{Evidence, Memory};
 use crate::graph::removal::RemovalKey;
 use crate::graph::transcript::{Session, Turn};
 use crate::query::approvals::contents;
-use crate::query::ownership::Sources;
+use crate::query::ownership::{Sources, conflict_copy};
 use crate::query::trash::{FIRST_ID, LAST_ID};
 use crate::state::curation::{TAG, is_by_curator};
 use crate::state::recovery::TrashEntry;
@@ -96,6 +96,8 @@ impl Search<'_> {
             if self.names().all(|name| matches!(name, Name::Memory(_))) {
                 return None;
             }
+            let copies = conflict_copy::deleted_of(rows, &|author| self.is_author(author));
+            found.add(copies.into_iter().map(Target::Memory));
         }
         match cursor {
             Cursor::Links(after) => {

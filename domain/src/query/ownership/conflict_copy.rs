@@ -12,6 +12,10 @@ use crate::federation::{Record, RecordKey, RevisionId, Value};
 use crate::graph::memory::{Evidence, Memory};
 use crate::state::tables::typed::TenantRows;
 
+/// No memory has this ID. Its former evidence names the writer of each deleted copy, under that copy's ID, because a peer's backup
+/// may have the copy without any evidence.
+pub(crate) const DELETED_COPIES: MemoryId = MemoryId::from_bytes([0; 16]);
+
 /// A copy's ID is a UUIDv7 with the time of its edit, which follows the making of its original. `None` for most other memories.
 fn edited_at(copy: &Sources) -> Option<Millis> {
     let id = u128::from_be_bytes(copy.memory.id.bytes());
@@ -91,12 +95,7 @@ fn peers_edit(rows: TenantRows<'_>, copy: &Sources, record: &Record) -> Option<S
         observed_at: revision.stamp.wall,
         author: Principal(format!("site:{}", revision.site)),
     };
-    (revision.site != rows.feed_state()?.site).then_some(Source {
-        number: 0,
-        evidence,
-        act: Act::Edit,
-        is_withdrawn: false,
-    })
+    (revision.site != rows.feed_state()?.site).then_some(Source::edit(evidence))
 }
 
 /// Whether a memory is a copy, and no evidence is left that says who wrote it.
@@ -131,9 +130,19 @@ pub(crate) fn deleted(rows: TenantRows<'_>, original: &Sources, leaves: &dyn Fn(
     let copies = revisions(rows, id)
         .filter(is_selected)
         .map(|revision| revision.conflict_copy(id));
-    copies
-        .filter(|copy| rows.tombstone(*copy).is_some() && rows.trash_entry(*copy).is_none() && !rows.was_erased(*copy))
-        .collect()
+    copies.filter(|copy| may_be_in_backup(rows, *copy)).collect()
+}
+
+/// As [`deleted`], for the copies of these authors whose original may be gone too.
+pub(crate) fn deleted_of(rows: TenantRows<'_>, is_author: &dyn Fn(&Principal) -> bool) -> Vec<MemoryId> {
+    let edits = rows.former_evidence(DELETED_COPIES.into()).into_iter();
+    let theirs = edits.filter(|(_, edit)| is_author(&edit.author));
+    let copies = theirs.map(|(_, edit)| MemoryId::from_bytes(edit.id.bytes()));
+    copies.filter(|copy| may_be_in_backup(rows, *copy)).collect()
+}
+
+fn may_be_in_backup(rows: TenantRows<'_>, copy: MemoryId) -> bool {
+    rows.tombstone(copy).is_some() && rows.trash_entry(copy).is_none() && !rows.was_erased(copy)
 }
 
 /// The copies of a memory whose edit `leaves` selects.

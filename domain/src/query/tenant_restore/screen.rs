@@ -11,8 +11,9 @@ use crate::graph::memory::Vector;
 use crate::graph::record::{MemoryRecord, Record};
 use crate::graph::removal::{RemovalCause, RemovedKind};
 use crate::graph::transcript::Session;
+use crate::query::erasure::contribution::NOBODY;
 use crate::query::erasure::records::{ErasedNames, stored_at};
-use crate::query::ownership::{Act, has_tag};
+use crate::query::ownership::{Act, Source, has_tag};
 use crate::state::curation::TAG;
 use crate::state::recovery::{Difference, RestorePage};
 use crate::state::tables::typed::TenantRows;
@@ -82,12 +83,15 @@ pub(crate) fn keeps_in_undo(
     // A peer's erasure names nobody here, and only its evidence shows what it meant.
     let has_erased_source = matches!(difference, Difference::Put(Record::Memory(record), _)
         if record.evidence.iter().any(|(_, one)| rows.was_erased(one.id)));
+    if matches!(difference, Difference::Put(Record::Memory(record), _) if has_erased_edit(rows, record)) {
+        return false;
+    }
     let is_suspect = match (names, &mut *difference) {
         (_, Difference::Remove(..)) => return true,
         _ if kind == SelectorKind::Text => true,
         (_, difference) if kind == SelectorKind::PeerText => is_shared(rows, difference),
         (Some(names), Difference::Put(Record::Memory(record), _)) => {
-            let is_touched = names.touch(record);
+            let (id, is_touched) = (record.memory.id, names.touch(record));
             // An edit outlives the session that its evidence names.
             for (_, edit) in record
                 .evidence
@@ -99,7 +103,15 @@ pub(crate) fn keeps_in_undo(
             record
                 .evidence
                 .retain(|(_, one)| !names.cover(&one.scope, &one.author, stored_at(one)));
-            is_touched || has_tag(&record.memory, TAG)
+            // After an earlier erasure, the record may have a text without the evidence that names its writer.
+            let was_cleaned = || {
+                let versions = rows.live_or_trashed(|rows| Some(rows.versions(rows.memory(id)?.id, usize::MAX)));
+                match versions {
+                    Some(versions) => versions.iter().any(|version| version.replaced_by.0 == NOBODY),
+                    None => rows.tombstone(id).is_some() && !has_writer(record),
+                }
+            };
+            is_touched || has_tag(&record.memory, TAG) || was_cleaned()
         }
         (Some(names), Difference::Put(Record::Turn(turn, _), _)) => names.cover(&turn.scope, &turn.author, Millis(0)),
         (Some(names), Difference::Put(Record::Link(link), _)) => {
@@ -128,6 +140,26 @@ pub(crate) fn keeps_in_undo(
     screen.admits(difference)
 }
 
+/// Whether a record's evidence accounts for its text.
+fn has_writer(record: &MemoryRecord) -> bool {
+    let mut sources = record.evidence.iter().map(|(_, one)| Source::edit(one.clone()));
+    record.memory.text_version == 1 || sources.any(|one| one.quotes(&record.memory.content))
+}
+
+/// Whether the text is that of an erased edit, although the memory still has it: the erasing peer had no earlier wording.
+fn has_erased_edit(rows: TenantRows<'_>, record: &MemoryRecord) -> bool {
+    let memory = &record.memory;
+    let writers = record.evidence.iter().map(|(_, one)| Source::edit(one.clone()));
+    let mut writers = writers
+        .filter(|one| one.quotes(&memory.content) && one.evidence.id.act() != Some(Act::Annotation))
+        .peekable();
+    writers.peek().is_some()
+        && writers.all(|one| rows.was_erased(one.evidence.id))
+        && rows
+            .memory(memory.id)
+            .is_some_and(|present| present.content == memory.content)
+}
+
 struct Screen<'a> {
     rows: TenantRows<'a>,
     /// The last search, if the backup is older.
@@ -154,6 +186,15 @@ impl Screen<'_> {
         self.rows.was_erased(id) || self.rows.was_erased(self.rows.follow(id))
     }
 
+    /// Whether this site dropped a memory from its trash because a peer erased all that it rested on.
+    fn went_with_peers_erasure(&self, record: &MemoryRecord) -> bool {
+        let (rows, memory) = (self.rows, &record.memory);
+        self.lost_history(memory.id, memory.version)
+            && !record.evidence.is_empty()
+            && record.evidence.iter().all(|(_, one)| rows.was_erased(one.id))
+            && rows.live_or_trashed(|rows| rows.memory(memory.id)).is_none()
+    }
+
     fn was_evicted(&self, id: impl Into<ErasedId>) -> bool {
         self.rows
             .removal(id)
@@ -173,7 +214,7 @@ impl Screen<'_> {
         let id = difference.id();
         let (kind, is_erased, is_searched) = match difference {
             Difference::Put(Record::Memory(record), vector) => {
-                let is_erased = self.is_erased(record.memory.id);
+                let is_erased = self.is_erased(record.memory.id) || self.went_with_peers_erasure(record);
                 (
                     RemovedKind::Memory,
                     is_erased,

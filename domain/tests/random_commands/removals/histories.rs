@@ -166,3 +166,148 @@ fn a_label_that_an_erasure_made_goes_with_the_text_that_it_repeats() {
     }
     run.finish().unwrap();
 }
+
+#[test]
+fn the_erasure_of_an_expired_copy_reaches_the_peer() {
+    let mut run = start([false, false]);
+    let history = [
+        (Store, 0, 0),
+        (Store, 1, 0),
+        (Delete, 0, 0),
+        (Store, 0, 0),
+        (Delete, 0, 0),
+        (Untrash, 0, 0),
+        (Pull, 0, 0),
+        (Edit, 0, 126),
+        (Edit, 1, 0),
+        (EraseAuthor, 0, 107),
+        (Backup, 1, 0),
+        (Retention, 0, 71),
+        (EraseAuthor, 0, 41),
+        (Restore, 1, 0),
+    ];
+    for (op, site, n) in history {
+        run.step(op, site, n).unwrap();
+    }
+    run.finish().unwrap();
+}
+
+#[test]
+fn a_peer_undoes_an_erased_edit_whose_site_has_no_earlier_wording() {
+    for later in [None, Some((Repeat, 1, 0))] {
+        let mut run = start([false, false]);
+        let edits = [
+            (Curate, 0, 42),
+            (Backup, 0, 0),
+            (Edit, 0, 72),
+            (Pull, 1, 0),
+            (Edit, 1, 0),
+            (Pull, 0, 0),
+        ];
+        for (op, site, n) in
+            edits
+                .into_iter()
+                .chain(later)
+                .chain([(Restore, 0, 0), (EraseAuthor, 0, 1), (EraseAuthor, 0, 2)])
+        {
+            run.step(op, site, n).unwrap();
+        }
+        for model in &run.sites.models {
+            assert_eq!(memories(model)[0].content, "word2end");
+        }
+        run.finish().unwrap();
+    }
+}
+
+#[test]
+fn a_restored_edit_reaches_a_peer_that_had_only_the_erased_note() {
+    let mut run = start([false, true]);
+    let edits = [(Curate, 0, 24), (Settle, 0, 0), (Edit, 0, 6), (Delete, 1, 0)];
+    for (op, site, n) in edits
+        .into_iter()
+        .chain([(Backup, 0, 0), (EraseAuthor, 0, 0), (Restore, 0, 0), (Settle, 0, 0)])
+    {
+        run.step(op, site, n).unwrap();
+    }
+    for model in &run.sites.models {
+        assert_eq!(
+            Vec::from_iter(memories(model).into_iter().map(|one| one.content)),
+            ["word2end"]
+        );
+    }
+    run.finish().unwrap();
+}
+
+#[test]
+fn no_backup_returns_an_erased_edit_after_its_copy_and_the_original_were_deleted() {
+    for (site, picks) in [(0, [0, 0]), (0, [1, 0]), (1, [0, 0]), (1, [1, 0])] {
+        let mut run = start([false, false]);
+        let edits = [
+            (Store, 1, 0),
+            (Settle, 0, 0),
+            (Edit, 0, 6),
+            (Edit, 1, 0),
+            (Settle, 0, 0),
+            (Backup, 1, 0),
+        ];
+        let deletions = picks.into_iter().flat_map(|n| [(Delete, site, n), (Settle, 0, 0)]);
+        for (op, site, n) in edits
+            .into_iter()
+            .chain(deletions)
+            .chain([(EraseAuthor, 0, 1), (Restore, 1, 0)])
+        {
+            run.step(op, site, n).unwrap();
+        }
+        run.finish().unwrap();
+    }
+}
+
+#[test]
+fn a_peers_rewrite_of_a_copy_that_expired_here_outlives_the_copys_writer() {
+    let mut run = start([false, false]);
+    let edits = [
+        (Store, 1, 0),
+        (Settle, 0, 0),
+        (Edit, 0, 6),
+        (Edit, 1, 0),
+        (Settle, 0, 0),
+        (Delete, 0, 0),
+        (Settle, 0, 0),
+    ];
+    for (op, site, n) in edits {
+        run.step(op, site, n).unwrap();
+    }
+    let copy = memories(&run.sites.models[0]).remove(0);
+    assert_eq!(copy.content, "word2end");
+    run.expire(0, copy.id);
+    assert_eq!(memories(&run.sites.models[0]), []);
+    for (op, site, n) in [(Edit, 1, 0), (EraseAuthor, 0, 1)] {
+        run.step(op, site, n).unwrap();
+    }
+    assert_eq!(memories(&run.sites.models[1])[0].content, "word4end");
+}
+
+#[test]
+fn an_undo_loses_the_text_that_an_earlier_erasure_gave_it() {
+    for removal in [None, Some((Delete, 0, 0))] {
+        let mut run = start([false, false]);
+        let edits = [
+            (Curate, 0, 42),
+            (Backup, 0, 0),
+            (Edit, 0, 72),
+            (Pull, 1, 0),
+            (Edit, 1, 0),
+            (Pull, 0, 0),
+            (Edit, 1, 0),
+        ];
+        let first = [(Restore, 0, 0), (EraseAuthor, 0, 1)].into_iter().chain(removal);
+        for (op, site, n) in edits
+            .into_iter()
+            .chain(first)
+            .chain([(EraseAuthor, 0, 2), (Undo, 0, 0)])
+        {
+            run.step(op, site, n).unwrap();
+        }
+        run.finish().unwrap();
+    }
+}
