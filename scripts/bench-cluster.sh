@@ -14,7 +14,7 @@
 #   ETCD (From PATH): etcd binary; the comparison is skipped without one
 #   WAGGLE__NODE__STORE_BYTES_MAX (256MiB): The production default; waggle dev normally uses 64 MiB
 # Operations and their commands:
-#   put create_key: One new row in the meta shard, the minimal replicated write
+#   put create_key: A key, its owner and an audit event in the meta shard; the smallest replicated write
 #   put update_memory: Eight 64-byte tags, with a read, a new version, a request ID and a change feed entry; no embedding
 #   get find_key, get related: A linearizable read of one row, and of one memory with its links
 #   store store_node, update update_node, recall query_graph: The full path through a gateway, including embedding

@@ -218,12 +218,16 @@ impl Directory<'_> {
     /// Gives an author that has no owner to a person.
     fn adopt(&mut self, author: &Principal, person: Person) {
         if typed::format(&*self.tables) >= FormatVersion::FOURTH && self.read().credential(author).is_none() {
-            self.attach(author, &person.id);
+            self.attach_after(None, author, &person.id);
             self.add(person);
         }
     }
 
     fn attach(&mut self, author: &Principal, to: &PersonId) {
+        self.attach_after(self.read().credential(author), author, to);
+    }
+
+    fn attach_after(&mut self, before: Option<Credential>, author: &Principal, to: &PersonId) {
         let tenant = self.tenant;
         let index = |id: &PersonId| {
             Key::Shard(ShardKey::AuthorOfPerson(
@@ -232,7 +236,6 @@ impl Directory<'_> {
                 author.0.clone(),
             ))
         };
-        let before = self.read().credential(author);
         if let Some(former) = before
             .as_ref()
             .map(|before| &before.person)

@@ -17,6 +17,8 @@ const TABLE_RATE_MAX: i64 = 2 << 30;
 const TABLE_RATE_PERIOD: i64 = 10_000;
 /// One of so many portions goes to merges although there is something to flush: RocksDB's default.
 const TABLE_RATE_FAIRNESS: i32 = 10;
+/// The share of a write buffer that its Bloom filter takes: about 10 bits for a row of 128 bytes.
+const WRITE_BUFFER_FILTER_SHARE: f64 = 0.01;
 
 pub(crate) fn database_options(options: &StoreOptions, fresh: bool) -> Result<Options, rocksdb::Error> {
     // First, because these are only to be had as text, which gives new options. A limit of the rate would else take the place of
@@ -106,7 +108,12 @@ pub(crate) fn family_options(family: Family, options: &StoreOptions, cache: &Cac
             rocks.set_level_zero_slowdown_writes_trigger(32);
             rocks.set_level_zero_stop_writes_trigger(48);
         }
-        _ => table.set_bloom_filter(10.0, false),
+        _ => {
+            table.set_bloom_filter(10.0, false);
+            // Every write asks for rows that do not exist yet, and would search each write buffer for them.
+            rocks.set_memtable_prefix_bloom_ratio(WRITE_BUFFER_FILTER_SHARE);
+            rocks.set_memtable_whole_key_filtering(true);
+        }
     }
     table.set_block_size(match family {
         Family::Transcript => 16 << 10,

@@ -321,12 +321,9 @@ impl MetaService for MetaCalls {
         let id = key.id.clone();
         let command = people::create_key(&self.engine, key, &request.person, request.new_person_kind)?;
         self.propose(request.principal, command).await?;
-        let stored = self
-            .key(id.clone())
-            .await?
-            .key
-            .ok_or_else(|| CallError::not_found("key", &id.0))?;
-        Ok(Response::new(stored))
+        let missing = CallError::not_found("key", &id.0);
+        let stored = self.read_few(move |tables| Some(people::listed_key(tables, &typed::api_key(tables, &id)?)));
+        Ok(Response::new(stored.await?.ok_or(missing)?))
     }
 
     async fn list_keys(&self, request: Request<ListKeysRequest>) -> Result<Response<ListKeysReply>, Status> {

@@ -36,8 +36,8 @@ impl Database {
 pub struct ShardTransaction<'a> {
     stored: StoredRows<'a>,
     written: Written,
-    /// Stored rows by encoded key that were read before: many entries of a run ask for the same tenant and project.
-    read: RefCell<HashMap<Vec<u8>, Row>>,
+    /// What was read before, by encoded key, and what was absent: many entries of a run ask for the same tenant and project.
+    read: RefCell<HashMap<Vec<u8>, Option<Row>>>,
     fault: OnceLock<Fault>,
 }
 
@@ -70,14 +70,14 @@ impl ShardTransaction<'_> {
     fn get_stored(&self, key: &Key, bytes: Vec<u8>) -> Option<Row> {
         let mut read = self.read.borrow_mut();
         if let Some(row) = read.get(&bytes) {
-            return Some(row.clone());
+            return row.clone();
         }
-        let row = kept(&self.fault, self.stored.get(key, &bytes))?;
+        let row = kept(&self.fault, self.stored.get(key, &bytes));
         // Turns may be long, and are read once.
-        if read.len() < ROWS_REMEMBERED_MAX && !matches!(row, Row::Turn(_) | Row::Transcript(_)) {
+        if read.len() < ROWS_REMEMBERED_MAX && !matches!(row, Some(Row::Turn(_) | Row::Transcript(_))) {
             read.insert(bytes, row.clone());
         }
-        Some(row)
+        row
     }
 
     /// Writes rows and applied state in one batch (I-03), not synced: the Raft log repeats what a crash takes away. The

@@ -138,6 +138,7 @@ pub(super) fn key_info(tables: &dyn ReadTables, key: &ApiKey) -> KeyInfo {
     with_owner(tables, key, CREDENTIALS_MAX)
 }
 
+/// Without the owner's other credentials, which take a scan.
 pub(super) fn listed_key(tables: &dyn ReadTables, key: &ApiKey) -> KeyInfo {
     with_owner(tables, key, 0)
 }
