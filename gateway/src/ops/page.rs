@@ -221,6 +221,7 @@ impl Operation for GetPage {
                 ..Default::default()
             }),
             page: true,
+            omits_others: !self.include_others,
             personal: self.personal,
             shows_warnings: true,
             bounded,

@@ -79,6 +79,7 @@ impl Operation for PrimeContext {
             query: self.query.0.clone(),
             include_evidence: self.include_evidence,
             page: false,
+            omits_others: false,
             profile: false,
             personal: true,
             shows_warnings: true,

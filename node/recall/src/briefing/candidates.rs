@@ -9,10 +9,10 @@ use waggle_domain::graph::memory::{Memory, State};
 use waggle_domain::state::curation::{DEMOTED, PINNED, TAG, TRAP, is_curated, is_extracted};
 
 use super::has;
-use super::people::fair_part;
+use super::people::take_turns;
 use super::relevance::{is_stated, said_at, whole_sentence};
 use crate::index::Items;
-use crate::pipeline::{Request, Source, newest};
+use crate::pipeline::{Request, Source, listed};
 
 /// So many times more are listed, to find the other authors behind a flood by one.
 const FLOOD_FACTOR: usize = 20;
@@ -122,6 +122,7 @@ pub(super) fn ranked(source: Source<'_>, request: &Request, weights: &Weights) -
     ranked
 }
 
+/// At most the group's limit, with the newest ones of each author.
 fn members(source: Source<'_>, request: &Request, Group(class, kinds, tags, limit): &Group) -> Vec<Item> {
     let mut listing = request.clone();
     (listing.items, listing.kinds) = (Items::Memories, kinds.to_vec());
@@ -132,12 +133,12 @@ fn members(source: Source<'_>, request: &Request, Group(class, kinds, tags, limi
         } else {
             FLOOD_FACTOR
         };
-    let mut listed = newest(source, &listing);
-    if *class == Class::Stored {
-        let index = source.index.read();
-        listed.retain(|item| index.is_explicit(*item));
+    let mut members = listed(source, &listing);
+    members.retain(|member| *class != Class::Stored || member.is_explicit);
+    if members.len() > *limit {
+        take_turns(&mut members, 1, |member| member.author.clone());
     }
-    fair_part(source, listed, *limit)
+    members.into_iter().take(*limit).map(|member| member.item).collect()
 }
 
 pub(super) fn class_of(source: Source<'_>, request: &Request, memory: &Memory) -> Class {

@@ -76,15 +76,3 @@ pub(super) fn take_turns<T, A: Ord>(items: &mut Vec<T>, share: usize, author: im
     rounds.sort_by_key(|(round, _)| *round);
     items.extend(rounds.into_iter().map(|(_, item)| item));
 }
-
-/// At most `limit` of the items in their order, with the first ones of each author.
-pub(super) fn fair_part(source: Source<'_>, items: Vec<Item>, limit: usize) -> Vec<Item> {
-    if items.len() <= limit {
-        return items;
-    }
-    let (index, mut numbered): (_, Vec<(usize, Item)>) = (source.index.read(), items.into_iter().enumerate().collect());
-    take_turns(&mut numbered, 1, |(_, item)| index.author_of(*item));
-    numbered.truncate(limit);
-    numbered.sort_unstable();
-    numbered.into_iter().map(|(_, item)| item).collect()
-}

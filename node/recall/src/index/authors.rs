@@ -1,7 +1,5 @@
 //! Memories by who stored them.
 
-use std::sync::Arc;
-
 use waggle_domain::base::id::{Item, Principal};
 use waggle_domain::base::kind::Kind;
 
@@ -10,12 +8,6 @@ use super::{TenantIndex, each_bit};
 use crate::lexical::bit;
 
 impl TenantIndex {
-    pub(crate) fn author_of(&self, item: Item) -> Option<Arc<str>> {
-        self.with_slot(item, |index, slot| {
-            index.names.authors.shared(index.columns.author[slot])
-        })?
-    }
-
     /// The preferences that these authors gave a coding client in any project, after all of one project. Newest first.
     pub fn preferences_of(&self, authors: &[Principal], project_key: &str) -> Vec<Item> {
         let mut found = self.gather(|index| index.own_preferences_of(authors, project_key));

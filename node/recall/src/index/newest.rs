@@ -1,20 +1,39 @@
 //! Lists the newest items that pass a filter. A list of memories costs what the memories cost, however many turns there are.
 
+use std::sync::Arc;
+
 use waggle_domain::base::id::Item;
+use waggle_domain::base::kind::Confidence;
 use waggle_domain::governance::permissions::Permissions;
 
 use super::filter::Compiled;
 use super::{Filter, TenantIndex, each_bit};
 
+/// A memory or turn, with what a briefing chooses by before it reads the row.
+pub(crate) struct Listed {
+    pub(crate) item: Item,
+    pub(crate) is_explicit: bool,
+    pub(crate) author: Option<Arc<str>>,
+}
+
 impl TenantIndex {
-    pub(crate) fn newest(&self, filter: &Filter, permissions: Option<&Permissions>, limit: usize) -> Vec<Item> {
+    pub(crate) fn newest(&self, filter: &Filter, permissions: Option<&Permissions>, limit: usize) -> Vec<Listed> {
         self.with_segments(|segments| {
             let passes = segments.iter().map(|index| {
                 let compiled = Compiled::new(filter, &index.names).permitted(permissions, &index.names);
                 compiled.passing(index)
             });
             let passes: Vec<Vec<u64>> = passes.collect();
-            self.newest_among(segments.iter().copied().zip(passes.iter().map(Vec::as_slice)), limit)
+            let passing = segments.iter().copied().zip(passes.iter().map(Vec::as_slice));
+            let listed = |(item, number, slot): (Item, usize, u32)| {
+                let (index, slot) = (segments[number], slot as usize);
+                Listed {
+                    item,
+                    is_explicit: index.columns.confidence[slot] == Confidence::Explicit,
+                    author: index.names.authors.shared(index.columns.author[slot]),
+                }
+            };
+            self.newest_slots(passing, limit).into_iter().map(listed).collect()
         })
     }
 
@@ -24,6 +43,16 @@ impl TenantIndex {
         segments: impl Iterator<Item = (&'a Self, &'a [u64])>,
         limit: usize,
     ) -> Vec<Item> {
+        let newest = self.newest_slots(segments, limit).into_iter();
+        newest.map(|(item, ..)| item).collect()
+    }
+
+    /// Each with the number of its segment, and its slot there.
+    fn newest_slots<'a>(
+        &self,
+        segments: impl Iterator<Item = (&'a Self, &'a [u64])>,
+        limit: usize,
+    ) -> Vec<(Item, usize, u32)> {
         let mut kept = Vec::new();
         let cut = |kept: &mut Vec<_>| {
             if kept.len() > limit {
@@ -33,7 +62,7 @@ impl TenantIndex {
         };
         for (number, (index, passes)) in segments.enumerate() {
             for slot in each_bit(passes) {
-                kept.push((index.columns.age(slot), number));
+                kept.push((index.columns.age(slot), number, slot));
                 if kept.len() > limit.saturating_mul(2).max(1_024) {
                     cut(&mut kept);
                 }
@@ -41,8 +70,10 @@ impl TenantIndex {
         }
         cut(&mut kept);
         kept.sort_unstable();
-        kept.dedup_by_key(|(age, _)| *age);
-        self.note_segments(kept.iter().map(|((_, item), number)| (*item, *number)));
-        kept.into_iter().map(|((_, item), _)| item).collect()
+        kept.dedup_by_key(|(age, ..)| *age);
+        self.note_segments(kept.iter().map(|((_, item), number, _)| (*item, *number)));
+        kept.into_iter()
+            .map(|((_, item), number, slot)| (item, number, slot))
+            .collect()
     }
 }

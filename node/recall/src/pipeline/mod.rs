@@ -24,7 +24,7 @@ use parking_lot::RwLock;
 use waggle_domain::base::id::Item;
 use waggle_domain::state::tables::typed::TenantRows;
 
-use crate::index::{Candidates, TenantIndex};
+use crate::index::{Candidates, Listed, TenantIndex};
 use crate::rank::Tuning;
 
 pub use empty::Empty;
@@ -60,6 +60,11 @@ pub struct Source<'a> {
 
 /// What passes a request's filters, newest first and up to its limit.
 pub(crate) fn newest(source: Source<'_>, request: &Request) -> Vec<Item> {
+    listed(source, request).into_iter().map(|listed| listed.item).collect()
+}
+
+/// As [`newest`], with their authors.
+pub(crate) fn listed(source: Source<'_>, request: &Request) -> Vec<Listed> {
     let cx = Context::new(source, request);
     let index = source.index.read();
     index.newest(&cx.filter, cx.rows.permissions(), request.limit)

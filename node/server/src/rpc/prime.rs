@@ -52,7 +52,11 @@ pub(super) async fn handle(engine: &Arc<Engine>, message: PrimeRequest) -> Resul
             return Ok(profile(fetched.source(engine, rows, &index), &request));
         }
         if message.page {
-            return Ok(page(fetched.source(engine, rows, &index), &request));
+            return Ok(page(
+                fetched.source(engine, rows, &index),
+                &request,
+                message.omits_others,
+            ));
         }
         let mut briefing = briefing::compose(fetched.source(engine, rows, &index), &request, &quotes);
         let mut warnings = fetched.warnings(&request, &briefing.recall, &index);
@@ -113,8 +117,11 @@ fn profile(source: Source<'_>, request: &Request) -> PrimeReply {
     reply
 }
 
-fn page(source: Source<'_>, request: &Request) -> PrimeReply {
-    let page = briefing::page(source, request);
+fn page(source: Source<'_>, request: &Request, omits_others: bool) -> PrimeReply {
+    let mut page = briefing::page(source, request);
+    if omits_others {
+        page.others.clear();
+    }
     let node = |memory: &Memory| NodeHit {
         memory: Some(wire::Memory {
             content: PassageFinder::default().excerpt(&memory.content, Page::LINE_BYTES_MAX),
