@@ -97,7 +97,7 @@ bench-encoder: ## the encoder beside ONNX Runtime, one thread; ARGS="--kernel av
 bench-large: ## one tenant of up to a million memories; DATA=locomo10.json or any text, BENCH_SIZES chooses
 	@bash scripts/bench-large.sh $(DATA)
 
-bench-year: ## a year of fifty people's coding sessions; DATA=locomo10.json or any text, BENCH_DATA keeps the tenants
+bench-year: ## a year of fifty people's coding sessions; DATA=locomo10.json or any text, BENCH_DATA keeps the tenants, BENCH_BASELINE=OLD_WAGGLE
 	@bash scripts/bench-large.sh "$(DATA)" year
 
 bench-upkeep: ## what a restart, a verification and a move cost callers; DATA is a cluster that bench-year kept; BIN=waggle skips the build

@@ -54,9 +54,20 @@ impl Cluster {
 
     /// The same with settings in the environment of all processes.
     pub fn start_in(data: &Path, nodes: u32, shards: u32, settings: &[(&'static str, &'static str)]) -> Result<Self> {
+        Self::start_binary(&workspace::binary()?, data, nodes, shards, settings)
+    }
+
+    /// Starts another build, such as the previous release.
+    pub fn start_binary(
+        binary: &Path,
+        data: &Path,
+        nodes: u32,
+        shards: u32,
+        settings: &[(&'static str, &'static str)],
+    ) -> Result<Self> {
         let (nodes, shards) = (nodes.to_string(), shards.to_string());
         let options = ["--nodes", &nodes, "--gateways", "2", "--shards", &shards];
-        Self::of(Dev::start_in(data, &options, settings)?, data, settings)
+        Self::of(Dev::start_binary(binary, data, &options, settings)?, data, settings)
     }
 
     /// Takes over a running `waggle dev --nodes`. Processes that it restarts run the binary under test.
@@ -215,8 +226,13 @@ impl Cluster {
         self.signal(id, "-CONT")
     }
 
+    /// The node's present process, also after a restart.
+    pub fn pid(&self, id: u64) -> Result<u32> {
+        Ok(self.again.0.get(&id).map_or(self.node(id)?.pid, Child::id))
+    }
+
     fn signal(&self, id: u64, signal: &str) -> Result<()> {
-        let pid = self.again.0.get(&id).map_or(self.node(id)?.pid, Child::id).to_string();
+        let pid = self.pid(id)?.to_string();
         let sent = Command::new("kill")
             .args([signal, &pid])
             .status()

@@ -2,8 +2,9 @@
 
 mod measure;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
@@ -18,6 +19,7 @@ use waggle_domain::state::tables::typed;
 use waggle_tests::cluster::Cluster;
 use waggle_tests::mcp::Client;
 use waggle_tests::offline::{self, Offline};
+use waggle_tests::workspace;
 
 use super::Corpus;
 
@@ -37,6 +39,47 @@ const INDEX_BYTES: u64 = 2 << 30;
 /// Leadership returns to the preferred node about 10 s after a start.
 const REBALANCED_AFTER: Duration = Duration::from_secs(15);
 
+/// A build, and the cluster that it runs on.
+struct Subject {
+    binary: PathBuf,
+    data: PathBuf,
+    episodes: u64,
+    /// It is the earlier release that `BENCH_BASELINE` names.
+    is_baseline: bool,
+}
+
+impl Subject {
+    fn needs_filling(&self) -> Result<bool> {
+        let is_filled = self.data.with_extension("filled").exists();
+        ensure!(
+            is_filled || !self.data.exists(),
+            "{} is incomplete; delete it",
+            self.data.display()
+        );
+        Ok(!is_filled)
+    }
+
+    /// The copy has the original's ports, so the two cannot run at once.
+    fn copy_from(&self, original: &Path) -> Result<()> {
+        let copied = Command::new("cp").arg("-a").arg(original).arg(&self.data).status()?;
+        ensure!(copied.success(), "cannot copy {}", original.display());
+        let [from, to] = [original, &self.data].map(|folder| folder.display().to_string());
+        for file in std::fs::read_dir(self.data.join("config"))? {
+            let file = file?.path();
+            std::fs::write(&file, std::fs::read_to_string(&file)?.replace(&from, &to))?;
+        }
+        Ok(())
+    }
+
+    async fn start(&self, index_bytes: u64) -> Result<Cluster> {
+        let budget: &str = format!("{}MiB", index_bytes >> 20).leak();
+        let settings = [SETTINGS[0], SETTINGS[1], ("WAGGLE__RECALL__INDEX_BYTES_MAX", budget)];
+        let cluster = Cluster::start_binary(&self.binary, &self.data, 3, 1, &settings)?;
+        cluster.whole().await?;
+        Ok(cluster)
+    }
+}
+
 #[tokio::main]
 pub(crate) async fn main() -> Result<()> {
     let text = std::env::args_os().nth(2).map(PathBuf::from);
@@ -45,30 +88,51 @@ pub(crate) async fn main() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let parent = std::env::var_os("BENCH_DATA").map_or(folder.path().to_owned(), PathBuf::from);
     std::fs::create_dir_all(&parent)?;
-    let mut table: BTreeMap<String, String> = BTreeMap::new();
-    let mut filled = Vec::new();
+    let parent = parent.canonicalize()?;
+    let (binary, baseline) = (
+        workspace::binary()?,
+        std::env::var_os("BENCH_BASELINE").map(PathBuf::from),
+    );
+    let (mut filled, mut baselines) = (Vec::new(), Vec::new());
     for size in sizes.split([' ', ',']) {
         let episodes: u64 = size.parse().context("BENCH_SIZES is a list of numbers")?;
-        let data = parent.join(format!("year-{episodes}"));
-        if !data.with_extension("filled").exists() {
-            ensure!(!data.exists(), "{} is incomplete; delete it", data.display());
-            let nodes = create(&data, &corpus).await?;
+        let subject = |binary: &Path, is_baseline| Subject {
+            binary: binary.to_owned(),
+            data: parent.join(format!("year-{episodes}{}", if is_baseline { "-baseline" } else { "" })),
+            episodes,
+            is_baseline,
+        };
+        let (own, other) = (
+            subject(&binary, false),
+            baseline.as_deref().map(|path| subject(path, true)),
+        );
+        // An earlier release cannot open this one's data, so it writes the data for both.
+        let first = other.as_ref().unwrap_or(&own);
+        if first.needs_filling()? {
+            let nodes = create(first, &corpus).await?;
             fill(&nodes, &corpus, episodes / SESSION_EPISODES)?;
-            compress(&data).await?;
-            std::fs::write(data.with_extension("filled"), "")?;
+            compress(first).await?;
+            std::fs::write(first.data.with_extension("filled"), "")?;
         }
-        filled.push((episodes, data));
+        if own.needs_filling()? {
+            own.copy_from(&first.data)?;
+            std::fs::write(own.data.with_extension("filled"), "")?;
+        }
+        filled.push(own);
+        baselines.extend(other);
     }
-    for figures in Box::pin(measure::all(&filled, &corpus)).await? {
+    let mut all = Box::pin(measure::all(&filled, &corpus)).await?;
+    if !baselines.is_empty() {
+        eprintln!("measuring the baseline");
+        all.extend(Box::pin(measure::all(&baselines, &corpus)).await?);
+    }
+    let names: BTreeSet<String> = all.iter().flat_map(|figures| figures.keys().cloned()).collect();
+    for figures in &all {
         println!("{}", json!(figures));
-        for (name, value) in figures {
-            table
-                .entry(name)
-                .or_default()
-                .extend([format!("{:>12}", value.to_string())]);
-        }
     }
-    for (name, cells) in table {
+    for name in names {
+        let cell = |figures: &BTreeMap<String, Value>| figures.get(&name).map(Value::to_string).unwrap_or_default();
+        let cells: String = all.iter().map(|figures| format!("{:>12}", cell(figures))).collect();
         eprintln!("{name:36}{cells}");
     }
     Ok(())
@@ -134,21 +198,9 @@ fn session(offline: &Offline, corpus: &Corpus, number: u64, project: String, at:
     })
 }
 
-async fn start(data: &Path) -> Result<Cluster> {
-    start_with_budget(data, INDEX_BYTES).await
-}
-
-async fn start_with_budget(data: &Path, index_bytes: u64) -> Result<Cluster> {
-    let budget: &str = format!("{}MiB", index_bytes >> 20).leak();
-    let settings = [SETTINGS[0], SETTINGS[1], ("WAGGLE__RECALL__INDEX_BYTES_MAX", budget)];
-    let cluster = Cluster::start_in(data, 3, 1, &settings)?;
-    cluster.whole().await?;
-    Ok(cluster)
-}
-
 /// Returns the data directories of a stopped cluster with one memory.
-async fn create(data: &Path, corpus: &Corpus) -> Result<Vec<PathBuf>> {
-    let cluster = start(data).await?;
+async fn create(subject: &Subject, corpus: &Corpus) -> Result<Vec<PathBuf>> {
+    let cluster = subject.start(INDEX_BYTES).await?;
     super::store(&Client::of(&cluster.dev)?, corpus, u64::MAX).await?;
     cluster.replicas_are_equal().await?;
     let nodes = (1..=3).map(|id| Ok(cluster.node(id)?.data_dir.clone())).collect();
@@ -187,9 +239,9 @@ fn fill(nodes: &[PathBuf], corpus: &Corpus, sessions: u64) -> Result<()> {
 }
 
 /// A cluster compresses turns within a minute, so a year's backlog would distort the measurement.
-async fn compress(data: &Path) -> Result<()> {
+async fn compress(subject: &Subject) -> Result<()> {
     eprintln!("compressing the turns");
-    let cluster = start(data).await?;
+    let cluster = subject.start(INDEX_BYTES).await?;
     tokio::time::sleep(REBALANCED_AFTER).await;
     let url = format!("{}/api/transcripts/sweep", cluster.dev.mcp_url.trim_end_matches("/mcp"));
     let http = reqwest::Client::builder().no_proxy().build()?;

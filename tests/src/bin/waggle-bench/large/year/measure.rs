@@ -2,7 +2,6 @@
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
@@ -10,7 +9,7 @@ use serde_json::{Value, json};
 use waggle_tests::cluster::Cluster;
 use waggle_tests::machine::{cpu_seconds, disk_bytes, millis, quantile, resident_bytes};
 
-use super::{PROJECTS, REBALANCED_AFTER, start, start_with_budget};
+use super::{INDEX_BYTES, PROJECTS, REBALANCED_AFTER, Subject};
 use crate::large::{Corpus, WAIT_MAX, idle};
 
 const CALLS: u64 = 100;
@@ -22,6 +21,7 @@ const POLL: Duration = Duration::from_millis(50);
 type Figures = BTreeMap<String, Value>;
 
 struct Size<'a> {
+    subject: &'a Subject,
     cluster: Cluster,
     http: reqwest::Client,
     corpus: &'a Corpus,
@@ -80,10 +80,37 @@ impl Size<'_> {
         Ok(())
     }
 
+    /// Kills the leader, and times the loads of a successor that has no index yet.
+    async fn fail_over(&mut self, killed: u64) -> Result<()> {
+        let followers = Vec::from_iter((1..=3).filter(|id| *id != killed));
+        // A node that led for a moment at the start has preloaded indexes. Earlier releases preload none.
+        for id in followers.iter().filter(|_| !self.subject.is_baseline) {
+            self.cluster.stop_node(*id)?;
+            self.cluster.start_node(*id)?;
+            self.cluster.whole().await?;
+            idle(self.cluster.pid(*id)?).await?;
+        }
+        ensure!(
+            leader(&self.cluster, None).await? == killed,
+            "the leader changed during the measurement"
+        );
+        let killed_at = Instant::now();
+        self.cluster.kill_nine(killed)?;
+        leader(&self.cluster, Some(killed)).await?;
+        self.figures
+            .insert("failover_election_ms".to_owned(), json!(millis(killed_at.elapsed())));
+        // The largest is first, so that no preload has a head start.
+        self.time_loads("failover_", &[SCOPES[2], SCOPES[1], SCOPES[0]]).await?;
+        for id in followers {
+            idle(self.cluster.pid(id)?).await?;
+        }
+        Ok(())
+    }
+
     /// Of the nodes that are running.
     fn cpu_seconds(&self) -> f64 {
         (1..=3)
-            .filter_map(|id| cpu_seconds(self.cluster.node(id).ok()?.pid).ok())
+            .filter_map(|id| cpu_seconds(self.cluster.pid(id).ok()?).ok())
             .sum()
     }
 
@@ -171,14 +198,18 @@ async fn leader(cluster: &Cluster, killed: Option<u64>) -> Result<u64> {
     }
 }
 
-pub(super) async fn all(filled: &[(u64, PathBuf)], corpus: &Corpus) -> Result<Vec<Figures>> {
+pub(super) async fn all(filled: &[Subject], corpus: &Corpus) -> Result<Vec<Figures>> {
     let (mut sizes, mut leaders) = (Vec::new(), Vec::new());
-    for (episodes, data) in filled {
+    for subject in filled {
         sizes.push(Size {
-            cluster: start(data).await?,
+            subject,
+            cluster: subject.start(INDEX_BYTES).await?,
             http: reqwest::Client::builder().no_proxy().build()?,
             corpus,
-            figures: Figures::from([("episodes".to_owned(), json!(episodes))]),
+            figures: Figures::from([
+                ("baseline".to_owned(), json!(subject.is_baseline)),
+                ("episodes".to_owned(), json!(subject.episodes)),
+            ]),
         });
     }
     tokio::time::sleep(REBALANCED_AFTER).await;
@@ -206,29 +237,20 @@ pub(super) async fn all(filled: &[(u64, PathBuf)], corpus: &Corpus) -> Result<Ve
 
     eprintln!("killing the leaders");
     for (size, node) in sizes.iter_mut().zip(&leaders) {
-        ensure!(
-            leader(&size.cluster, None).await? == node.id,
-            "the leader changed during the measurement"
-        );
         size.note_bytes("resident_with_tenant", resident_bytes(node.pid)?);
         size.note_bytes("indexes", size.index_bytes().await?);
         size.note_bytes("disk", disk_bytes(&node.data_dir.join("store/db"))?);
-        let killed_at = Instant::now();
-        size.cluster.kill_nine(node.id)?;
-        leader(&size.cluster, Some(node.id)).await?;
-        size.figures
-            .insert("failover_election_ms".to_owned(), json!(millis(killed_at.elapsed())));
-        size.time_loads("failover_", &SCOPES).await?;
+        size.fail_over(node.id).await?;
     }
     time_projects(&mut sizes, "failover_").await?;
 
     let mut all = Vec::new();
-    for (mut size, (_, data)) in sizes.into_iter().zip(filled) {
+    for mut size in sizes {
         let budget = size.figures["indexes_mb"].as_u64().unwrap_or(0) * 1_000_000 / 4;
-        if budget >= BUDGET_MIN {
+        if budget >= BUDGET_MIN && !size.subject.is_baseline {
             eprintln!("calling all projects with a quarter of the budget");
             size.cluster.stop()?;
-            size.cluster = start_with_budget(data, budget).await?;
+            size.cluster = size.subject.start(budget).await?;
             tokio::time::sleep(REBALANCED_AFTER).await;
             size.note_bytes("quarter_budget", budget >> 20 << 20);
             size.call_all_projects().await?;
