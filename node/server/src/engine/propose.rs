@@ -11,7 +11,7 @@ use waggle_domain::cluster::placement::upgrade;
 use waggle_domain::state::command::Command;
 use waggle_domain::state::min_format::upgrade_required;
 use waggle_domain::state::outcome::Outcome;
-use waggle_domain::state::tables::typed;
+use waggle_domain::state::tables::typed::{self, TenantRows};
 use waggle_shard::{CHECKPOINT_AUTHOR, Proposal, Proposed};
 
 use super::{Engine, SYSTEM};
@@ -30,7 +30,24 @@ impl Engine {
     ) -> Result<Proposed, CallError> {
         let format = self.require_format(proposal.command.min_format())?;
         self.activate(shard, format, timeout).await?;
+        self.refuse_if_deleted(shard, &proposal.command).await?;
         Ok(self.shard(shard)?.propose(proposal, timeout).await?)
+    }
+
+    /// Apply rejects a write that was under way when its tenant was deleted, but its text would stay in the log after the scrub.
+    async fn refuse_if_deleted(self: &Arc<Self>, shard: ShardId, command: &Command) -> Result<(), CallError> {
+        let has_text = command.scope().is_some() || matches!(command, Command::UpdateMemory(_));
+        let Some(tenant) = command.tenant().filter(|_| has_text) else {
+            return Ok(());
+        };
+        let owned = tenant.clone();
+        let is_deleted = self.few_rows(shard, move |_, tables| {
+            TenantRows::new(tables, &owned).policy().is_deleted()
+        });
+        if is_deleted.await? {
+            return Err(CallError::not_found("tenant", tenant.as_str()));
+        }
+        Ok(())
     }
 
     /// Raises a shard that is behind to the cluster's format.
