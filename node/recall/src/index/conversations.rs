@@ -1,7 +1,5 @@
 //! Ranks whole conversations of coding clients by BM25. A subject is often spread over turns of which none matches alone.
 
-use std::collections::{BTreeMap, HashMap};
-
 use waggle_domain::base::id::{Item, TurnId};
 use waggle_domain::governance::permissions::Permissions;
 
@@ -30,8 +28,8 @@ struct Tally<'a> {
     /// By chain: its turns that count, then its score and how many of the terms it has.
     lengths: Vec<u32>,
     scores: Vec<(f32, usize)>,
-    /// The weight of the terms in each turn.
-    of_turns: HashMap<u32, f32>,
+    /// By slot: the weight of the terms in that turn.
+    weights: Vec<f32>,
 }
 
 impl<'a> Tally<'a> {
@@ -55,46 +53,65 @@ impl<'a> Tally<'a> {
             said,
             scores: vec![(0.0, 0); lengths.len()],
             lengths,
-            of_turns: HashMap::new(),
+            weights: vec![0.0; columns.len()],
         })
     }
 
     /// The turns with a term, and their number in each chain.
-    fn occurrences(&self, term: &str) -> (Vec<u32>, BTreeMap<usize, f32>) {
-        let (mut slots, mut counts) = (Vec::new(), BTreeMap::new());
+    fn occurrences(&self, term: &str) -> (Vec<u32>, Vec<u32>) {
+        let (mut slots, mut counts) = (Vec::new(), vec![0; self.lengths.len()]);
         self.index.lexicon.slots_of(term, |slot| {
             if bit(&self.said, slot) {
                 slots.push(slot);
-                *counts
-                    .entry(self.index.columns.chain[slot as usize] as usize)
-                    .or_default() += 1.0;
+                counts[self.index.columns.chain[slot as usize] as usize] += 1;
             }
         });
         (slots, counts)
     }
 
-    /// `total` is the weight of all terms.
-    fn hits(&self, total: f32) -> impl Iterator<Item = ConversationHit> {
+    /// The score of each chain that has a term. `total` is the weight of all terms.
+    fn shares(&self, total: f32) -> impl Iterator<Item = (usize, f32)> {
+        let matching = self.scores.iter().enumerate().filter(|(_, (_, terms))| *terms > 0);
+        matching.map(move |(chain, (score, _))| (chain, score / total))
+    }
+
+    /// The conversations with a score of at least `floor`.
+    fn hits(&self, total: f32, floor: f32) -> Vec<ConversationHit> {
         let columns = &self.index.columns;
-        let mut best_turns = BTreeMap::<usize, (f32, u32)>::new();
-        for (&slot, &weight) in &self.of_turns {
-            let best = best_turns
-                .entry(columns.chain[slot as usize] as usize)
-                .or_insert((weight, slot));
-            if weight.total_cmp(&best.0).then(columns.tie(best.1, slot)).is_gt() {
-                *best = (weight, slot);
+        let chosen = self.shares(total).filter(|(_, share)| *share >= floor);
+        let chosen: Vec<(usize, f32)> = chosen.collect();
+        if chosen.is_empty() {
+            return Vec::new();
+        }
+        let (mut is_chosen, mut best_turns) = (vec![false; self.scores.len()], vec![None; self.scores.len()]);
+        chosen.iter().for_each(|(chain, _)| is_chosen[*chain] = true);
+        for slot in each_bit(&self.said) {
+            let chain = columns.chain[slot as usize] as usize;
+            let is_better = |best: u32| {
+                let by_weight = self.weights[slot as usize].total_cmp(&self.weights[best as usize]);
+                by_weight.then_with(|| columns.tie(best, slot)).is_gt()
+            };
+            if is_chosen[chain] && best_turns[chain].is_none_or(is_better) {
+                best_turns[chain] = Some(slot);
             }
         }
-        best_turns
-            .into_iter()
-            .filter_map(move |(chain, (_, slot))| match columns.item[slot as usize] {
-                Item::Turn(turn) => Some(ConversationHit {
-                    turn,
-                    score: self.scores[chain].0 / total,
-                    terms: self.scores[chain].1,
-                }),
-                Item::Memory(_) => None,
-            })
+        let hit = |(chain, score): (usize, f32)| match columns.item[best_turns[chain]? as usize] {
+            Item::Turn(turn) => Some(ConversationHit {
+                turn,
+                score,
+                terms: self.scores[chain].1,
+            }),
+            Item::Memory(_) => None,
+        };
+        chosen.into_iter().filter_map(hit).collect()
+    }
+}
+
+/// The lowest score among the `limit` best.
+fn floor(mut scores: Vec<f32>, limit: usize) -> f32 {
+    match limit.checked_sub(1).filter(|last| *last < scores.len()) {
+        Some(last) => *scores.select_nth_unstable_by(last, |a, b| b.total_cmp(a)).1,
+        None => f32::NEG_INFINITY,
     }
 }
 
@@ -118,20 +135,24 @@ impl TenantIndex {
             let mut total = 0.0;
             for term in terms {
                 let found: Vec<_> = tallies.iter().map(|tally| tally.occurrences(term)).collect();
-                let weight = idf(count, found.iter().map(|(_, counts)| counts.len()).sum());
+                let chains = found.iter().flat_map(|(_, counts)| counts);
+                let weight = idf(count, chains.filter(|turns| **turns > 0).count());
                 total += weight;
                 for (tally, (slots, counts)) in tallies.iter_mut().zip(found) {
-                    for (chain, turns) in counts {
-                        let norm = K1 * (1.0 - B + B * tally.lengths[chain] as f32 / average);
+                    for (chain, turns) in counts.into_iter().enumerate().filter(|(_, turns)| *turns > 0) {
+                        let (turns, length) = (turns as f32, tally.lengths[chain] as f32);
+                        let norm = K1 * (1.0 - B + B * length / average);
                         tally.scores[chain].0 += weight * turns * (K1 + 1.0) / (turns + norm);
                         tally.scores[chain].1 += 1;
                     }
                     for slot in slots {
-                        *tally.of_turns.entry(slot).or_default() += weight;
+                        tally.weights[slot as usize] += weight;
                     }
                 }
             }
-            let mut hits: Vec<ConversationHit> = tallies.iter().flat_map(|tally| tally.hits(total)).collect();
+            let scores = tallies.iter().flat_map(|tally| tally.shares(total));
+            let floor = floor(scores.map(|(_, score)| score).collect(), limit);
+            let mut hits: Vec<ConversationHit> = tallies.iter().flat_map(|tally| tally.hits(total, floor)).collect();
             hits.sort_by(|a, b| b.score.total_cmp(&a.score).then(a.turn.cmp(&b.turn)));
             hits.truncate(limit);
             (hits, count)
@@ -143,5 +164,20 @@ impl TenantIndex {
         let frequency = self.sum(|index| index.lexicon.frequency(term));
         let slots = self.sum(|index| index.columns.len());
         (idf(slots, frequency.max(1)), frequency > 1)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::floor;
+
+    #[test]
+    fn the_floor_admits_the_best_and_all_that_tie_with_the_last_of_them() {
+        let scores = [0.2, 0.9, 0.5, 0.1, 0.5];
+        let admitted = |limit| {
+            let floor = floor(scores.to_vec(), limit);
+            scores.iter().filter(|score| **score >= floor).count()
+        };
+        assert_eq!([1, 2, 3, 4, 5, 6].map(admitted), [1, 3, 3, 4, 5, 5]);
     }
 }

@@ -1,6 +1,7 @@
 //! A question, and what follows from it for every stage: the filter, the scope and the moment.
 
 use std::collections::BTreeSet;
+use std::rc::Rc;
 use std::sync::Arc;
 
 use waggle_domain::base::id::{Item, MemoryId, TurnId};
@@ -17,6 +18,7 @@ use waggle_language::time_words::{TimeIntent, TimeOrder, interpret};
 
 use super::Source;
 use super::row_cache::RowCache;
+use super::stretch::Terms;
 use crate::graph::{Projects, Wanted};
 use crate::index::{Filter, Items, StateFilter, metadata_tags};
 use crate::rank::Tuning;
@@ -192,6 +194,7 @@ pub(super) struct Context<'a> {
     pub(super) is_readable: bool,
     pub(super) memories: RowCache<MemoryId, Memory>,
     pub(super) turns: RowCache<TurnId, Turn>,
+    pub(super) turn_terms: RowCache<TurnId, Rc<Terms>>,
     strict: Wanted,
 }
 
@@ -221,6 +224,7 @@ impl<'a> Context<'a> {
             is_readable: request.first_prompt.is_none() || super::prompt::is_readable(request),
             memories: RowCache::default(),
             turns: RowCache::default(),
+            turn_terms: RowCache::default(),
             strict: Wanted::new(if request.strict_scope { scope } else { &nowhere }),
         }
     }

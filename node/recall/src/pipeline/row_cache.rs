@@ -2,6 +2,7 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::rc::Rc;
 
 use waggle_domain::base::id::{MemoryId, TurnId};
 use waggle_domain::graph::episode::without_recalled;
@@ -10,6 +11,7 @@ use waggle_domain::graph::transcript::Turn;
 use waggle_language::deleted::without_deleted;
 
 use super::request::Context;
+use super::stretch::Terms;
 
 /// Further rows of a type, and longer texts, are read again each time.
 const ROWS_MAX: usize = 256;
@@ -52,5 +54,11 @@ impl Context<'_> {
             Some(turn)
         };
         cached(&self.turns, id, read, |turn| turn.text.len())
+    }
+
+    /// The stretches around several hits overlap, and analysing a turn costs as much as reading it.
+    pub(super) fn terms_of(&self, turn: &Turn) -> Rc<Terms> {
+        let analyse = || Some(Rc::new(Terms::of(self, &turn.text)));
+        cached(&self.turn_terms, turn.id, analyse, |_| 0).unwrap_or_default()
     }
 }

@@ -40,7 +40,10 @@ impl Terms {
 
     fn add(&mut self, other: &Self) {
         for (term, (weight, turns)) in &other.0 {
-            self.0.entry(term.clone()).or_insert((*weight, 0)).1 += turns;
+            match self.0.get_mut(term) {
+                Some(known) => known.1 += turns,
+                None => _ = self.0.insert(term.clone(), (*weight, *turns)),
+            }
         }
     }
 
@@ -101,7 +104,7 @@ impl Exchange {
         prompts
             .iter()
             .chain(&answers)
-            .for_each(|turn| terms.add(&Terms::of(cx, &turn.text)));
+            .for_each(|turn| terms.add(&cx.terms_of(turn)));
         Self {
             prompts,
             answers,

@@ -150,15 +150,18 @@ fn amendments(cx: &Context<'_>, own: &Stretch) -> Vec<Stretch> {
         let is_readers = cx.request.first_prompt.is_some() && turn.scope.session_id == cx.request.scope.session_id;
         !own.is_in_conversation_of(turn) && !is_readers && turn.scope.project_key() == own.turn.scope.project_key()
     };
-    let mut found: Vec<Stretch> = hits
-        .into_iter()
-        .filter(|hit| 3 * hit.terms >= terms.len() && cx.rows.turn_row(hit.turn).is_some_and(|turn| is_other(&turn)))
-        .filter_map(|hit| Stretch::around(cx, hit.turn))
-        .filter(|other| other.subject.cosine(&own.subject) >= AMENDMENT_COSINE)
+    let matching = hits.into_iter().filter(|hit| 3 * hit.terms >= terms.len());
+    let mut turns: Vec<Turn> = matching
+        .filter_map(|hit| cx.rows.turn_row(hit.turn))
+        .filter(is_other)
         .collect();
-    found.sort_by_key(|other| std::cmp::Reverse(other.turn.observed_at));
-    found.truncate(AMENDMENTS_MAX);
-    found
+    turns.sort_by_key(|turn| std::cmp::Reverse(turn.observed_at));
+    turns
+        .iter()
+        .filter_map(|turn| Stretch::around(cx, turn.id))
+        .filter(|other| other.subject.cosine(&own.subject) >= AMENDMENT_COSINE)
+        .take(AMENDMENTS_MAX)
+        .collect()
 }
 
 /// What has replaced or corrected a memory from the stretch, and later notes on its subject.
