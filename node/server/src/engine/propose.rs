@@ -30,21 +30,32 @@ impl Engine {
     ) -> Result<Proposed, CallError> {
         let format = self.require_format(proposal.command.min_format())?;
         self.activate(shard, format, timeout).await?;
-        self.refuse_if_deleted(shard, &proposal.command).await?;
+        self.refuse_if_deleted(shard, &proposal.command, timeout).await?;
         Ok(self.shard(shard)?.propose(proposal, timeout).await?)
     }
 
     /// Apply rejects a write that was under way when its tenant was deleted, but its text would stay in the log after the scrub.
-    async fn refuse_if_deleted(self: &Arc<Self>, shard: ShardId, command: &Command) -> Result<(), CallError> {
-        let has_text = command.scope().is_some() || matches!(command, Command::UpdateMemory(_));
-        let Some(tenant) = command.tenant().filter(|_| has_text) else {
+    async fn refuse_if_deleted(
+        self: &Arc<Self>,
+        shard: ShardId,
+        command: &Command,
+        timeout: Duration,
+    ) -> Result<(), CallError> {
+        let Some(tenant) = command.tenant().filter(|_| !is_upkeep(command)) else {
             return Ok(());
         };
-        let owned = tenant.clone();
-        let is_deleted = self.few_rows(shard, move |_, tables| {
-            TenantRows::new(tables, &owned).policy().is_deleted()
-        });
-        if is_deleted.await? {
+        let is_deleted = || {
+            let tenant = tenant.clone();
+            self.few_rows(shard, move |_, tables| {
+                TenantRows::new(tables, &tenant).policy().is_deleted()
+            })
+        };
+        if !is_deleted().await? {
+            return Ok(());
+        }
+        // This replica may not have seen that the tenant was restored.
+        Box::pin(self.shard(shard)?.linearizable_read(timeout)).await?;
+        if is_deleted().await? {
             return Err(CallError::not_found("tenant", tenant.as_str()));
         }
         Ok(())
@@ -153,6 +164,19 @@ impl Engine {
         node.formats = self.formats;
         upgrade::finalize(&placement).ok()?
     }
+}
+
+/// Whether the cluster sends a command on its own, also for a tenant that it has deleted.
+const fn is_upkeep(command: &Command) -> bool {
+    matches!(
+        command,
+        Command::Erasure(_)
+            | Command::Audit(_)
+            | Command::InstallPolicy(..)
+            | Command::NoteUse(_)
+            | Command::AttachVectors(_)
+            | Command::RequeueVectors(_)
+    )
 }
 
 fn by_system(command: Command) -> Proposal {
