@@ -197,6 +197,18 @@ impl Sources {
             .filter(|_| has_tag(&self.memory, TAG))
     }
 
+    /// An edit makes a note explicit, and keeps its quotation from peers. Its own site still knows whose it is.
+    fn is_peers_edited_note(&self) -> bool {
+        let author = &self.memory.author;
+        let is_own_statement = |source: &Source| source.act == Act::Statement && source.evidence.author == *author;
+        has_tag(&self.memory, TAG) && site_of(author).is_some() && !self.all.iter().any(is_own_statement)
+    }
+
+    /// Whether it is a note, and no evidence is left that says whose words it was made from.
+    pub(crate) fn has_unknown_speaker(&self) -> bool {
+        is_curated(&self.memory) && self.all.is_empty()
+    }
+
     /// Whether its words are still a model's, which nobody has edited or said themselves.
     pub(crate) fn is_rewording(&self) -> bool {
         let is_typed = |source: &Source| source.supports() && source.evidence.turn.is_none();
@@ -214,7 +226,7 @@ impl Sources {
         match self.quotation() {
             Some(quotation) => quotation.leaves(leaves),
             // The quotation never reached this site. The note is still not its curator's, only that site's.
-            None if is_curated(&self.memory) => {
+            None if is_curated(&self.memory) || self.is_peers_edited_note() => {
                 let site = site_of(&self.memory.author).map(|site| format!("site:{site}"));
                 leaves(&self.memory.scope, &Principal(site.unwrap_or_default()))
             }

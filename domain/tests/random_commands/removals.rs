@@ -84,6 +84,9 @@ struct Run {
     has_searched: bool,
     /// Pulls are then whole, because a peer that got a text without its evidence cannot know whose it is.
     erases_authors: bool,
+    /// An author is erased at the other site before their own, which the manual advises against.
+    erases_at_peer_first: bool,
+    shares_turns: bool,
     /// The memories to which an erased author had given anything.
     named: BTreeSet<MemoryId>,
     contributors: BTreeSet<(usize, MemoryId)>,
@@ -124,6 +127,8 @@ impl Run {
             author: 0,
             has_searched: false,
             erases_authors: false,
+            erases_at_peer_first: false,
+            shares_turns: true,
             named: BTreeSet::new(),
             contributors: BTreeSet::new(),
             erased: Vec::new(),
@@ -131,6 +136,12 @@ impl Run {
             backups: [None, None],
             returned: Default::default(),
         }
+    }
+
+    fn stop_sharing_turns(&mut self) {
+        let mut share = ALL;
+        (share.turns, self.shares_turns) = (false, false);
+        self.sites.join(0, 1, "*", share);
     }
 
     fn word(&mut self) -> String {
@@ -441,6 +452,7 @@ impl Run {
                 .graph(site, &PROJECTS)
                 .into_iter()
                 .filter(shared)
+                .filter(|line| self.shares_turns || !line.starts_with("(TurnId"))
                 .chain(states)
                 .collect::<BTreeSet<_>>()
         });
@@ -515,10 +527,13 @@ fn search(fault: Fault) -> Result<(), String> {
         ..Config::default()
     };
     let found = TestRunner::new_with_rng(config, TestRng::from_seed(RngAlgorithm::ChaCha, &[seed; 32])).run(
-        &(any::<[bool; 2]>(), history),
-        |(has_trash, history)| {
+        &(any::<[bool; 2]>(), history, any::<bool>()),
+        |(has_trash, history, shares_turns)| {
             let mut run = Run::new(fault, has_trash);
             run.erases_authors = history.iter().any(|(op, ..)| matches!(op, EraseAuthor));
+            if !shares_turns {
+                run.stop_sharing_turns();
+            }
             history
                 .into_iter()
                 .try_for_each(|(op, site, n)| run.step(op, site, n))?;

@@ -7,12 +7,13 @@ use super::capture::key_of;
 use super::records::Records;
 use crate::apply::removal;
 use crate::base::format::FormatVersion;
-use crate::base::id::{ErasedId, Item, LinkId};
+use crate::base::id::{ErasedId, Item, LinkId, MemoryId};
 use crate::federation::{FederationKey, Record, RecordKey, Value};
 use crate::graph::change::ChangeKind;
-use crate::graph::memory::{Memory, Version};
+use crate::graph::memory::{ChangeReason, Memory, Version};
 use crate::graph::removal::RemovedKind;
 use crate::graph::transcript::Turn;
+use crate::state::tables::typed::TenantRows;
 use crate::state::tables::{Row, TenantKey};
 
 /// Why a peer began a new generation of a memory.
@@ -138,7 +139,7 @@ impl Records<'_, '_> {
                         .map_or(0, |memory| memory.version),
                 )
             } else {
-                Renewal::Restored(self.tx.rows().in_trash(|trash| trash.versions(id, usize::MAX)))
+                Renewal::Restored(self.trashed_history(id, record))
             };
             self.renewed.insert(id, renewal);
             if is_erasure {
@@ -159,6 +160,20 @@ impl Records<'_, '_> {
         self.tx.unbury(item);
         self.drop_trashed_evidence(id);
         true
+    }
+
+    /// The versions of a memory in the trash, newest first. An edit that the peer had not seen becomes one too, or its author
+    /// would count as the writer of the text that returns.
+    fn trashed_history(&self, id: MemoryId, returning: &Record) -> Vec<Version> {
+        let read = |trash: TenantRows<'_>| (trash.memory(id), trash.versions(id, usize::MAX));
+        let (memory, mut versions) = self.tx.rows().in_trash(read);
+        if let Some(memory) = memory.filter(|_| self.tx.format >= FormatVersion::FIFTH && !versions.is_empty())
+            && matches!(returning.value(), Some(Value::Memory(peers)) if peers.content != memory.content)
+        {
+            versions.insert(0, self.tx.version_of(&memory, ChangeReason::Import));
+            versions.truncate(Memory::VERSIONS_KEPT_MAX as usize);
+        }
+        versions
     }
 
     /// The peer sends the evidence that returns, under new IDs.

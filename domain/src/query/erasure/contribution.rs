@@ -97,12 +97,24 @@ pub(super) fn is_own_change(sources: &Sources, version: &Version, is_author: &dy
     };
     is_author(&version.replaced_by)
         && match version.reason {
-            ChangeReason::Update => sources.quotation().is_none() || has_evidence(),
+            ChangeReason::Update => sources.quotation().is_none() || has_evidence() || adds_text(sources, version),
             ChangeReason::Merge | ChangeReason::Import => true,
             ChangeReason::Resolve | ChangeReason::Reopen | ChangeReason::Ended => {
                 !version.note.is_empty() && version.note != NOTE
             }
         }
+}
+
+/// Whether the change that replaced a version wrote anything, which a curator's never does. That still tells who made it after a
+/// peer has erased its evidence.
+fn adds_text(sources: &Sources, version: &Version) -> bool {
+    let memory = &sources.memory;
+    let next = sources.versions.iter().find(|next| next.version > version.version);
+    let (label, content, tags) = next.map_or((&memory.label, &memory.content, &memory.tags), |next| {
+        (&next.label, &next.content, &next.tags)
+    });
+    let is_new = |tag: &String| !version.tags.contains(tag) && !NEUTRAL_TAGS.contains(&tag.as_str());
+    (label, content) != (&version.label, &version.content) || tags.iter().any(is_new)
 }
 
 /// Whether an alias is some author's text. An edit files a note's first wording under the curator's credential.

@@ -146,15 +146,19 @@ fn has_writer(record: &MemoryRecord) -> bool {
     record.memory.text_version == 1 || sources.any(|one| one.quotes(&record.memory.content))
 }
 
+/// Whether all the evidence of a record's text has been erased.
+fn has_erased_text(rows: TenantRows<'_>, record: &MemoryRecord) -> bool {
+    let writers = record.evidence.iter().map(|(_, one)| Source::edit(one.clone()));
+    let mut writers = writers
+        .filter(|one| one.quotes(&record.memory.content) && one.evidence.id.act() != Some(Act::Annotation))
+        .peekable();
+    writers.peek().is_some() && writers.all(|one| rows.was_erased(one.evidence.id))
+}
+
 /// Whether the text is that of an erased edit, although the memory still has it: the erasing peer had no earlier wording.
 fn has_erased_edit(rows: TenantRows<'_>, record: &MemoryRecord) -> bool {
     let memory = &record.memory;
-    let writers = record.evidence.iter().map(|(_, one)| Source::edit(one.clone()));
-    let mut writers = writers
-        .filter(|one| one.quotes(&memory.content) && one.evidence.id.act() != Some(Act::Annotation))
-        .peekable();
-    writers.peek().is_some()
-        && writers.all(|one| rows.was_erased(one.evidence.id))
+    has_erased_text(rows, record)
         && rows
             .memory(memory.id)
             .is_some_and(|present| present.content == memory.content)
@@ -283,6 +287,7 @@ impl Screen<'_> {
         let (rows, id) = (self.rows, record.memory.id);
         let lost_history = self.lost_history(id, record.memory.version);
         let needs_proof = lost_history || (self.searched_at.is_some() && self.knows(id));
+        let was_erased = lost_history && has_erased_text(rows, record);
         let live = if needs_proof {
             rows.evidence(id, usize::MAX)
         } else {
@@ -324,7 +329,11 @@ impl Screen<'_> {
         }
         memory.tags.retain(|tag| clean.contains(tag.as_str()));
         memory.aliases.retain(|alias| clean.contains(alias.text.as_str()));
-        self.report.trimmed += u64::from(*memory != before);
+        if was_erased && memory.content != before.content {
+            self.report.erased.push((RemovedKind::Memory, id.into()));
+        } else {
+            self.report.trimmed += u64::from(*memory != before);
+        }
         true
     }
 

@@ -16,7 +16,7 @@ use waggle_domain::state::tables::typed::TenantRows;
 use super::super::sites::name;
 use super::{Op, Run, ids, leader, memories};
 
-const CURATOR: usize = 3;
+pub(super) const CURATOR: usize = 3;
 
 /// An author as a site knows them.
 fn principal(author: usize, site: usize) -> Principal {
@@ -118,15 +118,21 @@ impl Run {
         self.forget_removed(site, &before);
     }
 
-    /// At the author's own site and then at the other, as the manual says.
+    /// At both sites.
     pub(super) fn erase_author(&mut self, author: usize) {
         self.settle();
-        // Once its original is gone, nothing says who wrote a lost edit. It stays, and the report must list it.
+        // Once its original is gone, nothing says who wrote a lost edit, and a note may return without its evidence. They stay,
+        // and the report must list them.
         let mut listed = Vec::new();
         for site in 0..2 {
             let rows = self.sites.rows(site);
             let review = leader::review(rows, Selector::Author(&principal(author, site))).into_iter();
-            for id in review.filter(|id| !self.sites.world.memories.contains(id)) {
+            let is_bare_note = |id: MemoryId| {
+                let is_bare =
+                    |rows: TenantRows<'_>| Some(is_curated(&rows.memory(id)?) && rows.evidence(id, 1).is_empty());
+                is_bare(rows).or_else(|| rows.in_trash(is_bare)) == Some(true)
+            };
+            for id in review.filter(|id| !self.sites.world.memories.contains(id) || is_bare_note(*id)) {
                 let first = |rows: TenantRows<'_>| {
                     let version = rows.versions(id, usize::MAX).pop().map(|first| first.content);
                     version.or(Some(rows.memory(id)?.content))
@@ -145,7 +151,8 @@ impl Run {
                 .filter(|(by, _)| *by == author)
                 .map(|(_, id)| *id),
         );
-        for site in if author == 2 { [1, 0] } else { [0, 1] } {
+        let first = usize::from((author == 2) != self.erases_at_peer_first);
+        for site in [first, 1 - first] {
             self.settle();
             let (rows, erased, before) = (
                 self.sites.rows(site),

@@ -1,7 +1,16 @@
 //! Short histories of concurrent edits and erasures, with the memories that each must leave.
 
+use std::convert::Infallible;
+
+use waggle_domain::base::id::Principal;
+use waggle_domain::governance::erasure::Step;
+use waggle_domain::query::erasure::select::Selector;
+use waggle_domain::query::tenant_restore::pages;
+use waggle_domain::state::tables::typed::TenantRows;
+
 use super::Op::*;
-use super::{Fault, Run, memories};
+use super::authors::CURATOR;
+use super::{Fault, Run, leader, memories, tenant};
 
 fn start(has_trash: [bool; 2]) -> Run {
     let mut run = Run::new(Fault::None, has_trash);
@@ -310,4 +319,123 @@ fn an_undo_loses_the_text_that_an_earlier_erasure_gave_it() {
         }
         run.finish().unwrap();
     }
+}
+
+#[test]
+fn the_edit_of_a_note_is_undone_at_its_site_after_a_peer_has_erased_its_evidence() {
+    let mut run = start([true, true]);
+    run.stop_sharing_turns();
+    run.erases_at_peer_first = true;
+    for (op, site, n) in [(Curate, 0, 0), (Edit, 0, 6), (EraseAuthor, 0, 1)] {
+        run.step(op, site, n).unwrap();
+    }
+    for model in &run.sites.models {
+        assert_eq!(
+            Vec::from_iter(memories(model).into_iter().map(|one| one.content)),
+            ["word1end"]
+        );
+        run.assert_erased(model).unwrap();
+    }
+}
+
+#[test]
+fn a_note_outlives_the_curator_who_edited_it_before_a_peer_got_it() {
+    for erases_at_peer_first in [false, true] {
+        let mut run = start([true, true]);
+        run.stop_sharing_turns();
+        run.erases_at_peer_first = erases_at_peer_first;
+        run.step(Curate, 0, 0).unwrap();
+        let note = memories(&run.sites.models[0]).remove(0);
+        (run.author, run.sites.author) = (CURATOR, note.author.clone());
+        run.edit(0, &note);
+        run.step(EraseAuthor, 0, 3).unwrap();
+        for model in &run.sites.models {
+            let left = memories(model).into_iter().map(|one| (one.content, one.tags));
+            assert_eq!(Vec::from_iter(left), [(note.content.clone(), note.tags.clone())]);
+            run.assert_erased(model).unwrap();
+        }
+    }
+}
+
+#[test]
+fn a_note_that_returned_without_its_evidence_is_listed_when_an_author_is_erased() {
+    let mut run = start([true, true]);
+    run.stop_sharing_turns();
+    let removals = [
+        (Curate, 0, 27),
+        (Pull, 1, 0),
+        (Delete, 0, 0),
+        (Empty, 0, 0),
+        (ClearSession, 0, 21),
+    ];
+    for (op, site, n) in removals
+        .into_iter()
+        .chain([(Settle, 0, 0), (Untrash, 1, 0), (Settle, 0, 0)])
+    {
+        run.step(op, site, n).unwrap();
+    }
+    let listed = leader::review(run.sites.rows(0), Selector::Author(&Principal("key:0".to_owned())));
+    assert_eq!(listed, [memories(&run.sites.models[0])[0].id]);
+}
+
+#[test]
+fn no_backup_returns_an_erased_edit_that_is_the_only_wording_that_it_has() {
+    for (repeat, last) in [(None, Recover), (None, Restore), (Some((Repeat, 0, 6)), Recover)] {
+        let mut run = start([true, true]);
+        let erasure = [
+            (Settle, 0, 0),
+            (Backup, 1, 0),
+            (EraseAuthor, 0, 1),
+            (Edit, 1, 0),
+            (last, 1, 0),
+        ];
+        for (op, site, n) in [(Store, 0, 0), (Edit, 0, 6)].into_iter().chain(repeat).chain(erasure) {
+            run.step(op, site, n).unwrap();
+        }
+        run.finish().unwrap();
+    }
+}
+
+#[test]
+fn an_editor_is_not_the_writer_of_the_text_that_a_peer_restores() {
+    let mut run = start([true, true]);
+    run.stop_sharing_turns();
+    let history = [
+        (Store, 1, 0),
+        (Say, 0, 30),
+        (Retention, 1, 0),
+        (Edit, 0, 0),
+        (Delete, 1, 0),
+        (Edit, 0, 60),
+        (Settle, 0, 0),
+        (Untrash, 1, 0),
+        (Pull, 0, 0),
+        (Edit, 0, 96),
+        (EraseAuthor, 0, 61),
+    ];
+    for (op, site, n) in history {
+        run.step(op, site, n).unwrap();
+    }
+    run.finish().unwrap();
+}
+
+#[test]
+fn a_rollback_reports_an_edit_that_a_peer_erased_as_erased() {
+    let mut run = start([true, true]);
+    for (op, site, n) in [(Store, 0, 0), (Settle, 0, 0), (Edit, 1, 0), (Settle, 0, 0)] {
+        run.step(op, site, n).unwrap();
+    }
+    let backup = run.sites.models[0].clone();
+    let targets = leader::select(run.sites.rows(1), Selector::Author(&Principal("key:2".to_owned())));
+    run.erasure(1, Step::Remove(targets));
+    run.settle();
+    let mut reports = Vec::new();
+    let Ok(()) = pages::<Infallible>(TenantRows::new(&backup, &tenant()), &mut |mut page| {
+        let report = leader::screen(run.sites.rows(0), &mut page);
+        reports.push((report.erased.len(), report.unsearched.len(), report.trimmed));
+        assert!(!format!("{page:?}").contains("word2end"), "{page:?}");
+        Ok(())
+    });
+    reports.retain(|report| *report != (0, 0, 0));
+    assert_eq!(reports, [(1, 0, 0)]);
 }

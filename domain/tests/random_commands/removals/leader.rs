@@ -6,7 +6,7 @@ use waggle_domain::base::id::MemoryId;
 use waggle_domain::governance::erasure::Target;
 use waggle_domain::query::erasure::search::{Found, Search};
 use waggle_domain::query::erasure::select::{Cursor, Selector};
-use waggle_domain::query::tenant_restore::screen_since;
+use waggle_domain::query::tenant_restore::{Screened, screen_since};
 use waggle_domain::state::recovery::RestorePage;
 use waggle_domain::state::tables::model::Model;
 use waggle_domain::state::tables::typed::TenantRows;
@@ -42,7 +42,7 @@ pub(super) fn repeat_erasures(live: TenantRows<'_>, backup: &mut Model) {
     }
 }
 
-pub(super) fn screen(rows: TenantRows<'_>, page: &mut RestorePage) {
+pub(super) fn screen(rows: TenantRows<'_>, page: &mut RestorePage) -> Screened {
     let searched_at = Some(rows.retention().unmarked_until()).filter(|at| *at > page.searched_at);
-    screen_since(rows, page, searched_at, None);
+    screen_since(rows, page, searched_at, None)
 }

@@ -25,7 +25,7 @@ impl Search<'_> {
         let own = self.own_targets(rows, &sources);
         if !own.contains(&Target::Memory(id))
             && self.names().any(|name| matches!(name, Name::Author(_)))
-            && conflict_copy::has_unknown_writer(rows, &sources)
+            && (sources.has_unknown_speaker() || conflict_copy::has_unknown_writer(rows, &sources))
         {
             found.review.insert(id);
         }
