@@ -7,7 +7,7 @@ use super::capture::key_of;
 use super::records::Records;
 use crate::apply::removal;
 use crate::base::format::FormatVersion;
-use crate::base::id::{ErasedId, Item, LinkId, MemoryId};
+use crate::base::id::{ErasedId, Item, LinkId};
 use crate::federation::{FederationKey, Record, RecordKey, Value};
 use crate::graph::change::ChangeKind;
 use crate::graph::memory::{ChangeReason, Memory, Version};
@@ -20,8 +20,8 @@ use crate::state::tables::{Row, TenantKey};
 pub(super) enum Renewal {
     /// It erased an edit, or may have. Backups must not bring back the versions up to this one.
     Edited(u32),
-    /// It undid a deletion. These versions were in this site's trash, newest first.
-    Restored(Vec<Version>),
+    /// It undid a deletion. These versions were in this site's trash, newest first, and from format 5 the state that followed them.
+    Restored(Vec<Version>, Option<Box<Version>>),
 }
 
 impl Records<'_, '_> {
@@ -139,7 +139,13 @@ impl Records<'_, '_> {
                         .map_or(0, |memory| memory.version),
                 )
             } else {
-                Renewal::Restored(self.trashed_history(id, record))
+                let read = |trash: TenantRows<'_>| (trash.versions(id, usize::MAX), trash.memory(id));
+                let (versions, last) = self.tx.rows().in_trash(read);
+                let last = last.filter(|_| self.tx.format >= FormatVersion::FIFTH && !versions.is_empty());
+                Renewal::Restored(
+                    versions,
+                    last.map(|last| Box::new(self.tx.version_of(&last, ChangeReason::Import))),
+                )
             };
             self.renewed.insert(id, renewal);
             if is_erasure {
@@ -160,20 +166,6 @@ impl Records<'_, '_> {
         self.tx.unbury(item);
         self.drop_trashed_evidence(id);
         true
-    }
-
-    /// The versions of a memory in the trash, newest first. An edit that the peer had not seen becomes one too, or its author
-    /// would count as the writer of the text that returns.
-    fn trashed_history(&self, id: MemoryId, returning: &Record) -> Vec<Version> {
-        let read = |trash: TenantRows<'_>| (trash.memory(id), trash.versions(id, usize::MAX));
-        let (memory, mut versions) = self.tx.rows().in_trash(read);
-        if let Some(memory) = memory.filter(|_| self.tx.format >= FormatVersion::FIFTH && !versions.is_empty())
-            && matches!(returning.value(), Some(Value::Memory(peers)) if peers.content != memory.content)
-        {
-            versions.insert(0, self.tx.version_of(&memory, ChangeReason::Import));
-            versions.truncate(Memory::VERSIONS_KEPT_MAX as usize);
-        }
-        versions
     }
 
     /// The peer sends the evidence that returns, under new IDs.
@@ -202,7 +194,15 @@ impl Records<'_, '_> {
             let Some(old) = self.tx.rows().memory(id) else { continue };
             match renewal {
                 Renewal::Edited(version) => self.forget_history(&old, version),
-                Renewal::Restored(versions) => {
+                Renewal::Restored(mut versions, last) => {
+                    // Without it, whoever made the last change here would count as the writer of what the peer brings back.
+                    let differs = |last: &Version| {
+                        (&last.label, &last.content, &last.tags) != (&old.label, &old.content, &old.tags)
+                    };
+                    if let Some(last) = last.filter(|last| differs(last)) {
+                        versions.insert(0, *last);
+                        versions.truncate(Memory::VERSIONS_KEPT_MAX as usize);
+                    }
                     if let Some(newest) = versions.first().filter(|_| old.version == 1) {
                         self.tx.rewrite_memory(Memory {
                             version: newest.version.saturating_add(1),

@@ -7,7 +7,7 @@ use crate::base::time::Millis;
 use crate::federation::RecordKey;
 use crate::governance::erasure::record::{Name, SelectorKind};
 use crate::graph::link::Link;
-use crate::graph::memory::Vector;
+use crate::graph::memory::{Evidence, Vector};
 use crate::graph::record::{MemoryRecord, Record};
 use crate::graph::removal::{RemovalCause, RemovedKind};
 use crate::graph::transcript::Session;
@@ -287,7 +287,9 @@ impl Screen<'_> {
         let (rows, id) = (self.rows, record.memory.id);
         let lost_history = self.lost_history(id, record.memory.version);
         let needs_proof = lost_history || (self.searched_at.is_some() && self.knows(id));
-        let was_erased = lost_history && has_erased_text(rows, record);
+        // An erasure that was repeated on the backup has already taken that evidence.
+        let is_annotation = |(_, one): &(u32, Evidence)| one.id.act() == Some(Act::Annotation);
+        let was_erased = lost_history && (has_erased_text(rows, record) || record.evidence.iter().all(is_annotation));
         let live = if needs_proof {
             rows.evidence(id, usize::MAX)
         } else {

@@ -6,6 +6,7 @@ use waggle_domain::base::id::Principal;
 use waggle_domain::governance::erasure::Step;
 use waggle_domain::query::erasure::select::Selector;
 use waggle_domain::query::tenant_restore::pages;
+use waggle_domain::state::tables::model::Model;
 use waggle_domain::state::tables::typed::TenantRows;
 
 use super::Op::*;
@@ -419,6 +420,23 @@ fn an_editor_is_not_the_writer_of_the_text_that_a_peer_restores() {
     run.finish().unwrap();
 }
 
+/// The numbers of erased, unsearched and trimmed items in a site's rollback, which must not have the text.
+fn rollback_report(run: &Run, site: usize, mut backup: Model, erased: &str) -> (usize, usize, u64) {
+    leader::repeat_erasures(run.sites.rows(site), &mut backup);
+    let mut sums = (0, 0, 0);
+    let Ok(()) = pages::<Infallible>(TenantRows::new(&backup, &tenant()), &mut |mut page| {
+        let report = leader::screen(run.sites.rows(site), &mut page);
+        sums = (
+            sums.0 + report.erased.len(),
+            sums.1 + report.unsearched.len(),
+            sums.2 + report.trimmed,
+        );
+        assert!(!format!("{page:?}").contains(erased), "{page:?}");
+        Ok(())
+    });
+    sums
+}
+
 #[test]
 fn a_rollback_reports_an_edit_that_a_peer_erased_as_erased() {
     let mut run = start([true, true]);
@@ -429,13 +447,16 @@ fn a_rollback_reports_an_edit_that_a_peer_erased_as_erased() {
     let targets = leader::select(run.sites.rows(1), Selector::Author(&Principal("key:2".to_owned())));
     run.erasure(1, Step::Remove(targets));
     run.settle();
-    let mut reports = Vec::new();
-    let Ok(()) = pages::<Infallible>(TenantRows::new(&backup, &tenant()), &mut |mut page| {
-        let report = leader::screen(run.sites.rows(0), &mut page);
-        reports.push((report.erased.len(), report.unsearched.len(), report.trimmed));
-        assert!(!format!("{page:?}").contains("word2end"), "{page:?}");
-        Ok(())
-    });
-    reports.retain(|report| *report != (0, 0, 0));
-    assert_eq!(reports, [(1, 0, 0)]);
+    assert_eq!(rollback_report(&run, 0, backup, "word2end"), (1, 0, 0));
+}
+
+#[test]
+fn a_rollback_reports_an_erased_edit_that_is_its_only_wording_as_erased() {
+    let mut run = start([true, true]);
+    for (op, site, n) in [(Store, 0, 0), (Edit, 0, 6), (Settle, 0, 0)] {
+        run.step(op, site, n).unwrap();
+    }
+    let backup = run.sites.models[1].clone();
+    run.step(EraseAuthor, 0, 1).unwrap();
+    assert_eq!(rollback_report(&run, 1, backup, "word2end"), (1, 0, 0));
 }
