@@ -168,7 +168,8 @@ async fn what_exceeds_the_budget_is_left_out_with_a_warning() -> Result<()> {
         .await?;
     }
     let query = json!({"mode": "query", "query": "first memory", "project": PROJECT});
-    let bundle = client.call("export_context_bundle", query).await?.ok()?;
+    // It waits for the index, which the other projects' calls may have unloaded.
+    let bundle = eventually(async || client.call("export_context_bundle", query.clone()).await?.ok()).await?;
     assert!(bundle.text.contains("The first memory"), "memories are never left out");
     assert!(
         bundle.structured["truncation_flags"]

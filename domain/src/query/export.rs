@@ -1,12 +1,14 @@
 //! Reading a graph out, record by record, from tables that stand still: sessions, turns, memories, links, redirects,
 //! tombstones, each by id. The same rows give the same records in the same order.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 use crate::base::id::{LinkId, MemoryId, TurnId};
 use crate::base::scope::name_key;
+use crate::graph::link::Link;
 use crate::graph::memory::Memory;
 use crate::graph::record::{MemoryRecord, Record, Redirect};
+use crate::graph::transcript::Turn;
 use crate::state::tables::typed::TenantRows;
 
 /// Rows read at once.
@@ -92,6 +94,37 @@ impl<'a> Export<'a> {
         }
     }
 
+    /// Only these turns and memories of the scope, and the links among those memories. It reads no other rows of their kind.
+    #[must_use]
+    pub fn select(mut self, memories: &BTreeSet<MemoryId>, turns: &BTreeSet<TurnId>) -> Self {
+        let rows = self.rows;
+        turns
+            .iter()
+            .filter_map(|id| rows.turn(*id))
+            .for_each(|turn| self.add_turn(turn));
+        let found = memories.iter().filter_map(|id| rows.memory(*id));
+        let found: Vec<Memory> = found.filter(|memory| self.contains(memory)).collect();
+        let inside: BTreeSet<MemoryId> = found.iter().map(|memory| memory.id).collect();
+        let mut links: Vec<Link> = inside.iter().flat_map(|id| rows.links_from(*id, usize::MAX)).collect();
+        links.retain(|link| inside.contains(&link.target));
+        links.sort_by_key(|link| link.id);
+        let records = found
+            .into_iter()
+            .map(|memory| Record::Memory(Box::new(memory_record(rows, memory))));
+        self.ready.extend(records);
+        self.ready
+            .extend(links.into_iter().map(|link| Record::Link(Box::new(link))));
+        self.stage = Stage::Done;
+        self
+    }
+
+    fn add_turn(&mut self, turn: Turn) {
+        if self.has(&turn.scope) {
+            let message = self.rows.message_of(turn.id);
+            self.ready.push_back(Record::Turn(Box::new(turn), message));
+        }
+    }
+
     /// Reads on until something is ready or nothing is left.
     fn fill(&mut self) {
         while self.ready.is_empty() {
@@ -139,12 +172,7 @@ impl<'a> Export<'a> {
             return Stage::Memories(None);
         };
         let next = Stage::Turns(Some(last.id));
-        for turn in page {
-            if self.has(&turn.scope) {
-                let message = self.rows.message_of(turn.id);
-                self.ready.push_back(Record::Turn(Box::new(turn), message));
-            }
-        }
+        page.into_iter().for_each(|turn| self.add_turn(turn));
         next
     }
 

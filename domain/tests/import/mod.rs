@@ -313,6 +313,47 @@ fn a_record_that_breaks_a_rule_refuses_the_whole_import() {
 }
 
 #[test]
+fn a_selection_has_exactly_its_part_of_the_scopes_export() {
+    let mut links = 0;
+    for seed in 0..20 {
+        let (world, tenant) = (World::grown(seed, 60), tenant());
+        let rows = TenantRows::new(&world.model, &tenant);
+        let memories = rows
+            .memories_after(None, 1_000)
+            .into_iter()
+            .skip(2)
+            .map(|memory| memory.id);
+        let memories: BTreeSet<_> = memories.chain([MemoryId::from_bytes([7; 16])]).collect();
+        let turns = rows
+            .turns_after(None, 1_000)
+            .into_iter()
+            .step_by(2)
+            .map(|turn| turn.id)
+            .collect::<BTreeSet<_>>();
+        let is_selected = |record: &Record| match record {
+            Record::Turn(turn, _) => turns.contains(&turn.id),
+            Record::Memory(record) => memories.contains(&record.memory.id),
+            Record::Link(link) => memories.contains(&link.source) && memories.contains(&link.target),
+            _ => false,
+        };
+        for project in ["", "pay"] {
+            let scope = ExportScope {
+                project: project.to_owned(),
+                ..ExportScope::default()
+            };
+            let export = || Export::new(rows, scope.clone(), ExportKinds::ALL);
+            let selected: Vec<Record> = export().select(&memories, &turns).collect();
+            assert_eq!(selected, Vec::from_iter(export().filter(is_selected)), "seed {seed}");
+            links += selected
+                .iter()
+                .filter(|record| matches!(record, Record::Link(_)))
+                .count();
+        }
+    }
+    assert!(links > 0);
+}
+
+#[test]
 fn an_export_of_a_scope_has_its_memories_and_only_links_inside() {
     for seed in 0..20 {
         let world = World::grown(seed, 60);

@@ -8,7 +8,7 @@ use super::prelude::*;
 use super::query_graph::RetrievalMode;
 use crate::response::Answer;
 use crate::transfer::description::{Description, Format};
-use crate::transfer::export::open;
+use crate::transfer::export::open_selection;
 use crate::transfer::import::blocking;
 use crate::transfer::pages::{best_connected, collect};
 
@@ -129,20 +129,30 @@ impl Operation for ExportContextBundle {
             Form::Json => (BundleFormat::Json, "json"),
             Form::Both => (BundleFormat::Both, "both"),
         };
+        let turns = turns.into_iter().filter_map(|turn| turn.turn_id.try_into().ok());
+        let turns: Vec<TurnId> = turns.map(TurnId::from_bytes).collect();
+        let hits: Option<Vec<MemoryId>> = hits.map(|hits| {
+            let ids = hits.into_iter().filter_map(|hit| hit.memory?.id.try_into().ok());
+            ids.map(MemoryId::from_bytes).take(nodes_max).collect()
+        });
+        let selection = hits.as_ref().map(|memories| wire::ExportSelection {
+            memory_ids: memories.iter().map(|id| id.bytes().to_vec()).collect(),
+            turn_ids: turns.iter().map(|id| id.bytes().to_vec()).collect(),
+        });
         let _permit = cx.app.transfer.enter(cx.caller)?;
-        let mut incoming = open(cx.app, cx.caller, &cx.call, &export, cx.call.deadline).await?;
+        let mut incoming = open_selection(
+            cx.app,
+            cx.caller,
+            &cx.call,
+            &export,
+            selection.as_ref(),
+            cx.call.deadline,
+        )
+        .await?;
         let (tenant, generated_at) = (cx.caller.tenant.clone(), cx.now);
         blocking(move || {
-            let turns = turns.into_iter().filter_map(|turn| turn.turn_id.try_into().ok());
-            let turns: Vec<TurnId> = turns.map(TurnId::from_bytes).collect();
             let graph = collect(&mut incoming, &turns)?;
-            let memories: Vec<MemoryId> = match hits {
-                None => best_connected(&graph, nodes_max),
-                Some(hits) => (hits.into_iter().filter_map(|hit| hit.memory?.id.try_into().ok()))
-                    .map(MemoryId::from_bytes)
-                    .take(nodes_max)
-                    .collect(),
-            };
+            let memories = hits.unwrap_or_else(|| best_connected(&graph, nodes_max));
             let mut output = ContextBundle::default();
             for attempt in 0..ATTEMPTS {
                 let request = BundleRequest {

@@ -14,7 +14,7 @@ use waggle_domain::graph::record::{MemoryRecord, Record};
 use waggle_formats::error::WriteError;
 use waggle_formats::{abhi, backup, graphml};
 use waggle_proto::log::decode_record;
-use waggle_proto::wire::{ExportHead, ExportPage, ExportRequest};
+use waggle_proto::wire::{ExportHead, ExportPage, ExportRequest, ExportSelection};
 
 use super::description::{Description, Format, SecretsPolicy};
 use super::secrets::Screen;
@@ -56,11 +56,24 @@ pub(crate) async fn open(
     export: &Description,
     deadline: Instant,
 ) -> Result<Incoming, Fault> {
+    open_selection(app, caller, call, export, None, deadline).await
+}
+
+/// As [`open`]. With a selection, the node reads only those items, unless it is of an earlier release.
+pub(crate) async fn open_selection(
+    app: &App,
+    caller: &Caller,
+    call: &Call,
+    export: &Description,
+    selection: Option<&ExportSelection>,
+    deadline: Instant,
+) -> Result<Incoming, Fault> {
     if export.secrets == SecretsPolicy::Include {
         caller.require(KeyScopes::GRAPH_WRITE)?;
     }
     let pages_only = matches!(export.format, Format::Graphml | Format::Html);
-    let transcripts = matches!(export.format, Format::Json | Format::Abhi | Format::Bundle);
+    let transcripts = matches!(export.format, Format::Json | Format::Abhi)
+        || selection.is_some_and(|selection| !selection.turn_ids.is_empty());
     let mut stream = app
         .cluster
         .transfer(caller, call, |mut client, context, _| {
@@ -71,6 +84,7 @@ pub(crate) async fn open(
                 transcripts,
                 graph: true,
                 tombstones: !pages_only,
+                selection: selection.cloned(),
             });
             async move { client.export(request).await }
         })

@@ -73,7 +73,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: TranscriptsRequest) ->
     Ok(reply)
 }
 
-fn turn_id(field: &str, bytes: &[u8]) -> Result<TurnId, CallError> {
+pub(super) fn turn_id(field: &str, bytes: &[u8]) -> Result<TurnId, CallError> {
     let bytes = <[u8; 16]>::try_from(bytes).map_err(|_| CallError::invalid(field, "is not a transcript id"))?;
     Ok(TurnId::from_bytes(bytes))
 }

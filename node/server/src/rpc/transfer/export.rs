@@ -1,6 +1,7 @@
 //! All records of a scope, from one view of the tables: what is written meanwhile does not show. The view is held for as
 //! long as the stream lasts, so streams have an end in time.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,7 +9,7 @@ use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
-use waggle_domain::base::id::TenantId;
+use waggle_domain::base::id::{MemoryId, TenantId, TurnId};
 use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::governance::permissions::Permissions;
 use waggle_domain::graph::record::Record;
@@ -18,11 +19,12 @@ use waggle_domain::state::outcome::Rejection;
 use waggle_domain::state::tables::typed::{self, Restricted, TenantRows};
 use waggle_language::extract::RULES_VERSION;
 use waggle_proto::log::encode_record;
-use waggle_proto::wire::{self, ExportHead, ExportPage, ExportRequest, ReadPoint};
+use waggle_proto::wire::{self, ExportHead, ExportPage, ExportRequest, ExportSelection, ReadPoint};
 
 use crate::call::Call;
 use crate::engine::Engine;
 use crate::error::CallError;
+use crate::rpc::transcripts::turn_id;
 
 /// Longest export. A view that is held keeps every row that was replaced since.
 const EXPORT_TIME_MAX: Duration = Duration::from_secs(600);
@@ -32,12 +34,15 @@ const PAGE_BYTES: usize = 512 * 1024;
 const RECORD_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// Pages that wait for the reader.
 const PAGES_AHEAD: usize = 4;
+/// Most items of a selection, which are read at once.
+const SELECTED_MAX: usize = 10_000;
 
 type Page = Result<ExportPage, Status>;
 
 pub(super) async fn handle(engine: &Arc<Engine>, request: ExportRequest) -> Result<ReceiverStream<Page>, CallError> {
     let call = Call::new(engine, request.context)?;
     let scope = wire::scope_of(request.scope)?;
+    let selection = request.selection.map(Selection::read).transpose()?;
     let place = engine.exports.enter(call.tenant.as_str()).map_err(|full| {
         CallError::unavailable(
             format!("exports on this node: {full}; try again"),
@@ -61,6 +66,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ExportRequest) -> Resu
             graph: request.graph,
             tombstones: request.tombstones,
         },
+        selection,
     };
     // Not awaited: it ends with its reader, or at the end of its time.
     tokio::task::spawn_blocking(move || {
@@ -82,6 +88,29 @@ struct Job {
     permissions: Option<Permissions>,
     scope: ExportScope,
     kinds: ExportKinds,
+    selection: Option<Selection>,
+}
+
+struct Selection {
+    memories: BTreeSet<MemoryId>,
+    turns: BTreeSet<TurnId>,
+}
+
+impl Selection {
+    fn read(asked: ExportSelection) -> Result<Self, CallError> {
+        if asked.memory_ids.len() + asked.turn_ids.len() > SELECTED_MAX {
+            return Err(CallError::invalid(
+                "selection",
+                format!("an export selects at most {SELECTED_MAX} items"),
+            ));
+        }
+        let memory = |id: &Vec<u8>| wire::memory_id("memory_ids", id);
+        let turn = |id: &Vec<u8>| turn_id("turn_ids", id);
+        Ok(Self {
+            memories: asked.memory_ids.iter().map(memory).collect::<Result<_, _>>()?,
+            turns: asked.turn_ids.iter().map(turn).collect::<Result<_, _>>()?,
+        })
+    }
 }
 
 /// The reader went away, or the time is over.
@@ -125,7 +154,10 @@ impl Job {
         let all = TenantRows::new(&view, &self.tenant);
         let restricted = self.permissions.as_ref().map(|rules| Restricted::new(all, rules));
         let rows = restricted.as_ref().map_or(all, |restricted| restricted.rows());
-        let records = Export::new(rows, self.scope, self.kinds);
+        let mut records = Export::new(rows, self.scope, self.kinds);
+        if let Some(selection) = &self.selection {
+            records = records.select(&selection.memories, &selection.turns);
+        }
         for record in records.flat_map(in_parts) {
             let encoded = encode_record(&record);
             bytes += encoded.len();
