@@ -53,7 +53,8 @@ pub(super) fn erase(tx: &mut Transaction<'_>, erased: &Contribution) {
     } = without(tx.rows(), &sources, erased);
     // The original's own erasure still needs the evidence of a lost edit.
     let is_own = |id: &&EvidenceId| sources.lost_edit().is_none_or(|edit| edit.evidence.id != **id);
-    if lacks_wording && sources.is_trashed {
+    if lacks_wording {
+        super::erasure::take_evidence(tx, id, |one| evidence.contains(&one.id));
         evidence.iter().filter(is_own).for_each(|id| removal::erase(tx, *id));
         return removal::drop_unclean(tx, &sources.memory);
     }
@@ -125,11 +126,25 @@ pub(super) fn note_former(tx: &mut Transaction<'_>, memory: MemoryId, number: u3
             .removal(memory)
             .is_some_and(|removal| removal.cause != RemovalCause::Restored && removal.gone_at.is_some())
     };
-    if tx.format >= FormatVersion::FIFTH
-        && !tx.rows().was_erased(evidence.id)
-        && !is_gone()
-        && number <= Memory::EVIDENCE_KEPT_MAX
-    {
+    if tx.format >= FormatVersion::FIFTH && !tx.rows().was_erased(evidence.id) && !is_gone() {
+        put_former(tx, memory, number, evidence);
+    }
+}
+
+/// A peer erases only what it has, which may not be this site's earlier wordings. This site's own erasure then needs their source.
+pub(super) fn note_erased_source(tx: &mut Transaction<'_>, id: MemoryId, number: u32, evidence: &Evidence) {
+    let rows = tx.rows();
+    let has_earlier_wording = |memory: Memory| {
+        let versions = rows.versions(id, usize::MAX);
+        versions.iter().any(|version| version.content != memory.content)
+    };
+    if evidence.id.act().is_none() && rows.memory(id).is_some_and(has_earlier_wording) {
+        put_former(tx, id, number, evidence);
+    }
+}
+
+fn put_former(tx: &mut Transaction<'_>, memory: MemoryId, number: u32, evidence: &Evidence) {
+    if number <= Memory::EVIDENCE_KEPT_MAX {
         let mut bare = Evidence {
             text: String::new(),
             ..evidence.clone()

@@ -366,7 +366,12 @@ pub fn sweep(tables: &mut dyn Tables, now: Stamp, tenant: &TenantId, at: &Sweep)
         Sweep::Evidence(after) => {
             let memories = rows.memories_after(*after, PAGE);
             change(tables, tenant, now, &|tx| {
-                memories.iter().for_each(|memory| sweep_evidence(tx, memory));
+                // Read again, because removing one memory changes those that are linked to it.
+                for id in memories.iter().map(|memory| memory.id) {
+                    if let Some(memory) = tx.rows().memory(id) {
+                        sweep_evidence(tx, &memory);
+                    }
+                }
             });
             let last = memories.last();
             Some(last.map_or(Sweep::Turns(None), |last| Sweep::Evidence(Some(last.id))))

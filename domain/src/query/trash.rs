@@ -10,7 +10,7 @@ use crate::base::time::Millis;
 use crate::graph::link::Link;
 use crate::graph::memory::{Memory, Usage};
 use crate::graph::record::{MemoryRecord, Record};
-use crate::graph::removal::{Removal, RemovalKey, RemovedKind, TRASH_DAYS};
+use crate::graph::removal::{Removal, RemovalCause, RemovalKey, RemovedKind, TRASH_DAYS};
 use crate::graph::transcript::storage::TranscriptKey;
 use crate::state::recovery::{Difference, RemovalRow, RemovalState, TrashEntry};
 use crate::state::tables::typed::TenantRows;
@@ -136,6 +136,13 @@ impl TenantRows<'_> {
             .filter(|removal| removal.cause.uses_trash())
             .and_then(|removal| removal.gone_at);
         gone_at.is_some_and(|at| at <= self.retention().unmarked_until())
+    }
+
+    /// Whether this site dropped a live memory because it had only an erased wording. It returns when a peer undoes that edit.
+    pub(crate) fn awaits_wording(&self, id: MemoryId) -> bool {
+        self.removal(id).is_some_and(|removal| {
+            removal.cause == RemovalCause::Evicted && self.is_erased(ErasedId::of_edited_version(id, removal.version))
+        })
     }
 
     pub fn trash_entry(&self, id: impl Into<ErasedId>) -> Option<TrashEntry> {

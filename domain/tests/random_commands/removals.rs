@@ -3,6 +3,7 @@
 
 mod authors;
 mod histories;
+mod late_copies;
 mod leader;
 mod restores;
 mod search;
@@ -85,7 +86,7 @@ struct Run {
     has_searched: bool,
     /// Pulls are then whole, because a peer that got a text without its evidence cannot know whose it is.
     erases_authors: bool,
-    /// An author is erased at the other site before their own, which the manual advises against.
+    /// An author is erased at the other site before their own.
     erases_at_peer_first: bool,
     shares_turns: bool,
     /// The memories to which an erased author had given anything.

@@ -24,7 +24,8 @@ impl Records<'_, '_> {
         };
         let rows = self.tx.rows();
         let memory = rows.resolved(of);
-        if Erased::by(rows).evidence(&evidence) || (memory.is_none() && rows.tombstone(of).is_some()) {
+        let is_deleted = memory.is_none() && rows.tombstone(of).is_some() && !rows.awaits_wording(of);
+        if is_deleted || Erased::by(rows).evidence(&evidence) {
             return self.delete(record.key);
         }
         let Some(mut memory) = memory.filter(|memory| record.projects.contains(&memory.scope.project_key())) else {

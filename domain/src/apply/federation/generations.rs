@@ -7,7 +7,7 @@ use super::capture::key_of;
 use super::records::Records;
 use crate::apply::removal;
 use crate::base::format::FormatVersion;
-use crate::base::id::{ErasedId, Item, LinkId};
+use crate::base::id::{ErasedId, Item, LinkId, MemoryId};
 use crate::federation::{FederationKey, Record, RecordKey, Value};
 use crate::graph::change::ChangeKind;
 use crate::graph::memory::{ChangeReason, Memory, Version};
@@ -215,6 +215,7 @@ impl Records<'_, '_> {
                     }
                 }
             }
+            self.skip_erased_versions(id);
             for dependent in self.tx.rows().trash_dependents(id.into()) {
                 let rows = self.tx.rows();
                 let link = rows.in_trash(|trash| trash.link(LinkId::from_bytes(dependent.bytes())));
@@ -227,6 +228,19 @@ impl Records<'_, '_> {
         }
     }
 
+    /// A memory that returns counts its versions anew, and restores must not take them for the erased ones.
+    fn skip_erased_versions(&mut self, id: MemoryId) {
+        let rows = self.tx.rows();
+        let is_clean = |version: &u32| !rows.is_erased(ErasedId::of_edited_version(id, *version));
+        if self.tx.format >= FormatVersion::FIFTH
+            && let Some(memory) = rows.memory(id)
+            && let Some(version) = (memory.version..=u32::MAX).find(is_clean)
+            && version > memory.version
+        {
+            self.tx.rewrite_memory(Memory { version, ..memory });
+        }
+    }
+
     /// The peer erased an edit, which any version up to `last` may have.
     fn forget_history(&mut self, old: &Memory, last: u32) {
         for version in (1..old.version).take_while(|version| *version <= last) {
@@ -236,6 +250,10 @@ impl Records<'_, '_> {
             removal::undo::before_erasure(self.tx);
         }
         crate::apply::delete::remove_versions(self.tx, old);
+        let rows = self.tx.rows();
+        let former = rows.former_evidence(old.id.into()).into_iter().map(|(_, one)| one.id);
+        let erased: BTreeSet<_> = former.filter(|id| rows.was_erased(*id)).collect();
+        crate::apply::contribution::forget_former(self.tx, old.id.into(), &|one| erased.contains(&one.id));
         let mut memory = old.clone();
         memory.aliases.retain(|alias| alias.exact.is_some());
         if memory != *old {

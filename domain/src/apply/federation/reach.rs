@@ -51,6 +51,9 @@ impl Records<'_, '_> {
     }
 
     fn reach_of(&self, record: &Record) -> Reach {
+        if matches!(record.key, RecordKey::Memory(id) if self.tx.rows().awaits_wording(id)) {
+            return Reach::LOCAL;
+        }
         if let Some(reach) = self.inherited_reach(record) {
             return reach;
         }
@@ -71,6 +74,12 @@ impl Records<'_, '_> {
     fn inherited_reach(&self, record: &Record) -> Option<Reach> {
         let rows = self.tx.rows();
         let whole = match record.value().filter(|_| self.sender.is_none())? {
+            // Its erasure is what tells the peers of the edit.
+            Value::Evidence(memory, evidence)
+                if rows.was_erased(evidence.id) && rows.awaits_wording(rows.follow(*memory)) =>
+            {
+                return None;
+            }
             Value::Evidence(memory, _) if rows.tombstone(rows.follow(*memory)).is_some() => RecordKey::Memory(*memory),
             Value::Evidence(_, evidence) => RecordKey::Turn(
                 evidence

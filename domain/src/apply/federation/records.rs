@@ -8,7 +8,7 @@ use crate::apply::transaction::Transaction;
 use crate::base::format::FormatVersion;
 use crate::base::id::MemoryId;
 use crate::base::time::{Millis, Stamp};
-use crate::federation::{FederationKey, Record, RecordKey, Revision, RevisionId, Shipped, Value};
+use crate::federation::{FederationKey, Record, RecordKey, Revision, RevisionId, Shipped, Value, site_of};
 use crate::graph::memory::{Evidence, VectorDraft};
 use crate::query::federation::wording;
 use crate::state::federation_rows::{FederationRow, FeedState};
@@ -78,11 +78,7 @@ impl<'t, 'a> Records<'t, 'a> {
     pub(super) fn finish(mut self) -> Stamp {
         self.project();
         for (memory, evidence) in std::mem::take(&mut self.erased_evidence) {
-            removal::drop_copy(self.tx, memory, &evidence);
-            // Only this site's versions can still undo the edit, so they outlive the peer's new generation.
-            if crate::apply::contribution::attribute_peers_edit(self.tx, memory, evidence) {
-                self.renewed.remove(&memory);
-            }
+            self.follow_erasure(memory, evidence);
         }
         self.close_gaps();
         self.finish_renewals();
@@ -241,9 +237,13 @@ impl<'t, 'a> Records<'t, 'a> {
                     if is_deleted {
                         removal::evidence(self.tx, home, number, &evidence);
                     }
-                    if self.tx.format >= FormatVersion::FIFTH && self.sender.is_some() && self.tx.rows().was_erased(id)
+                    if self.tx.format >= FormatVersion::FIFTH
+                        && site_of(self.tx.principal).is_some()
+                        && self.tx.rows().was_erased(id)
                     {
-                        self.erased_evidence.push((home, evidence));
+                        crate::apply::contribution::note_erased_source(self.tx, home, number, &evidence);
+                        self.erased_evidence
+                            .extend(self.sender.is_some().then_some((home, evidence)));
                     }
                 }
             }

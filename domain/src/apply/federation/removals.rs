@@ -2,14 +2,16 @@
 
 use super::Cause;
 use super::records::Records;
+use crate::apply::contribution::attribute_peers_edit;
 use crate::apply::{delete, removal};
 use crate::base::format::FormatVersion;
-use crate::base::id::ErasedId;
+use crate::base::id::{ErasedId, MemoryId};
 use crate::base::time::Millis;
 use crate::federation::{FederationKey, Record, RecordKey, Sharing, Value};
 use crate::governance::erasure::record::{ErasureRecord, SelectorKind};
-use crate::graph::memory::Memory;
+use crate::graph::memory::{Evidence, Memory};
 use crate::graph::removal::{HiddenPassages, RemovalCause};
+use crate::query::erasure::contribution::has_only_wording_of;
 use crate::query::erasure::records::ErasedNames;
 use crate::query::ownership::{Sources, has_tag, is_evicted};
 use crate::state::curation::TAG;
@@ -33,6 +35,25 @@ impl Records<'_, '_> {
         removal::put_erasure(self.tx, ErasureRecord::plain(SelectorKind::PeerText, peer, at));
         removal::undo::before_erasure(self.tx);
         self.tx.removing.screens_undo.insert(SelectorKind::PeerText);
+    }
+
+    /// What the erasure of live evidence at a peer means for this site's copy of its memory.
+    pub(super) fn follow_erasure(&mut self, id: MemoryId, erased: Evidence) {
+        removal::drop_copy(self.tx, id, &erased);
+        let rows = self.tx.rows();
+        if !self.renewed.contains_key(&id)
+            && has_only_wording_of(rows, id, &erased)
+            && let Some(memory) = rows.memory(id)
+        {
+            removal::undo::before_erasure(self.tx);
+            removal::drop_unclean(self.tx, &memory);
+            self.enqueue(RecordKey::Memory(id));
+            self.enqueue_dependents(id.bytes());
+            self.project();
+        } else if attribute_peers_edit(self.tx, id, erased) {
+            // Only this site's versions can still undo the edit, so they outlive the peer's new generation.
+            self.renewed.remove(&id);
+        }
     }
 
     /// A peer may hide what it could also delete.

@@ -95,10 +95,15 @@ pub(in crate::apply) fn drop_copy(tx: &mut Transaction<'_>, id: MemoryId, erased
     }
 }
 
-/// Takes this site's copy of a memory out of the trash, and keeps its backups from bringing it back.
+/// Removes this site's copy of a memory, live or in the trash, and keeps its backups from bringing it back. Peers keep theirs.
 pub(in crate::apply) fn drop_unclean(tx: &mut Transaction<'_>, memory: &Memory) {
     for version in memory.version.saturating_sub(Memory::VERSIONS_KEPT_MAX)..=memory.version {
         mark(tx, ErasedId::of_edited_version(memory.id, version));
+    }
+    if let Some(live) = tx.rows().memory(memory.id) {
+        let cause = tx.removing.cause.replace(RemovalCause::Evicted);
+        crate::apply::delete::erase(tx, &live);
+        tx.removing.cause = cause;
     }
     purge_with_dependents(tx, memory.id.into());
 }

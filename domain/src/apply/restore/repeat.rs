@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use super::{PAGE, change, change_for};
 use crate::apply::federation::Cause;
-use crate::apply::transaction::Transaction;
 use crate::apply::{erasure, removal};
 use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, Principal, TenantId};
@@ -16,7 +15,6 @@ use crate::graph::link::Link;
 use crate::graph::memory::Memory;
 use crate::graph::removal::RemovalCause;
 use crate::graph::transcript::{Session, Turn};
-use crate::query::erasure::contribution::without;
 use crate::query::erasure::records::names_of;
 use crate::query::erasure::search::{Found, Search};
 use crate::query::erasure::select::Cursor;
@@ -109,7 +107,7 @@ pub fn erase_page(
     for (cause, targets) in [(Cause::Eviction, memories), (Cause::Projection, others)] {
         change_for(cause, tables, tenant, now, &|tx| {
             tx.removing.cause = Some(RemovalCause::Erased);
-            targets.iter().for_each(|target| remove(tx, target));
+            targets.iter().for_each(|target| erasure::remove(tx, target));
         });
     }
     change(tables, tenant, now, &|tx| {
@@ -122,27 +120,6 @@ pub fn erase_page(
         }
     });
     next
-}
-
-/// A memory that has only the erased wording keeps its version, because the marks of the first erasure name it by that.
-fn remove(tx: &mut Transaction<'_>, target: &Target) {
-    let unchanged = match target {
-        Target::Contribution(erased) => Sources::read(tx.rows(), erased.edits.memory)
-            .filter(|sources| !sources.is_trashed && without(tx.rows(), sources, erased).lacks_wording)
-            .map(|sources| (sources.memory.id, sources.memory.version)),
-        _ => None,
-    };
-    erasure::remove(tx, target);
-    if let Some((id, version)) = unchanged
-        && let Some(memory) = tx.rows().memory(id)
-    {
-        tx.delete(TenantKey::Version(id, version));
-        tx.rewrite_memory(Memory {
-            version,
-            text_version: memory.text_version.min(version),
-            ..memory
-        });
-    }
 }
 
 /// Gives a restored tenant the records of later erasures, so that they also hold in its own restores.

@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::records::stored_at;
-use crate::base::id::{ErasedId, EvidenceId, Principal};
+use crate::base::id::{ErasedId, EvidenceId, MemoryId, Principal};
 use crate::base::time::Millis;
 use crate::federation::site_of;
-use crate::governance::erasure::Contribution;
+use crate::governance::erasure::{Contribution, ErasedEdits};
 use crate::graph::memory::{Alias, ChangeReason, Evidence, Memory, Version};
 use crate::query::ownership::{Act, Source, Sources};
 use crate::state::curation::{DEMOTED, FROM_OUTPUT, MODEL_WORDED, NOTE, PINNED, TAG, TRAP};
@@ -176,8 +176,8 @@ impl Split<'_> {
         verdicts.first().copied().filter(|_| verdicts.len() == 1)
     }
 
-    /// Whether the oldest text that this site has is already an erased edit.
-    fn starts_with_erased_edit(&self) -> bool {
+    /// If the oldest text that this site has is already an edit, whether that is erased.
+    fn is_first_edit_erased(&self) -> Option<bool> {
         let memory = &self.sources.memory;
         let (content, since) = self
             .sources
@@ -186,7 +186,11 @@ impl Split<'_> {
             .map_or((&memory.content, memory.updated_at), |first| {
                 (&first.content, first.recorded_at)
             });
-        since > memory.recorded_at && self.is_erased_text(content) == Some(true)
+        self.is_erased_text(content).filter(|_| since > memory.recorded_at)
+    }
+
+    fn starts_with_erased_edit(&self) -> bool {
+        self.is_first_edit_erased() == Some(true)
     }
 
     fn is_erased_change(&self, version: &Version, after: &Fields) -> bool {
@@ -260,8 +264,9 @@ impl Split<'_> {
         let (mut clean, mut needs_review) = (first.clone(), self.erased.is_origin);
         if self.erased.is_origin {
             clean.label.clear();
-            // A conflict copy begins with the words of its edit, not with those of the original's author.
-            if self.sources.lost_edit().is_none_or(|edit| self.goes(edit)) {
+            // A conflict copy begins with the words of an edit, and so does a memory that came here after one.
+            if self.sources.lost_edit().is_none_or(|edit| self.goes(edit)) && self.is_first_edit_erased() != Some(false)
+            {
                 clean.content.clear();
             }
             clean.tags.retain(|tag| NEUTRAL_TAGS.contains(&tag.as_str()));
@@ -477,4 +482,23 @@ pub(crate) fn without(rows: TenantRows<'_>, sources: &Sources, erased: &Contribu
         needs_review,
         lacks_wording,
     }
+}
+
+/// Whether the edit whose evidence a peer has erased wrote the only text that this site has of a live memory.
+pub(crate) fn has_only_wording_of(rows: TenantRows<'_>, id: MemoryId, erased: &Evidence) -> bool {
+    let Some(mut sources) = Sources::read(rows, id).filter(|sources| !sources.is_trashed) else {
+        return false;
+    };
+    let edits = ErasedEdits {
+        memory: id,
+        version: sources.memory.version,
+        authors: Default::default(),
+        statement: sources.memory.statement.clone(),
+    };
+    sources.all.push(Source {
+        number: u32::MAX,
+        ..Source::edit(erased.clone())
+    });
+    erased.id.act() != Some(Act::Annotation)
+        && without(rows, &sources, &Contribution::new(edits, vec![erased.id], false)).lacks_wording
 }

@@ -199,8 +199,9 @@ impl Run {
         self.assert_live(site, &due);
         // The copy of an edit that was made here has no evidence, and names the original's author.
         let is_own_edit = |memory: &Memory| {
+            let first = self.sites.rows(site).versions(memory.id, usize::MAX).pop();
             !self.sites.world.memories.contains(&memory.id)
-                && self.writers[&memory.content]
+                && self.writers[first.as_ref().map_or(&memory.content, |first| &first.content)]
                     .iter()
                     .any(|by| usize::from(*by == 2) == site)
         };

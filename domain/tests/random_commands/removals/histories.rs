@@ -13,7 +13,7 @@ use super::Op::*;
 use super::authors::CURATOR;
 use super::{Fault, Run, leader, memories, tenant};
 
-fn start(has_trash: [bool; 2]) -> Run {
+pub(super) fn start(has_trash: [bool; 2]) -> Run {
     let mut run = Run::new(Fault::None, has_trash);
     run.erases_authors = true;
     run
@@ -420,6 +420,30 @@ fn an_editor_is_not_the_writer_of_the_text_that_a_peer_restores() {
     run.finish().unwrap();
 }
 
+#[test]
+fn a_recovery_that_drops_a_memory_keeps_its_neighbours_link_count() {
+    let mut run = start([false, true]);
+    run.stop_sharing_turns();
+    let history = [
+        (Store, 0, 0),
+        (Backup, 0, 0),
+        (Supersede, 0, 0),
+        (Pull, 1, 0),
+        (Restore, 0, 0),
+        (Backup, 1, 0),
+        (Pull, 1, 0),
+        (Repeat, 1, 0),
+        (EraseAuthor, 0, 2),
+        (Undo, 0, 0),
+        (Pull, 1, 0),
+        (Recover, 1, 0),
+    ];
+    run.erases_at_peer_first = true;
+    for (op, site, n) in history {
+        run.step(op, site, n).unwrap();
+    }
+}
+
 /// The numbers of erased, unsearched and trimmed items in a site's rollback, which must not have the text.
 fn rollback_report(run: &Run, site: usize, mut backup: Model, erased: &str) -> (usize, usize, u64) {
     leader::repeat_erasures(run.sites.rows(site), &mut backup);
@@ -448,15 +472,4 @@ fn a_rollback_reports_an_edit_that_a_peer_erased_as_erased() {
     run.erasure(1, Step::Remove(targets));
     run.settle();
     assert_eq!(rollback_report(&run, 0, backup, "word2end"), (1, 0, 0));
-}
-
-#[test]
-fn a_rollback_reports_an_erased_edit_that_is_its_only_wording_as_erased() {
-    let mut run = start([true, true]);
-    for (op, site, n) in [(Store, 0, 0), (Edit, 0, 6), (Settle, 0, 0)] {
-        run.step(op, site, n).unwrap();
-    }
-    let backup = run.sites.models[1].clone();
-    run.step(EraseAuthor, 0, 1).unwrap();
-    assert_eq!(rollback_report(&run, 1, backup, "word2end"), (1, 0, 0));
 }

@@ -50,10 +50,11 @@ fn search(fault: Fault) -> Result<(), String> {
         ..Config::default()
     };
     let found = TestRunner::new_with_rng(config, TestRng::from_seed(RngAlgorithm::ChaCha, &[seed; 32])).run(
-        &(any::<[bool; 2]>(), history, any::<bool>()),
-        |(has_trash, history, shares_turns)| {
+        &(any::<[bool; 2]>(), history, any::<[bool; 2]>()),
+        |(has_trash, history, [shares_turns, erases_at_peer_first])| {
             let mut run = Run::new(fault, has_trash);
             run.erases_authors = history.iter().any(|(op, ..)| matches!(op, EraseAuthor));
+            run.erases_at_peer_first = erases_at_peer_first;
             if !shares_turns {
                 run.stop_sharing_turns();
             }

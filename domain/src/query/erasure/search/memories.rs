@@ -39,7 +39,9 @@ impl Search<'_> {
             }
             Some(Target::Contribution(erased)) => {
                 let left = without(rows, &sources, erased);
-                found.review.extend(left.needs_review.then_some(id));
+                found
+                    .review
+                    .extend((left.needs_review && !left.lacks_wording).then_some(id));
                 self.lost_edits(
                     rows,
                     &sources,
