@@ -198,6 +198,11 @@ impl ErasedId {
         Self::hashed("", "\0edited", &[&memory.bytes()[..], &version.to_be_bytes()].concat())
     }
 
+    /// The erased wording for which this site dropped its copy of a memory. Written from format 5 on.
+    pub(crate) fn of_dropped_wording(memory: MemoryId, content: &str) -> Self {
+        Self::hashed("", "\0wording", &[&memory.bytes()[..], content.as_bytes()].concat())
+    }
+
     /// The edit of this version left the memory's metadata alone. Versions do not keep metadata.
     pub(crate) fn of_kept_metadata(memory: MemoryId, version: u32) -> Self {
         Self::hashed(

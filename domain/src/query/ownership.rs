@@ -206,7 +206,7 @@ impl Sources {
 
     /// Whether it is a note, and no evidence is left that says whose words it was made from.
     pub(crate) fn has_unknown_speaker(&self) -> bool {
-        is_curated(&self.memory) && self.all.is_empty()
+        is_curated(&self.memory) && self.quotation().is_none()
     }
 
     /// Whether its words are still a model's, which nobody has edited or said themselves.

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 use super::erasure::residue;
+use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, EvidenceId, LinkId, MemoryId};
 use crate::base::scope::namespace_of;
 use crate::base::time::Millis;
@@ -141,7 +142,9 @@ impl TenantRows<'_> {
     /// Whether this site dropped a live memory because it had only an erased wording. It returns when a peer undoes that edit.
     pub(crate) fn awaits_wording(&self, id: MemoryId) -> bool {
         self.removal(id).is_some_and(|removal| {
-            removal.cause == RemovalCause::Evicted && self.is_erased(ErasedId::of_edited_version(id, removal.version))
+            removal.cause == RemovalCause::Evicted
+                && self.format() >= FormatVersion::FIFTH
+                && self.is_erased(ErasedId::of_edited_version(id, removal.version))
         })
     }
 

@@ -109,6 +109,10 @@ fn ids(model: &Model) -> BTreeSet<MemoryId> {
 
 impl Run {
     fn new(fault: Fault, has_trash: [bool; 2]) -> Self {
+        Self::sharing("*", fault, has_trash)
+    }
+
+    fn sharing(pattern: &str, fault: Fault, has_trash: [bool; 2]) -> Self {
         let mut sites = Sites::new(2);
         let format = if fault == Fault::NoUpgrade {
             FormatVersion::FOURTH
@@ -119,7 +123,7 @@ impl Run {
         sites.formats = has_trash
             .map(|has_trash| if has_trash { format } else { FormatVersion::THIRD })
             .to_vec();
-        sites.join(0, 1, "*", ALL);
+        sites.join(0, 1, pattern, ALL);
         (0..2).for_each(|site| drop(sites.apply(site, Command::ActivateFormat(format))));
         Self {
             sites,

@@ -11,6 +11,7 @@ use crate::federation::{RecordKey, Value};
 use crate::graph::memory::{Evidence, Memory};
 use crate::graph::transcript::Turn;
 use crate::query::erased::Erased;
+use crate::query::ownership::Act;
 use crate::state::tables::typed::TenantRows;
 use crate::state::tables::{Row, TenantKey};
 
@@ -24,7 +25,9 @@ impl Records<'_, '_> {
         };
         let rows = self.tx.rows();
         let memory = rows.resolved(of);
-        let is_deleted = memory.is_none() && rows.tombstone(of).is_some() && !rows.awaits_wording(of);
+        // That of a pin quotes the erased wording, so it does not wait for the memory's return.
+        let waits = || rows.awaits_wording(of) && id.act() != Some(Act::Annotation);
+        let is_deleted = memory.is_none() && rows.tombstone(of).is_some() && !waits();
         if is_deleted || Erased::by(rows).evidence(&evidence) {
             return self.delete(record.key);
         }

@@ -51,7 +51,8 @@ impl Records<'_, '_> {
     }
 
     fn reach_of(&self, record: &Record) -> Reach {
-        if matches!(record.key, RecordKey::Memory(id) if self.tx.rows().awaits_wording(id)) {
+        let rows = self.tx.rows();
+        if matches!(record.key, RecordKey::Memory(id) if rows.awaits_wording(rows.follow(id))) {
             return Reach::LOCAL;
         }
         if let Some(reach) = self.inherited_reach(record) {

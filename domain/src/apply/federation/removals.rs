@@ -7,7 +7,7 @@ use crate::apply::{delete, removal};
 use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, MemoryId};
 use crate::base::time::Millis;
-use crate::federation::{FederationKey, Record, RecordKey, Sharing, Value};
+use crate::federation::{FederationKey, Record, RecordKey, Revision, Sharing, Value};
 use crate::governance::erasure::record::{ErasureRecord, SelectorKind};
 use crate::graph::memory::{Evidence, Memory};
 use crate::graph::removal::{HiddenPassages, RemovalCause};
@@ -122,6 +122,13 @@ impl Records<'_, '_> {
     /// Whether an item that a peer brings back may have something that an erasure by name meant here.
     pub(super) fn returns_erased(&self, id: ErasedId, record: &Record) -> bool {
         let rows = self.tx.rows();
+        let has_dropped_wording = |head: &Revision| {
+            matches!(&head.value, Value::Memory(memory) if rows.awaits_wording(memory.id)
+                && rows.is_erased(ErasedId::of_dropped_wording(memory.id, &memory.content)))
+        };
+        if record.heads.iter().any(has_dropped_wording) {
+            return true;
+        }
         let removal = rows.removal(id).filter(|removal| removal.cause.uses_trash());
         let Some((removal, names)) =
             removal.and_then(|removal| Some((removal.clone(), ErasedNames::of(rows, removal.at)?)))

@@ -5,6 +5,7 @@ use crate::apply::clear::mark;
 use crate::apply::transaction::Transaction;
 use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, MemoryId};
+use crate::base::kind::Confidence;
 use crate::federation::{RecordKey, site_of};
 use crate::graph::memory::{Evidence, Memory};
 use crate::graph::removal::{Removal, RemovalCause, RemovalKey};
@@ -100,12 +101,29 @@ pub(in crate::apply) fn drop_unclean(tx: &mut Transaction<'_>, memory: &Memory) 
     for version in memory.version.saturating_sub(Memory::VERSIONS_KEPT_MAX)..=memory.version {
         mark(tx, ErasedId::of_edited_version(memory.id, version));
     }
-    if let Some(live) = tx.rows().memory(memory.id) {
-        let cause = tx.removing.cause.replace(RemovalCause::Evicted);
-        crate::apply::delete::erase(tx, &live);
-        tx.removing.cause = cause;
+    if tx.rows().memory(memory.id).is_none() {
+        return purge_with_dependents(tx, memory.id.into());
     }
-    purge_with_dependents(tx, memory.id.into());
+    mark(tx, ErasedId::of_dropped_wording(memory.id, &memory.content));
+    // No peer can send back a link that is not shared, so it waits in the trash.
+    let cause = tx.removing.cause.replace(RemovalCause::Cleared);
+    for link in tx.rows().links_at(memory.id, usize::MAX) {
+        if link.confidence == Confidence::Explicit
+            && tx
+                .rows()
+                .record(RecordKey::link(link.source, link.relationship, link.target))
+                .is_none()
+            && link.resolution.is_none()
+        {
+            super::link(tx, &link, true);
+            tx.cut_link(&link);
+        }
+    }
+    tx.removing.cause = Some(RemovalCause::Evicted);
+    if let Some(live) = tx.rows().memory(memory.id) {
+        crate::apply::delete::erase(tx, &live);
+    }
+    tx.removing.cause = cause;
 }
 
 pub(super) fn purge_with_dependents(tx: &mut Transaction<'_>, id: ErasedId) {

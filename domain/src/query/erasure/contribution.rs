@@ -186,7 +186,13 @@ impl Split<'_> {
             .map_or((&memory.content, memory.updated_at), |first| {
                 (&first.content, first.recorded_at)
             });
-        self.is_erased_text(content).filter(|_| since > memory.recorded_at)
+        // The evidence of an edit before format 5 looks like a statement here, but none that came later wrote the text.
+        let wrote = |source: &Source| {
+            source.quotes(content)
+                && (source.act == Act::Edit || stored_at(&source.evidence).max(source.evidence.observed_at) <= since)
+        };
+        self.is_erased_text(content)
+            .filter(|_| since > memory.recorded_at && self.sources.all.iter().any(wrote))
     }
 
     fn starts_with_erased_edit(&self) -> bool {
@@ -319,6 +325,14 @@ impl Split<'_> {
                 {
                     (clean.content, needs_review) = (self.wording(source, &after.content), true);
                 }
+            }
+            // Nor does a peer's restore make an earlier text that site's, whatever else has changed.
+            if version.reason == ChangeReason::Import
+                && restored.is_none()
+                && before.content != after.content
+                && let Some((_, state)) = earlier.iter().find(|((_, content, _), _)| **content == after.content)
+            {
+                clean.content.clone_from(&state.content);
             }
             // The erased author's site may have rolled back to her wording, whose evidence it had not sent.
             let is_from_her_site = self.erased.is_origin
@@ -497,8 +511,8 @@ pub(crate) fn has_only_wording_of(rows: TenantRows<'_>, id: MemoryId, erased: &E
     };
     sources.all.push(Source {
         number: u32::MAX,
+        act: erased.id.act().unwrap_or(Act::Statement),
         ..Source::edit(erased.clone())
     });
-    erased.id.act() != Some(Act::Annotation)
-        && without(rows, &sources, &Contribution::new(edits, vec![erased.id], false)).lacks_wording
+    without(rows, &sources, &Contribution::new(edits, vec![erased.id], false)).lacks_wording
 }

@@ -128,8 +128,10 @@ impl Run {
             let rows = self.sites.rows(site);
             let review = leader::review(rows, Selector::Author(&principal(author, site))).into_iter();
             let is_bare_note = |id: MemoryId| {
-                let is_bare =
-                    |rows: TenantRows<'_>| Some(is_curated(&rows.memory(id)?) && rows.evidence(id, 1).is_empty());
+                let is_bare = |rows: TenantRows<'_>| {
+                    let has_quotation = rows.evidence(id, usize::MAX).iter().any(|(_, one)| one.turn.is_some());
+                    Some(is_curated(&rows.memory(id)?) && !has_quotation)
+                };
                 is_bare(rows).or_else(|| rows.in_trash(is_bare)) == Some(true)
             };
             for id in review.filter(|id| !self.sites.world.memories.contains(id) || is_bare_note(*id)) {
@@ -207,7 +209,9 @@ impl Run {
         };
         for memory in memories(&self.sites.models[site]) {
             assert!(
-                site_of(&memory.author).is_none() || due.iter().any(|one| one.id == memory.id) || is_own_edit(&memory),
+                site_of(&memory.author) != Some(&peer)
+                    || due.iter().any(|one| one.id == memory.id)
+                    || is_own_edit(&memory),
                 "not evicted: {memory:?}"
             );
         }

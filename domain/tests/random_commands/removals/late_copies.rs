@@ -1,12 +1,16 @@
 //! Erasures where one site got a memory only after its edit, and so has less of its history than the other.
 
-use waggle_domain::base::id::Principal;
+use waggle_domain::base::id::{LinkId, Principal};
+use waggle_domain::base::kind::Relationship;
+use waggle_domain::base::time::Millis;
 use waggle_domain::governance::erasure::Step;
 use waggle_domain::query::erasure::select::Selector;
+use waggle_domain::state::command::{Command, StoreLink};
+use waggle_domain::state::tables::{Key, Row, Tables, TenantKey};
 
 use super::Op::*;
 use super::histories::start;
-use super::{Op, Run, leader, memories};
+use super::{Op, Run, leader, memories, tenant};
 
 fn play(run: &mut Run, history: &[(Op, usize, u8)]) {
     for (op, site, n) in history {
@@ -142,5 +146,90 @@ fn the_edit_that_a_late_site_began_with_outlives_the_first_author() {
         ],
     );
     assert_eq!([contents(&run, 0), contents(&run, 1)], [["word2end"], ["word2end"]]);
+    run.finish().unwrap();
+}
+
+#[test]
+fn neither_a_peers_restore_nor_its_pin_brings_the_erased_edit_back() {
+    let mut run = erased_at_the_late_site();
+    run.settle();
+    let (id, step) = (
+        memories(&run.sites.models[0])[0].id,
+        super::Step::Update {
+            which: 1,
+            text: 1,
+            value: 0,
+        },
+    );
+    let Some(Command::UpdateMemory(mut pin)) = run.sites.world.command(&step) else {
+        unreachable!()
+    };
+    (pin.id, pin.content, pin.statement, pin.tags) = (id, None, None, Some(vec!["pinned".to_owned()]));
+    run.sites.author = Principal("key:0".to_owned());
+    run.sites.apply(0, Command::UpdateMemory(pin));
+    assert_eq!(memories(&run.sites.models[0])[0].tags, ["pinned"]);
+    for op in [Settle, Delete, Settle, Untrash, Settle] {
+        play(&mut run, &[(op, 0, 0)]);
+        assert!(!has_text(&run, 1, "word2end"), "after {op:?}");
+    }
+    assert_eq!(contents(&run, 0), ["word2end"]);
+    erase_at(&mut run, 0, "key:1");
+    run.settle();
+    assert_eq!([contents(&run, 0), contents(&run, 1)], [["word1end"], ["word1end"]]);
+}
+
+#[test]
+fn a_link_that_no_peer_has_returns_with_the_memory() {
+    let mut run = Run::sharing("p0", super::Fault::None, [true, true]);
+    play(&mut run, &[(Store, 0, 0), (Edit, 0, 6), (Settle, 0, 0)]);
+    let (target, id) = (memories(&run.sites.models[1])[0].id, LinkId::from_bytes([9; 16]));
+    run.act_as(Store, 1, 0);
+    let source = run.store(1, 1, false);
+    let link = StoreLink {
+        tenant: tenant(),
+        id,
+        source,
+        target,
+        relationship: Relationship::DependsOn,
+        weight_thousandths: 500,
+    };
+    run.sites.apply(1, Command::StoreLink(link));
+    erase_at(&mut run, 1, "site:s0/key:1");
+    play(&mut run, &[(Pull, 0, 0)]);
+    assert!(run.sites.rows(1).memory(target).is_none());
+    erase_at(&mut run, 0, "key:1");
+    play(&mut run, &[(Settle, 1, 0)]);
+    assert!(run.sites.rows(1).link(id).is_some());
+}
+
+#[test]
+fn an_imported_memory_without_evidence_outlives_somebody_who_repeated_its_words() {
+    let mut run = start([true, true]);
+    play(&mut run, &[(Store, 0, 0)]);
+    // As the import of an edited memory leaves it, with neither evidence nor versions.
+    let mut memory = memories(&run.sites.models[0]).remove(0);
+    (memory.evidence_count, memory.updated_at) = (0, Millis(memory.recorded_at.0 + 1));
+    let key = |key| Key::Tenant(tenant(), key);
+    run.sites.models[0].delete(key(TenantKey::Evidence(memory.id, 1)));
+    run.sites.models[0].put(key(TenantKey::Memory(memory.id)), Row::Memory(Box::new(memory.clone())));
+    run.act_as(Store, 0, 6);
+    let mut again = run.statement(0, false);
+    let new = &mut again.memories[0];
+    (new.content, new.evidence.text, new.statement) = (memory.content.clone(), memory.content, memory.statement);
+    run.sites.apply(0, Command::Remember(again));
+    assert_eq!(memories(&run.sites.models[0])[0].evidence_count, 1);
+    erase_at(&mut run, 0, "key:1");
+    assert_eq!(contents(&run, 0), ["word1end"]);
+}
+
+#[test]
+fn a_note_that_a_peer_restores_over_an_edit_is_still_its_speakers() {
+    let mut run = start([true, true]);
+    play(
+        &mut run,
+        &[(Curate, 0, 6), (Settle, 0, 0), (Repeat, 1, 0), (Edit, 0, 0)],
+    );
+    play(&mut run, &[(Delete, 1, 0), (Untrash, 1, 0), (EraseAuthor, 0, 1)]);
+    assert!(!has_text(&run, 0, "word1end"));
     run.finish().unwrap();
 }
