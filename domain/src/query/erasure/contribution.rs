@@ -1,15 +1,17 @@
 //! A memory as it would be without what an author or a session gave to it. Only who wrote a text decides, never its words.
 //! Apply uses this, so a change needs a new format.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod split;
 
-use super::records::stored_at;
-use crate::base::id::{ErasedId, EvidenceId, MemoryId, Principal};
+use std::collections::BTreeSet;
+
+use split::Split;
+
+use crate::base::id::{EvidenceId, MemoryId, Principal};
 use crate::base::time::Millis;
-use crate::federation::site_of;
 use crate::governance::erasure::{Contribution, ErasedEdits};
 use crate::graph::memory::{Alias, ChangeReason, Evidence, Memory, Version};
-use crate::query::ownership::{Act, Source, Sources};
+use crate::query::ownership::{Act, Source, Sources, conflict_copy};
 use crate::state::curation::{DEMOTED, FROM_OUTPUT, MODEL_WORDED, NOTE, PINNED, TAG, TRAP};
 use crate::state::tables::typed::TenantRows;
 
@@ -127,266 +129,13 @@ pub(super) fn is_own_alias(sources: &Sources, alias: &Alias, is_author: &dyn Fn(
                 .is_some_and(|first| first.content == alias.text))
 }
 
-struct Split<'a> {
-    sources: &'a Sources,
-    erased: &'a Contribution,
-}
-
-impl Split<'_> {
-    fn goes(&self, source: &Source) -> bool {
-        self.erased.evidence.contains(&source.evidence.id)
-    }
-
-    fn support(&self) -> impl Iterator<Item = &Source> {
-        let all = self.sources.all.iter().filter(|source| !self.goes(source));
-        all.clone()
-            .filter(|source| source.supports())
-            .chain(all.filter(|source| source.may_return()))
-    }
-
-    /// The statement that an author merged in at a time. Neither versions nor aliases name their session.
-    fn statement(&self, author: &Principal, at: Millis) -> Option<&Source> {
-        let theirs = self
-            .sources
-            .all
-            .iter()
-            .filter(|source| source.act == Act::Statement && source.evidence.author == *author);
-        theirs.min_by_key(|source| {
-            (
-                source
-                    .evidence
-                    .observed_at
-                    .0
-                    .abs_diff(at.0)
-                    .min(stored_at(&source.evidence).0.abs_diff(at.0)),
-                source.is_withdrawn,
-            )
-        })
-    }
-
-    /// What the evidence says of a text, if it agrees. It outranks the versions, which record a peer's edit under the site, and
-    /// have gaps where a memory came back from a peer.
-    fn is_erased_text(&self, content: &str) -> Option<bool> {
-        let writers = self
-            .sources
-            .all
-            .iter()
-            .filter(|source| source.act != Act::Annotation && source.quotes(content));
-        let verdicts: BTreeSet<bool> = writers.map(|source| self.goes(source)).collect();
-        verdicts.first().copied().filter(|_| verdicts.len() == 1)
-    }
-
-    /// If the oldest text that this site has is already an edit, whether that is erased.
-    fn is_first_edit_erased(&self) -> Option<bool> {
-        let memory = &self.sources.memory;
-        let (content, since) = self
-            .sources
-            .versions
-            .first()
-            .map_or((&memory.content, memory.updated_at), |first| {
-                (&first.content, first.recorded_at)
-            });
-        // The evidence of an edit before format 5 looks like a statement here, but none that came later wrote the text.
-        let wrote = |source: &Source| {
-            source.quotes(content)
-                && (source.act == Act::Edit || stored_at(&source.evidence).max(source.evidence.observed_at) <= since)
-        };
-        self.is_erased_text(content)
-            .filter(|_| since > memory.recorded_at && self.sources.all.iter().any(wrote))
-    }
-
-    fn starts_with_erased_edit(&self) -> bool {
-        self.is_first_edit_erased() == Some(true)
-    }
-
-    fn is_erased_change(&self, version: &Version, after: &Fields) -> bool {
-        is_own_change(self.sources, version, &|author| {
-            self.erased.edits.authors.contains(author)
-        }) || self.takes_in_erased(version)
-            || match version.reason {
-                ChangeReason::Merge => self
-                    .statement(&version.replaced_by, version.replaced_at)
-                    .is_some_and(|source| self.goes(source)),
-                ChangeReason::Import => {
-                    version.content != after.content && self.is_erased_text(&after.content) == Some(true)
-                }
-                _ => false,
-            }
-    }
-
-    fn is_earlier_content(&self, alias: &Alias) -> bool {
-        self.sources
-            .versions
-            .iter()
-            .any(|version| version.content == alias.text)
-    }
-
-    /// Whether somebody who stays merged an erased memory into this one by hand.
-    fn takes_in_erased(&self, version: &Version) -> bool {
-        let came_with_it =
-            |alias: &&Alias| alias.added_at == version.replaced_at && alias.author != version.replaced_by;
-        version.reason == ChangeReason::Merge
-            && self
-                .sources
-                .memory
-                .aliases
-                .iter()
-                .filter(came_with_it)
-                .any(|alias| self.is_erased_alias(alias))
-    }
-
-    fn is_erased_alias(&self, alias: &Alias) -> bool {
-        is_own_alias(self.sources, alias, &|author| {
-            self.erased.edits.authors.contains(author)
-        }) || (!self.is_earlier_content(alias)
-            && self
-                .statement(&alias.author, alias.added_at)
-                .is_some_and(|source| self.goes(source)))
-    }
-
-    /// The words in which somebody who stays repeated `content`.
-    fn wording(&self, source: &Source, content: &str) -> String {
-        let is_its = |alias: &&Alias| {
-            !self.is_earlier_content(alias)
-                && self
-                    .statement(&alias.author, alias.added_at)
-                    .is_some_and(|its| its.evidence.id == source.evidence.id)
-        };
-        let is_whole = (source.evidence.turn.is_none() || self.starts_with_erased_edit())
-            && source.evidence.text.len() + 4 <= Evidence::TEXT_BYTES_MAX;
-        match self.sources.memory.aliases.iter().find(is_its) {
-            _ if source.quotes(content) => content.to_owned(),
-            Some(alias) => alias.text.clone(),
-            None if is_whole && !source.evidence.text.trim().is_empty() => source.evidence.text.clone(),
-            None => content.to_owned(),
-        }
-    }
-
-    /// Replays the changes of those who stay. Returns a state for each of `states`, and whether a review is needed.
-    fn replay(&self, states: &[Fields], is_erased: &[bool]) -> (Vec<Fields>, bool) {
-        let Some((first, later)) = states.split_first() else {
-            return (Vec::new(), false);
-        };
-        let (mut clean, mut needs_review) = (first.clone(), self.erased.is_origin);
-        if self.erased.is_origin {
-            clean.label.clear();
-            // A conflict copy begins with the words of an edit, and so does a memory that came here after one.
-            if self.sources.lost_edit().is_none_or(|edit| self.goes(edit)) && self.is_first_edit_erased() != Some(false)
-            {
-                clean.content.clear();
-            }
-            clean.tags.retain(|tag| NEUTRAL_TAGS.contains(&tag.as_str()));
-        }
-        if self.starts_with_erased_edit() {
-            clean.content.clear();
-        }
-        let (mut all, mut earlier) = (vec![clean.clone()], BTreeMap::new());
-        for ((version, is_erased), (before, after)) in self
-            .sources
-            .versions
-            .iter()
-            .zip(is_erased)
-            .zip(states.iter().zip(later))
-        {
-            earlier.insert((&before.label, &before.content, &before.tags), clean.clone());
-            if before.validity != after.validity && !(*is_erased && version.reason == ChangeReason::Update) {
-                clean.validity = after.validity;
-            }
-            let restored = earlier
-                .get(&(&after.label, &after.content, &after.tags))
-                .filter(|_| version.reason == ChangeReason::Import);
-            let content_before = clean.content.clone();
-            if let Some(restored) = restored {
-                // A rollback does not make the text that it brings back the operator's.
-                clean = Fields {
-                    validity: clean.validity,
-                    ..restored.clone()
-                };
-            } else if !is_erased {
-                let follows_erased = clean.content != before.content || clean.label != before.label;
-                for (kept, before, after) in [
-                    (&mut clean.label, &before.label, &after.label),
-                    (&mut clean.content, &before.content, &after.content),
-                ] {
-                    if before != after {
-                        kept.clone_from(after);
-                        needs_review |= follows_erased;
-                    }
-                }
-                clean.tags = &(&clean.tags - &(&before.tags - &after.tags)) | &(&after.tags - &before.tags);
-                let is_unclaimed =
-                    clean.content != after.content && !self.is_merged_wording(&clean.content, version.replaced_at);
-                if version.reason == ChangeReason::Merge
-                    && is_unclaimed
-                    && let Some(source) = self
-                        .statement(&version.replaced_by, version.replaced_at)
-                        .filter(|source| source.supports())
-                    && stored_at(&source.evidence).max(source.evidence.observed_at) >= version.recorded_at
-                {
-                    (clean.content, needs_review) = (self.wording(source, &after.content), true);
-                }
-            }
-            // Nor does a peer's restore make an earlier text that site's, whatever else has changed.
-            if version.reason == ChangeReason::Import
-                && restored.is_none()
-                && before.content != after.content
-                && let Some((_, state)) = earlier.iter().find(|((_, content, _), _)| **content == after.content)
-            {
-                clean.content.clone_from(&state.content);
-            }
-            // The erased author's site may have rolled back to her wording, whose evidence it had not sent.
-            let is_from_her_site = self.erased.is_origin
-                && site_of(&version.replaced_by).is_some_and(|site| site_of(&self.sources.memory.author) == Some(site));
-            let is_unsupported = || !self.support().any(|source| source.quotes(&after.content));
-            match self
-                .is_erased_text(&after.content)
-                .or_else(|| (is_from_her_site && is_unsupported()).then_some(true))
-                .filter(|_| restored.is_none() && before.content != after.content)
-            {
-                Some(true) => clean.content = content_before,
-                Some(false) => clean.content.clone_from(&after.content),
-                None => {}
-            }
-            all.push(clean.clone());
-        }
-        (all, needs_review)
-    }
-
-    /// Whether a text was merged into the present content before this time, so that it already stands for it.
-    fn is_merged_wording(&self, text: &str, before: Millis) -> bool {
-        self.sources
-            .memory
-            .aliases
-            .iter()
-            .any(|alias| alias.text == text && alias.exact.is_some() && alias.added_at < before)
-    }
-
-    /// Whether an erased change last set the metadata. Versions do not keep it, so that may be unknown.
-    fn is_metadata_erased(&self, rows: TenantRows<'_>, is_erased: &[bool]) -> Option<bool> {
-        let (mut verdict, mut has_any) = (Some(self.erased.is_origin), self.erased.is_origin);
-        for (version, is_erased) in self.sources.versions.iter().zip(is_erased) {
-            let [is_set, is_kept] = [ErasedId::of_replaced_metadata, ErasedId::of_kept_metadata]
-                .map(|of| rows.is_erased(of(self.sources.memory.id, version.version)));
-            let may_set = !is_kept && is_own_change(self.sources, version, &|author| author.0 != NOBODY);
-            match version.reason {
-                _ if is_set || version.note == Version::ADDED_METADATA => {
-                    (verdict, has_any) = (Some(*is_erased), has_any || *is_erased)
-                }
-                // A rollback may have brought back that of any earlier change.
-                ChangeReason::Import if may_set && has_any => verdict = verdict.filter(|is_erased| *is_erased),
-                ChangeReason::Update | ChangeReason::Import if may_set => {
-                    verdict = verdict.filter(|known| known == is_erased)
-                }
-                _ => {}
-            }
-        }
-        verdict
-    }
-}
-
 pub(crate) fn without(rows: TenantRows<'_>, sources: &Sources, erased: &Contribution) -> Remainder {
     let (split, mut memory, mut versions) = (
-        Split { sources, erased },
+        Split {
+            sources,
+            erased,
+            has_unknown_writer: conflict_copy::has_unknown_writer(rows, sources),
+        },
         sources.memory.clone(),
         sources.versions.clone(),
     );

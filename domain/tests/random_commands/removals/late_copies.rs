@@ -233,3 +233,54 @@ fn a_note_that_a_peer_restores_over_an_edit_is_still_its_speakers() {
     assert!(!has_text(&run, 0, "word1end"));
     run.finish().unwrap();
 }
+
+#[test]
+fn an_edit_that_a_rollback_undid_leaves_the_peers_history_with_its_author() {
+    let late = [
+        (Store, 0, 0),
+        (Backup, 0, 0),
+        (Edit, 0, 6),
+        (Pull, 1, 0),
+        (Delete, 0, 0),
+        (Restore, 0, 0),
+    ];
+    let early = [
+        (Store, 0, 0),
+        (Settle, 0, 0),
+        (Backup, 0, 0),
+        (Edit, 0, 6),
+        (Settle, 0, 0),
+        (Restore, 0, 0),
+    ];
+    for (history, erases_at_peer_first) in [(late, false), (late, true), (early, false), (early, true)] {
+        let mut run = start([false, false]);
+        run.erases_at_peer_first = erases_at_peer_first;
+        play(&mut run, &history);
+        play(&mut run, &[(EraseAuthor, 0, 1)]);
+        assert_eq!([contents(&run, 0), contents(&run, 1)], [["word1end"], ["word1end"]]);
+        assert!(!has_text(&run, 1, "word2end"));
+        run.finish().unwrap();
+    }
+}
+
+#[test]
+fn a_deleted_copy_whose_writer_is_unknown_keeps_its_wording() {
+    let mut run = start([false, true]);
+    play(
+        &mut run,
+        &[
+            (Store, 1, 0),
+            (Pull, 0, 0),
+            (Edit, 0, 0),
+            (Edit, 1, 0),
+            (Settle, 0, 0),
+            (Delete, 1, 0),
+        ],
+    );
+    play(
+        &mut run,
+        &[(Repeat, 0, 7), (Settle, 0, 0), (Clear, 0, 0), (EraseAuthor, 0, 2)],
+    );
+    assert!(has_text(&run, 1, "word2end"));
+    run.finish().unwrap();
+}
