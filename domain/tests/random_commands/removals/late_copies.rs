@@ -14,7 +14,7 @@ use super::{Op, Run, leader, memories, tenant};
 
 fn play(run: &mut Run, history: &[(Op, usize, u8)]) {
     for (op, site, n) in history {
-        run.step(*op, *site, *n).unwrap();
+        run.step(*op, *site, *n).expect("the model holds");
     }
 }
 
