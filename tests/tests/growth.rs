@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use serde_json::{Value, json};
 use waggle_domain::base::id::TenantId;
 use waggle_domain::cluster::meta::Slot;
@@ -10,6 +10,26 @@ use waggle_tests::busy::{Writers, nothing_is_lost};
 use waggle_tests::cluster::Cluster;
 use waggle_tests::mcp::Client;
 use waggle_tests::workspace;
+
+/// How long all moves may stand still. Their total time depends on the machine and on the other tests.
+const STALL_MAX: Duration = Duration::from_secs(90);
+
+/// Returns the slots' states once they have stopped changing.
+async fn stall(cluster: &Cluster) -> String {
+    let (mut last, mut since) = (String::new(), Instant::now());
+    while since.elapsed() < STALL_MAX {
+        tokio::time::sleep(Duration::from_secs(5)).await;
+        let Ok(listed) = cluster.admin("/api/admin/moves").await else {
+            continue;
+        };
+        let moves = listed["moves"].as_array().into_iter().flatten();
+        let states = Vec::from_iter(moves.map(|it| format!("{} {}", it["slot"], it["state"]))).join(", ");
+        if states != last {
+            (last, since) = (states, Instant::now());
+        }
+    }
+    last
+}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_shard_is_replicated_and_takes_slots_while_clients_write() -> Result<()> {
@@ -32,7 +52,10 @@ async fn a_new_shard_is_replicated_and_takes_slots_while_clients_write() -> Resu
     );
 
     let mut apply = waggle("cluster apply --shards 33")?;
-    let grown = tokio::time::timeout(Duration::from_secs(240), apply.output()).await??;
+    let grown = tokio::select! {
+        grown = apply.output() => grown?,
+        stalled = stall(&cluster) => bail!("no move advances: {stalled}"),
+    };
     ensure!(grown.status.success(), "{grown:?}");
     let plan = waggle("cluster plan --shards 33")?.output().await?;
     let plan: Value = serde_json::from_slice(&plan.stdout)?;
