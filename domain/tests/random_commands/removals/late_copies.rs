@@ -252,7 +252,18 @@ fn an_edit_that_a_rollback_undid_leaves_the_peers_history_with_its_author() {
         (Settle, 0, 0),
         (Restore, 0, 0),
     ];
-    for (history, erases_at_peer_first) in [(late, false), (late, true), (early, false), (early, true)] {
+    let live = [
+        (Store, 0, 0),
+        (Backup, 0, 0),
+        (Edit, 0, 6),
+        (Settle, 0, 0),
+        (Restore, 0, 0),
+        (Settle, 0, 0),
+    ];
+    for (history, erases_at_peer_first) in [late, early, live]
+        .into_iter()
+        .flat_map(|one| [(one, false), (one, true)])
+    {
         let mut run = start([false, false]);
         run.erases_at_peer_first = erases_at_peer_first;
         play(&mut run, &history);

@@ -97,16 +97,18 @@ impl Split<'_> {
         edit.evidence.text.is_empty() && !self.sources.all.iter().any(|source| source.quotes(content))
     }
 
-    /// Whether the last edit that a peer made while a version was current here is erased, and brought `content`.
+    /// Whether the last edit that a peer made while a version was current here is erased, and brought `content`. Times from two
+    /// sites prove too little to take the present text.
     fn imports_erased_edit(&self, version: &Version, content: &str) -> bool {
         let site = site_of(&version.replaced_by);
         let theirs = self.edits().filter(|edit| {
             site.is_some()
                 && site_of(&edit.evidence.author) == site
-                && (version.recorded_at..=version.replaced_at).contains(&edit.evidence.observed_at)
+                && (version.recorded_at.plus(1)..=version.replaced_at).contains(&edit.evidence.observed_at)
         });
         theirs
             .max_by_key(|edit| edit.evidence.observed_at)
+            .filter(|_| content != self.sources.memory.content)
             .is_some_and(|edit| self.goes(edit) && self.is_known_by_time(edit, content))
     }
 
