@@ -13,4 +13,5 @@ pub(crate) mod request;
 pub(crate) mod rest;
 pub(crate) mod sign_in;
 pub(crate) mod studio;
+mod unread_body;
 pub(crate) mod welcome;

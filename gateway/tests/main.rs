@@ -11,4 +11,5 @@ mod rest_routes;
 mod support;
 mod tools;
 mod transfers;
+mod unread_bodies;
 mod walks;

@@ -109,7 +109,7 @@ impl Endpoint {
         let bytes = match body::read(&parts.headers, body, self.app.limits.body_bytes_max()).await {
             Ok(bytes) => bytes,
             Err(fault) => {
-                // What is left of the body is not read: the connection cannot be used again.
+                // The rest of the body may be too long to discard, so the client must not count on the connection.
                 let mut response = refuse(&fault, INVALID_REQUEST);
                 response
                     .headers_mut()

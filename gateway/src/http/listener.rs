@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::body::Body;
+use futures::FutureExt;
 use futures::future::BoxFuture;
 use http::header::CONNECTION;
 use http::{HeaderValue, Request, Response, Version};
@@ -18,12 +19,13 @@ use hyper_util::server::conn::auto::Builder;
 use hyper_util::service::TowerToHyperService;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, mpsc};
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use waggle_config::limits::CONNECTIONS_MAX;
 
+use super::unread_body::{self, Tracked};
 use crate::options::Listen;
 
 /// A client that says nothing is dropped after this time.
@@ -151,7 +153,11 @@ impl Connection {
             .max_concurrent_streams(128)
             .keep_alive_interval(Duration::from_secs(20));
         let End { leaving, stop, .. } = self.end;
+        // HTTP/1 has one request at a time, and the next may begin just before the discarding ends.
+        let (unread, to_discard) = mpsc::channel(2);
+        let mut discarding = std::pin::pin!(unread_body::discard(to_discard).fuse());
         let service = Served {
+            unread,
             peer: self.peer,
             router: TowerToHyperService::new(self.router),
             leaving: leaving.clone(),
@@ -176,6 +182,7 @@ impl Connection {
                     }
                     return;
                 }
+                () = discarding.as_mut() => {}
                 () = first_request.as_mut(), if is_waiting => {
                     is_waiting = false;
                     if !has_asked.load(Ordering::Relaxed) {
@@ -218,6 +225,7 @@ struct Served {
     has_asked: Arc<AtomicBool>,
     has_tls: bool,
     peer: SocketAddr,
+    unread: mpsc::Sender<Incoming>,
 }
 
 impl Service<Request<Incoming>> for Served {
@@ -236,6 +244,12 @@ impl Service<Request<Incoming>> for Served {
         let http2 = request.version() == Version::HTTP_2;
         self.speaks_http2.store(http2, Ordering::Relaxed);
         self.has_asked.store(true, Ordering::Relaxed);
+        // HTTP/2 ends a refused stream without its connection.
+        let request = if http2 {
+            request.map(Body::new)
+        } else {
+            Tracked::wrap(request, &self.unread).map(Body::new)
+        };
         let (answering, leaving) = (self.router.call(request), self.leaving.clone());
         Box::pin(async move {
             let mut response = answering.await?;

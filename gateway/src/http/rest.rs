@@ -165,7 +165,7 @@ impl Resource {
 
     fn refuse(&self, fault: &Fault, request_id: &str) -> Response<Body> {
         let mut response = rest_fault(fault, request_id);
-        // The rest of a refused upload is not read, so the connection cannot be reused.
+        // The rest of a refused upload may be too long to discard, so the client must not count on the connection.
         if self
             .routes
             .iter()
