@@ -137,6 +137,22 @@ fn a_bundle_has_its_sections_in_order_and_only_what_holds() {
 }
 
 #[test]
+fn a_bundle_of_turns_alone_does_not_say_that_nothing_is_remembered() {
+    let mut asked = Asked::of(&[]);
+    assert!(
+        asked
+            .markdown(&graph())
+            .contains("Nothing that holds now is remembered")
+    );
+    asked.turns = vec![turn(1, "").id];
+    let text = asked.markdown(&graph());
+    assert!(
+        text.contains("1 passage of earlier conversations") && !text.contains("Nothing that holds"),
+        "{text}"
+    );
+}
+
+#[test]
 fn words_that_support_something_stand_once() {
     let mut asked = Asked::of(&[1, 2, 3]);
     let text = asked.markdown(&graph());

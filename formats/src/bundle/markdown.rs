@@ -167,6 +167,13 @@ fn summary(view: &View<'_>, request: &BundleRequest<'_>) -> String {
     };
     let open = view.conflicts.iter().filter(|link| link.is_open_conflict()).count();
     let mut text = match view.nodes.len() {
+        0 if !view.replay.is_empty() => {
+            let count = view.replay.len();
+            format!(
+                "{count} {} of earlier conversations{of}.",
+                noun("passage", "passages", count)
+            )
+        }
         0 => format!("Nothing that holds now is remembered{of}."),
         count => format!(
             "{count} current {}{of}: {}. {} {}, {open} open {}.",
