@@ -12,7 +12,7 @@ use crate::graph::change::ChangeKind;
 use crate::graph::link::Link;
 use crate::graph::memory::{ChangeReason, Evidence, Memory, VectorDraft, Version};
 use crate::graph::removal::{Removal, RemovalCause, RemovalKey};
-use crate::query::erasure::contribution::{NOBODY, Remainder, without};
+use crate::query::erasure::contribution::{NOBODY, Remainder, without, without_peers_edit};
 use crate::query::ownership::conflict_copy::{self, DELETED_COPIES};
 use crate::query::ownership::{Act, Source, Sources};
 use crate::state::curation::TAG;
@@ -43,6 +43,8 @@ pub(super) fn erase(tx: &mut Transaction<'_>, erased: &Contribution) {
         .is_some_and(|edit| erased.evidence.contains(&edit.evidence.id))
     {
         forget_deleted_copy(tx, id);
+    } else {
+        note_peers_edit(tx, id);
     }
     let Remainder {
         memory: mut new,
@@ -165,7 +167,7 @@ pub(super) fn attribute_peers_edit(tx: &mut Transaction<'_>, id: MemoryId, erase
     else {
         return false;
     };
-    let (edit, mut after) = (Source::edit(erased), memory.content);
+    let (edit, mut after) = (Source::edit(erased), memory.content.clone());
     let is_repeated = |(_, one): (u32, Evidence)| Source::edit(one).quotes(&after);
     let is_current = edit.quotes(&after) && !tx.rows().evidence(id, usize::MAX).into_iter().any(is_repeated);
     let mut is_attributed = false;
@@ -178,7 +180,35 @@ pub(super) fn attribute_peers_edit(tx: &mut Transaction<'_>, id: MemoryId, erase
             is_attributed = true;
         }
     }
-    is_current && is_attributed
+    is_current && (is_attributed || add_missing_version(tx, &memory, &edit.evidence))
+}
+
+/// A memory may have come back from a restore or an import without its versions. The edit then gets one, with the earlier wording
+/// that the other evidence has. Returns whether that was needed and possible.
+fn add_missing_version(tx: &mut Transaction<'_>, memory: &Memory, edit: &Evidence) -> bool {
+    let versions = tx.rows().versions(memory.id, usize::MAX);
+    let number = versions
+        .last()
+        .map_or(memory.version, |oldest| oldest.version)
+        .saturating_sub(1);
+    let has_room = number > 0 && memory.version - number <= Memory::VERSIONS_KEPT_MAX;
+    if !has_room || site_of(&edit.author).is_some() || versions.iter().any(|one| one.content != memory.content) {
+        return false;
+    }
+    let Some(earlier) =
+        without_peers_edit(tx.rows(), memory.id, edit).filter(|left| left.memory.content != memory.content)
+    else {
+        return false;
+    };
+    let version = Version {
+        version: number,
+        recorded_at: memory.recorded_at,
+        replaced_at: edit.observed_at,
+        replaced_by: edit.author.clone(),
+        ..tx.version_of(&earlier.memory, ChangeReason::Update)
+    };
+    tx.put(TenantKey::Version(memory.id, number), Row::Version(Box::new(version)));
+    true
 }
 
 /// Before a memory is deleted, notes who wrote its conflict copies, or who wrote it if it is one, so that a later erasure still
@@ -206,6 +236,14 @@ pub(super) fn note_lost_edits(tx: &mut Transaction<'_>, memory: &Memory) {
             ..edit.evidence.clone()
         };
         note_former(tx, DELETED_COPIES, 0, &named_after_copy);
+    }
+}
+
+/// Before an erasure rewrites a conflict copy's record, notes which peer's edit it keeps, if only that record says so.
+pub(super) fn note_peers_edit(tx: &mut Transaction<'_>, id: MemoryId) {
+    let edit = Sources::read(tx.rows(), id).and_then(|copy| copy.lost_edit().cloned());
+    if let Some(edit) = edit.filter(|edit| edit.evidence.id.bytes() == id.bytes()) {
+        note_former(tx, id, 0, &edit.evidence);
     }
 }
 

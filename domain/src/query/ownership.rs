@@ -206,7 +206,12 @@ impl Sources {
 
     /// Whether it is a note, and no evidence is left that says whose words it was made from.
     pub(crate) fn has_unknown_speaker(&self) -> bool {
-        is_curated(&self.memory) && self.quotation().is_none()
+        let is_edit = || {
+            self.all
+                .iter()
+                .any(|source| source.act == Act::Edit && source.quotes(self.first_wording()))
+        };
+        (is_curated(&self.memory) || (self.is_peers_edited_note() && !is_edit())) && self.quotation().is_none()
     }
 
     /// Whether its words are still a model's, which nobody has edited or said themselves.

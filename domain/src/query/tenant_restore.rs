@@ -5,6 +5,7 @@ mod screen;
 
 use std::collections::BTreeSet;
 
+use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, EvidenceId, Item, LinkId, MemoryId, Principal, TurnId};
 use crate::base::scope::name_key;
 use crate::base::time::Millis;
@@ -14,6 +15,7 @@ use crate::graph::memory::{Evidence, Memory};
 use crate::graph::record::{MemoryRecord, Record};
 use crate::graph::removal::{Removal, RemovedKind};
 use crate::graph::transcript::{Session, Turn};
+use crate::query::ownership::Source;
 use crate::state::recovery::{Difference, RestorePage};
 use crate::state::tables::typed::TenantRows;
 use crate::state::tables::{Row, TenantKey};
@@ -268,12 +270,17 @@ fn overwrites(rows: TenantRows<'_>, record: &mut MemoryRecord, present: &Memory,
         .iter()
         .filter_map(|(_, one)| rows.evidence_lineage(one.id).last())
         .collect();
+    // A peer's wording stays, and only its evidence says who wrote it.
+    let keeps_wording = rows.format() >= FormatVersion::FIFTH && is_peers(rows, RecordKey::Memory(id));
+    let wrote_it = |one: &Evidence| {
+        keeps_wording && present.content != backup.content && Source::edit(one.clone()).quotes(&present.content)
+    };
     let mut loses_evidence = false;
     for (number, one) in evidence_of(rows, present)
         .into_iter()
         .filter(|(_, one)| !lacking.remove(&one.id))
     {
-        if keeps_later || is_from_peer(rows, &one.author) {
+        if keeps_later || is_from_peer(rows, &one.author) || wrote_it(&one) {
             record.evidence.push((number, one));
         } else {
             loses_evidence = true;

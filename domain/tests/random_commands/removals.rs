@@ -5,6 +5,7 @@ mod authors;
 mod histories;
 mod late_copies;
 mod leader;
+mod lost_history;
 mod restores;
 mod search;
 

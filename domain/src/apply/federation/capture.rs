@@ -4,12 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::records::{Projects, Records};
 use crate::apply::policy::check_count;
+use crate::base::format::FormatVersion;
 use crate::base::id::MemoryId;
 use crate::base::scope::Scope;
 use crate::federation::{Attributes, Record, RecordKey, Sharing, Validity, Value};
 use crate::graph::link::Link;
 use crate::graph::memory::{Evidence, Memory};
 use crate::graph::transcript::Turn;
+use crate::query::federation::wording;
 use crate::state::outcome::Rejection;
 use crate::state::tables::{Row, TenantKey};
 
@@ -137,11 +139,22 @@ impl Records<'_, '_> {
                 Value::Validity(Validity::of(&new)),
             );
         }
+        let is_earlier_wording = || {
+            old.aliases
+                .iter()
+                .any(|alias| wording::is_earlier(alias) && alias.text == new.content)
+        };
+        // The feed withheld its evidence while an edit had replaced it, and without that a peer cannot tell who wrote it.
+        let withheld = (self.tx.format >= FormatVersion::FIFTH && old.content != new.content && is_earlier_wording())
+            .then(|| self.evidence_of(&new));
         if !super::memories::same_text(&old, &new)
             || old.statement != new.statement
             || old.source_prompt != new.source_prompt
         {
             self.write(key, projects, Value::of_memory(new));
+        }
+        for (_, evidence) in withheld.into_iter().flatten().rev() {
+            self.repeat_if(RecordKey::Evidence(evidence.id), |record| !record.is_deleted());
         }
     }
 

@@ -149,6 +149,7 @@ impl Records<'_, '_> {
             };
             self.renewed.insert(id, renewal);
             if is_erasure {
+                crate::apply::contribution::note_peers_edit(self.tx, id);
                 crate::apply::clear::mark(self.tx, ErasedId::of_edited_generation(id, record.generation));
                 // An edit that was made here meanwhile stays, as in any conflict.
                 if let Some(mut own) = own.filter(|_| is_next) {

@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use super::records::{Projects, Records};
 use crate::apply::delete::{erase, remove_versions};
 use crate::apply::duplicates::united;
-use crate::apply::import::turns::enter;
+use crate::apply::import::turns::{enter, enter_session};
+use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, Item, MemoryId};
 use crate::base::scope::namespace_of;
 use crate::base::time::Stamp;
@@ -234,6 +235,10 @@ impl Records<'_, '_> {
         if new.label != old.label || new.content != old.content {
             new.text_version = old.version.saturating_add(1);
             self.tx.set_vector(Item::Memory(id), &vector);
+        }
+        if self.tx.format >= FormatVersion::FIFTH && new.scope.session_id != old.scope.session_id {
+            // It has passed to another session, whose evidence may not be shared.
+            enter_session(self.tx, &new.scope, new.recorded_at);
         }
         let is_reworded = new.statement != old.statement;
         self.tx.change_memory(&old, new, ChangeReason::Import);

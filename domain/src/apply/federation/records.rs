@@ -41,7 +41,7 @@ pub(super) struct Records<'t, 'a> {
     /// Live memories that a peer has replaced by a new generation, so that their versions go.
     pub(super) renewed: BTreeMap<MemoryId, super::generations::Renewal>,
     /// Live evidence that a peer has erased. The same batch may move its memory to the trash.
-    erased_evidence: Vec<(MemoryId, Evidence)>,
+    pub(super) erased_evidence: Vec<(MemoryId, Evidence)>,
 }
 
 impl<'t, 'a> Records<'t, 'a> {
@@ -77,9 +77,11 @@ impl<'t, 'a> Records<'t, 'a> {
     /// Projects what is left, and returns the hybrid clock.
     pub(super) fn finish(mut self) -> Stamp {
         self.project();
+        let annotated = self.awaiting_own_erasure();
         for (memory, evidence) in std::mem::take(&mut self.erased_evidence) {
             self.follow_erasure(memory, evidence);
         }
+        self.renewed.retain(|id, _| !annotated.contains(id));
         self.close_gaps();
         self.finish_renewals();
         if self.state != self.stored_state {
@@ -152,10 +154,14 @@ impl<'t, 'a> Records<'t, 'a> {
 
     /// Appends a tombstone to the feed once more.
     pub(super) fn send_again(&mut self, key: RecordKey) {
+        self.repeat_if(key, Record::is_deleted);
+    }
+
+    pub(super) fn repeat_if(&mut self, key: RecordKey, is_due: fn(&Record) -> bool) {
         let stored = self.tx.rows().sequenced_record(key);
-        if let Some((previous, tombstone)) = stored.filter(|(_, record)| record.is_deleted()) {
+        if let Some((previous, record)) = stored.filter(|(_, record)| is_due(record)) {
             let sequence = self.append_to_feed(key, Some(previous));
-            self.put(FederationKey::Record(key), FederationRow::Record(sequence, tombstone));
+            self.put(FederationKey::Record(key), FederationRow::Record(sequence, record));
         }
     }
 

@@ -1,21 +1,23 @@
 //! What a peer's removals mean here beyond its tombstones, and the eviction of a peer. From format 5.
 
+use std::collections::BTreeSet;
+
 use super::Cause;
+use super::generations::Renewal;
 use super::records::Records;
 use crate::apply::contribution::attribute_peers_edit;
 use crate::apply::{delete, removal};
 use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, MemoryId};
 use crate::base::time::Millis;
-use crate::federation::{FederationKey, Record, RecordKey, Revision, Sharing, Value};
+use crate::federation::{Record, RecordKey, Revision, Sharing, Value};
 use crate::governance::erasure::record::{ErasureRecord, SelectorKind};
-use crate::graph::memory::{Evidence, Memory};
+use crate::graph::memory::{Evidence, Memory, Version};
 use crate::graph::removal::{HiddenPassages, RemovalCause};
-use crate::query::erasure::contribution::has_only_wording_of;
+use crate::query::erasure::contribution::without_peers_edit;
 use crate::query::erasure::records::ErasedNames;
-use crate::query::ownership::{Sources, has_tag, is_evicted};
+use crate::query::ownership::{Act, Sources, has_tag, is_evicted};
 use crate::state::curation::TAG;
-use crate::state::federation_rows::FederationRow;
 
 impl Records<'_, '_> {
     /// A batch tells a peer of an erasure by text. Repeating the last record makes one, even if that erasure found nothing.
@@ -24,10 +26,8 @@ impl Records<'_, '_> {
         if self.tx.format >= FormatVersion::FIFTH
             && self.tx.removing.screens_undo.contains(&SelectorKind::Text)
             && let Some((_, key, _)) = rows.feed_entries(self.state.head.saturating_sub(1), 1).pop()
-            && let Some((previous, record)) = rows.sequenced_record(key)
         {
-            let sequence = self.append_to_feed(key, Some(previous));
-            self.put(FederationKey::Record(key), FederationRow::Record(sequence, record));
+            self.repeat_if(key, |_| true);
         }
     }
 
@@ -42,7 +42,7 @@ impl Records<'_, '_> {
         removal::drop_copy(self.tx, id, &erased);
         let rows = self.tx.rows();
         if !self.renewed.contains_key(&id)
-            && has_only_wording_of(rows, id, &erased)
+            && without_peers_edit(rows, id, &erased).is_some_and(|left| left.lacks_wording)
             && let Some(memory) = rows.memory(id)
         {
             removal::undo::before_erasure(self.tx);
@@ -54,6 +54,25 @@ impl Records<'_, '_> {
             // Only this site's versions can still undo the edit, so they outlive the peer's new generation.
             self.renewed.remove(&id);
         }
+    }
+
+    /// The memories whose label, tags or metadata were changed here by an author whom a peer has erased. Only this site's versions
+    /// say what that change was, so they outlive the peer's new generation, until the erasure runs here.
+    pub(super) fn awaiting_own_erasure(&self) -> BTreeSet<MemoryId> {
+        let is_annotation = |id: MemoryId, erased: &Evidence| {
+            // Otherwise it went only because it quotes somebody else's erased text.
+            let is_alone = |(of, other): &(MemoryId, Evidence)| *of != id || other.author == erased.author;
+            let is_its = |one: &Version| one.replaced_by == erased.author && one.replaced_at == erased.observed_at;
+            erased.id.act() == Some(Act::Annotation)
+                && matches!(self.renewed.get(&id), Some(Renewal::Edited(_)))
+                && self.erased_evidence.iter().all(is_alone)
+                && self.tx.rows().versions(id, usize::MAX).iter().any(is_its)
+        };
+        let annotations = self
+            .erased_evidence
+            .iter()
+            .filter(|(id, erased)| is_annotation(*id, erased));
+        annotations.map(|(id, _)| *id).collect()
     }
 
     /// A peer may hide what it could also delete.

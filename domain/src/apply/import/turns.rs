@@ -229,12 +229,16 @@ pub(in crate::apply) fn enter(tx: &mut Transaction<'_>, memory: &Memory) {
 
 /// Opens the session that a piece of evidence names, if it is not known here: whoever clears a session finds it by its row.
 pub(in crate::apply) fn enter_evidence(tx: &mut Transaction<'_>, memory: &Memory, evidence: &Evidence) {
-    if !evidence.scope.session_id.is_empty() {
-        let scope = Scope {
-            project: memory.scope.project.clone(),
-            ..evidence.scope.clone()
-        };
-        session_of(tx, &scope.project_key(), &scope, evidence.observed_at, "");
+    let scope = Scope {
+        project: memory.scope.project.clone(),
+        ..evidence.scope.clone()
+    };
+    enter_session(tx, &scope, evidence.observed_at);
+}
+
+pub(in crate::apply) fn enter_session(tx: &mut Transaction<'_>, scope: &Scope, at: Millis) {
+    if !scope.session_id.is_empty() {
+        session_of(tx, &scope.project_key(), scope, at, "");
     }
 }
 

@@ -17,10 +17,17 @@ use crate::state::tables::{Row, TenantKey};
 
 /// Ends an item's time in the trash.
 pub(in crate::apply) fn purge(tx: &mut Transaction<'_>, id: ErasedId) {
-    if let Some(key @ TenantKey::Evidence(memory, number)) = tx.rows().trash_entry(id).map(|entry| entry.key)
-        && let Some(Row::Evidence(evidence)) = tx.rows().trashed(&key)
-    {
-        crate::apply::contribution::note_former(tx, memory, number, &evidence);
+    let key = tx.rows().trash_entry(id).map(|entry| entry.key);
+    let key = key.filter(|key| matches!(key, TenantKey::Evidence(..) | TenantKey::Turn(_)));
+    match (&key, key.as_ref().and_then(|key| tx.rows().trashed(key))) {
+        (Some(TenantKey::Evidence(memory, number)), Some(Row::Evidence(evidence))) => {
+            crate::apply::contribution::note_former(tx, *memory, *number, &evidence);
+        }
+        // Without the turn, no erasure could tell whose words the title quotes.
+        (_, Some(Row::Turn(turn))) if tx.format >= FormatVersion::FIFTH => {
+            erase_title(tx, &turn.scope.project_key(), &turn.scope.session_id);
+        }
+        _ => {}
     }
     if drop_entry(tx, id).is_some()
         && let Some(mut removal) = tx.rows().removal(id)
@@ -152,7 +159,9 @@ pub(in crate::apply) fn evict(tx: &mut Transaction<'_>, id: ErasedId) {
 /// Removes the title of a session in the trash.
 pub(in crate::apply) fn erase_title(tx: &mut Transaction<'_>, project: &str, name: &str) {
     let key = TenantKey::Session(project.to_owned(), name.to_owned());
-    if let Some(Row::Session(session)) = tx.rows().trashed(&key) {
+    if let Some(Row::Session(session)) = tx.rows().trashed(&key)
+        && !session.title.is_empty()
+    {
         put_trashed(
             tx,
             key,

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::{change_state, put, reinstate, untrash};
 use crate::apply::transaction::Transaction;
 use crate::apply::{delete, erasure};
+use crate::base::format::FormatVersion;
 use crate::base::id::{EvidenceId, Item, LinkId, MemoryId, TurnId};
 use crate::base::scope::name_key;
 use crate::base::time::Millis;
@@ -274,11 +275,12 @@ fn put_memory(tx: &mut Transaction<'_>, record: MemoryRecord, vector: Option<Vec
         erasure::take_evidence(tx, id, |one| ids.contains(&one.id));
     }
     // An edit since the backup stays as a version. Without one, the backup's copy counts, to which redaction was applied.
-    if tx
-        .rows()
-        .in_trash(|trash| trash.memory(id))
-        .is_some_and(|deleted| deleted.version != wanted.version)
-    {
+    // If that is the copy in the trash, as after an erasure, the backup may lack its versions.
+    let has_history = |deleted: Memory| {
+        deleted.version != wanted.version
+            || (tx.format >= FormatVersion::FIFTH && deleted.version > 1 && deleted == wanted)
+    };
+    if tx.rows().in_trash(|trash| trash.memory(id)).is_some_and(has_history) {
         untrash::memory_alone(tx, id);
     }
     let mut present = BTreeSet::new();

@@ -1,6 +1,7 @@
 //! A memory as it would be without what an author or a session gave to it. Only who wrote a text decides, never its words.
 //! Apply uses this, so a change needs a new format.
 
+pub(super) mod inherited;
 mod split;
 
 use std::collections::BTreeSet;
@@ -130,6 +131,15 @@ pub(super) fn is_own_alias(sources: &Sources, alias: &Alias, is_author: &dyn Fn(
 }
 
 pub(crate) fn without(rows: TenantRows<'_>, sources: &Sources, erased: &Contribution) -> Remainder {
+    remainder(rows, sources, erased, &inherited::erased_fields(rows, sources, erased))
+}
+
+fn remainder(
+    rows: TenantRows<'_>,
+    sources: &Sources,
+    erased: &Contribution,
+    inherited: &BTreeSet<String>,
+) -> Remainder {
     let (split, mut memory, mut versions) = (
         Split {
             sources,
@@ -159,11 +169,19 @@ pub(crate) fn without(rows: TenantRows<'_>, sources: &Sources, erased: &Contribu
     // An earlier erasure may have made a label of a text that goes now.
     let erased_labels: BTreeSet<String> = states
         .iter()
-        .filter(|state| split.is_erased_text(&state.content) == Some(true))
+        .filter(|state| {
+            split.is_erased_text(&state.content) == Some(true) || clean.iter().all(|kept| kept.content != state.content)
+        })
         .map(|state| label_of(&state.content))
         .collect();
-    for state in clean.iter_mut().filter(|state| erased_labels.contains(&state.label)) {
-        state.label.clear();
+    for state in &mut clean {
+        if erased_labels.contains(&state.label) || inherited.contains(&state.label) {
+            state.label.clear();
+        }
+        state.tags.retain(|tag| !inherited.contains(tag));
+    }
+    if inherited.contains(&memory.metadata) {
+        memory.metadata.clear();
     }
 
     let is_note = sources.quotation().is_some();
@@ -247,11 +265,9 @@ pub(crate) fn without(rows: TenantRows<'_>, sources: &Sources, erased: &Contribu
     }
 }
 
-/// Whether the edit whose evidence a peer has erased wrote the only text that this site has of a live memory.
-pub(crate) fn has_only_wording_of(rows: TenantRows<'_>, id: MemoryId, erased: &Evidence) -> bool {
-    let Some(mut sources) = Sources::read(rows, id).filter(|sources| !sources.is_trashed) else {
-        return false;
-    };
+/// A live memory without the edit whose evidence a peer has erased.
+pub(crate) fn without_peers_edit(rows: TenantRows<'_>, id: MemoryId, erased: &Evidence) -> Option<Remainder> {
+    let mut sources = Sources::read(rows, id).filter(|sources| !sources.is_trashed)?;
     let edits = ErasedEdits {
         memory: id,
         version: sources.memory.version,
@@ -263,5 +279,9 @@ pub(crate) fn has_only_wording_of(rows: TenantRows<'_>, id: MemoryId, erased: &E
         act: erased.id.act().unwrap_or(Act::Statement),
         ..Source::edit(erased.clone())
     });
-    without(rows, &sources, &Contribution::new(edits, vec![erased.id], false)).lacks_wording
+    Some(without(
+        rows,
+        &sources,
+        &Contribution::new(edits, vec![erased.id], false),
+    ))
 }

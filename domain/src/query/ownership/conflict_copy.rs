@@ -1,7 +1,8 @@
 //! An edit that lost to a concurrent one at another site lives on as a memory of its own. That copy has no evidence and names the
 //! original's author, so only the original can tell who wrote it.
 
-use std::collections::BTreeSet;
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Act, Source, Sources};
 use crate::base::format::FormatVersion;
@@ -53,19 +54,61 @@ fn named_original(record: &Record, copy: MemoryId) -> Option<MemoryId> {
     }
 }
 
+/// The memories of which this may be a copy.
+fn originals(rows: TenantRows<'_>, copy: &Sources) -> Vec<Sources> {
+    let Some((at, record)) = edited_at(copy).and_then(|at| Some((at, rows.record(RecordKey::Memory(copy.memory.id))?)))
+    else {
+        return Vec::new();
+    };
+    let ids = match named_original(&record, copy.memory.id) {
+        Some(original) => vec![rows.follow(original)],
+        None => Vec::from_iter(relatives(rows, &copy.memory, std::iter::empty())),
+    };
+    ids.into_iter()
+        .filter(|original| *original != copy.memory.id)
+        .filter_map(|original| Sources::read_own(rows, original))
+        .filter(|original| edited_at(original).is_none_or(|other| other < at))
+        .collect()
+}
+
+/// The memories that may be copies of this one.
+fn copies(rows: TenantRows<'_>, original: &Memory) -> impl Iterator<Item = Sources> {
+    let known = revisions(rows, original.id).map(|revision| revision.conflict_copy(original.id));
+    let ids = relatives(rows, original, known).into_iter();
+    ids.filter_map(move |copy| Sources::read(rows, copy))
+}
+
+/// All that `next` leads to, each once and newest first.
+fn reachable(start: &Sources, next: impl Fn(&Sources) -> Vec<Sources>) -> Vec<Sources> {
+    let (mut found, mut open) = (BTreeMap::new(), next(start));
+    while let Some(one) = open.pop() {
+        if let Entry::Vacant(place) = found.entry((edited_at(&one), one.memory.id)) {
+            open.extend(next(place.insert(one)));
+        }
+    }
+    found.into_values().rev().collect()
+}
+
+/// The originals of a copy, and theirs. The first memory of them all comes last.
+pub(crate) fn ancestors(rows: TenantRows<'_>, copy: &Sources) -> Vec<Sources> {
+    reachable(copy, |copy| originals(rows, copy))
+}
+
+/// The copies of a memory, and theirs. Each comes before its original.
+pub(crate) fn descendants(rows: TenantRows<'_>, original: &Sources) -> Vec<Sources> {
+    reachable(original, |original| {
+        copies(rows, &original.memory)
+            .filter(|copy| edited_at(copy) > edited_at(original))
+            .collect()
+    })
+}
+
 /// The source of the original that wrote a copy. `None` if it may be that of several authors.
 pub(super) fn lost_edit(rows: TenantRows<'_>, copy: &Sources) -> Option<Source> {
     let at = edited_at(copy).filter(|_| rows.format() >= FormatVersion::FIFTH)?;
     let record = rows.record(RecordKey::Memory(copy.memory.id))?;
-    let originals = match named_original(&record, copy.memory.id) {
-        Some(original) => vec![rows.follow(original)],
-        None => Vec::from_iter(relatives(rows, &copy.memory, std::iter::empty())),
-    };
-    let mut edits: Vec<Source> = originals
+    let mut edits: Vec<Source> = originals(rows, copy)
         .into_iter()
-        .filter(|original| *original != copy.memory.id)
-        .filter_map(|original| Sources::read_own(rows, original))
-        .filter(|original| edited_at(original).is_none_or(|other| other < at))
         .flat_map(|original| original.all)
         .filter(|source| source.act == Act::Edit && wrote(source, copy))
         .collect();
@@ -147,7 +190,7 @@ fn may_be_in_backup(rows: TenantRows<'_>, copy: MemoryId) -> bool {
 
 /// The copies of a memory whose edit `leaves` selects.
 pub(crate) fn written_by(rows: TenantRows<'_>, original: &Sources, leaves: &dyn Fn(&Source) -> bool) -> Vec<Sources> {
-    let (id, all) = (original.memory.id, &original.all);
+    let all = &original.all;
     let selected: Vec<&Source> = all
         .iter()
         .filter(|source| source.number > 0 && source.act != Act::Annotation && leaves(source))
@@ -168,13 +211,5 @@ pub(crate) fn written_by(rows: TenantRows<'_>, original: &Sources, leaves: &dyn 
         };
         selected.iter().copied().any(is_its)
     };
-    relatives(
-        rows,
-        &original.memory,
-        revisions(rows, id).map(|revision| revision.conflict_copy(id)),
-    )
-    .into_iter()
-    .filter_map(|copy| Sources::read(rows, copy))
-    .filter(is_selected)
-    .collect()
+    copies(rows, &original.memory).filter(is_selected).collect()
 }

@@ -1,6 +1,7 @@
 //! Keeps erased text out of a backup or an undo that an erasure has not searched. The erasure did search the live rows and the
 //! trash, so what those had is clean. Apply screens the undo, so a change needs a new format.
 
+use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, MemoryId, Principal};
 use crate::base::scope::{Scope, name_key};
 use crate::base::time::Millis;
@@ -316,6 +317,16 @@ impl Screen<'_> {
         let (before, memory) = (record.memory.clone(), &mut record.memory);
         if !clean.contains(memory.label.as_str()) || !clean.contains(memory.content.as_str()) {
             (*memory, *vector) = (present.clone(), None);
+            // Only its evidence says who wrote the present wording.
+            let all = rows.live_or_trashed(|rows| Some(rows.evidence(rows.memory(id)?.id, usize::MAX)));
+            let mut writers = all
+                .filter(|_| rows.format() >= FormatVersion::FIFTH)
+                .unwrap_or_default();
+            writers.retain(|(_, one)| {
+                let is_known = |id| record.evidence.iter().any(|(_, known)| known.id == id);
+                Source::edit(one.clone()).quotes(&present.content) && !rows.evidence_lineage(one.id).any(is_known)
+            });
+            record.evidence.extend(writers);
         }
         for (field, present) in [
             (&mut memory.metadata, &present.metadata),

@@ -130,7 +130,7 @@ impl Run {
             let is_bare_note = |id: MemoryId| {
                 let is_bare = |rows: TenantRows<'_>| {
                     let has_quotation = rows.evidence(id, usize::MAX).iter().any(|(_, one)| one.turn.is_some());
-                    Some(is_curated(&rows.memory(id)?) && !has_quotation)
+                    Some(rows.memory(id)?.tags.iter().any(|tag| tag == "curated") && !has_quotation)
                 };
                 is_bare(rows).or_else(|| rows.in_trash(is_bare)) == Some(true)
             };

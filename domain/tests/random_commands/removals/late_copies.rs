@@ -12,13 +12,13 @@ use super::Op::*;
 use super::histories::start;
 use super::{Op, Run, leader, memories, tenant};
 
-fn play(run: &mut Run, history: &[(Op, usize, u8)]) {
+pub(super) fn play(run: &mut Run, history: &[(Op, usize, u8)]) {
     for (op, site, n) in history {
         run.step(*op, *site, *n).expect("the model holds");
     }
 }
 
-fn contents(run: &Run, site: usize) -> Vec<String> {
+pub(super) fn contents(run: &Run, site: usize) -> Vec<String> {
     memories(&run.sites.models[site])
         .into_iter()
         .map(|one| one.content)
@@ -30,7 +30,7 @@ fn erase_at(run: &mut Run, site: usize, author: &str) {
     run.erasure(site, Step::Remove(targets));
 }
 
-fn has_text(run: &Run, site: usize, text: &str) -> bool {
+pub(super) fn has_text(run: &Run, site: usize, text: &str) -> bool {
     run.sites.models[site]
         .rows()
         .any(|row| format!("{row:?}").contains(text))

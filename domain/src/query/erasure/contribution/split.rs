@@ -54,11 +54,9 @@ impl Split<'_> {
     /// What the evidence says of a text, if it agrees. It outranks the versions, which record a peer's edit under the site, and
     /// have gaps where a memory came back from a peer.
     pub(super) fn is_erased_text(&self, content: &str) -> Option<bool> {
-        let writers = self
-            .sources
-            .all
-            .iter()
-            .filter(|source| source.act != Act::Annotation && source.quotes(content));
+        let writers = self.sources.all.iter().filter(|source| {
+            source.act != Act::Annotation && (source.quotes(content) || source.evidence.text == content)
+        });
         let verdicts: BTreeSet<bool> = writers.map(|source| self.goes(source)).collect();
         verdicts.first().copied().filter(|_| verdicts.len() == 1)
     }
@@ -74,9 +72,21 @@ impl Split<'_> {
                 (&first.content, first.recorded_at)
             });
         // The evidence of an edit before format 5 looks like a statement here, but none that came later wrote the text.
+        // The exception is a peer's memory, in which an earlier erasure put a repetition in the place of the erased wording.
+        let was_promoted = |source: &Source| {
+            let at = source.evidence.observed_at;
+            let mut later = self
+                .sources
+                .versions
+                .iter()
+                .skip_while(|one| (one.reason, one.replaced_at) != (ChangeReason::Merge, at));
+            site_of(&memory.author).is_some() && later.any(|one| one.replaced_by.0 == NOBODY)
+        };
         let wrote = |source: &Source| {
             source.quotes(content)
-                && (source.act == Act::Edit || stored_at(&source.evidence).max(source.evidence.observed_at) <= since)
+                && (source.act == Act::Edit
+                    || was_promoted(source)
+                    || stored_at(&source.evidence).max(source.evidence.observed_at) <= since)
         };
         let by_text = self
             .is_erased_text(content)
@@ -113,7 +123,10 @@ impl Split<'_> {
     }
 
     fn starts_with_erased_edit(&self) -> bool {
+        // An edit changes the content. If the versions on both sides of one agree, an earlier erasure gave the first its wording.
         self.is_first_edit_erased() == Some(true)
+            || matches!(&self.sources.versions[..], [first, next, ..]
+                if first.content == next.content && self.imports_erased_edit(first, &first.content))
     }
 
     pub(super) fn is_erased_change(&self, version: &Version, after: &Fields) -> bool {
@@ -158,9 +171,24 @@ impl Split<'_> {
         is_own_alias(self.sources, alias, &|author| {
             self.erased.edits.authors.contains(author)
         }) || (!self.is_earlier_content(alias)
+            && (self.is_first_wording_of_erased_note(alias)
+                || self
+                    .statement(&alias.author, alias.added_at)
+                    .is_some_and(|source| self.goes(source))))
+    }
+
+    /// An edit files a note's first wording under the curator's credential. That alias may outlast the version that had it.
+    fn is_first_wording_of_erased_note(&self, alias: &Alias) -> bool {
+        // The person who runs the curator may also have repeated the note in their own words.
+        let may_be_repetition = !self.edits().any(|edit| edit.evidence.observed_at == alias.added_at)
             && self
-                .statement(&alias.author, alias.added_at)
-                .is_some_and(|source| self.goes(source)))
+                .support()
+                .any(|source| source.act == Act::Statement && source.evidence.author == alias.author);
+        self.erased.is_origin
+            && self.sources.quotation().is_some()
+            && alias.author == self.sources.memory.author
+            && !may_be_repetition
+            && !self.support().any(|source| source.quotes(&alias.text))
     }
 
     /// The words in which somebody who stays repeated `content`.

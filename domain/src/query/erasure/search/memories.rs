@@ -2,14 +2,14 @@
 
 use super::{Found, Search};
 use crate::base::format::FormatVersion;
-use crate::base::id::{MemoryId, Principal};
+use crate::base::id::{EvidenceId, MemoryId, Principal};
 use crate::base::scope::Scope;
 use crate::federation::RecordKey;
 use crate::governance::erasure::record::Name;
 use crate::governance::erasure::{Contribution, ErasedEdits, Target};
 use crate::graph::link::Link;
 use crate::graph::memory::{Evidence, Memory};
-use crate::query::erasure::contribution::{is_own_alias, is_own_change, without};
+use crate::query::erasure::contribution::{inherited, is_own_alias, is_own_change, without};
 use crate::query::erasure::notes::{retraction, rewordings};
 use crate::query::erasure::{derived, residue, until_format_4};
 use crate::query::ownership::{Act, Source, Sources, conflict_copy};
@@ -48,6 +48,11 @@ impl Search<'_> {
                     &|source| erased.evidence.contains(&source.evidence.id),
                     found,
                 );
+                for copy in conflict_copy::descendants(rows, &sources) {
+                    if self.inheritance(rows, &copy).is_some() {
+                        found.add(self.by_name(rows, &copy));
+                    }
+                }
                 left.memory.content
             }
             _ => {
@@ -67,7 +72,7 @@ impl Search<'_> {
     fn lost_edits(&self, rows: TenantRows<'_>, sources: &Sources, leaves: &dyn Fn(&Source) -> bool, found: &mut Found) {
         for copy in conflict_copy::written_by(rows, sources, leaves) {
             // It names the original's author, but its first wording is the erased edit.
-            found.add(self.contribution(&copy, true));
+            found.add(self.contribution(rows, &copy, true));
         }
         found.add(
             conflict_copy::deleted(rows, sources, leaves)
@@ -82,11 +87,11 @@ impl Search<'_> {
         } else if rows.format() < FormatVersion::FIFTH {
             until_format_4::targets(self, rows, &sources.memory, sources.is_trashed)
         } else {
-            self.by_name(sources)
+            self.by_name(rows, sources)
         }
     }
 
-    fn by_name(&self, sources: &Sources) -> Vec<Target> {
+    fn by_name(&self, rows: TenantRows<'_>, sources: &Sources) -> Vec<Target> {
         let (memory, leaves) = (&sources.memory, &|scope: &Scope, author: &Principal| {
             self.origin(scope, author)
         });
@@ -101,10 +106,10 @@ impl Search<'_> {
         if is_origin && sources.is_rewording() {
             return retraction(sources).collect();
         }
-        Vec::from_iter(self.contribution(sources, is_origin))
+        Vec::from_iter(self.contribution(rows, sources, is_origin))
     }
 
-    fn contribution(&self, sources: &Sources, is_origin: bool) -> Option<Target> {
+    fn contribution(&self, rows: TenantRows<'_>, sources: &Sources, is_origin: bool) -> Option<Target> {
         let (memory, leaves) = (&sources.memory, &|scope: &Scope, author: &Principal| {
             self.origin(scope, author)
         });
@@ -125,7 +130,29 @@ impl Search<'_> {
                 .versions
                 .iter()
                 .any(|version| is_own_change(sources, version, is_author));
-        has_part.then(|| Target::Contribution(Box::new(Contribution::new(self.edits(memory), evidence, is_origin))))
+        let erased = match self.inheritance(rows, sources) {
+            Some(of_originals) => [evidence, of_originals].concat(),
+            None => has_part.then_some(evidence)?,
+        };
+        Some(Target::Contribution(Box::new(Contribution::new(
+            self.edits(memory),
+            erased,
+            is_origin,
+        ))))
+    }
+
+    /// If a conflict copy took over erased fields from its original, the original's erased evidence, which tells apply the same.
+    fn inheritance(&self, rows: TenantRows<'_>, copy: &Sources) -> Option<Vec<EvidenceId>> {
+        let sources = conflict_copy::ancestors(rows, copy)
+            .into_iter()
+            .flat_map(|original| original.all);
+        let leaving = sources.filter(|source| source.leaves(&|scope, author| self.origin(scope, author)));
+        let erased = Contribution::new(
+            self.edits(&copy.memory),
+            leaving.map(|source| source.evidence.id).collect(),
+            false,
+        );
+        (!inherited::erased_fields(rows, copy, &erased).is_empty()).then_some(erased.evidence)
     }
 
     /// A text takes the memory that has it or was made from it, whoever supports that.
@@ -217,7 +244,7 @@ impl Search<'_> {
     pub(super) fn is_inherited(&self, rows: TenantRows<'_>, id: MemoryId) -> bool {
         let sources = Sources::read(rows, id).filter(|sources| !sources.is_trashed);
         sources.is_some_and(
-            |sources| matches!(self.by_name(&sources).last(), Some(Target::Contribution(erased)) if erased.is_origin),
+            |sources| matches!(self.by_name(rows, &sources).last(), Some(Target::Contribution(erased)) if erased.is_origin),
         )
     }
 

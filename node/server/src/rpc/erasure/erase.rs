@@ -1,5 +1,6 @@
 //! The first half of `waggle erase`: selecting rows, removing them from the tables, and searching for residue.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -192,12 +193,14 @@ async fn search(
 }
 
 fn count(reply: &mut EraseReply, targets: &[Target]) {
+    // A conflict copy also names evidence of its original.
+    let mut evidence = BTreeSet::new();
     for target in targets {
         match target {
             Target::Memory(_) | Target::Approval(_) | Target::Edits(_) => reply.memories += 1,
             Target::Contribution(erased) => {
                 reply.memories += u64::from(erased.is_origin || erased.evidence.is_empty());
-                reply.evidence += erased.evidence.len() as u64;
+                reply.evidence += erased.evidence.iter().filter(|id| evidence.insert(**id)).count() as u64;
             }
             Target::Evidence(_, ids) => reply.evidence += ids.len() as u64,
             Target::Turn(_) => reply.turns += 1,

@@ -1,0 +1,49 @@
+//! A conflict copy begins with its original's label, tags and metadata, and has no history that says who wrote them.
+
+use std::collections::BTreeSet;
+
+use super::remainder;
+use crate::governance::erasure::Contribution;
+use crate::graph::memory::{Memory, Version};
+use crate::query::ownership::{Sources, conflict_copy};
+use crate::state::tables::typed::TenantRows;
+
+/// The texts beside the content.
+fn fields<'a>(memory: &'a Memory, versions: &'a [Version]) -> BTreeSet<&'a String> {
+    let earlier = versions.iter().flat_map(|one| one.tags.iter().chain([&one.label]));
+    let present = memory.tags.iter().chain([&memory.label, &memory.metadata]);
+    earlier.chain(present).filter(|text| !text.is_empty()).collect()
+}
+
+/// What a copy began with, and its original loses to this erasure. The copy must therefore be erased first.
+pub(in crate::query::erasure) fn erased_fields(
+    rows: TenantRows<'_>,
+    copy: &Sources,
+    erased: &Contribution,
+) -> BTreeSet<String> {
+    let memory = &copy.memory;
+    let (label, tags) = copy
+        .versions
+        .first()
+        .map_or((&memory.label, &memory.tags), |first| (&first.label, &first.tags));
+    let began_with: BTreeSet<&String> = tags.iter().chain([label, &memory.metadata]).collect();
+    // The copy names the first author itself.
+    let edits = Contribution::new(erased.edits.clone(), erased.evidence.clone(), false);
+    let (mut lost, mut kept) = (BTreeSet::new(), BTreeSet::new());
+    for original in conflict_copy::ancestors(rows, copy) {
+        let left = remainder(rows, &original, &edits, &BTreeSet::new());
+        let (before, after) = (
+            fields(&original.memory, &original.versions),
+            fields(&left.memory, &left.versions),
+        );
+        lost.extend(
+            (&before - &after)
+                .into_iter()
+                .filter(|text| began_with.contains(text))
+                .cloned(),
+        );
+        kept = after.into_iter().cloned().collect();
+    }
+    // What the first memory keeps is not the erased author's, even if they gave the same to another copy.
+    &lost - &kept
+}
