@@ -63,6 +63,15 @@ fn conflict_copies_lose_the_label_tag_and_metadata_that_an_erased_author_gave_th
 }
 
 #[test]
+fn a_conflict_copy_loses_them_while_its_original_is_in_the_trash() {
+    let mut run = annotated(false);
+    play(&mut run, &[(Edit, 0, 0), (Edit, 1, 0), (Settle, 0, 0)]);
+    play(&mut run, &[(Delete, 0, 0), (EraseAuthor, 0, 1)]);
+    assert_eq!(contents(&run, 0), ["word2end"]);
+    run.finish().unwrap();
+}
+
+#[test]
 fn a_peers_lost_edit_still_outlives_the_first_author_after_its_label_was_erased() {
     for erases_at_peer_first in [false, true] {
         let mut run = annotated(erases_at_peer_first);
