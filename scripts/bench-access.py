@@ -16,7 +16,6 @@ import multiprocessing
 import random
 import subprocess
 import sys
-import tempfile
 import time
 import urllib.error
 import urllib.request
@@ -24,9 +23,10 @@ from collections import Counter, deque
 from collections.abc import Iterator
 from concurrent.futures import ProcessPoolExecutor
 from dataclasses import dataclass, field
-from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
+
+import launcher
 
 PROJECT = "team/bench"
 PERMISSIONS = ["read=team/*", "write=team/*"]
@@ -76,19 +76,8 @@ class Server:
 
 @contextlib.contextmanager
 def serve(binary: str) -> Iterator[Server]:
-    with tempfile.TemporaryDirectory() as folder, tempfile.TemporaryFile("w+") as log:
-        command = [binary, "dev", "--json", "--data", f"{folder}/data", "--listen", "127.0.0.1:0"]
-        with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=log) as process:
-            try:
-                line = process.stdout.readline() if process.stdout else b""
-                if not line:
-                    log.seek(0)
-                    raise RuntimeError(f"{binary} did not start: {log.read()}")
-                ready = json.loads(line)
-                key = Path(folder, "data/secrets/operator-key").read_text().strip()
-                yield Server(process.pid, urlsplit(ready["mcp_url"]).port, ready["admin_url"], key)
-            finally:
-                process.kill()
+    with launcher.dev(binary, grace_seconds=0) as dev:
+        yield Server(dev.pid, urlsplit(dev.url).port or 80, dev.admin_url, dev.operator_key_file.read_text().strip())
 
 
 def request(operation: str, key: str, number: int) -> bytes:

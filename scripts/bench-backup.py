@@ -19,10 +19,12 @@ import urllib.request
 import uuid
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
+
+import launcher
 
 START_SECONDS_MAX = 600
 OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
@@ -53,14 +55,10 @@ class Workspace:
             "WAGGLE__LIMITS__WRITES_PER_MINUTE": "10000000",
         }
 
-    def spawn(self, line: str, stdout: int, stderr: int) -> subprocess.Popen[str]:
-        command = [str(self.binary), *line.split()]
-        return subprocess.Popen(command, cwd=self.folder, env=self.environment, stdout=stdout, stderr=stderr, text=True)
-
     def run(self, line: str) -> Result:
         with tempfile.TemporaryFile("w+") as output, tempfile.TemporaryFile("w+") as errors:
             began = time.monotonic()
-            process = self.spawn(line, output.fileno(), errors.fileno())
+            process = subprocess.Popen([self.binary, *line.split()], cwd=self.folder, env=self.environment, stdout=output, stderr=errors)
             _, status, usage = os.wait4(process.pid, 0)
             seconds = time.monotonic() - began
             process.returncode = os.waitstatus_to_exitcode(status)
@@ -70,15 +68,9 @@ class Workspace:
                 raise RuntimeError(f"waggle {line}: {errors.read()}")
             return Result(output.read(), seconds, usage.ru_maxrss / 1024)
 
-    @contextmanager
-    def server(self, line: str, log: str) -> Iterator[subprocess.Popen[str]]:
-        with (self.folder / log).open("a") as file:
-            process = self.spawn(line, file.fileno(), file.fileno())
-        try:
-            yield process
-        finally:
-            process.kill()
-            process.wait()
+    def server(self, line: str, log: str) -> AbstractContextManager[launcher.Process]:
+        """Ends with SIGKILL, which the measurement of a follower's loss relies on."""
+        return launcher.process([self.binary, *line.split()], self.folder / log, env=self.environment, cwd=self.folder, grace_seconds=0)
 
 
 class Cluster:
@@ -116,7 +108,7 @@ class Cluster:
         ):
             deadline = time.monotonic() + START_SECONDS_MAX
             while not self.is_ready():
-                if node.poll() is not None or gateway.poll() is not None or time.monotonic() > deadline:
+                if not node.is_running() or not gateway.is_running() or time.monotonic() > deadline:
                     raise RuntimeError(f"the cluster did not start: {(self.workspace.folder / log).read_text()}")
                 time.sleep(0.1)
             yield node.pid, gateway.pid

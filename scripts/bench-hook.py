@@ -20,8 +20,8 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from urllib.parse import urlsplit
 
+import launcher
 from client_laptop import Laptop, expect
-from client_platforms import gateway
 
 DECISION = "We deploy the shop with Helm on Fridays"
 PROMPTS = ("How do we deploy the shop?", "Add a health check to the chart.", "The probe times out. Why?", "Run the tests and commit.")
@@ -99,7 +99,8 @@ def main() -> None:
     parser.add_argument("--json", action="store_true")
     args = parser.parse_args()
     programs = [str(program.resolve()) for program in args.programs]
-    with tempfile.TemporaryDirectory() as root, gateway(args.server, Path(root)) as (url, key):
+    with tempfile.TemporaryDirectory() as root, launcher.dev(args.server, env={}) as server:
+        url, key = server.url, server.api_key
         laptop = Laptop(Path(root) / "home", "linux")
         laptop.write("key", key)
         laptop.write("shop/.git/config", "")

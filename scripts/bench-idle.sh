@@ -14,34 +14,15 @@ if [ -z "${WAGGLE_BIN:-}" ]; then
 fi
 shards=${IDLE_SHARDS:-200}
 export IDLE_SHARDS=$shards IDLE_SETTLE=${IDLE_SETTLE:-90} IDLE_SECONDS=${IDLE_SECONDS:-60}
-work=$(mktemp -d)
-server=
-finish() {
-    local code=$?
-    if [ -n "$server" ]; then
-        kill -TERM "$server" 2> /dev/null || true
-        wait "$server" 2> /dev/null || true
-    fi
-    [ "$code" = 0 ] || tail -n 20 "$work/stderr" >&2
-    rm -rf "$work"
-    exit "$code"
-}
-trap finish EXIT
 say "starting three nodes with $shards shards"
-"$WAGGLE_BIN" dev --json --nodes 3 --shards "$shards" --listen 127.0.0.1:0 --data "$work/data" \
-    > "$work/stdout" 2> "$work/stderr" &
-server=$!
-deadline=$((SECONDS + ${WAGGLE_READY_SECONDS:-180}))
-until grep -q '"mcp_url"' "$work/stdout" 2> /dev/null; do
-    kill -0 "$server" 2> /dev/null || { echo "waggle dev ended before it was ready" >&2; exit 1; }
-    [ $SECONDS -lt $deadline ] || { echo "waggle dev was not ready in time" >&2; exit 1; }
-    sleep 0.2
-done
-say "leaving it alone for $IDLE_SETTLE s, then watching for $IDLE_SECONDS s"
-grep -m 1 '"mcp_url"' "$work/stdout" | python3 -c '
-import json, os, sys, time
+exec python3 -B - "$WAGGLE_BIN" $((SECONDS - STEPS_STARTED)) << 'EOF'
+import json, os, signal, sys, time
 
-pids = [node["pid"] for node in json.load(sys.stdin)["nodes"]]
+sys.path.append("scripts")
+import launcher
+
+binary, started = sys.argv[1], time.monotonic() - int(sys.argv[2])
+shards, settle, seconds = (os.environ[f"IDLE_{name}"] for name in ("SHARDS", "SETTLE", "SECONDS"))
 tick = os.sysconf("SC_CLK_TCK")
 
 def cpu(pid):
@@ -52,18 +33,23 @@ def resident(pid):
     lines = open(f"/proc/{pid}/status").read().splitlines()
     return sum(int(line.split()[1]) * 1024 for line in lines if line.startswith("VmRSS:"))
 
-seconds = float(os.environ["IDLE_SECONDS"])
-time.sleep(float(os.environ["IDLE_SETTLE"]))
-before, began = [cpu(pid) for pid in pids], time.monotonic()
-time.sleep(seconds)
-passed = time.monotonic() - began
-percent = [round(100 * (cpu(pid) - was) / passed, 2) for pid, was in zip(pids, before)]
-print(json.dumps({
-    "shards": int(os.environ["IDLE_SHARDS"]),
-    "seconds": round(passed, 1),
-    "cpu_percent_of_one_core": round(sum(percent), 2),
-    "cpu_percent_by_node": percent,
-    "resident_bytes_by_node": [resident(pid) for pid in pids],
-    "load_1m": os.getloadavg()[0],
-}))
-'
+# SIGTERM must end the server too.
+signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
+ready_seconds = float(os.environ.get("WAGGLE_READY_SECONDS") or 180)
+with launcher.dev(binary, "--nodes", "3", "--shards", shards, ready_seconds=ready_seconds) as server:
+    print(f"[{time.monotonic() - started:4.0f}s] leaving it alone for {settle} s, then watching for {seconds} s", file=sys.stderr)
+    pids = [node["pid"] for node in server.ready["nodes"]]
+    time.sleep(float(settle))
+    before, began = [cpu(pid) for pid in pids], time.monotonic()
+    time.sleep(float(seconds))
+    passed = time.monotonic() - began
+    percent = [round(100 * (cpu(pid) - was) / passed, 2) for pid, was in zip(pids, before)]
+    print(json.dumps({
+        "shards": int(shards),
+        "seconds": round(passed, 1),
+        "cpu_percent_of_one_core": round(sum(percent), 2),
+        "cpu_percent_by_node": percent,
+        "resident_bytes_by_node": [resident(pid) for pid in pids],
+        "load_1m": os.getloadavg()[0],
+    }), flush=True)
+EOF

@@ -17,6 +17,9 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+import launcher
+
+START_SECONDS_MAX = 3600
 SETTLE_SECONDS = 40
 MOVE_SECONDS_MAX = 3600
 SETTINGS = {"WAGGLE__NODE__STORE_BYTES_MAX": "256MiB", "WAGGLE__RECALL__INDEX_BYTES_MAX": "2GiB"}
@@ -113,11 +116,10 @@ def main() -> None:
     parser.add_argument("--seconds", type=int, default=60, help="of calls with a verification, and as many without")
     parser.add_argument("--no-verify", action="store_true")
     args = parser.parse_args()
-    options = ["--nodes", "3", "--gateways", "2", "--shards", "1", "--listen", "127.0.0.1:0", "--json", "--stop-with-stdin"]
-    command = [args.binary, "dev", "--data", args.data, *options]
-    with subprocess.Popen(command, env=os.environ | SETTINGS, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as server:
-        assert server.stdout is not None
-        cluster = Cluster(args.binary, json.loads(server.stdout.readline()))
+    options = ["--nodes", "3", "--gateways", "2", "--shards", "1", "--stop-with-stdin"]
+    env = launcher.inherited_environment() | SETTINGS
+    with launcher.dev(args.binary, *options, env=env, data=args.data, show_log=True, ready_seconds=START_SECONDS_MAX) as server:
+        cluster = Cluster(args.binary, server.ready)
         print(json.dumps(cold_load(cluster)), flush=True)
         cluster.load_for(SETTLE_SECONDS)
         if not args.no_verify:

@@ -14,10 +14,9 @@ import subprocess
 import sys
 import tempfile
 import traceback
-from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
 
+import launcher
 from client_laptop import AGENTS, Agent, Laptop, expect, laptop_for
 from client_package import archive_name, program_name
 from client_site import page_command, serve
@@ -68,25 +67,6 @@ def unpack_and_check(archives: Path, target: str, folder: Path) -> Path:
     return program
 
 
-@contextmanager
-def gateway(server: Path, root: Path, url: str = "http://127.0.0.1:0") -> Iterator[tuple[str, str]]:
-    """Yields the URL and a key."""
-    listen = ("--listen", url.removeprefix("http://"), "--admin-listen", "127.0.0.1:0")
-    command = (str(server), "dev", "--json", "--data", str(root / "data"), *listen)
-    log = root / "server.log"
-    with (
-        log.open("w") as errors,
-        subprocess.Popen(command, env={"HOME": str(root / "server")}, stdout=subprocess.PIPE, stderr=errors) as process,
-    ):
-        try:
-            line = process.stdout.readline() if process.stdout else b""
-            expect(line, f"the server did not start: {log.read_text()}")
-            ready = json.loads(line)
-            yield ready["mcp_url"].removesuffix("/mcp"), ready["api_key"]
-        finally:
-            process.terminate()
-
-
 def project(agent: Agent) -> str:
     return f"git.example.org/acme/{agent.name}"
 
@@ -129,11 +109,11 @@ def roll_out(laptop: Laptop, program: Path, server: Path, root: Path) -> None:
     laptop.program.parent.mkdir(parents=True)
     shutil.copy(program, laptop.program)
     add_agents(laptop)
-    with gateway(server, root) as (url, key):
-        key_file = laptop.write("my key.txt", f"{key}\n")
+    with launcher.dev(server, env={}, data=root / "data") as gateway:
+        key_file = laptop.write("my key.txt", f"{gateway.api_key}\n")
         # The second run must add no second hook.
         for _ in range(2):
-            laptop.waggle("connect", url, "--yes", "--key-file", laptop.path(key_file))
+            laptop.waggle("connect", gateway.url, "--yes", "--key-file", laptop.path(key_file))
         key_file.unlink()
         laptop.waggle("doctor")
         for agent in AGENTS:
@@ -142,7 +122,7 @@ def roll_out(laptop: Laptop, program: Path, server: Path, root: Path) -> None:
     laptop.env["WAGGLE_HOOK_TIMEOUT_SECONDS"] = "2"
     record_offline(laptop)
     laptop.env["WAGGLE_HOOK_TIMEOUT_SECONDS"] = "30"
-    with gateway(server, root, url):
+    with launcher.dev(server, env={}, data=gateway.data, listen=gateway.url.removeprefix("http://"), admin_listen="127.0.0.1:0"):
         deliver(laptop)
         for agent in AGENTS:
             check_recall(laptop, agent)
@@ -196,7 +176,7 @@ def main() -> int:
         with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as root:
             try:
                 print(f"ok     {target}: {check(target, args.archives, args.server, Path(root).resolve())}", flush=True)
-            except (AssertionError, OSError, LookupError, ValueError, subprocess.SubprocessError) as error:
+            except (AssertionError, OSError, LookupError, ValueError, subprocess.SubprocessError, launcher.ServerError) as error:
                 traceback.print_exc()
                 print(f"FAILED {target}: {error}", flush=True)
                 failed += 1

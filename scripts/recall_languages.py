@@ -13,7 +13,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+import launcher
+
 MODEL = "sentence-transformers/paraphrase-multilingual-MiniLM-L12-v2"
+# The first start downloads the model.
+START_SECONDS_MAX = 3600
 FACTS = ["The train to the airport leaves every hour", "Our cat is afraid of dogs", "The soup needs more salt"]
 
 
@@ -72,18 +76,12 @@ def main() -> int:
         env = {name: value for name, value in os.environ.items() if not name.startswith("WAGGLE")}
         env["XDG_CONFIG_HOME"] = home
         env["WAGGLE_MODELS_DIR"] = os.environ.get("WAGGLE_MODELS_DIR", "")
-        command = [args.waggle, "dev", "--json", "--listen", "127.0.0.1:0", "--data", f"{home}/data"]
-        command += ["--model", args.model] if args.model else []
-        with subprocess.Popen(command, env=env, stdout=subprocess.PIPE) as server:
-            try:
-                if server.stdout is None or not server.stdout.readline():
-                    sys.exit("the server did not start")
-                for case in cases:
-                    hit = first_hit(args.waggle, env, case)
-                    passed += hit == case.first_hit
-                    print(f"ok    {case.name}" if hit == case.first_hit else f"FAIL  {case.name}: found {hit!r}")
-            finally:
-                server.terminate()
+        options = ["--model", args.model] if args.model else []
+        with launcher.dev(args.waggle, *options, env=env, show_log=True, ready_seconds=START_SECONDS_MAX):
+            for case in cases:
+                hit = first_hit(args.waggle, env, case)
+                passed += hit == case.first_hit
+                print(f"ok    {case.name}" if hit == case.first_hit else f"FAIL  {case.name}: found {hit!r}")
     print(f"{passed} of {len(cases)} passed")
     return 0 if cases and passed * 10 >= len(cases) * 9 else 1
 

@@ -7,13 +7,12 @@ Commands, environment and configuration files are the real ones, with paths and 
 import os
 import re
 import shlex
-import signal
-import subprocess
+from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
 
 import yaml
-from support import DEPLOY, WAGGLE, clean_environment, render_chart
+from support import DEPLOY, WAGGLE, clean_environment, launcher, render_chart
 
 NETWORK = f"127.77.{os.getpid() % 250 + 1}"
 TOKEN = "scrape-token"
@@ -24,16 +23,14 @@ class Pod:
     role: str
     ip: str
     root: Path
-    process: subprocess.Popen[bytes]
+    process: launcher.Process
 
     @property
     def metrics(self) -> str:
         return f"{self.ip}:{7712 if self.role == 'node' else 7702}"
 
     def kill(self) -> None:
-        if self.process.poll() is None:
-            os.killpg(self.process.pid, signal.SIGKILL)
-            self.process.wait()
+        self.process.kill()
 
 
 class Site:
@@ -43,6 +40,7 @@ class Site:
         self.gateway_ip = f"{NETWORK}.{number}0"
         self.node_ips = {host: f"{NETWORK}.{number}{index}" for index, host in enumerate(node_hosts, start=1)}
         self.pods: list[Pod] = []
+        self.running = ExitStack()
 
     def start(self, role: str, ip: str, script: str, env: dict[str, str], config: str) -> None:
         root = self.root / ip
@@ -65,13 +63,11 @@ class Site:
         variables = clean_environment(root) | {name: local(value) for name, value in env.items()}
         variables |= {"TMPDIR": str(root), "WAGGLE__NODE__DISK_RESERVE_BYTES": "64MiB"}
         command = re.sub(r"(^|; |exec )waggle ", lambda at: f"{at[1]}{shlex.quote(str(WAGGLE))} ", local(script))
-        with (root / "log").open("w") as log:
-            process = subprocess.Popen(["sh", "-ec", command], env=variables, stderr=log, start_new_session=True)
-        self.pods.append(Pod(role, ip, root, process))
+        process = launcher.process(["sh", "-ec", command], root / "log", env=variables, grace_seconds=0, group=True)
+        self.pods.append(Pod(role, ip, root, self.running.enter_context(process)))
 
     def stop(self) -> None:
-        for pod in self.pods:
-            pod.kill()
+        self.running.close()
 
 
 def helm_site(root: Path, number: int) -> Site:

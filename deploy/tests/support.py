@@ -2,6 +2,7 @@
 
 import os
 import subprocess
+import sys
 import tempfile
 import time
 import unittest
@@ -10,6 +11,9 @@ from pathlib import Path
 from typing import Any
 
 import yaml
+
+sys.path.append(str(Path(__file__).resolve().parents[2] / "scripts"))
+import launcher
 
 DEPLOY = Path(__file__).resolve().parent.parent
 ROOT = DEPLOY.parent
@@ -51,6 +55,10 @@ class Case(unittest.TestCase):
         directory = tempfile.TemporaryDirectory()
         self.addCleanup(directory.cleanup)
         self.dir = Path(directory.name)
+
+    def spawn(self, *command: str | Path, **options: Any) -> launcher.Process:
+        """Runs a server until the end of the test. The options are those of `launcher.process`."""
+        return self.enterContext(launcher.process(command, self.dir / f"{Path(command[0]).name}.log", **options))
 
     def assert_stores_and_recalls(self, binary: Path) -> None:
         """Runs an installed binary outside the checkout."""

@@ -78,12 +78,6 @@ class Live(Case):
         self.addCleanup(site.stop)
         return site
 
-    def spawn(self, *command: str) -> None:
-        with (self.dir / f"{command[0]}.log").open("w") as log:
-            process = subprocess.Popen(command, stderr=log)
-        self.addCleanup(process.wait)
-        self.addCleanup(process.terminate)
-
     def admin(self, site: Site, *arguments: str, text: str = "") -> str:
         where = ["--url", f"http://{site.gateway_ip}:7701", "--key-file", str(site.pods[-1].root / "operator-key")]
         return run(WAGGLE, *arguments, *where, input=text, env=clean_environment(self.dir))

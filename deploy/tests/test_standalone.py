@@ -2,7 +2,6 @@
 
 import json
 import socket
-import subprocess
 from datetime import UTC, datetime
 
 from support import ROOT, WAGGLE, Case, clean_environment, run, until
@@ -14,14 +13,10 @@ def free_address():
 
 
 class Standalone(Case):
-    def start(self, *arguments, **settings):
+    def start(self, *arguments, ready_seconds=None, **settings):
         variables = {f"WAGGLE__{name}": str(value) for name, value in settings.items()}
-        process = subprocess.Popen(
-            [self.waggle, *arguments], cwd=self.dir, env=self.env | variables, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL
-        )
-        self.addCleanup(process.communicate)
-        self.addCleanup(process.kill)
-        return process
+        env = self.env | variables
+        return self.spawn(self.waggle, *arguments, cwd=self.dir, env=env, ready_seconds=ready_seconds, grace_seconds=0)
 
     def call(self, *arguments, key=None):
         return run(self.waggle, *arguments, cwd=self.dir, env=self.env | ({"WAGGLE_KEY": key} if key else {}))
@@ -39,16 +34,15 @@ class Standalone(Case):
         }
         options = ["standalone", "--json", "--url", f"http://{public}", "--admin-listen", admin, "--data", data]
         for is_first in (True, False):
-            server = self.start(*options, "--backup-to", self.dir / "backups")
-            self.assertEqual(bool(json.loads(server.stdout.readline())["setup_link"]), is_first)
+            server = self.start(*options, "--backup-to", self.dir / "backups", ready_seconds=120)
+            self.assertEqual(bool(server.ready["setup_link"]), is_first)
             operator = (data / "secrets/operator-key").read_text().strip()
             if is_first:
                 key = json.loads(self.call("key", "create", "--tenant-id", "team", "--name", "Ana", key=operator))["raw_api_key"]
                 self.call("memory", "add", "Billing deploys on Fridays", key=key)
                 until("a backup", lambda: json.loads(self.call("backup", "list", "--from", "backups", "--json"))["periods"])
             before = datetime.now(UTC)
-            server.terminate()
-            self.assertEqual(server.wait(), 0)
+            server.stop(120)
             if is_first:
                 (period,) = json.loads(self.call("backup", "list", "--from", "backups", "--json"))["periods"]
                 self.assertGreater(datetime.fromisoformat(period["until"]), before)

@@ -23,6 +23,9 @@ import onnxruntime
 from huggingface_hub import hf_hub_download
 from tokenizers import Tokenizer
 
+sys.path.append(str(Path(__file__).resolve().parents[2] / "scripts"))
+import launcher
+
 MODEL = "Xenova/all-MiniLM-L6-v2"
 FILLED = 2000
 ROUNDS = 3
@@ -104,14 +107,11 @@ class Waggle:
     """`waggle dev`, over MCP."""
 
     def __init__(self, binary: str, folder: Path, stack: ExitStack) -> None:
-        command = [binary, "dev", "--json", "--listen", "127.0.0.1:0", "--data", str(folder / "waggle")]
         # Every store waits for its embedding, as in mem0.
-        env = {"HOME": str(folder), "WAGGLE_LOG": "error", "WAGGLE__RECALL__ENCODER_DEFERRAL_BUDGET": "5s"}
-        server = stack.enter_context(subprocess.Popen(command, env=env, stdout=subprocess.PIPE))
-        stack.callback(server.terminate)
-        ready = json.loads(server.stdout.readline() if server.stdout else "")
-        self.connection = http.client.HTTPConnection(ready["mcp_url"].split("/")[2])
-        self.headers = {"authorization": f"Bearer {ready['api_key']}", "content-type": "application/json", "accept": "application/json"}
+        env = {"WAGGLE_LOG": "error", "WAGGLE__RECALL__ENCODER_DEFERRAL_BUDGET": "5s"}
+        server = stack.enter_context(launcher.dev(binary, env=env, data=folder / "waggle", show_log=True))
+        self.connection = http.client.HTTPConnection(server.url.removeprefix("http://"))
+        self.headers = {"authorization": f"Bearer {server.api_key}", "content-type": "application/json", "accept": "application/json"}
 
     def call(self, name: str, **arguments: Any) -> Any:
         message = {"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": {"name": name, "arguments": arguments}}

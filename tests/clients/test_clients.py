@@ -4,6 +4,7 @@ import json
 import os
 import socket
 import subprocess
+import sys
 import tempfile
 import time
 import unittest
@@ -20,6 +21,9 @@ from scripted_model import (
     is_curation,
     tool_results,
 )
+
+sys.path.append(str(Path(__file__).resolve().parents[2] / "scripts"))
+import launcher
 
 WAGGLE = os.environ["WAGGLE_BIN"]
 MODULES = Path(os.environ["CLIENT_MODULES"])
@@ -41,11 +45,8 @@ class Clients(unittest.TestCase):
         self.env = {"HOME": str(self.home), "TMPDIR": str(self.root), "PATH": f"{os.environ['NODE_DIR']}:/usr/bin:/bin"}
         self.model = ScriptedModel()
         self.addCleanup(self.model.server.server_close)
-        dev = [WAGGLE, "dev", "--json", "--listen", "127.0.0.1:0", "--data", self.root / "data"]
-        server = self.enterContext(subprocess.Popen(dev, env=self.env, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL))
-        self.addCleanup(server.terminate)
-        ready = json.loads(server.stdout.readline())
-        self.env |= {"WAGGLE_KEY": ready["api_key"], "WAGGLE_URL": ready["mcp_url"], "WAGGLE_PROMPT_AUTHOR": "person"}
+        server = self.enterContext(launcher.dev(WAGGLE, env=self.env, data=self.root / "data"))
+        self.env |= {"WAGGLE_KEY": server.api_key, "WAGGLE_URL": server.mcp_url, "WAGGLE_PROMPT_AUTHOR": "person"}
 
     def call(self, *command, cwd=None):
         cwd = cwd or self.home

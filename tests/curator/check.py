@@ -11,6 +11,9 @@ import time
 import urllib.request
 from pathlib import Path
 
+sys.path.append(str(Path(__file__).resolve().parents[2] / "scripts"))
+import launcher
+
 EXPLICIT = "Invoices are archived for seven years"
 SERVER_OPTIONS = ["--ctx-size", "4096", "--threads", "1"]
 MESSAGES = [
@@ -58,19 +61,12 @@ def main():
     binary, server, model = sys.argv[1:]
     with socket.create_server(("127.0.0.1", 0)) as probe:
         port = str(probe.getsockname()[1])
-    with tempfile.TemporaryDirectory() as home, contextlib.ExitStack() as stack:
+    with tempfile.TemporaryDirectory() as home:
         env = {"HOME": home, "PATH": os.environ["PATH"], "WAGGLE_MODEL_KEY": "dummy"}
-
-        def start(*command, **options):
-            process = stack.enter_context(subprocess.Popen(command, env=env, stderr=subprocess.DEVNULL, **options))
-            stack.callback(process.terminate)
-            return process
-
-        start(server, "--model", model, "--host", "127.0.0.1", "--port", port, "--api-key", "dummy", *SERVER_OPTIONS)
-        listeners = ["--listen", "127.0.0.1:0", "--admin-listen", "127.0.0.1:0"]
-        start(binary, "dev", "--json", "--data", f"{home}/data", *listeners, stdout=subprocess.PIPE).stdout.readline()
-        wait_for(f"http://127.0.0.1:{port}/health")
-        check(binary, env, f"http://127.0.0.1:{port}/v1")
+        llama = [server, "--model", model, "--host", "127.0.0.1", "--port", port, "--api-key", "dummy", *SERVER_OPTIONS]
+        with launcher.process(llama, Path(home, "llama.log"), env=env), launcher.dev(binary, env=env):
+            wait_for(f"http://127.0.0.1:{port}/health")
+            check(binary, env, f"http://127.0.0.1:{port}/v1")
     print("passed")
 
 

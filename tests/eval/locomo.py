@@ -31,8 +31,10 @@ from urllib.parse import urlsplit
 
 import locomo_data
 
+sys.path.append(str(Path(__file__).resolve().parents[2] / "scripts"))
+import launcher
+
 PROTOCOL = "2025-11-25"
-READY_SECONDS = 120
 IDS_WANTED = 50
 VECTORS_SECONDS_MAX = 600
 PAGES_MAX = 10
@@ -108,44 +110,13 @@ class Mcp:
 @contextlib.contextmanager
 def own_server(binary, flags):
     """A `waggle dev` on a free loopback port; gives its URL and key."""
-    with tempfile.TemporaryDirectory(prefix="waggle-eval-") as folder:
-        log_path = os.path.join(folder, "log")
-        with open(log_path, "wb") as log:
-            server = subprocess.Popen(
-                [binary, "dev", "--json", "--listen", "127.0.0.1:0", "--data", os.path.join(folder, "data"), *flags],
-                stdout=subprocess.PIPE,
-                stderr=log,
-            )
-        lines = []
-        ready = threading.Event()
-
-        def read():
-            for line in server.stdout:
-                lines.append(line)
-                ready.set()
-            ready.set()
-
-        threading.Thread(target=read, daemon=True).start()
-        try:
-            ready.wait(READY_SECONDS)
-            if not lines:
-                with open(log_path, errors="replace") as log:
-                    raise SystemExit(f"waggle dev did not become ready; its log ends with\n{log.read()[-3000:]}")
-            hello = json.loads(lines[0])
-            if "--qdrant-url" in flags:
-                policy = Path(folder, "policy.toml")
-                policy.write_text("[qdrant]\nenabled = true\n")
-                key = Path(folder, "data", "secrets", "operator-key")
-                command = [binary, "policy", "apply", policy, "--url", hello["admin_url"], "--key-file", key]
-                subprocess.run(command, check=True, stdout=sys.stderr)
-            yield hello["mcp_url"], hello["api_key"]
-        finally:
-            server.send_signal(signal.SIGTERM)
-            try:
-                server.wait(timeout=30)
-            except subprocess.TimeoutExpired:
-                server.kill()
-                server.wait()
+    with launcher.dev(binary, *flags) as server:
+        if "--qdrant-url" in flags:
+            policy = server.data.with_name("policy.toml")
+            policy.write_text("[qdrant]\nenabled = true\n")
+            command = [binary, "policy", "apply", policy, "--url", server.admin_url, "--key-file", server.operator_key_file]
+            subprocess.run(command, check=True, stdout=sys.stderr)
+        yield server.mcp_url, server.api_key
 
 
 def session_start(text):

@@ -4,9 +4,9 @@ import contextlib
 import http.server
 import json
 import os
-import signal
 import socket
 import subprocess
+import sys
 import tempfile
 import threading
 import time
@@ -14,6 +14,9 @@ import urllib.error
 import urllib.request
 from pathlib import Path
 from typing import NamedTuple
+
+sys.path.append(str(Path(__file__).resolve().parents[2] / "scripts"))
+import launcher
 
 WAGGLE, LLAMA_SERVER, OLLAMA = (os.environ[f"{name}_BIN"] for name in ("WAGGLE", "LLAMA_SERVER", "OLLAMA"))
 TIMEOUT_SECONDS = 120
@@ -52,15 +55,9 @@ class Home(contextlib.ExitStack):
         assert code in (None, done.returncode), f"{command} exited with {done.returncode}: {done.stdout}{done.stderr}"
         return done
 
-    def start(self, *command, stdout=None):
-        with self.log.open("ab") as log:
-            process = subprocess.Popen(
-                command, cwd=self.root, env=self.env, stdin=subprocess.DEVNULL, stdout=stdout or log, stderr=log, process_group=0,
-            )
-        self.enter_context(process)
+    def start(self, *command):
         # Ollama has a child process for each model.
-        self.callback(os.killpg, process.pid, signal.SIGKILL)
-        return process
+        self.enter_context(launcher.process(command, self.log, env=self.env, cwd=self.root, grace_seconds=0, group=True))
 
     def wait_for(self, what, condition):
         deadline = time.monotonic() + 30
@@ -95,11 +92,8 @@ class Node:
 
     def __init__(self, home):
         self.data = home.root / "data"
-        listeners = ["--listen", "127.0.0.1:0", "--admin-listen", "127.0.0.1:0"]
-        line = home.start(WAGGLE, "dev", "--json", "--data", self.data, *listeners, stdout=subprocess.PIPE).stdout.readline()
-        assert line, home.log.read_text()
-        ready = json.loads(line)
-        self.url, self.admin_url, self.key = ready["mcp_url"].removesuffix("/mcp"), ready["admin_url"].rstrip("/"), ready["api_key"]
+        server = home.enter_context(launcher.dev(WAGGLE, env=home.env, data=self.data, log=home.log, cwd=home.root, grace_seconds=0))
+        self.url, self.admin_url, self.key = server.url, server.admin_url, server.api_key
         home.env |= {"WAGGLE_URL": self.url, "WAGGLE_KEY": self.key, "WAGGLE_ADMIN_URL": self.admin_url}
 
     def call(self, path, body=None, key=None):
