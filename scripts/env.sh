@@ -11,6 +11,8 @@ export WAGGLE_CACHE=${WAGGLE_CACHE:-$HOME/.cache/waggle}
 # Outside of the work tree: a second checkout, and the next fresh clone, then start with what is built already.
 export CARGO_TARGET_DIR=${CARGO_TARGET_DIR:-$WAGGLE_CACHE/target}
 
+export RUSTC_WORKSPACE_WRAPPER=$WAGGLE_ROOT/scripts/rustc-wrapper.sh
+
 # Code that no ordinary build compiles, and that clippy therefore checks.
 export WAGGLE_CHECKED_FEATURES=tools,waggle-node/planted-bugs,waggle-fuzz/targets
 

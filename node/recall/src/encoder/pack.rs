@@ -10,8 +10,6 @@ mod spread;
 
 use std::path::{Path, PathBuf};
 
-use sha2::{Digest, Sha256};
-
 use super::DIMENSIONS;
 use super::weights::{
     FORMAT_VERSION, HEADER_BYTES, MAGIC, Manifest, SECTION_ALIGNMENT, SPREAD, Section, SectionKind, VOCABULARY,
@@ -193,7 +191,7 @@ fn assemble(
     file[8..12].copy_from_slice(&FORMAT_VERSION.to_le_bytes());
     file[12..16].copy_from_slice(&(manifest_bytes.len() as u32).to_le_bytes());
     file[16..24].copy_from_slice(&length.to_le_bytes());
-    let checksum: [u8; 32] = Sha256::digest(&file[HEADER_BYTES..]).into();
+    let checksum = super::weights::sha256(&file[HEADER_BYTES..]);
     file[32..64].copy_from_slice(&checksum);
     Ok(file)
 }
@@ -242,7 +240,7 @@ fn read_if_present(directory: &Path, file: &str) -> Result<Option<Vec<u8>>, Pack
 fn sha256(bytes: &[u8]) -> String {
     use std::fmt::Write as _;
     let mut text = String::new();
-    for byte in Sha256::digest(bytes) {
+    for byte in super::weights::sha256(bytes) {
         let _ = write!(text, "{byte:02x}");
     }
     text

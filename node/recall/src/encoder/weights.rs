@@ -17,7 +17,6 @@ use std::borrow::Cow;
 use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 
 use super::{DIMENSIONS, ModelError};
 
@@ -141,7 +140,7 @@ impl Packed {
                 claimed,
             });
         }
-        let checksum: [u8; 32] = Sha256::digest(&bytes[HEADER_BYTES..]).into();
+        let checksum = sha256(&bytes[HEADER_BYTES..]);
         if header[32..64] != checksum {
             return Err(ModelError::Checksum);
         }
@@ -273,6 +272,13 @@ impl Section {
             _ => wrong("ends outside of the file"),
         }
     }
+}
+
+/// Every start checks the whole model. On a processor without SHA instructions, ring does that much faster than the sha2 crate.
+pub(super) fn sha256(bytes: &[u8]) -> [u8; 32] {
+    let mut checksum = [0; 32];
+    checksum.copy_from_slice(ring::digest::digest(&ring::digest::SHA256, bytes).as_ref());
+    checksum
 }
 
 fn read_u32(bytes: &[u8], at: usize) -> u32 {
