@@ -18,6 +18,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use waggle_launcher::{READY_MAX, tail};
 
 use crate::dice::Dice;
 use crate::proxy::Proxy;
@@ -27,8 +28,6 @@ use process::PAUSE;
 pub use process::{Process, run, run_with};
 pub use told::Replica;
 
-/// From the start of a process until it answers.
-const READY_MAX: Duration = Duration::from_secs(60);
 /// Until every shard has all its voters.
 const REPLICATED_MAX: Duration = Duration::from_secs(120);
 /// One command of the operator.
@@ -391,10 +390,4 @@ pub fn http(longest: Duration) -> Result<reqwest::Client> {
         .timeout(longest)
         .build()
         .context("make an HTTP client")
-}
-
-pub(crate) fn tail(log: &Path) -> String {
-    let text = fs::read_to_string(log).unwrap_or_default();
-    let lines: Vec<&str> = text.lines().collect();
-    lines[lines.len().saturating_sub(20)..].join("\n")
 }

@@ -8,8 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use waggle_chaos::cluster::{Cluster, Peer, Shape};
 use waggle_chaos::proxy::Wire;
-
-use crate::support::binary;
+use waggle_launcher::binary;
 
 /// Without another way nothing would be served until the wire is good again, and that is after this.
 const SERVED_MAX: Duration = Duration::from_secs(30);

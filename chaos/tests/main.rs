@@ -4,4 +4,3 @@ mod checkers;
 mod cut_gateway;
 mod short;
 mod slow_snapshot;
-mod support;

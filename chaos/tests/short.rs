@@ -6,8 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use waggle_chaos::nemesis::Kind;
 use waggle_chaos::run::{Options, run};
-
-use crate::support::binary;
+use waggle_launcher::binary;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_under_a_few_faults_breaks_no_promise() -> Result<()> {
@@ -50,6 +49,8 @@ async fn passes(nodes: u64, kinds: &[Kind]) -> Result<()> {
         nodes,
         // Long enough for each of these to come.
         time: Duration::from_secs(20),
+        // At full speed, the clients would take two cores for the whole run.
+        pace: Duration::from_millis(100),
         kinds: kinds.to_vec(),
         ..Options::new(&binary()?, folder.path())
     };

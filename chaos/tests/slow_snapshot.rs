@@ -11,8 +11,7 @@ use tokio::task::JoinSet;
 use waggle_chaos::cluster::{Cluster, Peer, Shape, http};
 use waggle_chaos::dice::Dice;
 use waggle_chaos::proxy::Wire;
-
-use crate::support::binary;
+use waggle_launcher::binary;
 
 const FAR: u64 = 3;
 const SHARD: &str = "shd_1";

@@ -20,7 +20,7 @@ use std::process::{Command, Stdio};
 use serde_json::{Value, json};
 
 use crate::common::{stderr, stdout, waggle};
-use crate::dev::Dev;
+use crate::dev::start_dev;
 
 const MOVED: [&str; 4] = ["XDG_STATE_HOME", "CLAUDE_CONFIG_DIR", "CODEX_HOME", "GEMINI_CLI_HOME"];
 
@@ -84,7 +84,7 @@ fn a_decision_reaches_the_next_briefing_in_every_client() {
         .tempdir()
         .expect("a folder");
     let home = home.path();
-    let _server = Dev::start(home);
+    let _server = start_dev(home);
     let claude = ["SessionStart", "UserPromptSubmit", "Stop"];
     let gemini = ["SessionStart", "BeforeAgent", "AfterAgent"];
     let cursor = ["sessionStart", "beforeSubmitPrompt", "afterAgentResponse"];
@@ -150,7 +150,7 @@ fn a_decision_reaches_the_next_briefing_in_every_client() {
 fn turns_survive_a_silent_gateway_and_compaction_adds_only_what_is_missing() {
     let home = tempfile::tempdir().expect("a folder");
     let home = home.path();
-    let _server = Dev::start(home);
+    let _server = start_dev(home);
     let hook = |more: &[&str], event: &str, field: &str, text: &str| {
         let arguments = [&["agent-hook", "claude-code", "--project", "yard"], more].concat();
         let payload = json!({"hook_event_name": event, "session_id": "s", field: text});
@@ -196,7 +196,7 @@ fn turns_survive_a_silent_gateway_and_compaction_adds_only_what_is_missing() {
 fn a_prompt_with_an_unpaired_surrogate_is_recorded() {
     let home = tempfile::tempdir().expect("a folder");
     let home = home.path();
-    let _server = Dev::start(home);
+    let _server = start_dev(home);
     let payload = r#"{"hook_event_name":"UserPromptSubmit","session_id":"s","prompt":"cut \ud83d"}"#;
     feed(&mut command(home, &["agent-hook", "claude-code"]), payload);
     let stop = r#"{"hook_event_name":"Stop","session_id":"s","last_assistant_message":"Understood."}"#;

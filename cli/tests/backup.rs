@@ -9,7 +9,7 @@ use std::path::Path;
 use serde_json::Value;
 
 use crate::common::{stderr, stdout};
-use crate::dev::{Dev, run_with};
+use crate::dev::{run_with, start_dev};
 use crate::import::succeed;
 
 const TEXT: &str = "Marmalade is sold by the crate";
@@ -21,7 +21,7 @@ fn json(home: &Path, line: &str) -> Value {
 #[test]
 fn an_encrypted_backup_needs_its_key_and_all_its_bytes() {
     let home = tempfile::tempdir().expect("a folder");
-    let (home, server) = (home.path(), Dev::start(home.path()));
+    let (home, server) = (home.path(), start_dev(home.path()));
     let run = |line: &str| run_with(home, &line.split(' ').collect::<Vec<_>>(), "");
     succeed(home, &["memory", "add", TEXT, "--json"]);
     let [public, _] = ["key", "other"].map(|name| stdout(&run(&format!("backup keygen --out {name}"))));
@@ -66,14 +66,14 @@ fn an_encrypted_backup_needs_its_key_and_all_its_bytes() {
 
     fs::write(part.path(), intact).expect("write");
     json(home, &format!("{restore} --identity-file key"));
-    let _server = Dev::start(home);
+    let _server = start_dev(home);
     assert!(json(home, "memory search marmalade").to_string().contains(TEXT));
 }
 
 #[test]
 fn a_debug_bundle_has_no_stored_text_and_no_key() {
     let home = tempfile::tempdir().expect("a folder");
-    let (home, _server) = (home.path(), Dev::start(home.path()));
+    let (home, _server) = (home.path(), start_dev(home.path()));
     succeed(home, &["memory", "add", TEXT, "--json"]);
     json(home, "debug bundle");
     let file = fs::File::open(home.join("waggle-debug.zip")).expect("the bundle");
@@ -95,7 +95,7 @@ fn a_debug_bundle_has_no_stored_text_and_no_key() {
 #[test]
 fn a_tenant_is_restored_beside_the_present_one_or_in_its_place() {
     let home = tempfile::tempdir().expect("a folder");
-    let (home, _server) = (home.path(), Dev::start(home.path()));
+    let (home, _server) = (home.path(), start_dev(home.path()));
     let add = |text: &str| {
         succeed(home, &["memory", "add", text, "--json"])["id"]
             .as_str()

@@ -1,14 +1,15 @@
 //! A cluster formed by `waggle cluster bootstrap`, as Helm and Compose do it, and monitored through `metrics.listen`.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Output, Stdio};
+use std::process::Output;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use waggle_config::identity::{self, Access};
+use waggle_launcher::Server;
 
 use crate::common::{stderr, stdout, waggle};
 
@@ -19,15 +20,6 @@ const GATEWAY: u16 = 4;
 const SERVICE: u16 = 0;
 const ADMIN: u16 = 1;
 const METRICS: u16 = 2;
-
-struct Process(Child);
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
 
 /// Configuration for four processes that share only the seed and the scrape token.
 struct Site {
@@ -111,20 +103,18 @@ impl Site {
         )
     }
 
-    fn start(&self, id: u16) -> Process {
+    fn start(&self, id: u16) -> Server {
         self.ok(&format!("{} --create --timeout 60", self.bootstrap(id)));
         self.serve(id)
     }
 
-    fn serve(&self, id: u16) -> Process {
+    fn serve(&self, id: u16) -> Server {
         let role = if id == GATEWAY { "gateway" } else { "node" };
-        let child = waggle(self.dir.path())
+        let mut command = waggle(self.dir.path());
+        command
             .args([role, "--stop-with-stdin", "--config"])
-            .arg(self.path(&format!("{id}.toml")))
-            .stdin(Stdio::piped())
-            .stderr(File::create(self.path(&format!("{id}.log"))).expect("create a log"))
-            .spawn();
-        let process = Process(child.expect("start a server"));
+            .arg(self.path(&format!("{id}.toml")));
+        let process = Server::start(role, &mut command, &self.path(&format!("{id}.log"))).expect("start a server");
         self.until("readiness", || self.get(id, "/readyz", "").0 == 200);
         process
     }

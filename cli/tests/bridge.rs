@@ -1,42 +1,13 @@
 //! `waggle mcp`, `waggle doctor` and `waggle demo` against a real server.
 
-use std::io::{BufRead as _, BufReader, Write as _};
+use std::io::Write as _;
 use std::path::Path;
-use std::process::{Child, Output, Stdio};
+use std::process::{Output, Stdio};
 
 use crate::common::{run, stderr, stdout, waggle};
+use crate::dev::start_dev;
 use serde_json::{Value, json};
-
-/// `waggle dev` on free ports; killed at the end.
-struct Dev {
-    child: Child,
-    ready: Value,
-}
-
-impl Dev {
-    fn start(home: &Path, data: &str) -> Self {
-        let mut child = waggle(home)
-            .args(["dev", "--json", "--listen", "127.0.0.1:0", "--data"])
-            .arg(home.join(data))
-            .stdout(Stdio::piped())
-            .stderr(Stdio::null())
-            .spawn()
-            .expect("start the server");
-        let mut line = String::new();
-        BufReader::new(child.stdout.take().expect("stdout"))
-            .read_line(&mut line)
-            .expect("read");
-        let ready = serde_json::from_str(&line).unwrap_or_else(|error| panic!("{error}: {line}"));
-        Self { child, ready }
-    }
-}
-
-impl Drop for Dev {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
-}
+use waggle_launcher::Dev;
 
 /// Feeds the bridge all lines, ends its input, and gives its answers.
 fn bridge(home: &Path, arguments: &[&str], lines: &[String]) -> (Output, Vec<Value>) {
@@ -78,7 +49,7 @@ fn initialize(id: u64) -> Value {
 fn a_client_of_standard_input_works_with_a_real_server() {
     let home = tempfile::tempdir().expect("home");
     let home = home.path();
-    let dev = Dev::start(home, "data");
+    let dev = start_dev(home);
 
     let mut lines = vec![
         initialize(1).to_string(),
@@ -260,7 +231,7 @@ fn keys_have_labels_and_default_scopes(home: &Path) {
 }
 
 fn a_second_server_keeps_the_first_context(home: &Path, first: &Dev) {
-    let second = Dev::start(home, "second");
+    let second = Dev::start_command(waggle(home), &home.join("second"), &[]).expect("start a second server");
     let port = second.ready["mcp_url"]
         .as_str()
         .and_then(|url| url.split(':').nth(2)?.split('/').next())
@@ -288,7 +259,7 @@ fn a_second_server_keeps_the_first_context(home: &Path, first: &Dev) {
 #[test]
 fn batches_cut_emoji_and_oversized_lines_reach_their_callers() {
     let home = tempfile::tempdir().expect("home");
-    let _dev = Dev::start(home.path(), "data");
+    let _dev = start_dev(home.path());
     let observe = |text: &str, id: u32| {
         let call = format!(
             r#"{{"name":"observe_conversation","arguments":{{"user_message":"{text}","assistant_response":""}}}}"#

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::{Output, Stdio};
 
 use crate::common::{stderr, waggle};
-use crate::dev::{Dev, run_with};
+use crate::dev::{run_with, start_dev};
 use serde_json::{Value, json};
 
 fn handoff(home: &Path, arguments: &[&str], input: &str) -> Output {
@@ -71,7 +71,7 @@ fn counts(report: &Value) -> [u64; 5] {
 fn transcripts_are_stored_and_extracted_from_once() {
     let home = tempfile::tempdir().expect("a folder");
     let home = home.path();
-    let _server = Dev::start(home);
+    let _server = start_dev(home);
 
     // Every kind of transcript, and each of them again: nothing is written or extracted twice.
     for (session, letters, split, expect) in [

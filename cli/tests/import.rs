@@ -7,7 +7,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
 use crate::common::{stderr, stdout};
-use crate::dev::{Dev, run_with};
+use crate::dev::{run_with, start_dev};
 use serde_json::{Value, json};
 
 pub(crate) fn succeed(home: &Path, arguments: &[&str]) -> Value {
@@ -38,7 +38,7 @@ fn chat(id: &str) -> Value {
 fn every_kind_of_file_is_imported_once_and_found() {
     let home = tempfile::tempdir().expect("a folder");
     let home = home.path();
-    let _server = Dev::start(home);
+    let _server = start_dev(home);
     let log = [("user", decision("ferry")), ("assistant", "Understood.".to_owned())].map(|(kind, text)| {
         json!({"type": kind, "uuid": kind, "sessionId": "s", "message": {"content": text}}).to_string()
     });
@@ -116,7 +116,7 @@ fn every_kind_of_file_is_imported_once_and_found() {
 fn an_unpaired_surrogate_loses_no_message() {
     let home = tempfile::tempdir().expect("a folder");
     let home = home.path();
-    let _server = Dev::start(home);
+    let _server = start_dev(home);
     let message = r#"{"role":"user","content":"cut \ud83d"}"#;
     for (name, text) in [
         ("document", format!(r#"{{"messages":[{message}]}}"#)),
@@ -134,7 +134,7 @@ fn an_unpaired_surrogate_loses_no_message() {
 fn policy_and_hooks_files_may_be_utf16() {
     let home = tempfile::tempdir().expect("a folder");
     let home = home.path();
-    let _server = Dev::start(home);
+    let _server = start_dev(home);
     let hook = "[[hook]]\nevent = 'pre_store'\ncommand = 'builtin:transcript-extractor'";
     fs::write(home.join("hooks.toml"), utf16(hook)).expect("write");
     fs::write(home.join("policy.toml"), utf16("[redaction]\nmask = ['email']")).expect("write");

@@ -7,7 +7,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use crate::dev::{Dev, run_with};
+use crate::dev::{run_with, start_dev};
 use crate::import::succeed;
 
 pub(crate) fn write(home: &Path, path: &str, text: impl AsRef<[u8]>) {
@@ -30,7 +30,7 @@ fn contents(home: &Path, project: &str) -> Vec<String> {
 #[test]
 fn an_edit_replaces_a_note_and_a_deletion_lasts() {
     let home = tempfile::tempdir().expect("a folder");
-    let (home, _server) = (home.path(), Dev::start(home.path()));
+    let (home, _server) = (home.path(), start_dev(home.path()));
     let import = |folder: &str| succeed(home, &["import", folder, "--project", "p", "--json"]);
     for days in [30, 90, 30] {
         write(home, "ops/Backups.md", format!("Keep copies for {days} days."));
@@ -58,7 +58,7 @@ fn an_edit_replaces_a_note_and_a_deletion_lasts() {
 #[test]
 fn a_note_replaces_nothing_that_has_another_source() {
     let home = tempfile::tempdir().expect("a folder");
-    let (home, _server) = (home.path(), Dev::start(home.path()));
+    let (home, _server) = (home.path(), start_dev(home.path()));
     let import = |path: &str, text: &str| {
         write(home, path, text);
         succeed(home, &["import", path, "--project", "p", "--json"]);
@@ -81,7 +81,7 @@ fn a_note_replaces_nothing_that_has_another_source() {
 #[test]
 fn rules_follow_their_file_into_its_repository() {
     let home = tempfile::tempdir().expect("a folder");
-    let (home, _server) = (home.path(), Dev::start(home.path()));
+    let (home, _server) = (home.path(), start_dev(home.path()));
     write(home, "shop/.waggle.toml", "project = 'store'");
     for rules in [
         ["Pin versions", "Squash commits"],
@@ -101,7 +101,7 @@ fn rules_follow_their_file_into_its_repository() {
 #[test]
 fn a_long_note_is_divided_and_lost_text_fails_the_import() {
     let home = tempfile::tempdir().expect("a folder");
-    let (home, _server) = (home.path(), Dev::start(home.path()));
+    let (home, _server) = (home.path(), start_dev(home.path()));
     let entries: Vec<String> = (0..1_500)
         .map(|day| format!("Day {day} of the voyage was calm and grey."))
         .collect();
@@ -125,7 +125,7 @@ fn a_long_note_is_divided_and_lost_text_fails_the_import() {
 #[test]
 fn records_of_other_products_are_updated_and_kept_apart() {
     let home = tempfile::tempdir().expect("a folder");
-    let (home, _server) = (home.path(), Dev::start(home.path()));
+    let (home, _server) = (home.path(), start_dev(home.path()));
     for (city, day, expected) in [
         ("Lyon", "02", "Lyon"),
         ("Porto", "20", "Porto"),
@@ -159,7 +159,7 @@ fn records_of_other_products_are_updated_and_kept_apart() {
 #[test]
 fn a_file_goes_to_its_owner_unless_it_was_imported_before() {
     let home = tempfile::tempdir().expect("a folder");
-    let (home, _server) = (home.path(), Dev::start(home.path()));
+    let (home, _server) = (home.path(), start_dev(home.path()));
     let import = |path: &str| succeed(home, &["import", path, "--json"]);
     let chat = |id: &str| {
         json!([{"uuid": id, "chat_messages": [{"uuid": "m", "sender": "human", "text": "My rent is due."}]}])

@@ -7,7 +7,7 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use crate::common::{stderr, stdout, waggle};
-use crate::dev::{Dev, run_with};
+use crate::dev::{run_with, start_dev};
 use crate::import::{decision, succeed};
 use crate::import_again::write;
 
@@ -43,7 +43,7 @@ fn old_codex(cwd: &str, text: &str) -> [Value; 4] {
 #[test]
 fn each_format_gives_the_words_of_both_sides_once() {
     let home = tempfile::tempdir().expect("a folder");
-    let (home, _server) = (home.path(), Dev::start(home.path()));
+    let (home, _server) = (home.path(), start_dev(home.path()));
     let said = decision("ferry");
     let codex = old_codex("/gone/ferry", &said);
     let call =
@@ -103,7 +103,7 @@ fn each_format_gives_the_words_of_both_sides_once() {
 #[test]
 fn found_logs_are_previewed_before_they_are_imported() {
     let home = tempfile::tempdir().expect("a folder");
-    let (home, _server) = (home.path(), Dev::start(home.path()));
+    let (home, _server) = (home.path(), start_dev(home.path()));
     let find = |flags: &[&str]| {
         let mut command = waggle(home);
         command

@@ -3,12 +3,12 @@
 use serde_json::Value;
 
 use crate::common::{run, stderr, stdout};
-use crate::dev::Dev;
+use crate::dev::start_dev;
 
 #[test]
 fn a_memory_is_listed_edited_retired_and_deleted() {
     let home = tempfile::tempdir().expect("temporary directory");
-    let _server = Dev::start(home.path());
+    let _server = start_dev(home.path());
     let memory = |arguments: &[&str]| {
         let output = run(home.path(), &[&["memory"], arguments, &["--json"]].concat());
         assert!(output.status.success(), "{arguments:?}: {}", stderr(&output));

@@ -9,10 +9,11 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
 use crate::common::{run, stderr, stdout};
-use crate::dev::{Dev, run_with};
+use crate::dev::{run_with, start_dev};
 use crate::older::{BEFORE_ALIASES, Database, OLDEST, S1};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
+use waggle_launcher::Dev;
 
 /// What a server tells in the end, checked by a person against the rows.
 const NEWEST_TOLD: &str = include_str!("older/newest.txt");
@@ -144,7 +145,7 @@ fn migrated(home: &Path, lacks: &str, name: &[&str]) -> (Dev, Value) {
     let before = folder_of(&path);
     assert_eq!(before.len(), 1, "closed, it is one file: {before:?}");
 
-    let server = Dev::start(home);
+    let server = start_dev(home);
     let arguments: Vec<&str> = name
         .iter()
         .copied()
@@ -252,7 +253,7 @@ fn nothing_is_sent_when_the_file_does_not_say_whose_memory_is_meant() {
         "content": "The badge of the others is red.", "node_type": "fact", "created_at": "2026-01-04T12:00:00+00:00",
     }));
     drop(database);
-    let _server = Dev::start(home);
+    let _server = start_dev(home);
     let path = path.to_str().expect("a path");
     let key_file = home.join("data/dev-key");
     let key_file = key_file.to_str().expect("a path");

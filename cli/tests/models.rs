@@ -1,8 +1,7 @@
 //! Other embedding models: pulling one, using an endpoint, and re-embedding after a change.
 
-use std::io::{BufRead as _, BufReader};
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
@@ -11,17 +10,9 @@ use axum::http::{StatusCode, Uri};
 use axum::{Json, Router};
 use serde_json::{Map, Value, json};
 use tokio::runtime::Runtime;
+use waggle_launcher::Dev;
 
 use crate::common::{run, stderr, stdout, waggle};
-
-struct Server(Child);
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
 
 /// The binary, with a hub and a model directory that belong to the test.
 fn command(home: &Path, hub: &str) -> Command {
@@ -31,18 +22,10 @@ fn command(home: &Path, hub: &str) -> Command {
     command
 }
 
-fn start(home: &Path, mock: &str, arguments: &[&str], variables: &[(&str, &str)]) -> Server {
+fn start(home: &Path, mock: &str, arguments: &[&str], variables: &[(&str, &str)]) -> Dev {
     let mut dev = command(home, mock);
-    dev.args(["dev", "--json", "--listen", "127.0.0.1:0", "--data"]);
-    dev.arg(home.join("data"))
-        .args(arguments)
-        .envs(variables.iter().copied());
-    let mut server = Server(dev.stdout(Stdio::piped()).spawn().expect("start the server"));
-    let mut line = String::new();
-    let out = server.0.stdout.take().expect("its output");
-    BufReader::new(out).read_line(&mut line).expect("read");
-    assert!(line.contains("mcp_url"), "the server said {line:?}");
-    server
+    dev.envs(variables.iter().copied());
+    Dev::start_command(dev, &home.join("data"), arguments).expect("start the server")
 }
 
 /// Serves on loopback until the runtime is dropped.

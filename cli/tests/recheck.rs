@@ -8,7 +8,7 @@ use waggle_domain::graph::record::Record;
 use waggle_formats::backup::{Options, Reader, Writer};
 
 use crate::common::{run, stderr, stdout};
-use crate::dev::Dev;
+use crate::dev::start_dev;
 
 const LOST: &str = "Retry when status != 503";
 
@@ -21,7 +21,7 @@ fn succeed(home: &Path, arguments: &[&str]) -> String {
 /// A backup in which a statement was merged into its opposite.
 fn backup_with_wrong_merge() -> Vec<u8> {
     let home = tempfile::tempdir().expect("temporary directory");
-    let _server = Dev::start(home.path());
+    let _server = start_dev(home.path());
     for _ in 0..2 {
         succeed(home.path(), &["memory", "add", "Retry when status == 503"]);
     }
@@ -50,7 +50,7 @@ fn a_wrong_merge_is_listed_and_undone_on_request() {
     let home = tempfile::tempdir().expect("temporary directory");
     let file = home.path().join("backup.json");
     std::fs::write(&file, backup_with_wrong_merge()).expect("write");
-    let _server = Dev::start(home.path());
+    let _server = start_dev(home.path());
     let json = |arguments: &[&str]| -> Value { serde_json::from_str(&succeed(home.path(), arguments)).expect("JSON") };
     succeed(home.path(), &["import", file.to_str().expect("a path")]);
 

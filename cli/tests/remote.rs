@@ -12,7 +12,7 @@ use std::process::{Command, Output, Stdio};
 use serde_json::{Value, json};
 
 use crate::common::{run, stderr, stdout, waggle};
-use crate::dev::Dev;
+use crate::dev::start_dev;
 use mock::{CODE, FILE_ID, Mock, parameters};
 
 const TEXT: &str = "The billing service deploys on Fridays";
@@ -78,7 +78,7 @@ fn signing_in(mut command: Command, mock: &Mock, answer: &str) -> Output {
 fn a_graph_travels_through_drive_despite_faults() {
     let (one, two) = (tempfile::tempdir().expect("home"), tempfile::tempdir().expect("home"));
     let (one, two, mock) = (one.path(), two.path(), Mock::start());
-    let _servers = (Dev::start(one), Dev::start(two));
+    let _servers = (start_dev(one), start_dev(two));
     assert!(run(one, &["memory", "add", TEXT]).status.success());
     let push = "push --no-encrypt --remote-name ann's.abhi --folder-id team";
     assert_fails(&finished(&mut command(one, &mock, push)), 78, "--client-secret-path");
@@ -125,7 +125,7 @@ fn a_graph_travels_through_drive_despite_faults() {
 fn a_push_is_encrypted_unless_told_otherwise() {
     let (one, two) = (tempfile::tempdir().expect("home"), tempfile::tempdir().expect("home"));
     let (one, two, mock) = (one.path(), two.path(), Mock::start());
-    let _servers = (Dev::start(one), Dev::start(two));
+    let _servers = (start_dev(one), start_dev(two));
     assert!(run(one, &["memory", "add", TEXT]).status.success());
     let mut push = command(one, &mock, "push --to out --remote-name team.abhi");
     assert_fails(&finished(&mut push), 2, "--no-encrypt");

@@ -6,13 +6,13 @@ use std::os::unix::process::CommandExt as _;
 use std::process::Stdio;
 
 use crate::common::{run, stderr, waggle};
-use crate::dev::{Dev, run_with};
+use crate::dev::{run_with, start_dev};
 
 #[test]
 fn setup_and_init_connect_clients_and_waggle_mcp_serves_them() {
     let home = tempfile::tempdir().expect("home");
     let home = home.path();
-    let _server = Dev::start(home);
+    let _server = start_dev(home);
     let (cursor, rules) = (home.join(".cursor/mcp.json"), home.join("AGENTS.md"));
     for (line, exit) in [
         ("setup --clients cursor", 2),

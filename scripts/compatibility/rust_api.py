@@ -14,7 +14,7 @@ import lists
 Json = dict[str, Any]
 
 # They only serve this repository's tests.
-INTERNAL = ("waggle_tests", "waggle_chaos", "waggle_fuzz")
+INTERNAL = ("waggle_tests", "waggle_chaos", "waggle_fuzz", "waggle_launcher")
 
 
 class Item(NamedTuple):

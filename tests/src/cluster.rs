@@ -2,16 +2,15 @@
 //! and robbed of its data.
 
 use std::collections::HashMap;
-use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use crate::server::Dev;
+use crate::server::{Dev, Server, Signal, signal, wait_for_exit};
 use crate::workspace;
 
 /// Longest wait for a cluster to be whole again.
@@ -33,8 +32,8 @@ pub struct Cluster {
     nodes: HashMap<u64, Node>,
     data: PathBuf,
     settings: Vec<(&'static str, &'static str)>,
-    again: Again,
-    gateways_again: Again,
+    again: HashMap<u64, Server>,
+    gateways_again: HashMap<u64, Server>,
     /// Format versions that nodes claim to support when they are started again.
     claims: HashMap<u64, u32>,
     operator_key: String,
@@ -89,8 +88,8 @@ impl Cluster {
             nodes,
             data: data.to_owned(),
             settings: settings.to_vec(),
-            again: Again::default(),
-            gateways_again: Again::default(),
+            again: HashMap::new(),
+            gateways_again: HashMap::new(),
             claims: HashMap::new(),
             operator_key,
             http: reqwest::Client::new(),
@@ -149,7 +148,7 @@ impl Cluster {
 
     /// A node that has left for good: whatever still runs of it ends.
     pub fn forget(&mut self, id: u64) -> Result<()> {
-        if self.again.0.contains_key(&id) {
+        if self.again.contains_key(&id) {
             self.kill_nine(id)?;
         }
         self.nodes.remove(&id);
@@ -201,67 +200,46 @@ impl Cluster {
 
     /// SIGKILL for a node that `waggle dev` started or that was started again.
     pub fn kill_nine(&mut self, id: u64) -> Result<()> {
-        self.signal(id, "-KILL")?;
-        self.ended(id).map(|_| ())
+        match self.again.remove(&id) {
+            Some(mut server) => server.kill().map(drop),
+            None => end(self.node(id)?.pid, Signal::KILL).with_context(|| format!("node {id}")),
+        }
     }
 
-    /// SIGTERM; the node must end with 0.
+    /// SIGTERM. A node that was started from here must exit with 0; the status of the others is not known.
     pub fn stop_node(&mut self, id: u64) -> Result<()> {
-        self.signal(id, "-TERM")?;
-        let status = self.ended(id)?;
-        ensure!(
-            status.is_none_or(|status| status.success()),
-            "node {id} ended with {status:?}"
-        );
-        Ok(())
+        match self.again.remove(&id) {
+            Some(server) => server.stop(),
+            None => end(self.node(id)?.pid, Signal::TERM).with_context(|| format!("node {id}")),
+        }
     }
 
-    /// The node stands still, as one does whose machine has no time for it.
+    /// Freezes a node, as an overloaded machine would.
     pub fn pause(&self, id: u64) -> Result<()> {
-        self.signal(id, "-STOP")
+        signal(self.pid(id)?, Signal::STOP)
     }
 
-    /// It goes on.
     pub fn resume(&self, id: u64) -> Result<()> {
-        self.signal(id, "-CONT")
+        signal(self.pid(id)?, Signal::CONT)
     }
 
     /// The node's present process, also after a restart.
     pub fn pid(&self, id: u64) -> Result<u32> {
-        Ok(self.again.0.get(&id).map_or(self.node(id)?.pid, Child::id))
-    }
-
-    fn signal(&self, id: u64, signal: &str) -> Result<()> {
-        let pid = self.pid(id)?.to_string();
-        let sent = Command::new("kill")
-            .args([signal, &pid])
-            .status()
-            .context("send a signal")?;
-        ensure!(sent.success(), "node {id} was gone before {signal}");
-        Ok(())
-    }
-
-    /// Waits for the end of a node. Its status is known only for one that was started from here.
-    fn ended(&mut self, id: u64) -> Result<Option<ExitStatus>> {
-        if let Some(mut child) = self.again.0.remove(&id) {
-            return Ok(Some(child.wait().context("wait for a node")?));
-        }
-        // Its parent is `waggle dev`, which takes its end in.
-        wait_for_end(&self.node(id)?.pid.to_string()).with_context(|| format!("node {id}"))?;
-        Ok(None)
+        Ok(self.again.get(&id).map_or(self.node(id)?.pid, Server::pid))
     }
 
     /// Starts a node again with its own configuration.
     pub fn start_node(&mut self, id: u64) -> Result<()> {
-        let child = self.spawn(id)?;
-        self.again.0.insert(id, child);
+        let log = self.node(id)?.data_dir.with_extension("again.log");
+        let server = Server::start(&format!("node {id}"), self.command(id)?.arg("--stop-with-stdin"), &log)?;
+        self.again.insert(id, server);
         Ok(())
     }
 
     /// Starts each node again that was started from here and has exited, as a supervisor does.
     pub fn restart_exited(&mut self) -> Result<()> {
-        for id in Vec::from_iter(self.again.0.keys().copied()) {
-            if let Some(Ok(Some(_))) = self.again.0.get_mut(&id).map(Child::try_wait) {
+        for id in Vec::from_iter(self.again.keys().copied()) {
+            if let Some(Ok(Some(_))) = self.again.get_mut(&id).map(Server::try_wait) {
                 self.start_node(id)?;
             }
         }
@@ -270,12 +248,7 @@ impl Cluster {
 
     /// Starts a node that must end by itself; gives its status and what it said.
     pub fn start_refused(&self, id: u64, arguments: &[&str]) -> Result<(ExitStatus, String)> {
-        let mut command = self.command(id)?;
-        let output = command
-            .args(arguments)
-            .stderr(Stdio::piped())
-            .output()
-            .context("start a node")?;
+        let output = self.command(id)?.args(arguments).output().context("start a node")?;
         Ok((output.status, String::from_utf8_lossy(&output.stderr).into_owned()))
     }
 
@@ -293,63 +266,32 @@ impl Cluster {
         let mut command = Command::new(workspace::binary()?);
         command.arg("node").arg("--config").arg(&self.node(id)?.config);
         command.envs(self.settings.iter().copied());
-        command.stdin(Stdio::null()).stdout(Stdio::null());
         if let Some(highest) = self.claims.get(&id) {
             command.env("WAGGLE_TEST_FORMAT_MAX", highest.to_string());
         }
         Ok(command)
     }
 
-    fn spawn(&self, id: u64) -> Result<Child> {
-        let log = self.node(id)?.data_dir.with_extension("again.log");
-        let log = File::options()
-            .create(true)
-            .append(true)
-            .open(log)
-            .context("open a log")?;
-        let mut command = self.command(id)?;
-        // It ends with this process, even if that is killed: its stdin ends with it.
-        command.arg("--stop-with-stdin").stdin(Stdio::piped()).stderr(log);
-        command.spawn().context("start a node again")
-    }
-
-    /// SIGTERM for the gateway with a number from 1, and the end of it.
+    /// Stops the gateway with a number from 1, like [`Self::stop_node`].
     pub fn stop_gateway(&mut self, number: u64) -> Result<()> {
-        let again = self.gateways_again.0.remove(&number);
-        let pid = match &again {
-            Some(child) => Some(u64::from(child.id())),
-            None => self.dev.ready["gateway_pids"][usize::try_from(number - 1)?].as_u64(),
-        };
+        if let Some(server) = self.gateways_again.remove(&number) {
+            return server.stop();
+        }
+        let pid = self.dev.ready["gateway_pids"][usize::try_from(number - 1)?].as_u64();
         let pid = pid.with_context(|| format!("the process of gateway {number}"))?;
-        let sent = Command::new("kill").args(["-TERM", &pid.to_string()]).status();
-        ensure!(sent.context("send SIGTERM")?.success(), "gateway {number} was gone");
-        let Some(mut child) = again else {
-            return wait_for_end(&pid.to_string()).with_context(|| format!("gateway {number}"));
-        };
-        let status = child.wait().context("wait for a gateway")?;
-        ensure!(status.success(), "gateway {number} ended with {status}");
-        Ok(())
+        end(u32::try_from(pid)?, Signal::TERM).with_context(|| format!("gateway {number}"))
     }
 
     /// Starts it again with its own configuration.
     pub fn start_gateway(&mut self, number: u64) -> Result<()> {
         let mut command = Command::new(workspace::binary()?);
-        let config = self.data.join(format!("config/gateway-{number}.toml"));
-        let log = self.data.join(format!("logs/gateway-{number}.log"));
-        let log = File::options()
-            .create(true)
-            .append(true)
-            .open(log)
-            .context("open a log")?;
         command
-            .arg("gateway")
-            .arg("--config")
-            .arg(config)
-            .arg("--stop-with-stdin");
-        command.envs(self.settings.iter().copied());
-        command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(log);
-        let child = command.spawn().context("start a gateway again")?;
-        self.gateways_again.0.insert(number, child);
+            .args(["gateway", "--stop-with-stdin", "--config"])
+            .arg(self.data.join(format!("config/gateway-{number}.toml")))
+            .envs(self.settings.iter().copied());
+        let log = self.data.join(format!("logs/gateway-{number}.log"));
+        let server = Server::start(&format!("gateway {number}"), &mut command, &log)?;
+        self.gateways_again.insert(number, server);
         Ok(())
     }
 
@@ -369,21 +311,13 @@ impl Cluster {
     }
 
     /// Ends everything; all processes must end with 0.
-    pub fn stop(mut self) -> Result<()> {
-        let gateways: Vec<u64> = self.gateways_again.0.keys().copied().collect();
-        for number in gateways {
-            self.stop_gateway(number)?;
-        }
-        let ids: Vec<u64> = self.again.0.keys().copied().collect();
-        for id in &ids {
-            self.signal(*id, "-TERM")?;
-        }
-        for id in ids {
-            let status = self.ended(id)?;
-            ensure!(
-                status.is_some_and(|status| status.success()),
-                "node {id} ended with {status:?}"
-            );
+    pub fn stop(self) -> Result<()> {
+        self.gateways_again.into_values().try_for_each(Server::stop)?;
+        // All at once, so that no node hands its shards to one that is about to stop.
+        self.again.values().try_for_each(|node| node.signal(Signal::TERM))?;
+        for (id, mut node) in self.again {
+            let status = node.wait()?;
+            ensure!(status.success(), "node {id} ended with {status}");
         }
         self.dev.stop()
     }
@@ -398,30 +332,10 @@ impl Cluster {
     }
 }
 
-/// Processes that were started again by hand; killed when a test fails.
-#[derive(Default)]
-struct Again(HashMap<u64, Child>);
-
-impl Drop for Again {
-    fn drop(&mut self) {
-        for child in self.0.values_mut() {
-            let _ = child.kill();
-            let _ = child.wait();
-        }
-    }
-}
-
-/// Of a process whose parent takes its end in.
-fn wait_for_end(pid: &str) -> Result<()> {
-    let process = PathBuf::from(format!("/proc/{pid}"));
-    let deadline = Instant::now() + Duration::from_secs(30);
-    while process.exists() {
-        if Instant::now() > deadline {
-            bail!("it did not end");
-        }
-        crate::server::pause();
-    }
-    Ok(())
+/// Ends a child of `waggle dev`.
+fn end(pid: u32, by: Signal) -> Result<()> {
+    signal(pid, by)?;
+    wait_for_exit(pid)
 }
 
 fn node(value: &Value) -> Result<(u64, Node)> {

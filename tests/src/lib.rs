@@ -12,13 +12,14 @@ pub mod mcp;
 pub mod metrics;
 pub mod offline;
 pub mod operator;
-pub mod server;
 pub mod site;
 pub mod texts;
 pub mod turns;
 pub mod wan;
 pub mod workspace;
 pub mod world;
+
+pub use waggle_launcher as server;
 
 /// reqwest is built without a TLS provider of its own and wants one even for plain http.
 pub fn install_tls_provider() {

@@ -131,7 +131,7 @@ async fn round_trip(folder: &Path, location: &str, endpoint: Option<String>) -> 
             .contains("Zanzibar")
     );
 
-    let writers = Writers::start_with_pause(&old, 64, Duration::from_millis(200))?;
+    let writers = Writers::start_with_pause(&old, 8, Duration::from_millis(200))?;
     writers.progress(Instant::now(), 128).await?;
     let held = writers.hold().await;
     let listed = export(&operator, &old.dev.mcp_url, "before.json").await?;

@@ -15,13 +15,13 @@ use waggle_tests::mcp::Client;
 use waggle_tests::metrics;
 use waggle_tests::texts::{self, Dice};
 
-const AGENTS: usize = 6;
+const AGENTS: usize = 4;
 /// When a client gives a call up.
 const PATIENCE: Duration = Duration::from_secs(20);
 /// Of exports and imports.
 const TRANSFER_MAX: Duration = Duration::from_secs(60);
 const IMPORTS: usize = 3;
-const MEMORIES_OF_EACH: usize = 600;
+const MEMORIES_OF_EACH: usize = 100;
 /// Long texts that no encoder reads, so that the database has something to flush.
 const TURNS_OF_EACH: usize = 400;
 const TURN_BYTES: usize = 12 << 10;

@@ -31,11 +31,42 @@ async fn stall(cluster: &Cluster) -> String {
     last
 }
 
+/// Returns once some slots belong to the new shard.
+async fn first_slots(cluster: &Cluster) {
+    loop {
+        tokio::time::sleep(Duration::from_millis(200)).await;
+        let listed = cluster.admin("/api/admin/moves").await.unwrap_or_default();
+        if listed["moves"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter(has_arrived)
+            .count()
+            >= 4
+        {
+            return;
+        }
+    }
+}
+
+fn has_arrived(known: &&Value) -> bool {
+    known["state"] == "committed" || known["state"] == "done"
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_shard_is_replicated_and_takes_slots_while_clients_write() -> Result<()> {
-    let folder = tempfile::tempdir()?;
+async fn a_new_shard_is_replicated_and_takes_its_first_slots_while_clients_write() -> Result<()> {
+    grow(2, false).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_shard_is_replicated_and_takes_all_its_slots_while_clients_write() -> Result<()> {
     // With many shards, one more has a small share: 124 slots.
-    let cluster = Cluster::start(&folder.path().join("cluster"), 32)?;
+    grow(32, true).await
+}
+
+async fn grow(shards: u32, to_the_end: bool) -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let (cluster, new) = (Cluster::start(&folder.path().join("cluster"), shards)?, shards + 1);
     let writers = Writers::start(&cluster, 2)?;
     let key_file = cluster.dev.ready["operator_key_file"].as_str().context("a key file")?;
     let waggle = |line: &str| -> Result<tokio::process::Command> {
@@ -45,22 +76,23 @@ async fn a_new_shard_is_replicated_and_takes_slots_while_clients_write() -> Resu
         command.kill_on_drop(true);
         Ok(command)
     };
-    let fewer = waggle("cluster apply --shards 31")?.output().await?;
-    ensure!(
-        String::from_utf8_lossy(&fewer.stderr).contains("must be 32 to 1024"),
-        "{fewer:?}"
-    );
+    let fewer = waggle(&format!("cluster apply --shards {}", shards - 1))?
+        .output()
+        .await?;
+    let range = format!("must be {shards} to 1024");
+    ensure!(String::from_utf8_lossy(&fewer.stderr).contains(&range), "{fewer:?}");
 
-    let mut apply = waggle("cluster apply --shards 33")?;
+    let mut apply = waggle(&format!("cluster apply --shards {new}"))?;
     let grown = tokio::select! {
-        grown = apply.output() => grown?,
+        grown = apply.output() => Some(grown?),
+        () = first_slots(&cluster), if !to_the_end => None,
         stalled = stall(&cluster) => bail!("no move advances: {stalled}"),
     };
-    ensure!(grown.status.success(), "{grown:?}");
-    let plan = waggle("cluster plan --shards 33")?.output().await?;
+    ensure!(grown.as_ref().is_none_or(|it| it.status.success()), "{grown:?}");
+    let plan = waggle(&format!("cluster plan --shards {new}"))?.output().await?;
     let plan: Value = serde_json::from_slice(&plan.stdout)?;
     ensure!(
-        plan["shards"]["before"] == 33 && plan["shards"]["slots_to_move"] == 0,
+        plan["shards"]["before"] == new && (plan["shards"]["slots_to_move"] == 0) == to_the_end,
         "{plan}"
     );
 
@@ -69,8 +101,7 @@ async fn a_new_shard_is_replicated_and_takes_slots_while_clients_write() -> Resu
     let moves = moves["moves"].as_array().context("moves")?;
     let has_moved = |name: &String| {
         let slot = name.parse::<TenantId>().map(|tenant| Slot::of(&tenant).0);
-        let arrived = |it: &&Value| it["state"] == "committed" || it["state"] == "done";
-        slot.is_ok_and(|slot| moves.iter().filter(arrived).any(|it| it["slot"] == slot))
+        slot.is_ok_and(|slot| moves.iter().filter(has_arrived).any(|it| it["slot"] == slot))
     };
     let name = (0..100_000).map(|number| format!("t{number}")).find(has_moved);
     let name = name.context("no slot has moved")?;
@@ -80,7 +111,7 @@ async fn a_new_shard_is_replicated_and_takes_slots_while_clients_write() -> Resu
     let client = Client::new(&cluster.gateways[1], key["raw_api_key"].as_str().context("a key")?)?;
     client.call("store_node", Cluster::memory(9, 1)).await?.ok()?;
     let tenant = cluster.admin(&format!("/api/admin/tenants/{name}")).await?;
-    ensure!(tenant["shard"] == 33, "{tenant}");
+    ensure!(tenant["shard"] == new, "{tenant}");
 
     cluster.whole().await?;
     writers.progress(Instant::now(), 8).await?;

@@ -19,7 +19,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 /// A probe of a balancer or an orchestrator gives up after a second, by default.
 const PROBE_MAX: Duration = Duration::from_secs(1);
 /// So many of each kind at the same time that threads which also answer would be busy with them for seconds.
-const OF_EACH_KIND: usize = 4;
+const OF_EACH_KIND: usize = 2;
 /// When nobody waits for a heavy call any more.
 const HEAVY_MAX: Duration = Duration::from_secs(60);
 

@@ -1,13 +1,12 @@
 //! Hooks, with real hook processes.
 
 use std::path::Path;
-use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use waggle_tests::mcp::Answer;
-use waggle_tests::server::Dev;
+use waggle_tests::server::{Dev, Signal};
 use waggle_tests::site::{Site, eventually};
 use waggle_tests::workspace;
 
@@ -141,13 +140,7 @@ async fn sighup_reloads_the_file_unless_it_is_invalid() -> Result<()> {
     let (dev, site) = start(&folder, &hook("*", &printing(&json!({"action": "deny"})), ""))?;
     let reload = |hooks: &str| -> Result<()> {
         std::fs::write(folder.path().join("hooks.toml"), hooks)?;
-        ensure!(
-            Command::new("kill")
-                .args(["-HUP", &dev.pid().to_string()])
-                .status()?
-                .success()
-        );
-        Ok(())
+        dev.signal(Signal::HUP)
     };
     reload(&hook("*", "true", "timeout_ms = 0\nmode = 'daemon'"))?;
     let logged = eventually(async || dev.errors()?.pop().context("no error is logged yet")).await?;

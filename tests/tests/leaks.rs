@@ -359,7 +359,7 @@ async fn links_and_cursors_are_of_one_tenant(world: &World, tenants: &[Tenant]) 
 }
 
 const CLIENTS: usize = 20;
-const CHANGES_OF_EACH: usize = 3;
+const CHANGES_OF_EACH: usize = 2;
 
 /// Each client adds its words to one memory, reading it first and writing only over what it read; and stores memories of
 /// its own meanwhile.

@@ -105,7 +105,8 @@ async fn a_busy_tenant_moves_while_leaders_are_killed_and_nothing_is_lost_or_dou
     let mut dice = Dice::new(seed);
     let first = usize::try_from(dice.below(STEPS.len() as u64))?;
     let folder = tempfile::tempdir().context("make a folder for the data")?;
-    let mut cluster = Cluster::start(&folder.path().join("data"), 2)?;
+    let grace = [("WAGGLE_TEST_MOVE_GRACE_SECONDS", "3")];
+    let mut cluster = Cluster::start_in(&folder.path().join("data"), 3, 2, &grace)?;
     let writers = Writers::start(&cluster, WRITERS)?;
     let (mut done, mut hits) = (0, 0);
     for round in 0..moves {

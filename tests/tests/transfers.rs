@@ -341,13 +341,15 @@ fn unpack(zip: &std::path::Path, into: &std::path::Path, word: &str) -> Result<s
 async fn a_refused_export_leaves_no_file_and_says_why() -> Result<()> {
     let world = World::start()?;
     let client = Client::of(&world.dev)?;
-    for number in 0..40 {
-        let memory = json!({
-            "label": format!("Part {number}"), "content": format!("Part {number}: {}", "word ".repeat(9_000)),
-            "node_type": "note",
-        });
-        client.call("store_node", memory).await?.ok()?;
-    }
+    // The secret comes after several pages of the export.
+    let part = |number: u32| {
+        let content = format!("Part {number}: {}", "word ".repeat(9_000));
+        let id = format!("0190c0de-0000-7000-8000-{number:012x}");
+        json!({"id": id, "label": format!("Part {number}"), "content": content, "node_type": "note"})
+    };
+    let file = json!({"schema_version": 7, "nodes": Vec::from_iter((0..40).map(part)), "edges": []});
+    let (_, report) = world.import(&world.dev.api_key, "", file.to_string()).await?;
+    ensure!(report["nodes_created"] == 40, "{report}");
     let secret = json!({
         "label": "Token", "content": "the token is ghp_abcdefghijklmnopqrstuvwxyz0123456789", "node_type": "note",
     });

@@ -5,11 +5,11 @@ use std::fs::File;
 use std::ops::Range;
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use rustix::process::{Pid, Signal, kill_process};
+use waggle_launcher::{Server, Signal, isolated};
 
 /// SIGABRT.
 const ABORTED: i32 = 6;
@@ -25,7 +25,7 @@ pub struct Process {
     log: PathBuf,
     /// Variables of the next start.
     environment: Vec<(String, String)>,
-    child: Option<Child>,
+    child: Option<Server>,
     paused: bool,
     /// It is never started again.
     is_dead: bool,
@@ -89,22 +89,12 @@ impl Process {
         if self.is_running() || self.is_dead {
             return Ok(());
         }
-        let log = File::options()
-            .create(true)
-            .append(true)
-            .open(&self.log)
-            .with_context(|| format!("open {}", self.log.display()))?;
-        let mut command = command(&self.binary, &self.home);
+        let mut command = isolated(&self.binary, &self.home);
         command
             .args(&self.arguments)
-            // It ends with this process, even if that is killed: its stdin ends with it.
             .arg("--stop-with-stdin")
-            .envs(self.environment.iter().map(|(name, value)| (name, value)))
-            .stdin(Stdio::piped())
-            .stdout(log.try_clone().context("share the log")?)
-            .stderr(log);
-        let child = command.spawn().with_context(|| format!("start {}", self.name))?;
-        self.child = Some(child);
+            .envs(self.environment.iter().map(|(name, value)| (name, value)));
+        self.child = Some(Server::start(&self.name, &mut command, &self.log)?);
         self.paused = false;
         Ok(())
     }
@@ -169,7 +159,7 @@ impl Process {
     }
 
     pub fn pid(&self) -> Option<u32> {
-        self.child.as_ref().map(Child::id)
+        self.child.as_ref().map(Server::pid)
     }
 
     /// SIGKILL: no handler runs, nothing is flushed.
@@ -178,10 +168,7 @@ impl Process {
             return Ok(());
         }
         if let Some(mut child) = self.child.take() {
-            child.kill().with_context(|| format!("kill {}", self.name))?;
-            child
-                .wait()
-                .with_context(|| format!("wait for the killed {}", self.name))?;
+            child.kill()?;
         }
         self.paused = false;
         Ok(())
@@ -222,15 +209,13 @@ impl Process {
         };
         let deadline = Instant::now() + longest;
         loop {
-            if let Some(status) = child.try_wait().with_context(|| format!("look after {}", self.name))? {
+            if let Some(status) = child.try_wait()? {
                 // A node stops at once when a compaction meets the damage.
                 let is_expected = status.success() || self.is_damaged;
                 ensure!(is_expected, "{} ended with {status} after SIGTERM", self.name);
                 return Ok(());
             }
             if Instant::now() > deadline {
-                let _ = child.kill();
-                let _ = child.wait();
                 bail!("{} did not end within {longest:?} after SIGTERM", self.name);
             }
             tokio::time::sleep(PAUSE).await;
@@ -238,32 +223,11 @@ impl Process {
     }
 
     fn signal(&self, signal: Signal) -> Result<()> {
-        let id = self.pid().with_context(|| format!("{} does not run", self.name))?;
-        let pid = i32::try_from(id).ok().and_then(Pid::from_raw).context("a process id")?;
-        kill_process(pid, signal).with_context(|| format!("send {signal:?} to {}", self.name))
+        let child = self.child.as_ref();
+        child
+            .with_context(|| format!("{} does not run", self.name))?
+            .signal(signal)
     }
-}
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        if let Some(mut child) = self.child.take() {
-            let _ = child.kill();
-            let _ = child.wait();
-        }
-    }
-}
-
-/// The binary with a home of its own and nothing of our environment that it would listen to.
-fn command(binary: &Path, home: &Path) -> Command {
-    let mut command = Command::new(binary);
-    for (name, _) in std::env::vars_os() {
-        let text = name.to_string_lossy();
-        if text.starts_with("WAGGLE_") || text.starts_with("XDG_") {
-            command.env_remove(&name);
-        }
-    }
-    command.env("HOME", home);
-    command
 }
 
 /// Runs a command of the binary to its end and gives its output.
@@ -281,7 +245,7 @@ pub async fn run_with(
 ) -> Result<String> {
     let said = || format!("waggle {}", arguments.join(" "));
     let (out, errors) = (tempfile::tempfile()?, tempfile::tempfile()?);
-    let mut child = command(binary, home)
+    let mut child = isolated(binary, home)
         .args(arguments)
         .envs(variables.iter().copied())
         .stdin(Stdio::null())

@@ -6,12 +6,12 @@ use serde_json::json;
 
 use super::machine::Machine;
 use super::{command, decision, feed};
-use crate::dev::Dev;
+use crate::dev::start_dev;
 
 #[test]
 fn a_project_is_a_repository() {
     let home = tempfile::tempdir().expect("a folder");
-    let _server = Dev::start(home.path());
+    let _server = start_dev(home.path());
     let machine = Machine {
         home: home.path(),
         key: None,
@@ -84,7 +84,7 @@ fn a_project_is_a_repository() {
 #[test]
 fn only_the_users_words_are_the_users() {
     let home = tempfile::tempdir().expect("a folder");
-    let _server = Dev::start(home.path());
+    let _server = start_dev(home.path());
     let machine = Machine {
         home: home.path(),
         key: None,
@@ -140,7 +140,7 @@ fn only_the_users_words_are_the_users() {
 #[test]
 fn an_undeliverable_message_blocks_no_other_and_is_reported() {
     let home = tempfile::tempdir().expect("a folder");
-    let _server = Dev::start(home.path());
+    let _server = start_dev(home.path());
     let run = |line: &str| feed(&mut command(home.path(), &line.split(' ').collect::<Vec<_>>()), "");
     let key = run("key create --tenant-id dev --name ana --write shop,full --json");
     let machine = Machine {

@@ -7,12 +7,12 @@ use serde_json::{Value, json};
 use super::machine::Machine;
 use super::{command, feed};
 use crate::common::stdout;
-use crate::dev::Dev;
+use crate::dev::start_dev;
 
 #[test]
 fn a_folder_of_logs_goes_into_the_projects_of_its_directories() {
     let home = tempfile::tempdir().expect("a folder");
-    let _server = Dev::start(home.path());
+    let _server = start_dev(home.path());
     let machine = Machine {
         home: home.path(),
         key: None,
@@ -66,7 +66,7 @@ fn a_folder_of_logs_goes_into_the_projects_of_its_directories() {
 #[test]
 fn hooks_and_imports_store_a_message_once_and_never_after_its_erasure() {
     let home = tempfile::tempdir().expect("a folder");
-    let _server = Dev::start(home.path());
+    let _server = start_dev(home.path());
     let machine = Machine {
         home: home.path(),
         key: None,
@@ -136,7 +136,7 @@ fn hooks_and_imports_store_a_message_once_and_never_after_its_erasure() {
 #[test]
 fn the_log_of_a_fork_adds_only_its_own_messages() {
     let home = tempfile::tempdir().expect("a folder");
-    let _server = Dev::start(home.path());
+    let _server = start_dev(home.path());
     let at = |second: u32| format!("2026-03-01T10:00:{second:02}Z");
     let claude = |role: &str, text: &str, second| json!({"type": role, "sessionId": "s", "uuid": text, "timestamp": at(second), "message": {"content": text}});
     let pi = |role: &str, text: &str, second| json!({"type": "message", "id": text, "parentId": null, "timestamp": at(second), "message": {"role": role, "content": text}});
@@ -208,7 +208,7 @@ fn the_log_of_a_fork_adds_only_its_own_messages() {
 #[test]
 fn a_prompt_that_is_repeated_after_the_state_has_expired_is_stored() {
     let home = tempfile::tempdir().expect("a folder");
-    let (home, _server) = (home.path(), Dev::start(home.path()));
+    let (home, _server) = (home.path(), start_dev(home.path()));
     for source in ["startup", "resume"] {
         for (event, field, text) in [
             ("SessionStart", "source", source),

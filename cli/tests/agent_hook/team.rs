@@ -7,11 +7,12 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
+use waggle_launcher::Dev;
 
 use super::machine::Machine;
 use super::{command, feed};
 use crate::common::stdout;
-use crate::dev::Dev;
+use crate::dev::start_dev;
 
 pub(super) struct Team {
     _server: Dev,
@@ -58,7 +59,7 @@ impl Team {
             std::os::unix::fs::symlink(found.expect(name), home.path().join("bin").join(name)).expect("a link");
         }
         Self {
-            _server: Dev::start(home.path()),
+            _server: start_dev(home.path()),
             home,
             dir,
             flags,

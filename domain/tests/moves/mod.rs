@@ -12,8 +12,17 @@ use world::World;
 
 #[test]
 fn nothing_is_lost_doubled_or_served_twice_whoever_dies_between_two_steps() {
+    search(15);
+}
+
+#[test]
+fn nothing_is_lost_doubled_or_served_twice_in_a_long_search() {
+    search(60);
+}
+
+fn search(seeds: usize) {
     let (mut done, mut aborted, mut writes) = (0, 0, 0);
-    for seed in 1..=60 {
+    for seed in 1..=seeds as u64 {
         let mut world = World::new(seed);
         for _ in 0..2_000 {
             match world.random.below(12) {
@@ -44,7 +53,7 @@ fn nothing_is_lost_doubled_or_served_twice_whoever_dies_between_two_steps() {
         writes += world.acknowledged.len();
     }
     assert!(
-        done >= 20 && aborted >= 20 && writes > 2_000,
+        done >= seeds / 3 && aborted >= seeds / 3 && writes > seeds * 34,
         "{done} done, {aborted} aborted, {writes} writes"
     );
 }

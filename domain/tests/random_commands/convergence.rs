@@ -173,17 +173,24 @@ fn interleave(count: usize, is_hub: bool, shares_all: bool, before: &[(usize, St
     }
 }
 
-proptest! {
-    #![proptest_config(seeded(1_000))]
-
-    #[test]
-    fn sites_converge_after_any_interleaving(
+fn search_interleavings(cases: u32) {
+    proptest!(seeded(cases), |(
         count in 3..=5usize,
-        is_hub: bool,
-        shares_all: bool,
+        is_hub in any::<bool>(),
+        shares_all in any::<bool>(),
         before in vec((0..5usize, step()), 0..12),
         events in vec((0..5usize, event()), 1..100),
-    ) {
+    )| {
         interleave(count, is_hub, shares_all, &before, &events);
-    }
+    });
+}
+
+#[test]
+fn sites_converge_after_any_interleaving() {
+    search_interleavings(200);
+}
+
+#[test]
+fn sites_converge_in_a_long_search() {
+    search_interleavings(1_000);
 }

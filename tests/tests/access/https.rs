@@ -10,6 +10,7 @@ use rustls::pki_types::PrivateKeyDer;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use waggle_config::identity::{self, Access};
+use waggle_tests::server::Signal;
 use waggle_tests::workspace;
 use waggle_tests::world::World;
 
@@ -66,7 +67,7 @@ async fn the_certificate_is_reloaded_and_the_admin_listener_needs_a_credential()
         ("HTTPS__KEY_FILE", key_file.as_str()),
         ("HTTPS__ADMIN", "always"),
     ];
-    let gateway = Gateway::start(folder.path(), &settings).await?;
+    let gateway = Gateway::start(folder.path(), &settings)?;
     ensure!(status(&first, &gateway.address, "/livez", "").await? == 200);
 
     let operator_file = gateway.dev.ready["operator_key_file"].as_str();
@@ -82,13 +83,13 @@ async fn the_certificate_is_reloaded_and_the_admin_listener_needs_a_credential()
 
     // Half of a renewal changes nothing.
     write(folder.path(), "https.pem", &second.cert.pem())?;
-    gateway.hang_up()?;
-    gateway.logged("is not the key of the certificate").await?;
+    gateway.server.signal(Signal::HUP)?;
+    gateway.server.logged("is not the key of the certificate")?;
     ensure!(status(&first, &gateway.address, "/livez", "").await? == 200);
 
     // The whole of it is noticed without a signal.
     write(folder.path(), "https.key", &second.signing_key.serialize_pem())?;
-    gateway.logged("loaded a new HTTPS certificate").await?;
+    gateway.server.logged("loaded a new HTTPS certificate")?;
     for address in [gateway.address.as_str(), admin] {
         ensure!(status(&second, address, "/livez", "").await? == 200);
         ensure!(status(&first, address, "/livez", "").await.is_err());

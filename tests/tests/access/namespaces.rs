@@ -41,7 +41,7 @@ impl Setup {
             ("OIDC__ALGORITHMS", "ES256"),
             ("OIDC__GRANTS", grants.as_str()),
         ];
-        let gateway = Gateway::start(folder.path(), &settings).await?;
+        let gateway = Gateway::start(folder.path(), &settings)?;
         let token = signing_key.sign(&json!({
             "iss": provider.issuer, "aud": "https://memory.example.org/mcp", "sub": "ada",
             "exp": get_current_timestamp() + 600, "groups": ["team"], "scope": SCOPES.join(" "),

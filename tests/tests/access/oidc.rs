@@ -47,7 +47,7 @@ impl Setup {
             ("OIDC__GRANTS", grants),
             ("OIDC__KEYS_REFRESH_INTERVAL", refresh_interval),
         ];
-        let gateway = Gateway::start(folder.path(), &settings).await?;
+        let gateway = Gateway::start(folder.path(), &settings)?;
         let deadline = Deadline::start();
         while provider.fetches() == 0 {
             deadline.pause("the first fetch of the keys").await?;
@@ -232,7 +232,7 @@ async fn keys_outlast_an_outage_and_a_removed_one_stops_working() -> Result<()> 
     ensure!(setup.post(&old_token).await?.status == 200);
 
     setup.provider.published().is_down = true;
-    setup.gateway.logged("cannot fetch the identity provider").await?;
+    setup.gateway.server.logged("cannot fetch the identity provider")?;
     ensure!(setup.post(&old_token).await?.status == 200, "cached keys stay in use");
     ensure!(
         setup.post(&new_token).await?.status == 503,

@@ -100,11 +100,19 @@ const ARROWS: &[(&str, &[&str])] = &[
     ),
     (
         "waggle-chaos",
-        &["waggle-domain", "waggle-proto", "waggle-config", "waggle-gateway"],
+        &[
+            "waggle-launcher",
+            "waggle-domain",
+            "waggle-proto",
+            "waggle-config",
+            "waggle-gateway",
+        ],
     ),
+    ("waggle-launcher", &[]),
     (
         "waggle-tests",
         &[
+            "waggle-launcher",
             "waggle-language",
             "waggle-recall",
             "waggle-domain",
@@ -122,6 +130,7 @@ const ARROWS: &[(&str, &[&str])] = &[
 const FOR_TESTS: &[(&str, &str)] = &[
     ("waggle-domain", "waggle-language"),
     ("waggle-language", "waggle-config"),
+    ("waggle", "waggle-launcher"),
 ];
 
 /// Libraries that only some of our crates may name, so that each can be replaced in one place.

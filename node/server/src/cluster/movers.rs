@@ -51,6 +51,13 @@ const GRACE_MORE: Duration = Duration::from_secs(5);
 /// Tries when somebody else changes the placement at the same time.
 const TRIES_MAX: usize = 16;
 
+/// Tests of several moves in a row set `WAGGLE_TEST_MOVE_GRACE_SECONDS`. A release ignores it.
+fn shortened_grace() -> Option<Duration> {
+    let seconds = std::env::var("WAGGLE_TEST_MOVE_GRACE_SECONDS").ok();
+    let seconds = seconds.filter(|_| cfg!(debug_assertions))?;
+    seconds.parse().ok().map(Duration::from_secs)
+}
+
 pub(crate) struct Moves {
     engine: Arc<Engine>,
     changed: Receiver<u64>,
@@ -261,7 +268,7 @@ async fn complete(engine: &Arc<Engine>, known: &Move) -> Result<(), Status> {
         });
     }
     // Reads that began before the fence may still be on their way at the source.
-    let grace = engine.options.call_time_max + GRACE_MORE;
+    let grace = shortened_grace().unwrap_or(engine.options.call_time_max + GRACE_MORE);
     let waited = engine.moves.seen(known.id).committed.map(|since| since.elapsed());
     if waited.is_none_or(|waited| waited < grace) {
         return Ok(());

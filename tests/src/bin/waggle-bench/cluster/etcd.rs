@@ -3,7 +3,7 @@
 use std::env;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -13,6 +13,7 @@ use tonic::client::Grpc;
 use tonic::codegen::http::uri::PathAndQuery;
 use tonic::transport::Channel;
 use tonic_prost::ProstCodec;
+use waggle_tests::server::Server;
 
 use super::drive::{Call, connections, drive, noise, plain};
 use super::etcd_tls::EtcdTls;
@@ -59,7 +60,7 @@ impl Etcd {
         report.say(&format!("round {round}: {system}"));
         let members = self.start(data, tls)?;
         let leader = members.leader().await?;
-        let pids: Vec<u32> = members.nodes.iter().map(|node| node.child.id()).collect();
+        let pids: Vec<u32> = members.nodes.iter().map(|node| node.server.pid()).collect();
         let keys = u64::try_from(settings.keys)?;
         for operation in ["put", "get"].into_iter().filter(|operation| settings.wants(operation)) {
             for &clients in &settings.clients {
@@ -105,8 +106,8 @@ impl Etcd {
                 format!("{scheme}://127.0.0.1:{client}"),
                 format!("{scheme}://127.0.0.1:{peer}"),
             );
-            let log = std::fs::File::create(data.join(format!("n{at}.log"))).context("make a log file")?;
-            let child = Command::new(&self.0)
+            let mut command = Command::new(&self.0);
+            command
                 .args(["--name", &format!("n{at}"), "--log-level", "warn"])
                 .arg("--data-dir")
                 .arg(data.join(format!("n{at}")))
@@ -123,14 +124,9 @@ impl Etcd {
                     &peer_url,
                 ])
                 .args(&secured)
-                .args(["--initial-cluster", &peers, "--initial-cluster-state", "new"])
-                .stdin(Stdio::null())
-                .stdout(Stdio::null())
-                .stderr(log)
-                .spawn()
-                .with_context(|| format!("start {}", self.0.display()))?;
+                .args(["--initial-cluster", &peers, "--initial-cluster-state", "new"]);
             members.nodes.push(Member {
-                child,
+                server: Server::start("etcd", &mut command, &data.join(format!("n{at}.log")))?,
                 address: format!("127.0.0.1:{client}"),
             });
         }
@@ -145,15 +141,8 @@ struct Members {
 
 /// Killed when dropped: its data go, too.
 struct Member {
-    child: Child,
+    server: Server,
     address: String,
-}
-
-impl Drop for Member {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
 }
 
 impl Members {
