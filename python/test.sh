@@ -33,7 +33,9 @@ for archive in tests/compatibility/packages/*.tar.gz; do
     echo "the tests of release $release"
     mkdir "$work/$release"
     tar -xzf "$archive" -C "$work/$release"
-    if [ "$release" = 3ee1ef6b ]; then
+    if (cd "$work/$release" && find python docs examples -type f -print0 | xargs -0 -I {} cmp -s {} "$OLDPWD/{}"); then
+        echo "are the present ones"
+    elif [ "$release" = 3ee1ef6b ]; then
         # Its input assumes the longer context of that release.
         run_suites "$work/$release" test_context_fits_its_budget
     else

@@ -18,7 +18,8 @@ locked=()
 # Each of these takes minutes, and has a shorter relative that stays. `make test-long` runs them.
 long_tests='test(kill_nine_leaves_a_tenant_wholly_old_or_wholly_new) or test(a_rolling_restart_of_all_nodes_and_gateways)
     or test(two_clusters_converge_under_faults) or test(shards_that_sleep_take_writes_after)
-    or test(no_operator_action_costs_another_site_a_memory) or test(original_model_on_the_portable_kernel)'
+    or test(no_operator_action_costs_another_site_a_memory) or test(original_model_on_the_portable_kernel)
+    or test(takes_all_its_slots) or test(in_a_long_search)'
 selected="not ($long_tests)"
 [ -n "${TEST_LONG:-}" ] && selected=$long_tests
 test_log=$(mktemp)
@@ -35,6 +36,13 @@ list_tests_not_run() {
     done
 }
 
+list_slowest_tests() {
+    [ -s "$test_log" ] || return 0
+    printf '\nThe slowest tests:\n'
+    sed -nE 's/^ *(PASS|FAIL) \[ *([0-9]+)\.[0-9]+s\] (\([ 0-9]+\/[0-9]+\) )?/\2 /p' "$test_log" | sort -k2 -u | sort -rn |
+        awk 'NR <= 10 { printf "  %4d s  %s %s\n", $1, $2, $3 }'
+}
+
 finish() {
     local name
     for name in $all; do
@@ -42,6 +50,7 @@ finish() {
     done
     wants tests && list_tests_not_run
     skip_step "long suites" "each has its make target: $(sed -nE 's/^(test-[a-z0-9-]+|semver|fuzz|kills|chaos):.*/\1/p' Makefile | xargs)"
+    list_slowest_tests
     steps_summary
     local code=$?
     # A build machine may keep only the end of the output.
@@ -50,7 +59,7 @@ finish() {
 }
 
 run_nextest() {
-    bounded 3600 cargo nextest run ${locked[@]+"${locked[@]}"} --workspace --profile "$1" -E "$selected" 2>&1 | tee "$test_log"
+    bounded 3600 cargo nextest run ${locked[@]+"${locked[@]}"} --workspace --profile "$1" --status-level pass -E "$selected" 2>&1 | tee "$test_log"
 }
 
 abandon() {
@@ -62,79 +71,72 @@ step "set-up" 1800 scripts/setup.sh --tests || abandon
 step "RocksDB" 3600 scripts/rocksdb.sh || abandon
 source scripts/env.sh # now with RocksDB's directory
 
-if wants format; then
-    step "format" 120 cargo fmt --all --check
-fi
-if wants lint; then
-    step "script lint" 600 scripts/lint.sh
-fi
-if wants deny; then
-    step "deny" 1800 scripts/cargo-deny.sh --log-level error check bans licenses sources
-    skip_step "advisories" "they need a database from the network: scripts/cargo-deny.sh check advisories"
-fi
-if wants clippy; then
-    step "clippy, with fuzz targets and planted bugs" 2400 cargo clippy ${locked[@]+"${locked[@]}"} --workspace --all-targets --features "$WAGGLE_CHECKED_FEATURES" -- -D warnings
-fi
+# Steps that mostly wait run in the background, beside one that computes.
+checks_and_downloads() {
+    wants format && step "format" 300 cargo fmt --all --check
+    wants lint && step "script lint" 900 scripts/lint.sh
+    if wants deny; then
+        step "deny" 1800 scripts/cargo-deny.sh --log-level error check bans licenses sources
+        skip_step "advisories" "they need a database from the network: scripts/cargo-deny.sh check advisories"
+    fi
+    wants compatibility && step "scripts" 300 python3 -B -m unittest discover -s scripts/tests
+    wants mcp && step "MCP: install the clients" 1200 tests/mcp/prepare.sh
+}
+
+mcp_clients() {
+    local out=${MCP_OUT:-$WAGGLE_CACHE/mcp/results}
+    [ -n "${MCP_OUT:-}" ] || rm -rf "$out" # those of the last run
+    step "MCP: clients" 600 scripts/with-dev.sh "$WAGGLE_BIN" -- \
+        bash -c 'tests/mcp/clients.sh "$WAGGLE_MCP_URL" "$WAGGLE_MCP_KEY"'
+    step "MCP: sign-in" 600 tests/mcp/oauth.sh "$WAGGLE_BIN"
+    step "Python package" 1200 python/test.sh "$WAGGLE_BIN"
+    step "MCP: inspector" 600 scripts/with-dev.sh "$WAGGLE_BIN" -- \
+        bash -c 'tests/mcp/inspector.sh "$WAGGLE_MCP_URL" "$WAGGLE_MCP_KEY"'
+    step "MCP: conformance" 900 scripts/with-dev.sh "$WAGGLE_BIN" --conformance-fixtures -- \
+        bash -c 'tests/mcp/conformance.sh "$WAGGLE_MCP_URL" "$WAGGLE_MCP_KEY" "$0"' "$out"
+}
+
+studio_and_typescript() {
+    step "Studio" 1500 scripts/test-studio.sh
+    step "TypeScript package" 900 typescript/test.sh "$WAGGLE_BIN"
+}
+
+lane checks_and_downloads
 built=
-if wants tests || wants compatibility || wants mcp || wants studio; then
+if wants tests || wants docs || wants compatibility || wants mcp || wants studio; then
     # The tests of processes need the binary. With the tests in one go, because cargo chooses features of dependencies by
     # what it builds, and would build them twice.
     what=(-p waggle)
-    wants tests && what=(--workspace --bins --tests)
+    wants tests || wants docs && what=(--workspace --bins --tests)
     step "build" 3600 cargo build ${locked[@]+"${locked[@]}"} "${what[@]}" && built=1
+    [ -n "$built" ] || skip_step "everything that needs the binary" "the build failed"
     export WAGGLE_BIN=$CARGO_TARGET_DIR/debug/waggle
 fi
-if wants tests; then
-    if [ -z "$built" ]; then
-        skip_step "tests" "the build failed"
-    else
-        if cargo nextest --version > /dev/null 2>&1; then
-            profile=default
-            [ -n "${CI:-}" ] && profile=ci
-            step "tests" 3600 run_nextest $profile
-        else
-            step "tests" 3600 cargo test ${locked[@]+"${locked[@]}"} --workspace --lib --bins --tests
-        fi
-        step "examples in the documentation" 1200 cargo test ${locked[@]+"${locked[@]}"} --workspace --doc
+join_lanes
+
+if [ -n "$built" ]; then
+    # Alone, because some of them judge how soon a server answers.
+    if wants tests && cargo nextest --version > /dev/null 2>&1; then
+        profile=default
+        [ -n "${CI:-}" ] && profile=ci
+        step "tests" 3600 run_nextest $profile
+    elif wants tests; then
+        step "tests" 3600 cargo test ${locked[@]+"${locked[@]}"} --workspace --lib --bins --tests
     fi
+    wants compatibility &&
+        step "compatibility: server" 300 scripts/with-dev.sh "$WAGGLE_BIN" -- python3 -B scripts/compatibility/server.py
+    wants mcp && lane mcp_clients
+    wants studio && lane studio_and_typescript
 fi
-if wants docs; then
-    step "documentation" 1200 env RUSTDOC="$PWD/scripts/rustdoc-json.sh" RUSTDOCFLAGS="-D warnings" \
-        cargo doc ${locked[@]+"${locked[@]}"} --workspace --no-deps &&
+if wants clippy; then
+    step "clippy, with fuzz targets and planted bugs" 3000 \
+        nice cargo clippy ${locked[@]+"${locked[@]}"} --workspace --all-targets --features "$WAGGLE_CHECKED_FEATURES" -- -D warnings
+fi
+if wants docs && [ -n "$built" ]; then
+    rm -f "$CARGO_TARGET_DIR"/doc/waggle*.json
+    step "documentation and its examples" 1800 env RUSTDOC="$PWD/scripts/rustdoc-json.sh" RUSTDOCFLAGS="-D warnings" \
+        nice cargo test ${locked[@]+"${locked[@]}"} --workspace --doc &&
         step "compatibility: Rust API" 120 python3 -B scripts/compatibility/rust_api.py "$CARGO_TARGET_DIR/doc"
 fi
-if wants compatibility; then
-    step "scripts" 300 python3 -B -m unittest discover -s scripts/tests
-    if [ -z "$built" ]; then
-        skip_step "compatibility" "the build failed"
-    else
-        step "compatibility: server" 300 scripts/with-dev.sh "$WAGGLE_BIN" -- python3 -B scripts/compatibility/server.py
-    fi
-fi
-if wants mcp; then
-    if [ -z "$built" ]; then
-        skip_step "MCP" "the build failed"
-    elif step "MCP: install the clients" 900 tests/mcp/prepare.sh; then
-        out=${MCP_OUT:-$WAGGLE_CACHE/mcp/results}
-        [ -n "${MCP_OUT:-}" ] || rm -rf "$out" # those of the last run
-        step "MCP: clients" 600 scripts/with-dev.sh "$WAGGLE_BIN" -- \
-            bash -c 'tests/mcp/clients.sh "$WAGGLE_MCP_URL" "$WAGGLE_MCP_KEY"'
-        step "MCP: sign-in" 300 tests/mcp/oauth.sh "$WAGGLE_BIN"
-        step "Python package" 900 python/test.sh "$WAGGLE_BIN"
-        step "MCP: inspector" 600 scripts/with-dev.sh "$WAGGLE_BIN" -- \
-            bash -c 'tests/mcp/inspector.sh "$WAGGLE_MCP_URL" "$WAGGLE_MCP_KEY"'
-        step "MCP: conformance" 900 scripts/with-dev.sh "$WAGGLE_BIN" --conformance-fixtures -- \
-            bash -c 'tests/mcp/conformance.sh "$WAGGLE_MCP_URL" "$WAGGLE_MCP_KEY" "$0"' "$out"
-    else
-        skip_step "MCP and the Python package" "the clients could not be installed"
-    fi
-fi
-if wants studio; then
-    if [ -z "$built" ]; then
-        skip_step "Studio" "the build failed"
-    else
-        step "Studio" 1200 scripts/test-studio.sh
-        step "TypeScript package" 900 typescript/test.sh "$WAGGLE_BIN"
-    fi
-fi
+join_lanes
 finish

@@ -23,6 +23,10 @@ for archive in ../tests/compatibility/packages/*.tar.gz; do
     echo "the tests of release $release"
     mkdir "$work/$release"
     tar -xzf "$archive" -C "$work/$release"
+    if (cd "$work/$release" && find typescript examples -type f -print0 | xargs -0 -I {} cmp -s {} "$OLDPWD/../{}"); then
+        echo "are the present ones"
+        continue
+    fi
     cp -R package.json tsconfig.json src dist "$work/$release/typescript"
     ln -s "$PWD/node_modules" "$work/$release/typescript"
     run_tests "$work/$release/typescript"
