@@ -1,6 +1,7 @@
 //! The integration tests of this crate, linked as one binary.
 
 mod agent_hook;
+mod archive;
 mod backup;
 mod bootstrap;
 mod bridge;

@@ -1,5 +1,6 @@
 //! What is wrong with the cluster: the one list behind `waggle status`, Studio and the gauge `waggle_condition`.
 
+mod backups;
 mod replicas;
 
 use std::collections::BTreeMap;
@@ -15,9 +16,8 @@ use crate::state::App;
 pub(crate) use replicas::{under_replicated, unreached};
 
 const CERTIFICATE_NOTICE: i64 = 14 * Millis::DAY;
-/// A daily backup may be two hours late.
-const BACKUP_AGE_MAX: i64 = 26 * 3_600 * Millis::SECOND;
-const ARCHIVE_AGE_MAX: i64 = 300 * Millis::SECOND;
+/// Clocks that differ by less are not reported.
+const CLOCK_SKEW_MAX: i64 = 300 * Millis::SECOND;
 /// A message names this many shards, and counts the rest.
 const NAMED_MAX: usize = 10;
 
@@ -72,6 +72,11 @@ kinds! {
     BACKUP_MISSING = "backup_missing" Warning,
     BACKUP_OLD = "backup_old" Warning,
     ARCHIVE_BEHIND = "archive_behind" Warning,
+    BACKUP_FAILING = "backup_failing" Warning,
+    BACKUP_LOCATION = "backup_location" Warning,
+    BACKUP_SAME_DISK = "backup_same_disk" Warning,
+    BACKUP_OTHER_LINES = "backup_other_lines" Warning,
+    TIMESTAMPS_AHEAD = "timestamps_ahead" Warning,
     INDEX_BUDGET_LOW = "index_budget_low" Warning,
     GATEWAY_WARNING = "gateway_warning" Warning,
 }
@@ -190,19 +195,14 @@ fn of_cluster(cluster: &Cluster<'_>, now: Millis) -> Vec<Condition> {
             ));
         }
     }
-    all.extend(backup(cluster, now));
-    let archived_until = cluster.findings().map(|(_, findings)| findings.archived_until).max();
-    all.extend(
-        archived_until
-            .filter(|until| *until > 0 && now.0 - until > ARCHIVE_AGE_MAX)
-            .map(|until| {
-                let message = format!("continuous backup has archived nothing after {}", time(until));
-                ARCHIVE_BEHIND.with(
-                    message,
-                    "check that `waggle backup create --follow` runs, and read its log",
-                )
-            }),
-    );
+    all.extend(backups::conditions(cluster, now));
+    let newest = cluster.findings().map(|(_, findings)| findings.newest_stamp).max();
+    all.extend(newest.filter(|at| at - now.0 > CLOCK_SKEW_MAX).map(|at| {
+        TIMESTAMPS_AHEAD.with(
+            format!("stored timestamps reach {}, which is ahead of this gateway's clock", time(at)),
+            "correct the clock of every node and gateway; timestamps never go back, so new writes carry that time until it has passed",
+        )
+    }));
     all
 }
 
@@ -227,16 +227,6 @@ fn certificates(owner: &str, expiries: &BTreeMap<String, i64>, now: Millis) -> i
         };
         kind.with(format!("the {what} of {owner} {verb} at {}", time(*at)), remedy)
     })
-}
-
-fn backup(cluster: &Cluster<'_>, now: Millis) -> Option<Condition> {
-    let remedy = "run `waggle backup create`, and check its schedule and the log of that process";
-    let created = cluster.placement.nodes.iter().map(|node| node.joined_at).min()?;
-    match cluster.findings().map(|(_, findings)| findings.last_backup_at).max()? {
-        last if now.0 - last.max(created) <= BACKUP_AGE_MAX => None,
-        0 => Some(BACKUP_MISSING.with("this cluster has never had a complete backup", remedy)),
-        last => Some(BACKUP_OLD.with(format!("the last complete backup began at {}", time(last)), remedy)),
-    }
 }
 
 pub(crate) fn set_gauges(conditions: &[Condition]) {

@@ -22,7 +22,7 @@ use waggle_node::{ClusterOrigin, NoPeers, Node, NodeOptions, Rebuild, Shape, Sta
 
 use super::node::{self, Place};
 use super::prepare::{self, Claimed, FIRST_NODE, WhenNew};
-use super::{dev, logging};
+use super::{dev, logging, standalone};
 
 #[derive(clap::Args, Default)]
 pub(crate) struct NewCluster {
@@ -47,6 +47,9 @@ pub(crate) struct NewCluster {
     /// Replicas of each shard: 1, 3 or 5 [default: as before].
     #[arg(long, value_name = "NUMBER", value_parser = crate::roles::init::replication)]
     replication: Option<u32>,
+    /// Whether every row is read back.
+    #[arg(skip)]
+    is_checked: bool,
 }
 
 impl NewCluster {
@@ -69,6 +72,27 @@ impl NewCluster {
         }
     }
 
+    /// For a drill, which may try the operator's copies of the pepper and the cluster secret.
+    pub(crate) fn for_drill(dir: PathBuf, secrets: Option<(PathBuf, PathBuf)>) -> Self {
+        let (pepper_file, cluster_secret_file) = secrets.unzip();
+        Self {
+            data: Some(dir),
+            pepper_file,
+            cluster_secret_file,
+            is_checked: true,
+            ..Self::default()
+        }
+    }
+
+    /// Identifies the old secrets, unless new ones are to be made.
+    pub(crate) fn secret_marks(&self) -> Result<Option<Vec<u8>>> {
+        if self.pepper_file.is_none() {
+            return Ok(None);
+        }
+        let [pepper, secret] = self.secrets(&[])?;
+        Ok(Some(secret_marks(pepper.as_bytes(), secret.as_bytes())))
+    }
+
     /// Claims the empty data directory of the first node.
     fn claim(&self, clock: &Arc<dyn Clock>) -> Result<(Claimed, NodeOptions)> {
         let config = self
@@ -83,10 +107,11 @@ impl NewCluster {
             }
             None => (self.data.as_deref().context("pass --config or --data")?, FIRST_NODE),
         };
-        logging::start(
-            "warn",
-            config.as_ref().map_or(LogFormat::Auto, |config| config.log().format()),
-        )?;
+        // A schedule of drills comes here again.
+        if !tracing::dispatcher::has_been_set() {
+            let format = config.as_ref().map_or(LogFormat::Auto, |config| config.log().format());
+            logging::start("warn", format)?;
+        }
         let claimed = prepare::claim(root, WhenNew::Create(id))?;
         let root = claimed.dir.root().display();
         if !claimed.is_new || claimed.dir.store().exists() {
@@ -184,7 +209,11 @@ impl NewCluster {
         let has_sign_ins = shape.format >= FormatVersion::FOURTH;
         let mut rebuild = Rebuild::create(&options, shape, clock.wall())?;
         fill(&mut rebuild)?;
-        let invited = rebuild.invited()?;
+        if self.is_checked {
+            rebuild.check_at_finish();
+        }
+        let (invited, keeps_access) = (rebuild.invited()?, rebuild.keeps_access());
+        let has_administrators = rebuild.has_administrators();
         for (path, text) in [(dir.pepper(), pepper), (dir.cluster_secret(), secret)] {
             identity::write(&path, format!("{text}\n").as_bytes(), Access::Owner)?;
         }
@@ -198,6 +227,9 @@ impl NewCluster {
             let stopped = started.shutdown(DRAIN_TIME_MAX).await;
             stopped.map_err(|held| anyhow!("stop the node: {held}"))
         })?;
+        if has_administrators {
+            identity::write(&standalone::invited_file(dir), b"1\n", Access::Everyone)?;
+        }
         claimed.mark_started()?;
 
         let fields = json!({
@@ -212,6 +244,7 @@ impl NewCluster {
             "revoked_keys": counts.revoked_keys,
             "deleted_tenants": counts.deleted_tenants,
             "paused_peers": counts.paused_peers,
+            "sign_ins_kept": keeps_access,
             "need_invitations": Vec::from_iter(invited.iter().map(|(tenant, name)| json!({"tenant_id": tenant.as_str(), "name": name}))),
             "operator_key_file": dir.operator_key(),
             "pepper_file": dir.pepper(),
@@ -225,7 +258,9 @@ impl NewCluster {
             0 => "",
             _ => "Federation is paused. Once the old cluster is gone, run `waggle site resume PEER`.\n",
         };
-        let sign_ins = if has_sign_ins {
+        let sign_ins = if keeps_access {
+            "Sign-ins, invitations and promotions go on.\n".to_owned()
+        } else if has_sign_ins {
             sign_in_notice(&invited)
         } else {
             String::new()
@@ -275,7 +310,7 @@ fn sign_in_notice(invited: &BTreeSet<(TenantId, String)>) -> String {
 /// The report on a new cluster.
 pub(crate) struct Built {
     pub(crate) fields: Value,
-    text: String,
+    pub(crate) text: String,
 }
 
 impl Built {

@@ -24,7 +24,7 @@ const ATTEMPT_TIME_MAX: Duration = Duration::from_secs(10);
 const SEARCH_TIME_MAX: Duration = Duration::from_secs(30);
 const SEARCH_PAUSE: Duration = Duration::from_millis(200);
 
-#[derive(clap::Args)]
+#[derive(clap::Args, Default)]
 pub(crate) struct Expected {
     /// Use only this cluster, as `waggle status` names it [default: that of most of gateway.nodes].
     #[arg(long, value_name = "ID")]
@@ -96,6 +96,11 @@ impl Found {
             found.learn(chosen)?;
             return Ok(found);
         }
+    }
+
+    /// Takes the connections of a later search for the same cluster, and keeps its own placement.
+    pub(super) fn take_connections(&mut self, later: Self) {
+        (self.channels, self.answered, self.dial) = (later.channels, later.answered, later.dial);
     }
 
     /// Takes a placement of the same cluster. Seeds keep their configured addresses.

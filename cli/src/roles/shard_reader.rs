@@ -2,7 +2,7 @@
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, HashMap};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,15 +13,16 @@ use tonic::service::interceptor::InterceptedService;
 use tonic::transport::Channel;
 use tonic::{Code, Response, Status, Streaming};
 use waggle_client::failure::{self, Failure};
-use waggle_config::GatewayConfig;
+use waggle_config::{GatewayConfig, checked};
 use waggle_domain::cluster::meta::{NodeId, NodeState, Placement, ShardId};
 use waggle_node::NoPeers;
 use waggle_proto::introduction::Introduction;
 use waggle_proto::wire::archive_service_client::ArchiveServiceClient;
 use waggle_proto::wire::backup_service_client::BackupServiceClient;
+use waggle_proto::wire::backup_status_service_client::BackupStatusServiceClient;
 use waggle_proto::wire::{
-    self, BackupPage, BasePage, BeginBackupRequest, FinishBackupRequest, ReadBaseRequest, ReadLogsReply,
-    ReadLogsRequest, ReadShardRequest,
+    self, BackupPage, BackupReport, BasePage, BeginBackupRequest, FinishBackupRequest, GetParentReply,
+    GetParentRequest, ReadBaseRequest, ReadLogsReply, ReadLogsRequest, ReadShardRequest,
 };
 
 use super::prepare::FIRST_NODE;
@@ -54,10 +55,19 @@ const PAGE_TIME_MAX: Duration = Duration::from_secs(300);
 const PAGE_BYTES_MAX: usize = 32 << 20;
 
 /// What is backed up.
-pub(crate) enum Source<'a> {
-    Cluster(&'a GatewayConfig),
+pub(crate) enum Source {
+    Cluster(Box<GatewayConfig>),
     /// The data directory of a running `waggle dev`.
-    Dev(&'a Path),
+    Dev(PathBuf),
+}
+
+impl Source {
+    /// From the configuration file of a gateway, or else a data directory.
+    pub(crate) fn of(config: Option<&Path>, data: Option<&Path>) -> Result<Option<Self>> {
+        let config = config.map(|path| checked::gateway(&crate::config_file::load(path)));
+        let cluster = config.transpose()?.map(|config| Self::Cluster(Box::new(config)));
+        Ok(cluster.or_else(|| data.map(|data| Self::Dev(data.to_owned()))))
+    }
 }
 
 pub(crate) struct ShardReader {
@@ -69,8 +79,8 @@ pub(crate) struct ShardReader {
 }
 
 impl ShardReader {
-    /// Finds the nodes and fixes the placement. `tenant` is empty for the whole cluster.
-    pub(crate) fn begin(source: &Source<'_>, expected: &Expected, tenant: &str) -> Result<Self> {
+    /// Finds the nodes, without beginning a backup.
+    pub(crate) fn find(source: &Source, expected: &Expected) -> Result<Self> {
         let runtime = dev::runtime()?;
         let found = runtime.block_on(async {
             match source {
@@ -81,12 +91,29 @@ impl ShardReader {
                 }
             }
         })?;
-        let mut reader = Self {
+        Ok(Self {
             found,
             timeouts: RefCell::default(),
-            tenant: tenant.to_owned(),
+            tenant: String::new(),
             runtime,
-        };
+        })
+    }
+
+    /// Whether an error says that no node, or no leader, has answered.
+    pub(crate) fn is_unreached(error: &anyhow::Error) -> bool {
+        Failure::from_error(error).exit == failure::UNAVAILABLE
+    }
+
+    /// Takes the connections of a later search for the same cluster. They run on that search's runtime.
+    pub(crate) fn take_connections(&mut self, later: Self) {
+        self.found.take_connections(later.found);
+        self.runtime = later.runtime;
+    }
+
+    /// Finds the nodes and fixes the placement. `tenant` is empty for the whole cluster.
+    pub(crate) fn begin(source: &Source, expected: &Expected, tenant: &str) -> Result<Self> {
+        let mut reader = Self::find(source, expected)?;
+        tenant.clone_into(&mut reader.tenant);
         let current = reader.ask(ShardId::META, async |node| {
             let tenant = tenant.to_owned();
             backups(node).begin_backup(BeginBackupRequest { tenant }).await
@@ -113,6 +140,33 @@ impl ShardReader {
             .await
         });
         self.runtime.block_on(futures::future::join_all(told));
+    }
+
+    /// What a restore has recorded of the cluster's source.
+    pub(crate) fn parent(&self) -> Result<Option<String>> {
+        let asking = self.ask(ShardId::META, async |node| {
+            match BackupStatusServiceClient::new(node)
+                .get_parent(GetParentRequest {})
+                .await
+            {
+                Err(status) if status.code() == Code::Unimplemented => Ok(Response::new(GetParentReply::default())),
+                reply => reply,
+            }
+        });
+        let reply = self
+            .runtime
+            .block_on(asking)
+            .context("reach the leader of the meta shard")?;
+        Ok(Some(reply.parent).filter(|parent| !parent.is_empty()))
+    }
+
+    /// Gives a report to the nodes that answer promptly. Returns whether any did.
+    pub(crate) fn report(&self, report: &BackupReport) -> bool {
+        let told = self.found.channels.values().map(async |channel| {
+            let mut node = BackupStatusServiceClient::new(self.connection(channel));
+            matches!(timeout(NOTICE_TIME_MAX, node.report(report.clone())).await, Ok(Ok(_)))
+        });
+        self.runtime.block_on(futures::future::join_all(told)).contains(&true)
     }
 
     fn connection(&self, channel: &Channel) -> Connection {

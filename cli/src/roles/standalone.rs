@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::transport::Channel;
 use waggle_client::context;
 use waggle_client::output::print;
-use waggle_config::identity::{self, Access};
+use waggle_config::identity::{self, Access, DataDir};
 use waggle_config::limits::DRAIN_TIME_MAX;
 use waggle_config::runtime::clock::{Clock, System};
 use waggle_config::runtime::tasks::Tasks;
@@ -168,7 +168,7 @@ async fn serve(
     } else {
         banner(args, home, (address, is_proxied), &admin_url, link.as_deref())
     })?;
-    identity::write(&invited_file(home), b"1\n", Access::Everyone)?;
+    identity::write(&invited_file(dir), b"1\n", Access::Everyone)?;
     tracing::info!(mcp_url, admin_url, "ready");
     if let Some(backup) = backup {
         std::thread::Builder::new()
@@ -205,13 +205,12 @@ async fn start_node(args: &Args, home: &Home, config: &NodeConfig, clock: &Arc<d
     Ok(node)
 }
 
-/// Exists once the first administrator's link has been printed.
-fn invited_file(home: &Home) -> PathBuf {
-    home.claimed.dir.root().join("identity/invited")
+/// Exists once the first administrator's link has been printed, or a restore has kept an administrator.
+pub(super) fn invited_file(dir: &DataDir) -> PathBuf {
+    dir.root().join("identity/invited")
 }
 
-/// A restored directory gets a new link too, because no invitation or sign-in survives a restore. With an identity provider,
-/// `oidc.grants` names the administrators.
+/// A restore that has ended the sign-ins leads to a new link too. With an identity provider, `oidc.grants` names the administrators.
 async fn first_link(
     args: &Args,
     home: &Home,
@@ -220,7 +219,7 @@ async fn first_link(
     clock: &dyn Clock,
 ) -> Result<Option<String>> {
     let (mut bootstrap, tenant) = (home.bootstrap(channel, clock), args.tenant_id.as_str());
-    if invited_file(home).exists() {
+    if invited_file(&home.claimed.dir).exists() {
         return Ok(None);
     }
     if config.oidc().is_some() || config.sign_in().is_none() {
@@ -248,10 +247,16 @@ fn banner(
         ""
     };
     let backup = match &args.backup_to {
-        Some(location) => format!(
-            "{location}; a restore also needs your own copy of {}",
-            dir.root().join("secrets").display()
-        ),
+        Some(location) => {
+            let mut needed = vec![dir.pepper(), dir.cluster_secret(), config::file(dir)];
+            needed.extend(args.certificate_file.iter().chain(&args.certificate_key_file).cloned());
+            let mut needed = Vec::from_iter(needed.iter().map(|file| file.display().to_string()));
+            needed.extend((!args.backup_recipient.is_empty()).then(|| "the private key of the backups".to_owned()));
+            format!(
+                "{location}; a restore also needs your own copies of {}",
+                needed.join(", ")
+            )
+        }
         None => "none, so the loss of this disk loses everything; pass --backup-to".to_owned(),
     };
     let next = match link {

@@ -80,6 +80,11 @@ fn findings_become_conditions() {
         at(1, |found| found.insufficient_index_bytes = 1 << 24),
         ["index_budget_low"]
     );
+    assert!(at(1, |found| found.newest_stamp = NOW.0 + Millis::SECOND).is_empty());
+    assert_eq!(
+        at(0, |found| found.newest_stamp = NOW.0 + Millis::DAY),
+        ["timestamps_ahead"]
+    );
     assert!(at(1, |found| found.last_backup_at = 0).is_empty());
     assert_eq!(at(0, |found| found.last_backup_at = 0), ["backup_missing"]);
     assert_eq!(at(0, |found| found.last_backup_at -= 2 * Millis::DAY), ["backup_old"]);
@@ -97,4 +102,29 @@ fn findings_become_conditions() {
 fn a_zone_with_a_majority_is_reported_once_there_are_two_zones() {
     assert_eq!(names(&["east", "east", "west"], |_, _| ()), ["zone_majority"]);
     assert!(names(&["east", "east", "east"], |_, _| ()).is_empty());
+}
+
+#[test]
+fn only_the_latest_report_on_a_location_counts_and_only_once() {
+    let with = |reports: [(i64, &[&str]); 3]| {
+        names(&["", "", ""], |node, findings| {
+            let (received_at, names) = reports[usize::try_from(node).unwrap() - 1];
+            let finding = |name: &&str| wire::BackupFinding {
+                name: (*name).to_owned(),
+                remedy: "change it".to_owned(),
+                ..Default::default()
+            };
+            findings.as_mut().unwrap().backup_reports.push(wire::BackupReport {
+                findings: names.iter().map(finding).collect(),
+                received_at,
+                ..Default::default()
+            });
+        })
+    };
+    let found = ["backup_other_lines", "of_a_later_release"];
+    assert_eq!(
+        with([(2, &found), (2, &found), (1, &[])]),
+        ["backup_other_lines", "backup_location"]
+    );
+    assert!(with([(2, &found), (3, &[]), (1, &found)]).is_empty());
 }

@@ -4,6 +4,7 @@ mod last;
 mod rebuild;
 mod recover;
 mod replay;
+mod reports;
 
 use std::collections::BTreeSet;
 
@@ -17,6 +18,10 @@ pub(crate) use last::LastBackup;
 pub use rebuild::{Rebuild, RebuildError, Rebuilt, Shape};
 pub use recover::{ShardSalvage, Survivors};
 pub use replay::Replay;
+pub(crate) use reports::Reports;
+
+/// The text in the cluster's policy that says what it was restored from. No policy file can set or remove it.
+pub(crate) const PARENT: &str = "backup.parent";
 
 /// Bytes of rows decoded at once.
 const PAGE_BYTES: usize = 512 * 1024;

@@ -103,6 +103,7 @@ pub(crate) struct Engine {
     /// What this node advertises.
     pub(crate) address: String,
     pub(crate) last_backup: crate::backup::LastBackup,
+    pub(crate) backup_reports: crate::backup::Reports,
     pub(crate) shards: Shards,
     pub(crate) storage: Arc<RaftStore>,
     pub(crate) database: Arc<Database>,

@@ -20,6 +20,7 @@ use waggle_proto::wire::approval_service_server::ApprovalServiceServer;
 use waggle_proto::wire::archive_service_server::ArchiveServiceServer;
 use waggle_proto::wire::audit_service_server::AuditServiceServer;
 use waggle_proto::wire::backup_service_server::BackupServiceServer;
+use waggle_proto::wire::backup_status_service_server::BackupStatusServiceServer;
 use waggle_proto::wire::cluster_service_server::ClusterServiceServer;
 use waggle_proto::wire::erasure_service_server::ErasureServiceServer;
 use waggle_proto::wire::handle_service_server::HandleServiceServer;
@@ -387,6 +388,7 @@ impl Node {
         };
         let transcripts = TranscriptCalls { engine: engine() };
         Routes::new(limited!(MemoryServiceServer, memory, MESSAGE_BYTES_MAX))
+            .add_service(limited!(BackupStatusServiceServer, backup.clone(), MESSAGE_BYTES_MAX))
             .add_service(limited!(BackupServiceServer, backup, MESSAGE_BYTES_MAX))
             .add_service(limited!(
                 HealthServiceServer,

@@ -4,6 +4,7 @@ mod approvals;
 mod archive;
 mod audit;
 mod backup;
+mod backup_status;
 mod backup_stream;
 mod canonicalize;
 mod clear;

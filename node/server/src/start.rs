@@ -116,6 +116,7 @@ pub(crate) async fn start(options: NodeOptions, clock: Arc<dyn Clock>) -> Result
         node,
         address: options.address.clone(),
         last_backup: crate::backup::LastBackup::load(&options.cluster_dir),
+        backup_reports: crate::backup::Reports::load(&options.cluster_dir),
         shards,
         storage,
         database,

@@ -402,6 +402,9 @@ pub(crate) fn set_gauges(engine: &Engine) {
     if let Some(at) = engine.last_backup.get() {
         metrics::gauge!("waggle_backup_last_success_timestamp_seconds").set(at.0 as f64 / 1e3);
     }
+    if let Some(at) = engine.last_backup.drilled() {
+        metrics::gauge!("waggle_backup_last_drill_timestamp_seconds").set(at.0 as f64 / 1e3);
+    }
     let archived_until = engine.last_backup.archived_until().unwrap_or_default();
     metrics::gauge!("waggle_backup_archived_until_timestamp_seconds").set(archived_until.0 as f64 / 1e3);
     if let Some(at) = engine.placement.load().nodes.iter().map(|node| node.joined_at).min() {

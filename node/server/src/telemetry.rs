@@ -60,6 +60,10 @@ const GAUGES: &[(&str, &str)] = &[
         "The last moment that continuous backup can restore; 0 if it is not in use.",
     ),
     (
+        "waggle_backup_last_drill_timestamp_seconds",
+        "When a restore drill last succeeded.",
+    ),
+    (
         "waggle_backup_last_success_timestamp_seconds",
         "When the last complete backup of the cluster began.",
     ),

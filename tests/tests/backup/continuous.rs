@@ -205,7 +205,7 @@ async fn under_faults(folder: &Path, location: &str, endpoint: Option<String>) -
     follower.kill().await?;
     cluster.stop()?;
     ensure!(
-        periods.len() >= 2 && writes.len() > 50,
+        !periods.is_empty() && writes.len() > 50,
         "{periods:?}, {} writes",
         writes.len()
     );

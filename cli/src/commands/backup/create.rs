@@ -5,15 +5,19 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
 use waggle_client::output::{OutputArgs, print_error};
+use waggle_config::identity::DataDir;
 use waggle_config::runtime::clock::{Clock as _, System};
-use waggle_config::{GatewayConfig, checked};
 use waggle_domain::base::id::TenantId;
+use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
 
+use super::catalog::{Catalog, Found};
 use super::encryption::{self, Recipient};
+use super::findings::Monitor;
 use super::follow;
-use super::location::Location;
-use super::manifest::{self, Found, Manifest, Series};
+use super::lines::{Continues, Fork, Lines};
+use super::location::{Location, Unavailable, is_refusal};
+use super::manifest::{self, Manifest, Series};
 use super::report::{describe, summary};
 use super::retry::Retry;
 use crate::progress::Progress;
@@ -53,7 +57,7 @@ pub(crate) struct Args {
     /// often a new base is taken [default: 6h].
     #[arg(long, value_name = "WHEN", num_args = 0..=1, require_equals = true, default_missing_value = "always", conflicts_with_all = ["tenant", "erasures_only"])]
     follow: Option<When>,
-    /// After a success, delete all but this many backups of the same cluster, tenant and kind [default: keep all].
+    /// After a success, delete all but this many backups of the same line, tenant and kind [default: keep all].
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..))]
     keep: Option<u32>,
     #[command(flatten)]
@@ -76,7 +80,8 @@ pub(crate) fn interval(text: &str) -> Result<Duration, String> {
         .ok_or_else(|| "use hours, minutes or seconds, such as 24h or 15m; at least 1s".to_owned())
 }
 
-/// Backs up the server that runs on `data` continuously, for as long as this process lives. Checks the location first.
+/// Backs up the server that runs on `data` continuously, for as long as this process lives. The location must be there only at
+/// the first start.
 pub(crate) fn in_background(data: &std::path::Path, to: &str, options: &[String]) -> Result<impl FnOnce() + use<>> {
     #[derive(clap::Parser)]
     struct Line {
@@ -90,48 +95,60 @@ pub(crate) fn in_background(data: &std::path::Path, to: &str, options: &[String]
         format!("--data={}", data.display()),
     ];
     let args = <Line as clap::Parser>::try_parse_from(fixed.iter().chain(options))?.args;
-    Location::open(to, true)?;
-    Ok(move || {
-        while let Err(error) = create(&args) {
-            tracing::error!("continuous backup failed, and is tried again: {error:#}");
-            #[expect(clippy::disallowed_methods, reason = "a schedule waits for a time")]
-            std::thread::sleep(Duration::from_secs(60));
-        }
-    })
+    match Location::open(to, true) {
+        Err(error) if error.is::<Unavailable>() && DataDir::new(data).started().exists() => {}
+        opened => drop(opened?),
+    }
+    Ok(move || schedule(&args, args.every.unwrap_or(BASE_EVERY)))
 }
 
 pub(super) fn run(args: &Args) -> Result<()> {
-    if args.follow.is_some_and(|when| when != When::Never) {
+    let may_follow = args.follow.is_some_and(|when| when != When::Never);
+    if may_follow {
         follow::stop::on_signals()?;
     }
-    create(args)
-}
-
-fn create(args: &Args) -> Result<()> {
     // A backup holds every tenant's text.
-    rustix::process::umask(rustix::fs::Mode::from_raw_mode(0o077));
-    let may_follow = args.follow.is_some_and(|when| when != When::Never);
+    crate::roles::dev::keep_files_private();
+    // A schedule outlasts an outage, but a wrong configuration should fail at once.
     let location = Location::open(&args.to, true)?;
     let Some(every) = args.every.or(may_follow.then_some(BASE_EVERY)) else {
-        return once(args, &location);
+        let mut monitor = Monitor::new(&args.to, args.data.as_deref(), args.keep.is_some(), None);
+        return once(args, &location, &mut monitor);
     };
-    // A schedule outlasts an outage of the cluster, but a wrong configuration should fail at once.
-    gateway_config(args)?;
+    source(args)?;
+    drop(location);
+    schedule(args, every)
+}
+
+fn schedule(args: &Args, every: Duration) -> ! {
+    let (begin, find) = (|| begin(args), || ShardReader::find(&source(args)?, &args.cluster));
+    let mut monitor = Monitor::new(
+        &args.to,
+        args.data.as_deref(),
+        args.keep.is_some(),
+        Some((every, &find)),
+    );
     let mut retry = Retry::new(every);
     loop {
         let began = Instant::now();
-        let done = match follows(args, &location) {
-            Ok(true) => follow::run(&follow::Settings {
+        let done = Location::open(&args.to, true).and_then(|location| {
+            if !follows(args, &location)? {
+                return once(args, &location, &mut monitor);
+            }
+            let settings = follow::Settings {
                 location: &location,
-                connect: &|| connect(args),
+                begin: &begin,
+                find: &find,
                 recipients: &args.recipients,
                 every,
                 keep: args.keep,
                 output: args.output,
-            }),
-            Ok(false) => once(args, &location),
-            Err(error) => Err(error),
-        };
+            };
+            follow::run(&settings, &mut monitor)
+        });
+        if let Err(error) = &done {
+            monitor.failed(error);
+        }
         let pause = retry
             .after(done)
             .unwrap_or_else(|| every.saturating_sub(began.elapsed()));
@@ -144,125 +161,151 @@ fn follows(args: &Args, location: &Location) -> Result<bool> {
     if args.follow != Some(When::Auto) {
         return Ok(args.follow == Some(When::Always));
     }
-    let (mut has_full, mut has_continuous) = (false, false);
-    for (_, found) in manifest::catalog(location)? {
-        if let Found::Complete(backup) = found {
-            has_full |= backup.base.is_none();
-            has_continuous |= backup.base.is_some();
-        }
-    }
-    Ok(has_continuous || !has_full)
+    let catalog = Catalog::read(location)?;
+    // A backup that cannot be read may be a full one, whose owner has not agreed to more.
+    let may_be_full = |(_, found): &(String, Found)| !matches!(found, Found::Incomplete { .. });
+    Ok(catalog.complete().any(|backup| backup.base.is_some()) || !catalog.backups.iter().any(may_be_full))
 }
 
-fn gateway_config(args: &Args) -> Result<Option<GatewayConfig>> {
-    let raw = args.config.as_deref().map(crate::config_file::load);
-    Ok(raw.as_ref().map(checked::gateway).transpose()?)
+/// Read again for each backup, so that a schedule gets renewed certificates and new addresses.
+fn source(args: &Args) -> Result<Source> {
+    Source::of(args.config.as_deref(), args.data.as_deref())?.context("pass --config or --data")
 }
 
-fn connect(args: &Args) -> Result<ShardReader> {
-    let config = gateway_config(args)?;
-    let source = config
-        .as_ref()
-        .map(Source::Cluster)
-        .or(args.data.as_deref().map(Source::Dev));
+fn begin(args: &Args) -> Result<ShardReader> {
     let tenant = args.tenant.as_ref().map_or("", TenantId::as_str);
-    ShardReader::begin(&source.context("pass --config or --data")?, &args.cluster, tenant)
+    ShardReader::begin(&source(args)?, &args.cluster, tenant)
 }
 
-fn once(args: &Args, location: &Location) -> Result<()> {
+/// What every kind of backup says of its cluster.
+pub(super) fn describe_cluster(
+    reader: &ShardReader,
+    id: String,
+    recipients: &[Recipient],
+    now: Millis,
+) -> Result<Manifest> {
+    let placement = reader.placement();
+    Ok(Manifest {
+        id,
+        recipients: recipients.iter().map(Recipient::to_string).collect(),
+        cluster_id: placement.cluster.to_string(),
+        format: placement.format.0,
+        shards: u32::try_from(placement.shards.len().saturating_sub(1))?,
+        replication: placement.replication,
+        secret_marks: placement.secret_marks.clone(),
+        started_at: now.0,
+        ..Manifest::default()
+    })
+}
+
+pub(super) fn parent_of(reader: &ShardReader) -> Result<Option<Fork>> {
+    let parent = reader.parent()?.map(|text| serde_json::from_str(&text));
+    parent.transpose().context("read what the cluster was restored from")
+}
+
+fn once(args: &Args, location: &Location, monitor: &mut Monitor<'_>) -> Result<()> {
+    location.set_patient(true);
+    if args.keep.is_some() || args.every.is_some() {
+        monitor.abilities(location)?;
+    }
     let mut attempts = 0;
     let manifest = loop {
         attempts += 1;
+        let catalog = match Catalog::read(location) {
+            // A credential that may only write can still add a backup.
+            Err(error) if is_refusal(&error) => Catalog::default(),
+            catalog => catalog?,
+        };
         let started_at = System::new().wall();
-        let id = manifest::new_id(&started_at.to_string());
-        let error = match write(args, location, &id, started_at.0) {
+        let (reader, id) = (begin(args)?, catalog.new_id(started_at));
+        let error = match write(args, location, &reader, &Lines::of(&catalog), id.clone(), started_at) {
             Ok(manifest) => break manifest,
             Err(error) => error,
         };
-        if let Err(left) = manifest::delete(location, &id) {
-            print_error(&format!(
-                "warning: files of the failed backup {id} may remain: {left:#}"
-            ));
-        }
+        location.set_patient(false);
+        manifest::discard(location, &id);
         if attempts == ATTEMPTS_MAX || !error.is::<Interrupted>() {
             return Err(error);
         }
+        location.set_patient(true);
         print_error(&format!("{error}; starting again"));
     };
     args.output
         .show(&describe(&manifest), || format!("Created {}\n", summary(&manifest)))?;
-    args.keep.map_or(Ok(()), |keep| prune(location, &manifest, keep))
+    let pruned = args.keep.map_or(Ok(()), |keep| prune(location, &manifest, keep));
+    monitor.succeeded();
+    monitor.survey(location, &manifest.line());
+    pruned
 }
 
-fn write(args: &Args, location: &Location, id: &str, started_at: i64) -> Result<Manifest> {
-    let reader = connect(args)?;
+fn write(
+    args: &Args,
+    location: &Location,
+    reader: &ShardReader,
+    lines: &Lines<'_>,
+    id: String,
+    started_at: Millis,
+) -> Result<Manifest> {
     let placement = reader.placement();
     let all = placement.shards.iter().map(|known| known.shard);
-    let data: Vec<ShardId> = all.filter(|shard| *shard != ShardId::META).collect();
-    let mut shards = match &args.tenant {
+    let mut shards: Vec<ShardId> = match &args.tenant {
         Some(tenant) => placement.shard_of(tenant).into_iter().collect(),
-        None => data.clone(),
+        None => all.filter(|shard| *shard != ShardId::META).collect(),
     };
     // Last, so that it knows every tenant and policy that the data refers to.
     shards.push(ShardId::META);
-
-    let (mut rows, mut erasures) = (
-        Series::new(&args.recipients, location, id, "rows"),
-        Series::new(&args.recipients, location, id, "erasures"),
-    );
-    let (mut row_count, mut progress) = (0, Progress::new());
-    for (done, shard) in shards.iter().enumerate() {
-        reader.read(*shard, args.erasures_only, &mut |page| {
-            row_count += page.count;
-            progress.show(|| format!("shard {} of {}, {row_count} rows", done + 1, shards.len()));
-            rows.append(&page.rows)?;
-            erasures.append(&page.erasures)
-        })?;
-    }
-    let manifest = Manifest {
+    let mut manifest = Manifest {
         version: if args.recipients.is_empty() {
             manifest::VERSION
         } else {
             manifest::ENCRYPTED_VERSION
         },
-        recipients: args.recipients.iter().map(Recipient::to_string).collect(),
-        id: id.to_owned(),
-        cluster_id: placement.cluster.to_string(),
         tenant: args.tenant.as_ref().map(TenantId::to_string),
         erasures_only: args.erasures_only,
-        format: placement.format.0,
-        shards: u32::try_from(data.len())?,
-        replication: placement.replication,
-        secret_marks: placement.secret_marks.clone(),
-        row_count,
-        rows: rows.finish()?,
-        erasures: erasures.finish()?,
-        started_at,
-        finished_at: System::new().wall().0,
-        ..Manifest::default()
+        ..describe_cluster(reader, id.clone(), &args.recipients, started_at)?
     };
+    let (mut rows, mut erasures) = (
+        Series::new(&args.recipients, location, &id, "rows"),
+        Series::new(&args.recipients, location, &id, "erasures"),
+    );
+    let mut progress = Progress::new();
+    for (done, shard) in shards.iter().enumerate() {
+        reader.read(*shard, args.erasures_only, &mut |page| {
+            manifest.row_count += page.count;
+            manifest.position.0.insert(shard.0, page.next_index);
+            progress.show(|| format!("shard {} of {}, {} rows", done + 1, shards.len(), manifest.row_count));
+            rows.append(&page.rows)?;
+            erasures.append(&page.erasures)
+        })?;
+    }
+    // A node of an earlier release does not tell its position.
+    if manifest.position.0.values().any(|next_index| *next_index == 0) {
+        manifest.position.0.clear();
+    }
+    (manifest.rows, manifest.erasures) = (rows.finish()?, erasures.finish()?);
+    manifest.finished_at = System::new().wall().0;
+    lines.place(&mut manifest, parent_of(reader)?, &Continues::UNKNOWN);
     manifest.write(location)?;
     if args.tenant.is_none() && !args.erasures_only {
-        reader.finish(started_at);
+        reader.finish(started_at.0);
     }
     Ok(manifest)
 }
 
-/// Deletes the oldest backups like `newest`, which itself always stays, whatever the clocks said before.
-fn prune(location: &Location, newest: &Manifest, keep: u32) -> Result<()> {
-    let is_alike = |other: &Manifest| {
+/// The oldest backups like `newest`, which itself always stays.
+pub(super) fn expired<'a>(lines: &Lines<'a>, newest: &Manifest, keep: u32) -> Vec<&'a Manifest> {
+    let is_alike = |other: &&Manifest| {
         other.id != newest.id
-            && other.cluster_id == newest.cluster_id
             && other.tenant == newest.tenant
             && other.erasures_only == newest.erasures_only
             && other.base.is_none()
     };
-    let alike = manifest::catalog(location)?
-        .into_iter()
-        .filter(|(_, found)| matches!(found, Found::Complete(other) if is_alike(other)));
-    for (id, _) in alike.skip(keep as usize - 1) {
-        manifest::delete(location, &id)?;
-        print_error(&format!("deleted the older backup {id}"));
-    }
-    Ok(())
+    let alike = lines.governed_by(&newest.line()).into_iter().filter(is_alike);
+    alike.skip(keep as usize - 1).collect()
+}
+
+fn prune(location: &Location, newest: &Manifest, keep: u32) -> Result<()> {
+    let catalog = Catalog::read(location)?;
+    let old = expired(&Lines::of(&catalog), newest, keep);
+    manifest::expire(location, old.iter().map(|it| it.id.as_str()).collect())
 }

@@ -1,191 +1,168 @@
-//! `waggle backup create --follow`: takes a base on schedule and after a gap, and archives the log behind each one.
+//! `waggle backup create --follow`: continues the stored log, takes a base on schedule and after a gap, and archives the log behind
+//! each one.
 //!
-//! A base and its log are one folder that needs no other. So followers share no file, and any folder can be deleted whole. The
-//! log of the old base is followed until the new base is complete, so that no moment between them is lost.
+//! A base and its log are one folder that needs no other, so any folder can be deleted whole. The log of the old base is followed
+//! until the new base is complete, so that no moment between them is lost, and none while a base keeps failing.
 
-mod keep;
+mod base;
+pub(super) mod keep;
 mod log;
+mod shard;
 pub(super) mod stop;
+pub(super) mod writer;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc;
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
+use std::thread::Scope;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result, anyhow};
+use anyhow::{Result, anyhow};
+use base::Begun;
+use log::Trouble;
 use waggle_client::output::{OutputArgs, print_error};
-use waggle_config::runtime::clock::{Clock as _, System};
-use waggle_domain::cluster::meta::ShardId;
 
 use super::encryption::Recipient;
+use super::findings::Monitor;
+use super::lines::Continues;
 use super::location::Location;
-use super::manifest::{self, Base, Manifest, Series, ShardBase};
+use super::manifest::Manifest;
 use super::report::{describe, summary};
 use super::retry::Retry;
-use crate::progress::Progress;
 use crate::roles::shard_reader::ShardReader;
-use log::Log;
 
 /// Gaps that follow each other sooner are waited out like failures, so that bases do not pile up.
 const GAPS_APART_MIN: Duration = Duration::from_secs(600);
+/// How soon a change in the location shows in the conditions.
+const SURVEY_EVERY: Duration = Duration::from_secs(30);
 /// The files of a base begin with it.
 const BASE_PREFIX: &str = "base-";
 
-pub(crate) struct Settings<'a> {
-    pub(crate) location: &'a Location,
-    pub(crate) connect: &'a dyn Fn() -> Result<ShardReader>,
-    pub(crate) recipients: &'a [Recipient],
-    pub(crate) every: Duration,
-    pub(crate) keep: Option<u32>,
-    pub(crate) output: OutputArgs,
+pub(super) type Connect<'a> = &'a (dyn Fn() -> Result<ShardReader> + Sync);
+
+pub(super) struct Settings<'a> {
+    pub(super) location: &'a Location,
+    /// Connects, and records in the audit log that a backup begins.
+    pub(super) begin: Connect<'a>,
+    /// Only connects.
+    pub(super) find: Connect<'a>,
+    pub(super) recipients: &'a [Recipient],
+    pub(super) every: Duration,
+    pub(super) keep: Option<u32>,
+    pub(super) output: OutputArgs,
 }
 
-pub(crate) fn run(settings: &Settings<'_>) -> ! {
+/// A log that a thread follows. The thread ends when this is dropped.
+struct Following {
+    manifest: Manifest,
+    due: Instant,
+    is_replaced: Arc<AtomicBool>,
+    troubles: Receiver<Trouble>,
+}
+
+impl Drop for Following {
+    fn drop(&mut self) {
+        self.is_replaced.store(true, Ordering::Relaxed);
+    }
+}
+
+impl Following {
+    fn start<'s, 'a: 's>(scope: &'s Scope<'s, '_>, settings: &Settings<'a>, begun: Begun<'a>, is_new: bool) -> Self {
+        let (is_replaced, (tell, troubles)) = (Arc::new(AtomicBool::new(false)), mpsc::sync_channel(1));
+        let (ends, find) = (Arc::clone(&is_replaced), settings.find);
+        let (log, reader, manifest) = (begun.log, begun.reader, begun.manifest);
+        scope.spawn(move || log.follow(reader, find, &ends, &tell));
+        let (mut fields, verb) = (describe(&manifest), if is_new { "Created" } else { "Continuing" });
+        fields["continued"] = (!is_new).into();
+        // A closed output must not end the backups.
+        let _ = settings
+            .output
+            .show(&fields, || format!("{verb} {}\n", summary(&manifest)));
+        Self {
+            manifest,
+            due: begun.due,
+            is_replaced,
+            troubles,
+        }
+    }
+
+    /// Returns when the next base is due, or earlier with the reason for one.
+    fn wait(&self, location: &Location, monitor: &mut Monitor<'_>) -> Option<Trouble> {
+        loop {
+            monitor.survey(location, &self.manifest.line());
+            let left = self.due.saturating_duration_since(Instant::now());
+            match self.troubles.recv_timeout(left.min(SURVEY_EVERY)) {
+                Ok(trouble) => return Some(trouble),
+                Err(RecvTimeoutError::Timeout) if left > SURVEY_EVERY => {}
+                Err(_) => return None,
+            }
+        }
+    }
+}
+
+pub(super) fn run(settings: &Settings<'_>, monitor: &mut Monitor<'_>) -> ! {
     std::thread::scope(|scope| {
         let mut retry = Retry::new(settings.every);
-        let mut is_replaced = Arc::new(AtomicBool::new(false));
+        let (mut known, stored) = loop {
+            match base::resume(settings, monitor) {
+                Ok(stored) => break stored,
+                Err(error) => pause(&mut retry, monitor, error),
+            }
+        };
+        monitor.succeeded();
+        let (mut following, mut fallback, mut trouble) = (None, None, None);
+        if let Some(begun) = stored {
+            // Without conditional writes, two followers could spoil one log, so it is continued only if no base can be taken.
+            if monitor.abilities(settings.location).is_ok_and(|it| it.can_fence) {
+                let continued = following.insert(Following::start(scope, settings, begun, false));
+                trouble = continued.wait(settings.location, monitor);
+            } else {
+                fallback = Some(begun);
+            }
+        }
         loop {
             while stop::is_asked() {
                 std::thread::park();
             }
-            let Taken {
-                log,
-                reader,
-                manifest,
-                due,
-            } = match take_base(settings) {
-                Ok(taken) => taken,
+            let late = following.iter().flat_map(|it| it.troubles.try_iter().take(2));
+            if late.chain(trouble.take()).any(|it| matches!(it, Trouble::Diverged(_))) {
+                known = Continues::NoneOf(Vec::from_iter(following.take().map(|it| it.manifest.line())));
+            }
+            let begun = match base::take(settings, monitor, &known) {
+                Ok(begun) => begun,
                 Err(error) => {
-                    pause(&mut retry, error);
+                    if let Some(begun) = fallback.take() {
+                        following = Some(Following::start(scope, settings, begun, false));
+                    }
+                    pause(&mut retry, monitor, error);
                     continue;
                 }
             };
-            std::mem::take(&mut is_replaced).store(true, Ordering::Relaxed);
-            let (ends, (needs_base, asked)) = (Arc::clone(&is_replaced), mpsc::sync_channel(1));
-            scope.spawn(move || log.follow(reader, &ends, &needs_base));
-            // A closed output must not end the backups.
-            let _ = settings
-                .output
-                .show(&describe(&manifest), || format!("Created {}\n", summary(&manifest)));
-            if let Some(Err(error)) = settings
-                .keep
-                .map(|keep| keep::prune(settings.location, &manifest, settings.every, keep))
-            {
+            (fallback, known) = (None, Continues::Line(begun.manifest.line()));
+            monitor.succeeded();
+            let current = following.insert(Following::start(scope, settings, begun, true));
+            let prune = |keep| keep::prune(settings.location, &current.manifest, settings.every, keep);
+            if let Some(Err(error)) = settings.keep.map(prune) {
                 print_error(&format!("warning: older backups were not deleted: {error:#}"));
             }
             let waiting_since = Instant::now();
-            let why = asked.recv_timeout(due.saturating_duration_since(waiting_since)).ok();
-            if why.is_none() || waiting_since.elapsed() >= GAPS_APART_MIN {
+            trouble = current.wait(settings.location, monitor);
+            if trouble.is_none() || waiting_since.elapsed() >= GAPS_APART_MIN {
                 retry = Retry::new(settings.every);
             }
-            if let Some(why) = why {
-                pause(&mut retry, anyhow!("{why}, so it needs a new base"));
+            if let Some(why) = &trouble {
+                sleep(retry.after(Err(anyhow!("{why}, so it needs a new base"))));
             }
         }
     })
+}
+
+fn pause(retry: &mut Retry, monitor: &mut Monitor<'_>, error: anyhow::Error) {
+    monitor.failed(&error);
+    sleep(retry.after(Err(error)));
 }
 
 #[expect(clippy::disallowed_methods, reason = "a schedule waits for a time")]
-fn pause(retry: &mut Retry, error: anyhow::Error) {
-    std::thread::sleep(retry.after(Err(error)).unwrap_or_default());
-}
-
-struct Taken<'a> {
-    log: Log<'a>,
-    reader: ShardReader,
-    manifest: Manifest,
-    /// Of the next scheduled base.
-    due: Instant,
-}
-
-fn take_base<'a>(settings: &Settings<'a>) -> Result<Taken<'a>> {
-    let (reader, began, started_at) = ((settings.connect)()?, Instant::now(), System::new().wall());
-    let id = manifest::new_id(&started_at.to_string());
-    let mut log = Log::new(settings.location, id.clone(), settings.recipients);
-    // First, so that the archive's age is a metric even if the location never works.
-    log.read(&reader);
-    let cluster_id = reader.placement().cluster.to_string();
-    let waits = keep::until_due(
-        &manifest::catalog(settings.location)?,
-        &cluster_id,
-        settings.every,
-        started_at.0,
-    );
-    let mut manifest = Manifest {
-        version: manifest::CONTINUOUS_VERSION,
-        recipients: settings.recipients.iter().map(Recipient::to_string).collect(),
-        id,
-        cluster_id,
-        format: reader.placement().format.0,
-        shards: u32::try_from(reader.placement().shards.len().saturating_sub(1))?,
-        replication: reader.placement().replication,
-        secret_marks: reader.placement().secret_marks.clone(),
-        started_at: started_at.0,
-        ..Manifest::default()
-    };
-    if let Err(error) = write_base(settings, &reader, &mut log, &mut manifest, waits.is_none()) {
-        if let Err(left) = manifest::delete(settings.location, &manifest.id) {
-            print_error(&format!(
-                "warning: files of the failed backup {} may remain: {left:#}",
-                manifest.id
-            ));
-        }
-        return Err(error);
-    }
-    reader.finish(started_at.0);
-    let due = began + waits.unwrap_or(settings.every);
-    Ok(Taken {
-        log,
-        reader,
-        manifest,
-        due,
-    })
-}
-
-fn write_base(
-    settings: &Settings<'_>,
-    reader: &ShardReader,
-    log: &mut Log<'_>,
-    manifest: &mut Manifest,
-    is_scheduled: bool,
-) -> Result<()> {
-    let mut base = Base {
-        is_scheduled,
-        ..Base::default()
-    };
-    let (shards, mut progress) = (
-        Vec::from_iter(reader.placement().shards.iter().map(|known| known.shard)),
-        Progress::new(),
-    );
-    for (done, &ShardId(shard)) in shards.iter().enumerate() {
-        let mut rows = Series::new(
-            settings.recipients,
-            settings.location,
-            &manifest.id,
-            &format!("{BASE_PREFIX}{shard:04}"),
-        );
-        let mut next_index = None;
-        reader.read_base(ShardId(shard), &mut |page| {
-            if next_index.replace(page.next_index).is_none() {
-                log.add_shard(shard, page.next_index);
-                base.from = base.from.max(page.taken_at);
-            }
-            manifest.row_count += page.count;
-            progress.show(|| format!("shard {} of {}, {} rows", done + 1, shards.len(), manifest.row_count));
-            rows.append(&page.rows)?;
-            // The nodes would purge the log of the first shards while a large base is read.
-            log.keep_up(reader)
-        })?;
-        let (next_index, rows) = (next_index.context("the node sent no page")?, rows.finish()?);
-        base.shards.push(ShardBase {
-            shard,
-            next_index,
-            rows,
-        });
-    }
-    manifest.head = Some(log.complete_base(reader, base.from)?);
-    (manifest.base, manifest.finished_at) = (Some(base), System::new().wall().0);
-    manifest.write(settings.location)?;
-    log.publish();
-    Ok(())
+fn sleep(time: Option<Duration>) {
+    std::thread::sleep(time.unwrap_or_default());
 }

@@ -1,34 +1,42 @@
 //! Where backups are kept: a directory, or a prefix in an S3 bucket. Each backup is a folder of files. All methods block.
 
-use std::time::Duration;
+mod probe;
+mod request;
+mod s3;
+
+use std::path::PathBuf;
+use std::sync::atomic::AtomicBool;
 
 use anyhow::{Context as _, Result, ensure};
-use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
+use futures::TryStreamExt as _;
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
-use object_store::{Certificate, ClientOptions, ListResult, ObjectStore, ObjectStoreExt as _, PutPayload, RetryConfig};
+use object_store::{ObjectStore, ObjectStoreExt as _, PutMode, PutPayload, PutResult};
+pub(super) use probe::Abilities;
+pub(super) use request::{Unavailable, is_refusal};
 use tokio::runtime::Runtime;
 use waggle_client::failure::{self, Failure};
 
-/// Longest time for one request, which moves one file.
-const REQUEST_TIME_MAX: Duration = Duration::from_secs(300);
-const RETRIES_MAX: usize = 5;
-/// Passed to the S3 client as they are, with any kind of credential.
-const SETTINGS: [&str; 8] = [
-    "AWS_CHECKSUM_ALGORITHM",
-    "AWS_REQUEST_PAYER",
-    "AWS_S3_EXPRESS",
-    "AWS_SERVER_SIDE_ENCRYPTION",
-    "AWS_SSE_BUCKET_KEY_ENABLED",
-    "AWS_SSE_CUSTOMER_KEY_BASE64",
-    "AWS_SSE_KMS_KEY_ID",
-    "AWS_UNSIGNED_PAYLOAD",
-];
+/// A listing gets the time of a transfer of this size.
+const LISTING_BYTES: u64 = 2 << 20;
 
 pub(crate) struct Location {
+    /// As the operator gave it.
+    name: String,
     store: Box<dyn ObjectStore>,
     root: Path,
+    /// `None` for S3.
+    directory: Option<PathBuf>,
     runtime: Runtime,
+    is_patient: AtomicBool,
+    has_answered: AtomicBool,
+}
+
+/// The folders and files directly in a folder, by name in ascending order.
+#[derive(Default, PartialEq, Eq)]
+pub(super) struct Listing {
+    pub(super) folders: Vec<String>,
+    pub(super) files: Vec<String>,
 }
 
 impl Location {
@@ -39,30 +47,54 @@ impl Location {
             .enable_all()
             .build()
             .context("start the runtime")?;
-        let (store, root) = match text.split_once("://") {
+        let (store, root, directory) = match text.split_once("://") {
             None => {
                 if create {
-                    std::fs::create_dir_all(text).with_context(|| format!("create {text}"))?;
+                    let created = std::fs::create_dir_all(text);
+                    created.map_err(|cause| Unavailable::new(&format!("create {text}"), &cause))?;
                 } else if !std::path::Path::new(text).is_dir() {
                     return Err(Failure::new(failure::NOT_FOUND, format!("{text} is not a directory")).into());
                 }
-                let files = LocalFileSystem::new_with_prefix(text).with_context(|| format!("open {text}"))?;
-                let files = files.with_automatic_cleanup(true).with_fsync(true);
-                (Box::new(files) as Box<dyn ObjectStore>, Path::default())
+                let files = LocalFileSystem::new_with_prefix(text);
+                let files = files.map_err(|cause| Unavailable::new(&format!("open {text}"), &cause))?;
+                let files: Box<dyn ObjectStore> = Box::new(files.with_automatic_cleanup(true).with_fsync(true));
+                (files, Path::default(), Some(PathBuf::from(text)))
             }
             Some(("s3", rest)) if !rest.is_empty() && !rest.starts_with('/') => {
                 let (bucket, prefix) = rest.split_once('/').unwrap_or((rest, ""));
                 let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
-                let client = s3(bucket, &variable)?.build().context("set up the S3 client")?;
+                let client = s3::client(bucket, &variable)?.build().context("set up the S3 client")?;
                 let root = Path::parse(prefix).context("read the S3 prefix")?;
-                (Box::new(client) as Box<dyn ObjectStore>, root)
+                (Box::new(client) as Box<dyn ObjectStore>, root, None)
             }
             Some(_) => {
                 let what = format!("'{text}' is neither a directory nor s3://BUCKET/PREFIX");
                 return Err(Failure::new(failure::USAGE, what).into());
             }
         };
-        Ok(Self { store, root, runtime })
+        Ok(Self {
+            name: text.to_owned(),
+            store,
+            root,
+            directory,
+            runtime,
+            is_patient: AtomicBool::new(false),
+            has_answered: AtomicBool::new(false),
+        })
+    }
+
+    /// Opens an existing location for a command that waits out an outage.
+    pub(super) fn open_to_read(text: &str) -> Result<Self> {
+        let location = Self::open(text, false)?;
+        location.set_patient(true);
+        Ok(location)
+    }
+
+    /// Whether it is a directory on the same file system as `data`.
+    pub(super) fn shares_disk_with(&self, data: &std::path::Path) -> bool {
+        let device = |path: &std::path::Path| path.metadata().ok().map(|it| std::os::unix::fs::MetadataExt::dev(&it));
+        let own = self.directory.as_deref().and_then(device);
+        own.is_some() && own == device(data)
     }
 
     /// Without a `backup`, the file is directly in the location.
@@ -71,167 +103,115 @@ impl Location {
         parts.fold(self.root.clone(), |path, part| path.join(part))
     }
 
-    fn list(&self, folder: &Path) -> Result<ListResult> {
-        let listing = self.store.list_with_delimiter(Some(folder));
-        self.runtime.block_on(listing).context("list the backups")
+    /// Lists a backup, or with an empty name the location itself.
+    pub(super) fn list(&self, backup: &str) -> Result<Listing> {
+        let folder = self.path(backup, "");
+        let mut listing = Listing::default();
+        if let Some(directory) = &self.directory {
+            // The store would hide the temporary files that an interrupted write leaves behind.
+            let entries = match std::fs::read_dir(directory.join(backup)) {
+                Err(error) if error.kind() == std::io::ErrorKind::NotFound && !backup.is_empty() => Ok(Vec::new()),
+                entries => entries.and_then(Iterator::collect),
+            };
+            for entry in entries.map_err(|cause| Unavailable::new(&format!("list {}/{backup}", self.name), &cause))? {
+                let names = if entry.path().is_dir() {
+                    &mut listing.folders
+                } else {
+                    &mut listing.files
+                };
+                names.extend(entry.file_name().into_string());
+            }
+        } else {
+            let call = || self.store.list_with_delimiter(Some(&folder));
+            let found = self.request("list the backups", LISTING_BYTES, &call)?;
+            let name = |path: &Path| path.filename().map(str::to_owned);
+            listing.folders = found.common_prefixes.iter().filter_map(name).collect();
+            listing.files = found.objects.iter().filter_map(|it| name(&it.location)).collect();
+        }
+        listing.folders.sort();
+        listing.files.sort();
+        Ok(listing)
     }
 
-    /// The names of all folders, in ascending order.
-    pub(super) fn folders(&self) -> Result<Vec<String>> {
-        let folders = self.list(&self.root)?.common_prefixes;
-        let mut names: Vec<String> = folders.iter().filter_map(Path::filename).map(str::to_owned).collect();
-        names.sort();
-        Ok(names)
-    }
-
-    /// The names of a backup's files.
-    pub(super) fn files(&self, backup: &str) -> Result<Vec<String>> {
-        let objects = self.list(&self.root.clone().join(backup))?.objects;
-        let names = objects.iter().filter_map(|object| object.location.filename());
-        Ok(names.map(str::to_owned).collect())
+    /// The names of a backup's files that sort after `file`.
+    pub(super) fn files_after(&self, backup: &str, file: &str) -> Result<Vec<String>> {
+        let (folder, offset) = (self.path(backup, ""), self.path(backup, file));
+        let found: Vec<_> = self.request(&format!("list {folder}"), LISTING_BYTES, &|| {
+            Box::pin(self.store.list_with_offset(Some(&folder), &offset).try_collect())
+        })?;
+        let names = found.iter().filter_map(|object| object.location.filename());
+        // Some servers ignore the offset.
+        Ok(names.filter(|name| *name > file).map(str::to_owned).collect())
     }
 
     /// Writes a file atomically.
     pub(crate) fn put(&self, backup: &str, file: &str, bytes: Vec<u8>) -> Result<()> {
-        let path = self.path(backup, file);
-        let written = self.runtime.block_on(self.store.put(&path, PutPayload::from(bytes)));
-        written.with_context(|| format!("write {path}"))?;
-        Ok(())
+        self.write(&self.path(backup, file), bytes.into(), &PutMode::Overwrite)
+            .map(drop)
+    }
+
+    /// Writes a file unless it exists, on a location that [`Abilities::can_fence`]. Returns whether it did.
+    pub(super) fn put_new(&self, backup: &str, file: &str, bytes: Vec<u8>) -> Result<bool> {
+        let written = self.write(&self.path(backup, file), bytes.into(), &PutMode::Create)?;
+        Ok(written.is_some())
+    }
+
+    fn write(&self, path: &Path, payload: PutPayload, mode: &PutMode) -> Result<Option<PutResult>> {
+        self.request(&format!("write {path}"), payload.content_length() as u64, &|| {
+            Box::pin(async {
+                match self.store.put_opts(path, payload.clone(), mode.clone().into()).await {
+                    Err(object_store::Error::AlreadyExists { .. }) if *mode == PutMode::Create => Ok(None),
+                    written => written.map(Some),
+                }
+            })
+        })
     }
 
     /// Reads a file of at most `bytes_max`; None if it does not exist.
     pub(crate) fn get(&self, backup: &str, file: &str, bytes_max: u64) -> Result<Option<Vec<u8>>> {
         let path = self.path(backup, file);
-        let found = match self.runtime.block_on(self.store.get(&path)) {
-            Err(object_store::Error::NotFound { .. }) => return Ok(None),
-            found => found.with_context(|| format!("read {path}"))?,
-        };
-        ensure!(
-            found.meta.size <= bytes_max,
-            "{path} has {} bytes; the limit is {bytes_max}",
-            found.meta.size
-        );
-        let bytes = self.runtime.block_on(found.bytes());
-        Ok(Some(bytes.with_context(|| format!("read {path}"))?.into()))
+        let what = format!("read {path}");
+        self.patiently(&mut || {
+            let found = self.attempt(
+                &what,
+                0,
+                Box::pin(async { absent_as_none(self.store.get(&path).await) }),
+            )?;
+            let Some(found) = found else { return Ok(None) };
+            let size = found.meta.size;
+            ensure!(size <= bytes_max, "{path} has {size} bytes; the limit is {bytes_max}");
+            Ok(Some(self.attempt(&what, size, Box::pin(found.bytes()))?.into()))
+        })
     }
 
+    /// A file that is gone already is no error.
     pub(super) fn delete(&self, backup: &str, file: &str) -> Result<()> {
         let path = self.path(backup, file);
-        let deleted = self.runtime.block_on(self.store.delete(&path));
-        deleted.with_context(|| format!("delete {path}"))
+        let what = format!("delete {path}");
+        let Some(directory) = &self.directory else {
+            let deleted = self.request(&what, 0, &|| {
+                Box::pin(async { absent_as_none(self.store.delete(&path).await) })
+            });
+            return deleted.map(drop);
+        };
+        let folder = directory.join(backup);
+        match std::fs::remove_file(folder.join(file)) {
+            Err(cause) if cause.kind() != std::io::ErrorKind::NotFound => Err(Unavailable::new(&what, &cause).into()),
+            _ => {
+                // This fails until the last file has gone.
+                _ = (!backup.is_empty()).then(|| std::fs::remove_dir(folder));
+                Ok(())
+            }
+        }
     }
 }
 
-/// Without static credentials, the client asks the cloud's identity services, which needs `WAGGLE_S3_WORKLOAD_IDENTITY`.
-fn s3(bucket: &str, variable: &dyn Fn(&str) -> Option<String>) -> Result<AmazonS3Builder> {
-    let is_on = |name: &str| variable(name).is_some_and(|value| value == "1" || value.eq_ignore_ascii_case("true"));
-    let mut builder = match variable("AWS_ACCESS_KEY_ID").zip(variable("AWS_SECRET_ACCESS_KEY")) {
-        Some((id, secret)) => AmazonS3Builder::new()
-            .with_access_key_id(id)
-            .with_secret_access_key(secret),
-        None if is_on("WAGGLE_S3_WORKLOAD_IDENTITY") => AmazonS3Builder::from_env(),
-        None => {
-            let what = "an S3 location needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the environment";
-            let next = "or set WAGGLE_S3_WORKLOAD_IDENTITY=true to use the role of this pod or machine";
-            return Err(Failure::new(failure::CONFIGURATION, what).next(next).into());
-        }
-    };
-    for name in SETTINGS {
-        if let Some(value) = variable(name) {
-            builder = builder.with_config(name.to_lowercase().parse()?, value);
-        }
+fn absent_as_none<T>(result: object_store::Result<T>) -> object_store::Result<Option<T>> {
+    match result {
+        Err(object_store::Error::NotFound { .. }) => Ok(None),
+        other => other.map(Some),
     }
-    let endpoint = ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "AWS_ENDPOINT"]
-        .into_iter()
-        .find_map(variable);
-    let mut options = ClientOptions::new()
-        .with_timeout(REQUEST_TIME_MAX)
-        .with_allow_http(endpoint.as_ref().is_some_and(|url| url.starts_with("http://")));
-    if let Some(path) = variable("AWS_CA_BUNDLE") {
-        let pem = std::fs::read(&path).with_context(|| format!("read {path} (AWS_CA_BUNDLE)"))?;
-        let roots = Certificate::from_pem_bundle(&pem).with_context(|| format!("read {path} (AWS_CA_BUNDLE)"))?;
-        ensure!(!roots.is_empty(), "{path} (AWS_CA_BUNDLE) has no certificate");
-        options = roots.into_iter().fold(options, ClientOptions::with_root_certificate);
-    }
-    let is_virtual_hosted = is_on("AWS_VIRTUAL_HOSTED_STYLE_REQUEST");
-    let retry = RetryConfig {
-        max_retries: RETRIES_MAX,
-        ..RetryConfig::default()
-    };
-    builder = builder
-        .with_bucket_name(bucket)
-        .with_virtual_hosted_style_request(is_virtual_hosted)
-        // Some servers lack it, and files are deleted one by one anyway.
-        .with_disable_bulk_delete(true)
-        .with_client_options(options)
-        .with_retry(retry);
-    if let Some(endpoint) = endpoint {
-        if !reqwest::Url::parse(&endpoint).is_ok_and(|url| matches!(url.scheme(), "http" | "https")) {
-            let what = "AWS_ENDPOINT_URL_S3 or AWS_ENDPOINT_URL is not an http:// or https:// URL";
-            return Err(Failure::new(failure::CONFIGURATION, what).into());
-        }
-        let prefix = format!("://{bucket}.");
-        let lacks_bucket = is_virtual_hosted && !endpoint.contains(&prefix);
-        let endpoint = if lacks_bucket {
-            endpoint.replacen("://", &prefix, 1)
-        } else {
-            endpoint
-        };
-        builder = builder.with_config(AmazonS3ConfigKey::S3Endpoint, endpoint);
-    }
-    if let Some(region) = variable("AWS_REGION").or_else(|| variable("AWS_DEFAULT_REGION")) {
-        builder = builder.with_region(region);
-    }
-    if let Some(token) = variable("AWS_SESSION_TOKEN") {
-        builder = builder.with_token(token);
-    }
-    Ok(builder)
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_virtual_hosted_bucket_is_part_of_the_host() {
-        let variable = |name: &str| match name {
-            "AWS_ENDPOINT_URL" => Some("http://localhost:9".to_owned()),
-            "AWS_ACCESS_KEY_ID" | "AWS_SECRET_ACCESS_KEY" | "AWS_VIRTUAL_HOSTED_STYLE_REQUEST" => {
-                Some("true".to_owned())
-            }
-            _ => None,
-        };
-        let endpoint = s3("copies", &variable)
-            .unwrap()
-            .get_config_value(&AmazonS3ConfigKey::S3Endpoint);
-        assert_eq!(endpoint.as_deref(), Some("http://copies.localhost:9"));
-    }
-
-    #[test]
-    fn every_setting_works_with_static_keys() {
-        let variable = |name: &str| match name {
-            "AWS_ENDPOINT_URL_S3" => Some("http://localhost:9".to_owned()),
-            "AWS_ENDPOINT_URL" => Some("http://localhost:8".to_owned()),
-            _ => (name.contains("ACCESS_KEY") || SETTINGS.contains(&name)).then(|| "true".to_owned()),
-        };
-        let builder = s3("copies", &variable).unwrap();
-        assert_eq!(
-            builder.get_config_value(&AmazonS3ConfigKey::S3Endpoint).unwrap(),
-            "http://localhost:9"
-        );
-        for name in SETTINGS {
-            assert_eq!(
-                builder.get_config_value(&name.to_lowercase().parse().unwrap()).unwrap(),
-                "true"
-            );
-        }
-    }
-
-    #[test]
-    fn no_s3_client_is_made_without_both_static_credentials() {
-        for given in ["", "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"] {
-            let made = s3("bucket", &|name| (name == given).then(|| "test".to_owned()));
-            assert!(made.is_err_and(|error| error.to_string().contains("AWS_SECRET_ACCESS_KEY")));
-        }
-    }
-}
+mod tests;

@@ -1,15 +1,21 @@
 //! The layout of a backup: compressed parts, and a manifest that is written last and has a checksum of each.
 
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
+use waggle_client::output::print_error;
 
+use super::clock::Step;
 use super::encryption::Recipient;
 use super::encryption::{Identities, encrypt};
-use super::location::Location;
+use super::lines::Lineage;
+use super::location::{Location, Unavailable};
+use super::position::{Anchor, Position};
+use super::segment;
 
 pub(super) const VERSION: u32 = 1;
 /// Of an encrypted backup, which a release that knows only the first must refuse.
@@ -50,9 +56,20 @@ pub(super) struct Manifest {
     /// Set for a continuous backup, which has its base here instead of in `rows`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) base: Option<Base>,
-    /// How far its log reaches, from a file of its own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) lineage: Option<Lineage>,
+    /// Of a full backup's snapshots. Empty if a release before 0.4.0 took part.
+    #[serde(default, skip_serializing_if = "Position::is_empty")]
+    pub(super) position: Position,
+    /// From the last time in the line's previous backup to the start of this one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) clock_step: Option<Step>,
+    /// How far its log reaches, from other files.
     #[serde(skip)]
     pub(super) head: Option<Head>,
+    /// The last segment of its log is corrupt, so the log may reach further than `head` says.
+    #[serde(skip)]
+    pub(super) has_unknown_end: bool,
 }
 
 /// The snapshots with which a continuous backup begins.
@@ -73,7 +90,7 @@ pub(super) struct ShardBase {
 }
 
 /// The end of a continuous backup's log, as of a segment.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Head {
     pub(super) segments: u64,
     /// No write that was acknowledged before this time is missing.
@@ -81,10 +98,18 @@ pub(super) struct Head {
     pub(super) format: u32,
     /// Of all segments.
     pub(super) bytes: u64,
+    /// Releases before 0.4.0 wrote none of the following.
+    #[serde(default, skip_serializing_if = "Position::is_empty")]
+    pub(super) position: Position,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) anchors: BTreeMap<u32, Anchor>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) clock_steps: Vec<Step>,
 }
 
 impl Head {
-    const FILE: &str = "head.json";
+    /// Only a hint: it spares reading the last segment, and tells that an idle log is complete up to a later time.
+    pub(super) const FILE: &str = "head.json";
 
     pub(super) fn write(&self, location: &Location, id: &str) -> Result<()> {
         location.put(id, Self::FILE, seal(self)?)
@@ -132,18 +157,50 @@ impl Manifest {
     }
 
     pub(super) fn bytes(&self) -> u64 {
-        self.parts().map(|part| part.bytes).sum::<u64>() + self.head.map_or(0, |head| head.bytes)
+        self.parts().map(|part| part.bytes).sum::<u64>() + self.head.as_ref().map_or(0, |head| head.bytes)
     }
 
     /// It has every write that was acknowledged before this time.
     pub(super) fn known_until(&self) -> i64 {
-        self.head
-            .map_or(self.started_at, |head| head.until.max(self.started_at))
+        match &self.head {
+            Some(head) if !head.clock_steps.is_empty() => head.until,
+            head => head.as_ref().map_or(0, |head| head.until).max(self.started_at),
+        }
     }
 
-    /// The moments that a continuous backup can restore.
+    /// The moments from its base to the end of its log. A wrong clock may have made some of them ambiguous.
     pub(super) fn period(&self) -> Option<RangeInclusive<i64>> {
-        Some(self.base.as_ref()?.from..=self.head?.until).filter(|period| !period.is_empty())
+        Some(self.base.as_ref()?.from..=self.head.as_ref()?.until).filter(|period| !period.is_empty())
+    }
+
+    pub(super) fn epoch(&self) -> u32 {
+        self.lineage.as_ref().map_or(0, |lineage| lineage.epoch)
+    }
+
+    /// The name of its line.
+    pub(super) fn line(&self) -> String {
+        match self.epoch() {
+            0 => self.cluster_id.clone(),
+            epoch => format!("{}.{epoch}", self.cluster_id),
+        }
+    }
+
+    /// Of its snapshots.
+    pub(super) fn start_position(&self) -> Position {
+        let of_base = |base: &Base| Position(base.shards.iter().map(|it| (it.shard, it.next_index)).collect());
+        self.base.as_ref().map_or_else(|| self.position.clone(), of_base)
+    }
+
+    /// Of its end. `None` if a release before 0.4.0 made it.
+    pub(super) fn position(&self) -> Option<&Position> {
+        let position = self.head.as_ref().map_or(&self.position, |head| &head.position);
+        Some(position).filter(|position| !position.is_empty())
+    }
+
+    /// Whether it is known to have a log entry that another backup of its line lacks. A new shard is an entry of the meta shard.
+    pub(super) fn is_ahead_of(&self, other: &Self) -> bool {
+        let positions = self.position().zip(other.position());
+        positions.is_some_and(|(own, others)| own.is_ahead_of(others))
     }
 
     /// Completes the backup.
@@ -158,8 +215,25 @@ impl Manifest {
         };
         let mut manifest = Self::decode(&bytes).with_context(|| format!("{id}/{FILE}"))?;
         ensure!(manifest.id == id, "{id}/{FILE} belongs to backup {}", manifest.id);
-        // Restoring and verifying report a head that cannot be read.
-        manifest.head = manifest.base.as_ref().and_then(|_| Head::read(location, id).ok());
+        if let Some(base) = &manifest.base {
+            let hint = match Head::read(location, id) {
+                Err(error) if error.is::<Unavailable>() => return Err(error),
+                hint => hint.unwrap_or_else(|_| Head {
+                    format: manifest.format,
+                    ..Head::default()
+                }),
+            };
+            let (mut head, has_unknown_end) = segment::find_end(location, id, hint)?;
+            // The manifest is written once the log has reached the base's moment.
+            if head.clock_steps.is_empty() && !has_unknown_end {
+                head.until = head.until.max(base.from);
+            }
+            if manifest.lineage.is_some() {
+                let later = std::mem::replace(&mut head.position, manifest.start_position());
+                head.position.0.extend(later.0);
+            }
+            (manifest.head, manifest.has_unknown_end) = (Some(head), has_unknown_end);
+        }
         Ok(Some(manifest))
     }
 
@@ -273,44 +347,31 @@ impl<'a> Series<'a> {
 
 /// Deletes a backup. The manifest goes first, so that an interruption leaves an incomplete backup and not a corrupt one.
 pub(super) fn delete(location: &Location, id: &str) -> Result<()> {
-    let mut files = location.files(id)?;
-    files.sort_by_key(|file| file != FILE);
+    let mut files = location.list(id)?.files;
+    files.sort_by_key(|file| (file != FILE, file != Head::FILE));
     files.iter().try_for_each(|file| location.delete(id, file))
 }
 
-/// A backup as found in a location.
-pub(super) enum Found {
-    Complete(Box<Manifest>),
-    /// It is still running, was interrupted, or lost its manifest.
-    Incomplete,
-    Unreadable(anyhow::Error),
-}
-
-/// All backups of a location by ID, newest first.
-pub(super) fn catalog(location: &Location) -> Result<Vec<(String, Found)>> {
-    let mut backups = Vec::new();
-    for id in location.folders()?.into_iter().rev().filter(|name| is_id(name)) {
-        let found = match Manifest::read(location, &id) {
-            Ok(Some(manifest)) => Found::Complete(Box::new(manifest)),
-            // Some S3 servers keep listing a folder after its last file is deleted.
-            Ok(None) if location.files(&id)?.is_empty() => continue,
-            Ok(None) => Found::Incomplete,
-            Err(error) => Found::Unreadable(error),
-        };
-        backups.push((id, found));
+/// Deletes the oldest first, and goes on after a failure, because a bucket's lock may still hold the newer ones.
+pub(super) fn expire(location: &Location, mut ids: Vec<&str>) -> Result<()> {
+    ids.sort_unstable();
+    let mut first_failure = Ok(());
+    for id in ids {
+        match delete(location, id) {
+            Ok(()) => print_error(&format!("deleted the older backup {id}")),
+            failure => first_failure = first_failure.and(failure),
+        }
     }
-    Ok(backups)
+    first_failure
 }
 
-/// An ID such as `20260102T030405678Z-1a2b3c`, from an RFC 3339 time. IDs sort by time.
-pub(super) fn new_id(time: &str) -> String {
-    let random = uuid::Uuid::new_v4().simple().to_string();
-    format!("{}-{}", time.replace(['-', ':', '.'], ""), &random[..6])
-}
-
-/// Tells backups from other folders, such as `lost+found`.
-fn is_id(name: &str) -> bool {
-    name.len() == 26 && name.get(8..9) == Some("T") && name.get(18..20) == Some("Z-")
+/// Deletes what a failed backup has written.
+pub(super) fn discard(location: &Location, id: &str) {
+    if let Err(error) = delete(location, id) {
+        print_error(&format!(
+            "warning: files of the failed backup {id} may remain: {error:#}"
+        ));
+    }
 }
 
 fn sha256(bytes: &[u8]) -> String {
@@ -325,10 +386,11 @@ mod tests {
     fn every_flipped_bit_of_a_manifest_is_noticed() {
         let manifest = Manifest {
             version: VERSION,
-            id: new_id("2026-01-02T03:04:05.678Z"),
+            id: "20260102T030405678Z-1a2b3c".to_owned(),
+            lineage: Some(Lineage::default()),
+            position: Position([(0, 7), (1, 9)].into()),
             ..Manifest::default()
         };
-        assert!(is_id(&manifest.id) && !is_id("lost+found"), "{}", manifest.id);
         let bytes = seal(&manifest).unwrap();
         assert_eq!(Manifest::decode(&bytes).unwrap(), manifest);
         for bit in 0..bytes.len() * 8 {

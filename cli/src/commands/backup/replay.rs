@@ -13,10 +13,10 @@ use waggle_domain::cluster::meta::ShardId;
 use waggle_node::Replay;
 
 use super::encryption::Identities;
-use super::location::Location;
-use super::manifest::{Head, Manifest, PART_BYTES};
-use super::scratch;
-use super::segment::{Segment, Unread};
+use super::location::{Location, Unavailable};
+use super::manifest::{Manifest, PART_BYTES};
+use super::segment::Segment;
+use super::{errors, scratch};
 use crate::progress::Progress;
 
 /// Why a log cannot be read to its end.
@@ -24,6 +24,22 @@ pub(super) struct Broken {
     cause: anyhow::Error,
     /// The last moment that it can restore, if there is one.
     until: Option<Millis>,
+}
+
+impl Broken {
+    /// The file may be intact.
+    pub(super) fn is_unavailable(&self) -> bool {
+        self.cause.is::<Unavailable>()
+    }
+
+    pub(super) fn into_failure(self) -> Failure {
+        let next = match self.until {
+            _ if self.is_unavailable() => return errors::refused(&self.cause),
+            Some(until) => format!("repair the file from a copy, or pass --at {until}"),
+            None => "repair the file from a copy, or name another backup of `waggle backup list`".to_owned(),
+        };
+        Failure::new(failure::CHECK_FAILED, format!("nothing was restored: {self}")).next(next)
+    }
 }
 
 impl std::fmt::Display for Broken {
@@ -44,8 +60,9 @@ impl std::fmt::Display for Broken {
 pub(super) struct Cursor<'a> {
     location: &'a Location,
     backup: &'a Manifest,
-    /// After the segments that were read.
-    pub(super) head: Head,
+    /// The segments that were read, and the time that they reach.
+    pub(super) segments: u64,
+    until: i64,
 }
 
 impl<'a> Cursor<'a> {
@@ -53,35 +70,33 @@ impl<'a> Cursor<'a> {
         Self {
             location,
             backup,
-            head: Head::default(),
+            segments: 0,
+            until: 0,
         }
     }
 
     /// Passes the next segment to `take`. Returns false at the end, which may be later than the head's if a follower is running.
     pub(super) fn advance(&mut self, take: impl FnOnce(Segment) -> Result<()>) -> Result<bool, Broken> {
-        let (id, number) = (&self.backup.id, self.head.segments + 1);
-        let read = Segment::read(self.location, id, number).and_then(|segment| match (segment, self.backup.head) {
-            (Some(segment), _) => {
-                let head = segment.head();
-                take(segment).map(|()| (head, true))
+        let (id, number) = (&self.backup.id, self.segments + 1);
+        let end = self
+            .backup
+            .head
+            .as_ref()
+            .map_or((0, 0), |end| (end.segments, end.until));
+        let read = Segment::read(self.location, id, number).and_then(|segment| match segment {
+            Some(segment) => {
+                let until = segment.head().until;
+                take(segment).map(|()| (until, true))
             }
-            (None, Some(end)) if number <= end.segments => Err(Segment::missing(id, number)),
-            (None, Some(end)) => Ok((
-                Head {
-                    until: self.head.until.max(end.until),
-                    ..self.head
-                },
-                false,
-            )),
-            // Without it, nobody knows whether this is the end.
-            (None, None) => Head::read(self.location, id).and(Err(Segment::missing(id, number))),
+            None if number <= end.0 => Err(Segment::missing(id, number)),
+            None => Ok((if self.segments == end.0 { end.1 } else { self.until }, false)),
         });
         let from = self.backup.base.as_ref().map_or(0, |base| base.from);
-        let (head, has_read) = read.map_err(|cause| Broken {
+        let (until, has_read) = read.map_err(|cause| Broken {
             cause,
-            until: (self.head.until >= from).then_some(Millis(self.head.until)),
+            until: (self.until >= from).then_some(Millis(self.until)),
         })?;
-        self.head = head;
+        (self.segments, self.until) = (self.segments + u64::from(has_read), until);
         Ok(has_read)
     }
 }
@@ -114,7 +129,7 @@ impl<'a> Unpacked<'a> {
                 let rows = part
                     .read(location, &backup.id, keys)
                     .map_err(|cause| Broken { cause, until: None });
-                shards.load(shard, base.next_index, &rows.map_err(|broken| refused(&broken))?)?;
+                shards.load(shard, base.next_index, &rows.map_err(Broken::into_failure)?)?;
                 done += 1;
                 progress.show(|| format!("file {done} of {files}"));
             }
@@ -131,16 +146,21 @@ impl<'a> Unpacked<'a> {
     /// Applies the log up to a moment, or to its end.
     pub(super) fn replay(&mut self, moment: Option<Millis>) -> Result<(), Broken> {
         let (mut cursor, mut progress) = (self.cursor, Progress::new());
-        while moment.is_none_or(|moment| cursor.head.until < moment.0) {
+        while moment.is_none_or(|moment| cursor.until < moment.0) {
             if !self.apply_next(&mut cursor)? {
                 return Ok(());
             }
-            progress.show(|| format!("segment {} of the log", cursor.head.segments));
+            progress.show(|| format!("segment {} of the log", cursor.segments));
         }
         // A deposed leader can call its log complete for some seconds, and the next segment then has what it lacked.
-        match self.apply_next(&mut cursor) {
-            Err(broken) if broken.cause.is::<Unread>() => Err(broken),
-            _ => Ok(()),
+        // A log from before 0.4.0 does not say whether a clock went back, so all the rest of it is searched for earlier writes.
+        loop {
+            match self.apply_next(&mut cursor) {
+                Ok(true) if cursor.backup.lineage.is_none() => {}
+                Err(broken) if broken.is_unavailable() => return Err(broken),
+                _ => return Ok(()),
+            }
+            progress.show(|| format!("segment {} of the log", cursor.segments));
         }
     }
 
@@ -150,7 +170,7 @@ impl<'a> Unpacked<'a> {
             is_whole = Some(self.shards.apply(&segment.unpack(self.keys)?)?);
             Ok(())
         })?;
-        if is_whole.unwrap_or(self.cursor.head.segments == cursor.head.segments) {
+        if is_whole.unwrap_or(self.cursor.segments == cursor.segments) {
             self.cursor = *cursor;
         }
         Ok(has_read)
@@ -161,10 +181,10 @@ impl<'a> Unpacked<'a> {
     pub(super) fn into_erasures(mut self, is_restored: bool) -> Result<Erasures> {
         self.shards.go_on();
         match self.replay(None) {
-            Err(broken) if is_restored && !broken.cause.is::<Unread>() => {
+            Err(broken) if is_restored && !broken.is_unavailable() => {
                 print_error(&format!("warning: later erasures are unknown, because {broken}"));
             }
-            Err(broken) => return Err(super::restore::refused(&broken.cause).into()),
+            Err(broken) => return Err(errors::refused(&broken.cause).into()),
             Ok(()) => {}
         }
         let (mut files, mut open, mut bytes) = (Vec::new(), None::<BufWriter<File>>, PART_BYTES);
@@ -185,7 +205,7 @@ impl<'a> Unpacked<'a> {
         Ok(Erasures {
             _directory: self.directory,
             files,
-            until: self.cursor.head.until,
+            until: self.cursor.until,
         })
     }
 }
@@ -194,12 +214,4 @@ pub(super) struct Erasures {
     _directory: TempDir,
     pub(super) files: Vec<PathBuf>,
     pub(super) until: i64,
-}
-
-pub(super) fn refused(broken: &Broken) -> Failure {
-    let next = match broken.until {
-        Some(until) => format!("repair the file from a copy, or pass --at {until}"),
-        None => "repair the file from a copy, or name another backup of `waggle backup list`".to_owned(),
-    };
-    Failure::new(failure::CHECK_FAILED, format!("nothing was restored: {broken}")).next(next)
 }

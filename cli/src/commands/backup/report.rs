@@ -6,24 +6,26 @@ use waggle_domain::base::time::Millis;
 use super::manifest::Manifest;
 
 pub(super) fn describe(backup: &Manifest) -> Value {
+    let kind = match (&backup.base, backup.erasures_only) {
+        (Some(_), _) => "continuous",
+        (None, true) => "erasures",
+        (None, false) => "full",
+    };
     json!({
-           "id": backup.id,
-           "state": "complete",
-           "kind": match (&backup.base, backup.erasures_only) {
-    (Some(_), _) => "continuous",
-    (None, true) => "erasures",
-    (None, false) => "full",
-    },
-           "restorable_from": backup.period().map(|period| Millis(*period.start()).to_string()),
-           "restorable_until": backup.period().map(|period| Millis(*period.end()).to_string()),
-           "cluster_id": backup.cluster_id,
-           "tenant": backup.tenant,
-           "started_at": Millis(backup.started_at).to_string(),
-           "finished_at": Millis(backup.finished_at).to_string(),
-           "rows": backup.row_count,
-           "bytes": backup.bytes(),
-           "recipients": backup.recipients,
-       })
+        "id": backup.id,
+        "state": "complete",
+        "kind": kind,
+        "restorable_from": backup.period().map(|period| Millis(*period.start()).to_string()),
+        "restorable_until": backup.period().map(|period| Millis(*period.end()).to_string()),
+        "cluster_id": backup.cluster_id,
+        "line": backup.line(),
+        "tenant": backup.tenant,
+        "started_at": Millis(backup.started_at).to_string(),
+        "finished_at": Millis(backup.finished_at).to_string(),
+        "rows": backup.row_count,
+        "bytes": backup.bytes(),
+        "recipients": backup.recipients,
+    })
 }
 
 pub(super) fn summary(backup: &Manifest) -> String {

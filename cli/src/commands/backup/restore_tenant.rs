@@ -72,10 +72,11 @@ pub(crate) struct UndoArgs {
     output: OutputArgs,
 }
 
-pub(super) fn run(args: &Args) -> Result<()> {
-    let tenant = args.selection.tenant.as_ref().context("pass --tenant")?;
+pub(super) fn run(mut args: Args) -> Result<()> {
     let admin = args.client.admin()?;
     let cluster = patiently(|| admin.get("/api/admin/cluster"))?;
+    args.selection.cluster_id = cluster["cluster_id"].as_str().map(str::to_owned);
+    let (args, tenant) = (&args, args.selection.tenant.as_ref().context("pass --tenant")?);
     let has_records = cluster["format_version"].as_u64() >= Some(FormatVersion::FIFTH.0.into());
     if args.erasures.are_given() && !has_records {
         return Err(
@@ -122,7 +123,7 @@ pub(super) fn run(args: &Args) -> Result<()> {
     let dir = scratch::directory()?;
     let returns_to = cluster["cluster_id"].as_str().filter(|_| has_source);
     let repeated = OnceCell::new();
-    let backup = restore::load(
+    let (backup, _) = restore::load(
         &args.selection,
         returns_to,
         &|backup, later| known.repeat(tenant, backup, later).map(|done| drop(repeated.set(done))),

@@ -7,9 +7,11 @@ use serde_json::{Value, json};
 use waggle_client::failure::{self, Failure};
 use waggle_client::output::{OutputArgs, cell, print_error, table};
 use waggle_config::identity::DataDir;
+use waggle_config::runtime::clock::{Clock as _, System};
 use waggle_domain::base::id::TenantId;
 use waggle_node::{Shape, ShardSalvage, Survivors};
 
+use crate::commands::backup::Fork;
 use crate::progress::Progress;
 use crate::roles::rebuild::NewCluster;
 
@@ -56,7 +58,9 @@ pub(super) fn run(args: &Args) -> Result<()> {
         secret_marks: placement.secret_marks.clone(),
         tenant: None,
     };
+    let parent = serde_json::to_string(&Fork::from_line(placement.cluster.to_string(), System::new().wall()))?;
     let built = args.cluster.build(old, |rebuild| {
+        rebuild.set_parent(parent);
         let mut progress = Progress::new();
         survivors.copy_to(rebuild, &mut |so_far| {
             progress.show(|| format!("{} rows", so_far.counts().rows));

@@ -52,6 +52,7 @@ impl SavedTime {
 pub(crate) struct LastBackup {
     began: SavedTime,
     archived_until: SavedTime,
+    drilled: SavedTime,
     /// When a follower of the log last asked, and for which entries.
     asked: Mutex<Option<(Instant, BTreeMap<u32, u64>)>>,
 }
@@ -61,6 +62,7 @@ impl LastBackup {
         Self {
             began: SavedTime::load(cluster_dir.join("last-backup")),
             archived_until: SavedTime::load(cluster_dir.join("archived-until")),
+            drilled: SavedTime::load(cluster_dir.join("last-drill")),
             asked: Mutex::default(),
         }
     }
@@ -95,8 +97,19 @@ impl LastBackup {
     ) -> Result<(), IdentityError> {
         *self.asked.lock() = Some((Instant::now(), next_indexes));
         let first = if until.0 > 0 { until } else { now };
-        self.archived_until
-            .set(self.archived_until().unwrap_or(first).max(until.min(now)), SAVE_EVERY)
+        // A time from a clock that was ahead would hide an archive that has stopped since.
+        let known = self.archived_until().unwrap_or(first).max(until).min(now);
+        self.archived_until.set(known, SAVE_EVERY)
+    }
+
+    /// When a restore drill last succeeded.
+    pub(crate) fn drilled(&self) -> Option<Millis> {
+        self.drilled.get()
+    }
+
+    /// Blocks.
+    pub(crate) fn set_drilled(&self, at: Millis) -> Result<(), IdentityError> {
+        self.drilled.set(at, 0)
     }
 
     /// Whether a follower of the log is running and has yet to read an entry.

@@ -3,6 +3,7 @@
 //! Rows go straight into the database, which gets its final name only when it is complete. Other nodes then join as usual
 //! and receive snapshots.
 
+mod check;
 mod erasures;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,13 +19,14 @@ use waggle_domain::base::id::TenantId;
 use waggle_domain::base::time::{Millis, Stamp};
 use waggle_domain::cluster::meta::{ApiKey, KeyId, NodeInfo, NodeState, Placement, ShardId};
 use waggle_domain::cluster::unit::Unit;
-use waggle_domain::governance::policy::Policy;
+use waggle_domain::governance::policy::{Pattern, Policy};
 use waggle_domain::query::people::People;
 use waggle_domain::state::tables::typed::{self, TenantRows};
 use waggle_domain::state::tables::{Area, Key, ReadTables, Row, ShardKey, Tables, TenantKey};
 use waggle_shard::Member;
 use waggle_store::{Database, Fault, OpenError, ShardTransaction, take_backup_row};
 
+use crate::federation::team::ADMINISTRATORS;
 use crate::node::NodeOptions;
 
 /// Rows written in one batch. Few, because a turn can have megabytes.
@@ -111,6 +113,10 @@ pub struct Rebuild {
     later: erasures::Later,
     /// The keys behind invitations.
     invitations: Vec<KeyId>,
+    parent: Option<String>,
+    keeps_access: bool,
+    has_administrators: bool,
+    is_checked: bool,
     counts: Rebuilt,
 }
 
@@ -164,6 +170,10 @@ impl Rebuild {
             to_sweep: BTreeSet::new(),
             later: erasures::Later::default(),
             invitations: Vec::new(),
+            parent: None,
+            keeps_access: false,
+            has_administrators: false,
+            is_checked: false,
             counts: Rebuilt::default(),
         })
     }
@@ -173,10 +183,37 @@ impl Rebuild {
         self.counts
     }
 
-    /// The tenant and name of each person who still had access by an invitation. No backup holds their sign-ins.
+    /// Records what the cluster is made from, for its own backups. Format 1 has no place for it.
+    pub fn set_parent(&mut self, parent: String) {
+        self.parent = Some(parent).filter(|_| self.placement.format > FormatVersion::FIRST);
+    }
+
+    /// Keeps the sign-ins and promotions of the rows that follow. Their end leaves no record that a restore could replay, so this
+    /// is only for the last known state of a cluster.
+    pub const fn keep_access(&mut self) {
+        self.keeps_access = true;
+    }
+
+    /// Whether sign-ins and promotions are kept.
+    pub const fn keeps_access(&self) -> bool {
+        self.keeps_access
+    }
+
+    /// Whether anybody's promotion was kept.
+    pub const fn has_administrators(&self) -> bool {
+        self.has_administrators
+    }
+
+    /// Makes [`Self::finish`] read every row back, and compare what it finds with the tenants' own counts.
+    pub const fn check_at_finish(&mut self) {
+        self.is_checked = true;
+    }
+
+    /// The tenant and name of each person who loses the access that they had by an invitation.
     pub fn invited(&self) -> Result<BTreeSet<(TenantId, String)>, RebuildError> {
         Ok(self.database.read(ShardId::META, |tables| {
-            let keys = self.invitations.iter().filter_map(|id| typed::api_key(tables, id));
+            let keys = self.invitations.iter().filter(|_| !self.keeps_access);
+            let keys = keys.filter_map(|id| typed::api_key(tables, id));
             keys.filter(|key| key.revoked_at.is_none() && key.expires_at.is_none_or(|end| end > self.stamp.wall))
                 .filter_map(|key| {
                     let person = People::new(tables, &key.tenant).owner(&key.principal())?;
@@ -195,11 +232,16 @@ impl Rebuild {
     }
 
     pub(super) fn load_rows(&mut self, mut rows: Vec<(Key, Row)>) -> Result<(), RebuildError> {
-        rows.retain(|(key, row)| restore::is_backed_up(key, row, self.tenant.as_ref()));
+        rows.retain(|(key, row)| {
+            restore::is_backed_up(key, row, self.tenant.as_ref())
+                || (self.keeps_access && matches!(key, Key::Shard(ShardKey::SignIn(_))))
+        });
         for (key, row) in &mut rows {
-            // A later demotion leaves no record that a restore could replay.
             if let Row::Policy(policy) = row {
-                policy.texts.remove(crate::federation::team::ADMINISTRATORS);
+                if !self.keeps_access {
+                    policy.texts.remove(ADMINISTRATORS);
+                }
+                self.has_administrators |= policy.texts.contains_key(ADMINISTRATORS);
             }
             match (&*key, &*row) {
                 (_, Row::Stamp(stamp)) => self.stamp = self.stamp.max(*stamp),
@@ -296,11 +338,15 @@ impl Rebuild {
     pub fn finish(self) -> Result<Rebuilt, RebuildError> {
         self.sweep()?;
         self.align_policies()?;
-        let policy = self.database.read(ShardId::META, typed::cluster_policy)?;
+        let mut policy = self.database.read(ShardId::META, typed::cluster_policy)?;
+        if let Some(parent) = self.parent.clone() {
+            let values = [(Pattern::document(), vec![parent])].into();
+            policy.texts.insert(super::PARENT.to_owned(), values);
+        }
         for known in &self.placement.shards {
             let mut tables = self.database.transaction(known.shard);
             // Redaction must hold from the first write, before the meta leader has installed anything.
-            if policy.version > 0 {
+            if policy.version > 0 || (known.shard == ShardId::META && self.parent.is_some()) {
                 tables.put(Key::Shard(ShardKey::ClusterPolicy), Row::Policy(policy.clone()));
             }
             let stamp = typed::last_stamp(&tables).max(self.stamp);
@@ -311,6 +357,9 @@ impl Rebuild {
         let has_erased = self.counts.erased_memories + self.counts.deleted_tenants > 0 || !self.to_sweep.is_empty();
         if has_erased && !self.database.scrub_offline()? {
             tracing::warn!("erased text may remain in a write-ahead log file until it is reused");
+        }
+        if self.is_checked {
+            self.check()?;
         }
         self.database.sync("sync a restored store")?;
         drop(self.database);

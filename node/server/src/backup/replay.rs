@@ -22,6 +22,8 @@ use super::visit_tenant;
 
 /// Entries of one transaction.
 const RUN_ENTRIES_MAX: usize = 256;
+/// The clocks of two leaders may differ by this without one of them counting as wrong.
+const SKEW_MAX: i64 = 2 * Millis::SECOND;
 
 /// The shards of a cluster as of some moment. All methods block.
 pub struct Replay {
@@ -31,6 +33,7 @@ pub struct Replay {
     /// Shards that have met an entry after the moment.
     stopped: BTreeSet<ShardId>,
     moment: Option<Millis>,
+    is_moment_ambiguous: bool,
 }
 
 impl Replay {
@@ -45,6 +48,7 @@ impl Replay {
             next_indexes: BTreeMap::new(),
             stopped: BTreeSet::new(),
             moment,
+            is_moment_ambiguous: false,
         })
     }
 
@@ -68,6 +72,16 @@ impl Replay {
         Ok(self.stopped.is_empty())
     }
 
+    /// Whether entries from before the moment follow one from after it, because a clock went back. They were left out.
+    pub const fn is_moment_ambiguous(&self) -> bool {
+        self.is_moment_ambiguous
+    }
+
+    /// The number of log entries that the state includes, in all shards together.
+    pub fn entries(&self) -> u64 {
+        self.next_indexes.values().sum()
+    }
+
     /// Lifts the moment, so that the segments from the first incomplete one on can be applied again.
     pub fn go_on(&mut self) {
         self.moment = None;
@@ -77,6 +91,7 @@ impl Replay {
     fn apply_log(&mut self, log: &ShardLog) -> Result<(), RebuildError> {
         let shard = ShardId(log.shard);
         if self.stopped.contains(&shard) {
+            self.is_moment_ambiguous |= self.moment.is_some_and(|moment| log.read_at + SKEW_MAX < moment.0);
             return Ok(());
         }
         let next = self.next_indexes.entry(shard).or_default();
@@ -92,10 +107,9 @@ impl Replay {
                         let advice = "restore with the release that made the backup, or a newer one";
                         RebuildError::Refused(format!("entry {next} of {shard} cannot be read ({why}); {advice}"))
                     })?;
-                    // After a clock was ahead, stamps are in the future for a long time.
                     if self
                         .moment
-                        .is_some_and(|moment| entry.stamp.wall.min(Millis(log.read_at)) > moment)
+                        .is_some_and(|moment| written_at(entry.stamp.wall, log) > moment)
                     {
                         self.stopped.insert(shard);
                         return Ok(tables.commit(&[])?);
@@ -234,6 +248,16 @@ impl Replay {
                 Ok(())
             }
         })
+    }
+}
+
+/// After a clock was ahead, stamps stay in the future. Such an entry counts from the earliest time at which it can have been
+/// acknowledged, so that no moment lacks it.
+fn written_at(stamp: Millis, log: &ShardLog) -> Millis {
+    match log.after {
+        _ if stamp.0 <= log.read_at => stamp,
+        0 => Millis(log.read_at),
+        after => Millis(after.min(log.read_at)),
     }
 }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 use parking_lot::RwLock;
 use waggle_domain::cluster::meta::{NodeId, ShardId};
 use waggle_domain::cluster::placement::repair::Monitor;
+use waggle_domain::state::tables::typed;
 use waggle_proto::wire::NodeFindings;
 use waggle_shard::ShardHandle;
 
@@ -50,10 +51,22 @@ impl Engine {
             certificates: waggle_config::certificates::expiries(),
             last_backup_at: self.last_backup.get().map_or(0, |at| at.0),
             archived_until: self.last_backup.archived_until().map_or(0, |at| at.0),
+            backup_reports: self.backup_reports.current(self.clock.wall()),
+            newest_stamp: self.newest_stamp(),
             repair_after_ms: u64::try_from(self.repair.upkeep().repair_after.as_millis()).unwrap_or(u64::MAX),
             insufficient_index_bytes: self.indexes.insufficient_budget().map_or(0, |bytes| bytes as u64),
             is_repair_paused: self.repair.is_paused.load(Ordering::Relaxed) && self.shards.get(ShardId::META).is_some(),
         }
+    }
+
+    /// Reads no file, so it may miss a shard that has not been written since the start.
+    fn newest_stamp(&self) -> i64 {
+        let placement = self.placement.load();
+        let stamps = placement.replicas_on(self.node).filter_map(|(shard, _)| {
+            let read = self.database.read_resident(shard, typed::last_stamp);
+            Some(read.ok()??.wall.0)
+        });
+        stamps.max().unwrap_or(0)
     }
 
     /// Whether this replica is damaged and leaves its work to another. A damaged leader without a successor serves what it can.

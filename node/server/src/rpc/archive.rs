@@ -9,10 +9,10 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
 use waggle_proto::wire::archive_service_server::ArchiveService;
 use waggle_proto::wire::{self, BasePage, ReadBaseRequest, ReadLogsReply, ReadLogsRequest, ShardLog};
-use waggle_shard::{Position, ShardHandle};
+use waggle_shard::ShardHandle;
 use waggle_store::put_backup_row;
 
-use super::backup_stream::{PAGE_BYTES, Sink, Stop, stream};
+use super::backup_stream::{PAGE_BYTES, Sink, Stop, next_index, stream};
 use crate::engine::Engine;
 use crate::error::CallError;
 
@@ -74,6 +74,7 @@ impl ArchiveService for ArchiveCalls {
                     commands,
                     read_at: engine.clock.wall().0,
                     complete_at: if is_all { asked_at.0 } else { 0 },
+                    after: 0,
                 }));
             }
             let noted =
@@ -102,12 +103,8 @@ fn write_base(engine: &Engine, shard: ShardId, sink: &Sink<'_, BasePage>) -> Res
     // A replica that left this node before the snapshot was taken would look empty.
     engine.shard(shard).map_err(failed)?;
     view.check()?;
-    let position = view.applied_state()?.map(|bytes| Position::decode(&bytes)).transpose();
-    let position = position.map_err(|malformed| failed(CallError::halted("read the applied state", &malformed)))?;
     let empty = BasePage {
-        next_index: position
-            .and_then(|position| position.applied)
-            .map_or(0, |last| last.index + 1),
+        next_index: next_index(&view)?,
         taken_at: engine.clock.wall().0,
         ..BasePage::default()
     };

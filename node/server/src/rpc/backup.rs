@@ -21,7 +21,7 @@ use waggle_proto::wire::backup_service_server::BackupService;
 use waggle_proto::wire::{self, BackupPage, BeginBackupRequest, ReadShardRequest};
 use waggle_store::put_backup_row;
 
-use super::backup_stream::{PAGE_BYTES, Sink, Stop, stream};
+use super::backup_stream::{PAGE_BYTES, Sink, Stop, next_index, stream};
 use super::placement::newest;
 use crate::backup::{tenants_in, visit_tenant};
 use crate::engine::{Engine, SYSTEM};
@@ -179,7 +179,7 @@ impl Job {
         }
         // The reader discards a stream without its last page.
         view.check()?;
-        out.page.last = true;
+        (out.page.last, out.page.next_index) = (true, next_index(&view)?);
         out.flush()
     }
 }

@@ -83,3 +83,15 @@ pub(super) async fn stream<P: Send + 'static>(
     });
     Ok(ReceiverStream::new(reader))
 }
+
+/// The first log entry that a snapshot lacks.
+pub(super) fn next_index(view: &waggle_store::ShardView<'_>) -> Result<u64, Stop> {
+    let position = view
+        .applied_state()?
+        .map(|bytes| waggle_shard::Position::decode(&bytes));
+    let position = position
+        .transpose()
+        .map_err(|malformed| Stop::Failed(CallError::halted("read the applied state", &malformed).into()))?;
+    let applied = position.and_then(|position| position.applied);
+    Ok(applied.map_or(0, |last| last.index + 1))
+}

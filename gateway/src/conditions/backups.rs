@@ -1,0 +1,55 @@
+//! The conditions about backups: their age, and what the commands that make them have reported.
+
+use std::collections::BTreeMap;
+
+use waggle_domain::base::time::Millis;
+
+use super::{
+    ARCHIVE_BEHIND, BACKUP_FAILING, BACKUP_LOCATION, BACKUP_MISSING, BACKUP_OLD, BACKUP_OTHER_LINES, BACKUP_SAME_DISK,
+    Cluster, Condition,
+};
+use crate::model::time;
+
+/// A daily backup may be two hours late.
+const BACKUP_AGE_MAX: i64 = 26 * 3_600 * Millis::SECOND;
+const ARCHIVE_AGE_MAX: i64 = 300 * Millis::SECOND;
+
+pub(super) fn conditions(cluster: &Cluster<'_>, now: Millis) -> impl Iterator<Item = Condition> {
+    let ages = [backup(cluster, now), archive(cluster, now)];
+    ages.into_iter().flatten().chain(reported(cluster))
+}
+
+fn backup(cluster: &Cluster<'_>, now: Millis) -> Option<Condition> {
+    let remedy = "run `waggle backup create`, and check its schedule and the log of that process";
+    let created = cluster.placement.nodes.iter().map(|node| node.joined_at).min()?;
+    match cluster.findings().map(|(_, findings)| findings.last_backup_at).max()? {
+        last if now.0 - last.max(created) <= BACKUP_AGE_MAX => None,
+        0 => Some(BACKUP_MISSING.with("this cluster has never had a complete backup", remedy)),
+        last => Some(BACKUP_OLD.with(format!("the last complete backup began at {}", time(last)), remedy)),
+    }
+}
+
+fn archive(cluster: &Cluster<'_>, now: Millis) -> Option<Condition> {
+    let until = cluster.findings().map(|(_, findings)| findings.archived_until).max()?;
+    (until > 0 && now.0 - until > ARCHIVE_AGE_MAX).then(|| {
+        ARCHIVE_BEHIND.with(
+            format!("continuous backup has archived nothing after {}", time(until)),
+            "check that `waggle backup create --follow` runs, and read its log",
+        )
+    })
+}
+
+/// A node that was away has missed reports, so the latest on each subject counts.
+fn reported(cluster: &Cluster<'_>) -> Vec<Condition> {
+    let mut all = Vec::from_iter(cluster.findings().flat_map(|(_, findings)| &findings.backup_reports));
+    all.sort_by_key(|report| report.received_at);
+    let latest = BTreeMap::from_iter(all.into_iter().map(|report| (&report.subject, report)));
+    let findings = latest.values().flat_map(|report| &report.findings);
+    findings
+        .map(|finding| {
+            let kinds = [BACKUP_FAILING, BACKUP_SAME_DISK, BACKUP_OTHER_LINES];
+            let kind = kinds.into_iter().find(|kind| kind.0 == finding.name);
+            kind.unwrap_or(BACKUP_LOCATION).with(&finding.message, &finding.remedy)
+        })
+        .collect()
+}
