@@ -49,3 +49,8 @@ fn format_3_with_clears_and_erasures_after_curation() {
 fn format_4_with_people_grants_notes_the_trash_restores_and_erased_authors() {
     assert!(replay(include_bytes!("format-4.bin")) > 1_000);
 }
+
+#[test]
+fn format_5_with_supported_memories_erasure_records_and_a_peers_notices() {
+    assert!(replay(include_bytes!("format-5.bin")) > 2_000);
+}

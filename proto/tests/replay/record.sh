@@ -13,12 +13,19 @@ if [ "$1" -lt 4 ]; then
         echo 'mod world;'
         cat "$here/digest.rs" "$here/record.rs"
     } > proto/tests/record/main.rs
-else
+elif [ "$1" = 4 ]; then
     random=domain/tests/random_commands
     cp $random/world.rs proto/tests/record
     { grep -v '^mod ' $random/mod.rs && echo 'mod removals; mod sites; mod world;'; } > proto/tests/record/main.rs
     sed 's/^use waggle_domain::apply::apply;/use crate::removals::recording as apply;/' $random/sites.rs > proto/tests/record/sites.rs
     cat $random/removals.rs "$here/digest.rs" "$here/record_sites.rs" > proto/tests/record/removals.rs
+else
+    random=domain/tests/random_commands
+    cp -R $random/world.rs $random/removals proto/tests/record
+    { sed '/^mod /d; /convergence::/d' $random/mod.rs && echo 'mod removals; mod sites; mod world;'; } > proto/tests/record/main.rs
+    sed 's/^use waggle_domain::apply::apply;/use crate::removals::recording as apply;/' $random/sites.rs > proto/tests/record/sites.rs
+    grep -hv '^mod search;' $random/removals.rs "$here/digest.rs" "$here/record_histories.rs" > proto/tests/record/removals.rs
+    LOG=$here/format-$1.bin exec cargo test --workspace --test record removals:: -- --test-threads 1
 fi
 program=$(cargo rustc -p waggle-proto --test record --message-format json-render-diagnostics -- --cfg "format=\"$1\"" -A warnings |
     sed -n 's/.*"executable":"\([^"]*\)".*/\1/p')

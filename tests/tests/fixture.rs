@@ -1,0 +1,112 @@
+//! A release's data directory and backups, with what that release listed. The recorders of formats 4 and 5 write the same story.
+
+use std::process::Command;
+
+use anyhow::{Context as _, Result, ensure};
+use serde_json::Value;
+use waggle_config::runtime::clock::{Clock as _, OFFSET_VARIABLE, System};
+use waggle_tests::server::Dev;
+use waggle_tests::site::Site;
+use waggle_tests::workspace;
+
+pub(crate) struct Fixture {
+    pub(crate) folder: tempfile::TempDir,
+    pub(crate) recorded: Value,
+    /// Sets the clock back to the recording, because the trash, grants and a staged restore expire.
+    offset: String,
+}
+
+impl Fixture {
+    pub(crate) fn unpack(name: &str) -> Result<Self> {
+        let folder = crate::format_2::unpack(name)?;
+        let recorded: Value = serde_json::from_slice(&std::fs::read(folder.path().join("recorded.json"))?)?;
+        let offset = (recorded["at"].as_i64().context("at")? + 1) * 1_000 - System::new().wall().0;
+        Ok(Self {
+            folder,
+            recorded,
+            offset: offset.to_string(),
+        })
+    }
+
+    pub(crate) fn start(&self, data: &str) -> Result<Dev> {
+        Dev::start_in(&self.folder.path().join(data), &[], &[(OFFSET_VARIABLE, &self.offset)])
+    }
+
+    pub(crate) fn restore(&self, source: &str) -> Result<Dev> {
+        let words = "backup restore --data restored --pepper-file data/secrets/pepper \
+                     --cluster-secret-file data/secrets/cluster-secret";
+        let done = Command::new(workspace::binary()?)
+            .args(words.split_whitespace().chain(source.split_whitespace()))
+            .env(OFFSET_VARIABLE, &self.offset)
+            .current_dir(&self.folder)
+            .output()?;
+        ensure!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
+        self.start("restored")
+    }
+
+    pub(crate) fn person(&self, dev: &Dev, key: &str) -> Result<Site> {
+        let mut ready = dev.ready.clone();
+        ready["api_key"] = self.recorded[key].clone();
+        Site::of(&ready)
+    }
+
+    pub(crate) async fn assert_whole(&self, dev: &Dev) -> Result<()> {
+        let site = self.person(dev, "admin_key")?;
+        let all = "include_invalidated=true";
+        for (list, query) in [("nodes", all), ("edges", all), ("transcripts", "")] {
+            let released: Value =
+                serde_json::from_slice(&std::fs::read(self.folder.path().join(format!("{list}.json")))?)?;
+            assert_kept(
+                &released[list],
+                &site.get(&format!("/api/graph/{list}"), query).await?[list],
+            );
+        }
+        assert_kept(
+            &self.recorded["trash"]["items"],
+            &site.get("/api/trash", "").await?["items"],
+        );
+        let people = site.get("/api/people/names", "").await?;
+        for person in self.recorded["people"]["people"].as_array().context("people")? {
+            assert!(
+                people["people"].as_array().is_some_and(|all| all.contains(person)),
+                "{person}"
+            );
+        }
+        let project = self.recorded["project"].as_str().unwrap_or("p");
+        assert!(
+            site.get("/api/page", &format!("project={project}"))
+                .await?
+                .to_string()
+                .contains("Weights are in grams")
+        );
+        assert!(self.person(dev, "writer_key")?.export().await?.contains("My desk"));
+        assert!(self.person(dev, "leaver_key")?.export().await.is_err());
+        Ok(())
+    }
+
+    /// The state of the first backup, without the person who was erased after it.
+    pub(crate) async fn assert_rolled_back(&self, dev: &Dev) -> Result<()> {
+        let all = self.person(dev, "admin_key")?.export().await?;
+        assert!(
+            all.contains("fired on Mondays") && all.contains("Weights are in grams"),
+            "{all}"
+        );
+        assert!(!all.contains("Erasedword") && !all.contains("Orders ship"), "{all}");
+        Ok(())
+    }
+}
+
+/// Later releases may add fields.
+pub(crate) fn assert_kept(released: &Value, listed: &Value) {
+    assert!(released[0].is_object(), "{released}");
+    assert_eq!(
+        released.as_array().map(Vec::len),
+        listed.as_array().map(Vec::len),
+        "{listed}"
+    );
+    for (at, item) in released.as_array().into_iter().flatten().enumerate() {
+        for (name, value) in item.as_object().into_iter().flatten() {
+            assert_eq!(listed[at][name], *value, "{name} of {item}");
+        }
+    }
+}
