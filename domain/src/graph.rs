@@ -1,5 +1,6 @@
 //! What a tenant stores: memories, links, evidence and turns.
 
+pub mod attributes;
 pub mod change;
 pub mod chronology;
 pub mod episode;

@@ -8,6 +8,7 @@ use crate::base::id::{LinkId, MemoryId};
 use crate::base::kind::{Confidence, Modality, Origin, Relationship};
 use crate::base::statement::{Claim, StatedEnd, ends_only_part};
 use crate::base::time::Millis;
+use crate::graph::attributes::Provenance;
 use crate::graph::chronology;
 use crate::graph::link::{Link, Resolution};
 use crate::graph::memory::{ChangeReason, Memory};
@@ -19,8 +20,6 @@ const SLOT_CANDIDATES_MAX: usize = 64;
 const OPENED_MAX: usize = 4;
 /// Most more general or more specific memories that get a link.
 const GENERAL_LINKS_MAX: usize = 8;
-/// The tag of what the assistant said; it never closes anything.
-const SAID_BY_ASSISTANT: &str = "speaker:assistant";
 
 /// Finds the conflicts of a memory that was just stored, merged into or changed, and makes their links. Gives the ids
 /// of new (or reopened) conflict links.
@@ -127,7 +126,8 @@ fn close(tx: &mut Transaction<'_>, memory: &Memory, end: &StatedEnd, other: &Mem
 }
 
 fn closes(tx: &Transaction<'_>, memory: &Memory, other: &Memory) -> bool {
-    let by_the_user = !memory.tags.iter().any(|tag| tag == SAID_BY_ASSISTANT);
+    // What the assistant said never closes anything.
+    let by_the_user = !memory.attributes().has(Provenance::Assistant);
     let partial = tx.format >= FormatVersion::SECOND && ends_only_part(&other.statement, &memory.statement);
 
     by_the_user && !partial && memory.statement.modality == Modality::Asserted && !is_earlier(tx, memory, other)

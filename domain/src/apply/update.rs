@@ -5,18 +5,12 @@ use super::transaction::Transaction;
 use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, Item};
 use crate::base::kind::Confidence;
-use crate::graph::memory::{Alias, ChangeReason, Evidence, Memory, PASTED, Version};
+use crate::graph::attributes::tags::survives_update;
+use crate::graph::memory::{Alias, ChangeReason, Evidence, Memory, Version};
 use crate::query::ownership::Act;
 use crate::state::command::UpdateMemory;
-use crate::state::curation::TAG;
 use crate::state::outcome::{Outcome, Rejection};
 use crate::state::tables::{Row, TenantKey};
-
-/// Bookkeeping tags survive a replacement of the caller's tags: they say how the memory came to be.
-const BOOKKEEPING: [&str; 4] = ["observed", "decomposed", "speaker:user", "speaker:assistant"];
-
-/// Further bookkeeping tags, from format 4.
-const ORIGINS: [&str; 2] = [PASTED, TAG];
 
 pub(super) fn apply_update(tx: &mut Transaction<'_>, command: &UpdateMemory) -> Result<Outcome, Rejection> {
     let Some(old) = tx.rows().resolved(command.id) else {
@@ -36,10 +30,7 @@ pub(super) fn apply_update(tx: &mut Transaction<'_>, command: &UpdateMemory) -> 
         let kept: Vec<String> = old
             .tags
             .iter()
-            .filter(|tag| {
-                BOOKKEEPING.contains(&tag.as_str())
-                    || (tx.format >= FormatVersion::FOURTH && ORIGINS.contains(&tag.as_str()))
-            })
+            .filter(|tag| survives_update(tag, tx.format))
             .cloned()
             .collect();
         new.tags = super::duplicates::united(&kept, tags);

@@ -5,6 +5,7 @@ use crate::base::kind::{Confidence, Kind, Role};
 use crate::base::scope::Scope;
 use crate::base::statement::{Fingerprint, Statement};
 use crate::base::time::Millis;
+use crate::graph::attributes::{MemoryAttributes, Provenance};
 
 /// One statement that the system keeps, in its current version.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -65,9 +66,14 @@ pub struct Memory {
 }
 
 /// The tag of what was extracted from text that a user pasted or quoted.
-pub const PASTED: &str = "speaker:pasted";
+pub const PASTED: &str = Provenance::Pasted.tag();
 
 impl Memory {
+    /// What the product knows about it.
+    pub fn attributes(&self) -> MemoryAttributes {
+        MemoryAttributes::from_tags(&self.tags)
+    }
+
     /// Most aliases kept; a further wording becomes evidence only, and the answer says so.
     pub const ALIASES_MAX: usize = 64;
     /// Most pieces of evidence kept; `evidence_count` goes on.

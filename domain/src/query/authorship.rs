@@ -1,8 +1,8 @@
 //! Who wrote the words that a memory has now.
 
 use crate::base::id::Principal;
+use crate::graph::attributes::Provenance;
 use crate::graph::memory::Memory;
-use crate::state::curation::TAG;
 use crate::state::tables::typed::TenantRows;
 use crate::state::tables::{Row, TenantKey};
 
@@ -25,7 +25,7 @@ impl TenantRows<'_> {
 
     /// Whose words a curator made a note from. The note's `author` is only who submitted it.
     pub fn speaker_of(&self, memory: &Memory) -> Option<Principal> {
-        if !super::ownership::has_tag(memory, TAG) {
+        if !memory.attributes().has(Provenance::Curated) {
             return None;
         }
         // Recall asks this for every note, and it is nearly always the first evidence.

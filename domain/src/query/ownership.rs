@@ -7,10 +7,11 @@ use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, EvidenceId, MemoryId, Principal};
 use crate::base::scope::Scope;
 use crate::federation::{Record, RecordKey, Value, site_of};
+use crate::graph::attributes::Provenance;
 use crate::graph::memory::{ChangeReason, Evidence, Memory, Version};
 use crate::graph::removal::RemovalKey;
 use crate::query::trash::{FIRST_ID, LAST_ID};
-use crate::state::curation::{TAG, is_curated};
+use crate::state::curation::is_curated;
 use crate::state::recovery::RemovalRow;
 use crate::state::tables::Row;
 use crate::state::tables::typed::TenantRows;
@@ -194,14 +195,16 @@ impl Sources {
         self.all
             .iter()
             .find(|source| source.evidence.turn.is_some())
-            .filter(|_| has_tag(&self.memory, TAG))
+            .filter(|_| self.memory.attributes().has(Provenance::Curated))
     }
 
     /// An edit makes a note explicit, and keeps its quotation from peers. Its own site still knows whose it is.
     fn is_peers_edited_note(&self) -> bool {
         let author = &self.memory.author;
         let is_own_statement = |source: &Source| source.act == Act::Statement && source.evidence.author == *author;
-        has_tag(&self.memory, TAG) && site_of(author).is_some() && !self.all.iter().any(is_own_statement)
+        self.memory.attributes().has(Provenance::Curated)
+            && site_of(author).is_some()
+            && !self.all.iter().any(is_own_statement)
     }
 
     /// Whether it is a note, and no evidence is left that says whose words it was made from.
@@ -217,7 +220,9 @@ impl Sources {
     /// Whether its words are still a model's, which nobody has edited or said themselves.
     pub(crate) fn is_rewording(&self) -> bool {
         let is_typed = |source: &Source| source.supports() && source.evidence.turn.is_none();
-        self.quotation().is_some() && !has_tag(&self.memory, "observed") && !self.all.iter().any(is_typed)
+        self.quotation().is_some()
+            && !self.memory.attributes().has(Provenance::Extracted)
+            && !self.all.iter().any(is_typed)
     }
 
     /// Whether the first wording comes from what is being removed.
@@ -256,10 +261,6 @@ impl Sources {
         let has_authors_word = self.quotation().is_none() || !loses_support;
         self.heir(leaves).is_some() || (has_authors_word && !self.origin_leaves(leaves))
     }
-}
-
-pub(crate) fn has_tag(memory: &Memory, tag: &str) -> bool {
-    memory.tags.iter().any(|own| own == tag)
 }
 
 /// An update leaves evidence and a version with one author and time.

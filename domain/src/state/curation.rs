@@ -2,28 +2,29 @@
 
 use crate::base::id::{LinkId, MemoryId, TenantId, TurnId};
 use crate::base::kind::{Confidence, Relationship};
+use crate::graph::attributes::{Category, Provenance, tags};
 use crate::graph::memory::{ChangeReason, Memory, Version};
 use crate::state::command::{NewEvidence, Remember};
 use crate::state::tables::typed::TenantRows;
 use crate::state::tables::{Row, TenantKey};
 
 /// The tag of a curator's memories, and the reason of its links.
-pub const TAG: &str = "curated";
+pub const TAG: &str = Provenance::Curated.tag();
 /// The note on the versions and resolutions by which a curator closed a memory.
 pub const NOTE: &str = "closed by the curator";
 /// From format 4, the notes on a resolution: the leader found every word of the old memory in the new one, or did not.
 pub(crate) const REWORDED: &str = "reworded by the curator";
 pub(crate) const REPLACED: &str = "replaced by the curator";
 /// The tag of a note that recall finds but that the project page leaves out.
-pub const DEMOTED: &str = "demoted";
+pub const DEMOTED: &str = tags::DEMOTED;
 /// The tag by which a person keeps a memory at the top of the project page.
-pub const PINNED: &str = "pinned";
+pub const PINNED: &str = tags::PINNED;
 /// The tag of a note on something that goes wrong, with its fix.
-pub const TRAP: &str = "trap";
+pub const TRAP: &str = Category::Trap.tag();
 /// The tag of a note that is derived from tool output or pasted text.
-pub const FROM_OUTPUT: &str = "from-output";
+pub const FROM_OUTPUT: &str = Provenance::ToolOutput.tag();
 /// The tag of a note whose wording is not that of the message that it cites.
-pub const MODEL_WORDED: &str = "model-worded";
+pub const MODEL_WORDED: &str = Provenance::ModelWorded.tag();
 /// Most memories, links and retirements of one command, each.
 pub const OPERATIONS_MAX: usize = 256;
 
@@ -109,18 +110,18 @@ pub struct UndoCuration {
     pub sessions: Vec<String>,
 }
 
-fn has_tag(memory: &Memory, tag: &str) -> bool {
-    memory.confidence != Confidence::Explicit && memory.tags.iter().any(|own| own == tag)
+fn is_unedited(memory: &Memory, provenance: Provenance) -> bool {
+    memory.confidence != Confidence::Explicit && memory.attributes().has(provenance)
 }
 
 /// Whether a curator wrote it. One that a person has edited is explicit instead.
 pub fn is_curated(memory: &Memory) -> bool {
-    has_tag(memory, TAG)
+    is_unedited(memory, Provenance::Curated)
 }
 
 /// Whether the rules found it in a turn.
 pub fn is_extracted(memory: &Memory) -> bool {
-    has_tag(memory, "observed")
+    is_unedited(memory, Provenance::Extracted)
 }
 
 /// Whether it is curated, and has not been said in these words since.

@@ -1,16 +1,15 @@
 //! The fields that are compared between base, file and graph, in the form in which a file shows them.
 
+use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::kind::Kind;
 use waggle_domain::base::time::Millis;
+use waggle_domain::graph::attributes::tags::survives_update;
 use waggle_domain::graph::memory::{Memory, Version};
 use waggle_domain::graph::record::MemoryRecord;
 
 use super::body::one_line;
 use super::note::{Note, Said};
 use crate::redaction::Redactor;
-
-/// Tags that say how a memory came to be: a caller's change of the tags leaves them.
-const KEPT_TAGS: [&str; 4] = ["observed", "decomposed", "speaker:user", "speaker:assistant"];
 
 /// A state of a memory as its file would show it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -96,7 +95,7 @@ pub(super) fn plain_text(text: &str) -> String {
 pub(super) fn same_tags(a: &[String], b: &[String]) -> bool {
     let own = |tags: &[String]| -> Vec<String> {
         tags.iter()
-            .filter(|t| !KEPT_TAGS.contains(&t.as_str()))
+            .filter(|t| !survives_update(t, FormatVersion::FIFTH))
             .cloned()
             .collect()
     };

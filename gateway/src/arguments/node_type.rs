@@ -7,13 +7,13 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 use serde_json::{Value, json};
 use waggle_domain::base::kind::Kind;
-use waggle_domain::state::curation::TRAP;
+use waggle_domain::graph::attributes::Category;
 use waggle_proto::wire;
 
 use super::types::schema;
 
 const RULE: &str = "rule";
-const RULE_TAGS: [&str; 2] = ["constraint", "requirement"];
+const TRAP: &str = "trap";
 
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum NodeType {
@@ -54,8 +54,8 @@ impl NodeType {
     pub(crate) fn tags(self, mut given: Vec<String>) -> Vec<String> {
         let own = match self {
             Self::Stored(_) => return given,
-            Self::Rule => RULE_TAGS[0],
-            Self::Trap => TRAP,
+            Self::Rule => Category::Rule.tag(),
+            Self::Trap => Category::Trap.tag(),
         };
         given.retain(|tag| tag != own);
         given.push(own.to_owned());
@@ -78,13 +78,13 @@ impl NodeType {
     }
 
     pub(crate) fn admits(types: &[Self], memory: &wire::Memory) -> bool {
-        let has = |tag: &str| memory.tags.iter().any(|own| own == tag);
+        let attributes = crate::model::attributes(memory);
         let is = |kind: Kind| memory.kind == u32::from(kind.number());
         types.is_empty()
             || types.iter().any(|wanted| match wanted {
                 Self::Stored(kind) => is(*kind),
-                Self::Rule => is(Kind::Preference) || RULE_TAGS.into_iter().any(has),
-                Self::Trap => has(TRAP),
+                Self::Rule => is(Kind::Preference) || attributes.is(Category::Rule),
+                Self::Trap => attributes.is(Category::Trap),
             })
     }
 

@@ -4,7 +4,8 @@ use waggle_domain::base::handle::Handle;
 use waggle_domain::base::id::TurnId;
 use waggle_domain::base::kind::{Confidence, Kind, Role};
 use waggle_domain::base::time::Millis;
-use waggle_domain::state::curation::{FROM_OUTPUT, MODEL_WORDED, TAG};
+use waggle_domain::graph::attributes::Provenance;
+use waggle_domain::state::curation::TAG;
 use waggle_proto::wire;
 
 use super::{Names, Wording, role, time};
@@ -22,11 +23,11 @@ pub(crate) struct Lines<'a> {
 impl Lines<'_> {
     /// `text` is the memory's content or an excerpt of it.
     pub(crate) fn memory(&self, hit: &wire::NodeHit, memory: &wire::Memory, text: &str) -> String {
-        let has_tag = |tag: &str| memory.tags.iter().any(|own| own == tag);
+        let attributes = super::attributes(memory);
         let was_said = memory.confidence != u32::from(Confidence::Explicit.number());
         let wording = Wording::of_memory(memory);
         let mut marks = self.origin(&memory.origin_site, &wording);
-        let quotes_assistant = wording.written_as == TAG && has_tag("speaker:assistant") && !has_tag("speaker:user");
+        let quotes_assistant = wording.written_as == TAG && attributes.is_only_assistants();
         marks.extend(quotes_assistant.then(|| "assistant".to_owned()));
         // A curator writes "the user" for whoever it quotes.
         if memory.speaker != memory.author && is_about_the_user(memory) && !wording.written_by.is_empty() {
@@ -36,8 +37,8 @@ impl Lines<'_> {
                     .map(|name| format!("about {}", as_mark(&name))),
             );
         }
-        marks.extend((was_said && has_tag(FROM_OUTPUT)).then(|| "from tool output".to_owned()));
-        let is_models = wording.written_as == TAG && has_tag(MODEL_WORDED);
+        marks.extend((was_said && attributes.has(Provenance::ToolOutput)).then(|| "from tool output".to_owned()));
+        let is_models = wording.written_as == TAG && attributes.has(Provenance::ModelWorded);
         marks.extend(is_models.then(|| "model's wording".to_owned()));
         let is_updated = memory.conflicts.iter().any(|conflict| conflict.updated_by_other);
         let state = match memory.state.as_str() {

@@ -2,6 +2,8 @@
 
 use serde_json::{Map, Value};
 use waggle_domain::base::kind::{Confidence, Kind};
+use waggle_domain::graph::attributes::MemoryAttributes;
+use waggle_domain::graph::attributes::tags::is_of_extraction;
 use waggle_proto::wire;
 
 use super::{ConflictMark, PersonName, Wording, confidence, from_thousandths, id, node_type, output, role, time};
@@ -9,11 +11,6 @@ use crate::response::shorten;
 
 /// Content in lists is cut to this size.
 pub(crate) const BRIEF_CONTENT_BYTES: usize = 600;
-
-/// Tags that extraction adds for its own use; hidden in lists.
-const INTERNAL_TAGS: &str = "observed decomposed category requirement constraint hedged conditional planned negated \
-                             suggestion todo personal role schedule decision-rationale code-path value date";
-const INTERNAL_PREFIXES: [&str; 5] = ["speaker:", "choice:", "rejected:", "previous:", "category:"];
 
 output! {
     /// A memory as lists show it.
@@ -317,11 +314,11 @@ fn updated_by(memory: &wire::Memory) -> String {
 }
 
 pub(crate) fn user_tags(tags: &[String]) -> impl Iterator<Item = String> {
-    let is_internal = |tag: &str| {
-        INTERNAL_TAGS.split(' ').any(|internal| internal == tag)
-            || INTERNAL_PREFIXES.iter().any(|prefix| tag.starts_with(prefix))
-    };
-    tags.iter().filter(move |tag| !is_internal(tag)).cloned()
+    tags.iter().filter(|tag| !is_of_extraction(tag)).cloned()
+}
+
+pub(crate) fn attributes(memory: &wire::Memory) -> MemoryAttributes {
+    MemoryAttributes::from_tags(&memory.tags)
 }
 
 /// Non-zero counts by node type, from counts indexed by the type's number.

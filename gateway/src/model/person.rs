@@ -1,8 +1,8 @@
 //! People in responses, and whose words a text is.
 
 use waggle_domain::base::kind::Confidence;
-use waggle_domain::graph::memory::PASTED;
-use waggle_domain::state::curation::{FROM_OUTPUT, MODEL_WORDED, TAG};
+use waggle_domain::graph::attributes::Provenance;
+use waggle_domain::state::curation::TAG;
 use waggle_proto::wire;
 
 use super::output;
@@ -47,17 +47,17 @@ impl Wording {
                 submitted_by: String::new(),
             };
         }
-        let has = |tag: &str| memory.tags.iter().any(|own| own == tag);
+        let attributes = super::attributes(memory);
         // A pin makes a memory explicit, but does not make its words anybody's typing.
         let was_stored = memory.confidence == u32::from(Confidence::Explicit.number()) && memory.version == 1;
         let written_as = match () {
             () if was_stored => "",
-            () if has(TAG) => TAG,
-            () if has(PASTED) => "pasted",
-            () if has("speaker:assistant") && !has("speaker:user") => "assistant",
+            () if attributes.has(Provenance::Curated) => TAG,
+            () if attributes.has(Provenance::Pasted) => "pasted",
+            () if attributes.is_only_assistants() => "assistant",
             () => "",
         };
-        if written_as == TAG && (has(FROM_OUTPUT) || has(MODEL_WORDED)) {
+        if written_as == TAG && (attributes.has(Provenance::ToolOutput) || attributes.has(Provenance::ModelWorded)) {
             return Self {
                 written_as,
                 ..Self::default()

@@ -3,6 +3,7 @@
 use serde_json::{Map, Value};
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::kind::{Kind, Role};
+use waggle_domain::graph::attributes::Provenance;
 use waggle_language::passage::PassageFinder;
 use waggle_language::standing::by_subject;
 
@@ -284,11 +285,15 @@ impl Operation for Search {
 fn of_memory(hit: &wire::NodeHit, memory: &wire::Memory) -> SearchResult {
     let mut hit = NodeHit::new(hit, memory, &PassageFinder::default());
     (hit.node.content, hit.node.content_truncated) = (memory.content.clone(), false);
-    let spoke = |role: &&str| memory.tags.iter().any(|tag| tag.strip_prefix("speaker:") == Some(role));
+    let speaker = match attributes(memory) {
+        attributes if attributes.has(Provenance::User) => "user",
+        attributes if attributes.has(Provenance::Assistant) => "assistant",
+        _ => "",
+    };
     SearchResult {
         hit,
         source: "memory",
-        speaker: ["user", "assistant"].into_iter().find(spoke).unwrap_or_default(),
+        speaker,
         said_at: time(said_at(memory)),
         metadata: serde_json::from_str(&memory.metadata).unwrap_or_default(),
     }

@@ -1,7 +1,7 @@
 //! The routes of `waggle curate`.
 
 use waggle_domain::base::kind::{Kind, Relationship};
-use waggle_domain::state::curation::TRAP;
+use waggle_domain::graph::attributes::Category;
 use wire::curation_request as request;
 use wire::curation_request::Action;
 
@@ -304,11 +304,11 @@ impl From<Addition> for request::Add {
     fn from(add: Addition) -> Self {
         let (kind, tag) = match add.kind {
             AddedKind::Decision => (Kind::Decision, ""),
-            AddedKind::Rule => (Kind::Concept, "constraint"),
+            AddedKind::Rule => (Kind::Concept, Category::Rule.tag()),
             AddedKind::Preference => (Kind::Preference, ""),
             AddedKind::Fact => (Kind::Fact, ""),
-            AddedKind::Todo => (Kind::Note, "todo"),
-            AddedKind::Trap => (Kind::Fact, TRAP),
+            AddedKind::Todo => (Kind::Note, Category::Todo.tag()),
+            AddedKind::Trap => (Kind::Fact, Category::Trap.tag()),
             AddedKind::Entity => (Kind::Entity, ""),
         };
         Self {

@@ -3,7 +3,8 @@
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::kind::{Confidence, Kind};
 use waggle_domain::base::owner::person_of;
-use waggle_domain::state::curation::{PINNED, TAG, TRAP};
+use waggle_domain::graph::attributes::{Category, Placement, Provenance};
+use waggle_domain::state::curation::TAG;
 use waggle_language::passage::PassageFinder;
 
 use super::operation::ProjectUse;
@@ -93,25 +94,23 @@ struct GitMetadata {
     files: Vec<String>,
 }
 
-fn has(memory: &wire::Memory, tag: &str) -> bool {
-    memory.tags.iter().any(|own| own == tag)
-}
-
 pub(super) fn origin(memory: &wire::Memory) -> &'static str {
-    match has(memory, TAG) {
+    let attributes = attributes(memory);
+    match attributes.has(Provenance::Curated) {
         _ if memory.confidence == u32::from(Confidence::Explicit.number()) => "explicit",
         true => TAG,
-        false if has(memory, "observed") => "extracted",
+        false if attributes.has(Provenance::Extracted) => "extracted",
         false => "explicit",
     }
 }
 
 pub(super) fn section(memory: &wire::Memory) -> &'static str {
     let [rules, traps, decisions, unfinished, notes] = SECTIONS;
+    let attributes = attributes(memory);
     match u8::try_from(memory.kind).ok().and_then(Kind::from_number) {
-        _ if has(memory, TRAP) => traps,
-        _ if has(memory, "constraint") || has(memory, "requirement") => rules,
-        _ if has(memory, "todo") => unfinished,
+        _ if attributes.is(Category::Trap) => traps,
+        _ if attributes.is(Category::Rule) => rules,
+        _ if attributes.is(Category::Todo) => unfinished,
         Some(Kind::Preference) => rules,
         Some(Kind::Decision) => decisions,
         Some(Kind::Question) => unfinished,
@@ -134,7 +133,7 @@ fn memory_line(names: &Names<'_>, hit: &wire::NodeHit, passages: &PassageFinder)
         section: section(memory),
         node_id: id(&memory.id),
         turn: None,
-        pinned: has(memory, PINNED),
+        pinned: attributes(memory).placement() == Placement::Pinned,
         everywhere: memory.scope.as_ref().is_none_or(|scope| scope.project.is_empty()),
         evidence_count: memory.evidence_count,
         branch: git.branch,

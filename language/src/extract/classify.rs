@@ -1,6 +1,7 @@
 //! What a clause is: its kind, tags, confidence. First match wins, in the order of the memory semantics.
 
 use waggle_domain::base::kind::{Confidence, Kind, Modality};
+use waggle_domain::graph::attributes::{Category, tags::NEGATED};
 
 use super::Speaker;
 use super::english::is_english;
@@ -74,7 +75,7 @@ pub(crate) fn classify(piece: &Piece, sentence: &Sentence, speaker: Speaker) -> 
         return (view.content_count() >= 2).then(|| Class::new(Kind::Fact, &[]));
     }
     if piece.todo {
-        return Some(Class::new(Kind::Note, &["todo"]));
+        return Some(Class::new(Kind::Note, &[Category::Todo.tag()]));
     }
     match sentence.modality {
         Modality::Question => return view.question(),
@@ -91,7 +92,7 @@ pub(crate) fn classify(piece: &Piece, sentence: &Sentence, speaker: Speaker) -> 
         let barred = speaker == Speaker::User
             && view.terms.first().is_some_and(|t| t.is_one_of(list!("no")))
             && view.content_count() >= 2;
-        return barred.then(|| Class::new(Kind::Concept, &["constraint", "negated"]));
+        return barred.then(|| Class::new(Kind::Concept, &[Category::Rule.tag(), NEGATED]));
     };
     view.choice(clause)
         .or_else(|| view.rule(clause))
@@ -270,7 +271,7 @@ impl View<'_> {
         let kind = if taste { Kind::Preference } else { Kind::Decision };
         let mut class = Class::new(kind, &[]);
         if choice.dropped {
-            class.tag("negated".to_owned());
+            class.tag(NEGATED.to_owned());
         }
         if self.sentence.modality == Modality::Planned {
             class.tag("planned".to_owned());
@@ -338,7 +339,7 @@ impl View<'_> {
         {
             return None;
         }
-        Some(Class::new(Kind::Note, &["todo"]))
+        Some(Class::new(Kind::Note, &[Category::Todo.tag()]))
     }
 }
 

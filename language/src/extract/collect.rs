@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use waggle_domain::base::kind::{Confidence, Kind, Modality};
 use waggle_domain::base::statement::Statement;
 use waggle_domain::base::time::Millis;
+use waggle_domain::graph::attributes::{Category, Provenance};
 
 use super::classify::{Class, classify};
 use super::dates::dated;
@@ -190,7 +191,7 @@ impl Collected {
             let when = dated(
                 terms,
                 sentence,
-                class.tags.iter().any(|t| t == "todo"),
+                class.tags.iter().any(|t| t == Category::Todo.tag()),
                 said.observed_at,
             );
             let mut statement = statement;
@@ -325,8 +326,8 @@ fn add_tag(tags: &mut Vec<String>, tag: &str) {
 
 fn speaker_tag(speaker: Speaker) -> &'static str {
     match speaker {
-        Speaker::User => "speaker:user",
-        Speaker::Assistant => "speaker:assistant",
+        Speaker::User => Provenance::User.tag(),
+        Speaker::Assistant => Provenance::Assistant.tag(),
     }
 }
 

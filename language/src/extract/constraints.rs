@@ -1,6 +1,7 @@
 //! Constraints and requirements: what must, may or must not be.
 
 use waggle_domain::base::kind::Kind;
+use waggle_domain::graph::attributes::{Category, tags::NEGATED, tags::REQUIREMENT};
 
 use super::Speaker;
 use super::classify::{Class, View};
@@ -36,9 +37,9 @@ impl View<'_> {
             && !is_in(list!("forget worry mind bother"), clause.outer.unwrap_or(clause.verb));
         let permits = modal == "may" && clause.negations == 0 && !ours;
         if order || barred || denied || told_not || permits {
-            let mut class = Class::new(Kind::Concept, &["constraint"]);
+            let mut class = Class::new(Kind::Concept, &[Category::Rule.tag()]);
             if negated && !(limit && modal == "can") {
-                class.tag("negated".to_owned());
+                class.tag(NEGATED.to_owned());
             }
             return Some(class);
         }
@@ -62,9 +63,9 @@ impl View<'_> {
         let have_to = clause.outer == Some("have") && !mine && !self.rest(clause).is_empty();
         let should = modal == "should" && !ours && !clause.imperative && self.content_count() >= 3;
         if needed || needs || able || have_to || should {
-            let mut class = Class::new(Kind::Concept, &["requirement"]);
+            let mut class = Class::new(Kind::Concept, &[REQUIREMENT]);
             if clause.negations > 0 {
-                class.tag("negated".to_owned());
+                class.tag(NEGATED.to_owned());
             }
             return Some(class);
         }

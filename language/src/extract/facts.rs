@@ -1,6 +1,7 @@
 //! Facts and definitions: what is so, what somebody is, what a word means.
 
 use waggle_domain::base::kind::{Kind, Modality};
+use waggle_domain::graph::attributes::tags::NEGATED;
 
 use super::classify::{Class, View};
 use crate::read::clause::Clause;
@@ -94,7 +95,7 @@ impl View<'_> {
             class.tag(format!("previous:{}", shown.replace([' ', '_'], "-")));
         }
         if clause.negations > 0 {
-            class.tag("negated".to_owned());
+            class.tag(NEGATED.to_owned());
         }
         Some(class)
     }

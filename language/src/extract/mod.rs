@@ -34,6 +34,7 @@ pub use remainder::unextracted_sentences;
 use waggle_domain::base::kind::{Confidence, Kind, Relationship};
 use waggle_domain::base::statement::Statement;
 use waggle_domain::base::time::Millis;
+use waggle_domain::graph::attributes::Provenance;
 use waggle_domain::state::command::DRAFTS_PER_TURN_MAX;
 use waggle_domain::state::command::PIECES_MAX;
 
@@ -141,7 +142,7 @@ pub fn extract(input: &ExtractInput<'_>) -> Extraction {
     let said = Said {
         author: input.author,
         observed_at: input.observed_at,
-        origin: "observed",
+        origin: Provenance::Extracted.tag(),
         keep_all: false,
         statements_max: DRAFTS_PER_TURN_MAX,
     };
@@ -166,7 +167,7 @@ pub fn decompose(content: &str, context: &str, author: &str, observed_at: Millis
     let said = Said {
         author,
         observed_at,
-        origin: "decomposed",
+        origin: Provenance::Decomposed.tag(),
         keep_all: true,
         statements_max: PIECES_MAX,
     };

@@ -1,6 +1,7 @@
 //! Preferences: what somebody likes, avoids or always does.
 
 use waggle_domain::base::kind::Kind;
+use waggle_domain::graph::attributes::tags::NEGATED;
 
 use super::classify::{Class, View, tag_choice};
 use crate::read::clause::Clause;
@@ -62,7 +63,7 @@ impl View<'_> {
         }
         let mut class = Class::new(Kind::Preference, &[]);
         if clause.negations > 0 || is_in(list!("hate dislike avoid"), clause.verb) {
-            class.tag("negated".to_owned());
+            class.tag(NEGATED.to_owned());
         }
         if let Some(choice) = &self.sentence.choice {
             tag_choice(&mut class, choice);

@@ -2,6 +2,7 @@
 
 use waggle_domain::base::id::TurnId;
 use waggle_domain::base::kind::{Kind, Role};
+use waggle_domain::graph::attributes::{MemoryAttributes, Provenance};
 use waggle_domain::graph::episode::{Activity, CODING_CLIENTS};
 use waggle_domain::graph::transcript::{Session, Turn};
 use waggle_domain::state::tables::typed::TenantRows;
@@ -78,10 +79,9 @@ pub fn title_of(rows: TenantRows<'_>, project_key: &str, session: &str) -> Optio
 
 /// Whether an extracted sentence is a user's rule, decision or preference that makes sense alone and outlasts its task.
 pub fn is_plainly_stated(kind: Kind, tags: &[String], content: &str, rating: Rating) -> bool {
-    let has = |tag: &str| tags.iter().any(|own| own == tag);
-    let is_rule = has("constraint") || has("requirement");
-    has("speaker:user")
-        && (is_rule || matches!(kind, Kind::Decision | Kind::Preference))
+    let attributes = MemoryAttributes::from_tags(tags);
+    attributes.has(Provenance::User)
+        && (attributes.is_binding(kind) || kind == Kind::Decision)
         && is_explicit(content)
         && !is_fragment(content)
         && !is_for_now(content)

@@ -10,3 +10,4 @@ mod licences;
 mod links;
 mod lints;
 mod repository;
+mod tags;

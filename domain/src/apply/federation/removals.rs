@@ -12,12 +12,12 @@ use crate::base::id::{ErasedId, MemoryId};
 use crate::base::time::Millis;
 use crate::federation::{Record, RecordKey, Revision, Sharing, Value};
 use crate::governance::erasure::record::{ErasureRecord, SelectorKind};
+use crate::graph::attributes::Provenance;
 use crate::graph::memory::{Evidence, Memory, Version};
 use crate::graph::removal::{HiddenPassages, RemovalCause};
 use crate::query::erasure::contribution::without_peers_edit;
 use crate::query::erasure::records::ErasedNames;
-use crate::query::ownership::{Act, Sources, has_tag, is_evicted};
-use crate::state::curation::TAG;
+use crate::query::ownership::{Act, Sources, is_evicted};
 
 impl Records<'_, '_> {
     /// A batch tells a peer of an erasure by text. Repeating the last record makes one, even if that erasure found nothing.
@@ -163,8 +163,9 @@ impl Records<'_, '_> {
                 None => {
                     // This site dropped its copy when the peer erased a part of its own.
                     let is_cleaned = rows.is_erased(ErasedId::of_edited_version(memory.id, removal.version));
-                    let has_other_sources =
-                        removal.version > 1 || memory.updated_at > memory.recorded_at || has_tag(memory, TAG);
+                    let has_other_sources = removal.version > 1
+                        || memory.updated_at > memory.recorded_at
+                        || memory.attributes().has(Provenance::Curated);
                     names.cover(&memory.scope, &memory.author, memory.recorded_at)
                         || (has_other_sources && !is_cleaned && rows.last_erasure(SelectorKind::Name) >= removal.at)
                 }

@@ -7,11 +7,11 @@ use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, MemoryId};
 use crate::base::kind::Confidence;
 use crate::federation::{RecordKey, site_of};
+use crate::graph::attributes::Provenance;
 use crate::graph::memory::{Evidence, Memory};
 use crate::graph::removal::{Removal, RemovalCause, RemovalKey};
 use crate::graph::transcript::Session;
-use crate::query::ownership::has_tag;
-use crate::state::curation::{TAG, is_only_curated};
+use crate::state::curation::is_only_curated;
 use crate::state::recovery::RemovalRow;
 use crate::state::tables::{Row, TenantKey};
 
@@ -96,7 +96,10 @@ pub(in crate::apply) fn erase(tx: &mut Transaction<'_>, id: impl Into<ErasedId>)
 /// text, so this site's copy cannot follow and goes.
 pub(in crate::apply) fn drop_copy(tx: &mut Transaction<'_>, id: MemoryId, erased: &Evidence) {
     let has_their_text = |memory: &Memory| {
-        memory.author == erased.author || erased.turn.is_none() || !memory.aliases.is_empty() || has_tag(memory, TAG)
+        memory.author == erased.author
+            || erased.turn.is_none()
+            || !memory.aliases.is_empty()
+            || memory.attributes().has(Provenance::Curated)
     };
     if let Some(memory) = tx.rows().in_trash(|trash| trash.memory(id)).filter(has_their_text) {
         drop_unclean(tx, &memory);

@@ -11,33 +11,16 @@ use split::Split;
 use crate::base::id::{EvidenceId, MemoryId, Principal};
 use crate::base::time::Millis;
 use crate::governance::erasure::{Contribution, ErasedEdits};
+use crate::graph::attributes::tags::is_neutral;
 use crate::graph::memory::{Alias, ChangeReason, Evidence, Memory, Version};
 use crate::query::ownership::{Act, Source, Sources, conflict_copy};
-use crate::state::curation::{DEMOTED, FROM_OUTPUT, MODEL_WORDED, NOTE, PINNED, TAG, TRAP};
+use crate::state::curation::{NOTE, TAG};
 use crate::state::tables::typed::TenantRows;
 
 /// Stands for the erased author in the versions that remain.
 pub(crate) const NOBODY: &str = "system";
 /// Of a label that is made from the content.
 const LABEL_CHARS_MAX: usize = 80;
-/// Tags that say what sort of memory it is, and are nobody's text.
-const NEUTRAL_TAGS: [&str; 15] = [
-    TAG,
-    DEMOTED,
-    FROM_OUTPUT,
-    MODEL_WORDED,
-    PINNED,
-    TRAP,
-    "constraint",
-    "decomposed",
-    "negated",
-    "observed",
-    "requirement",
-    "speaker:assistant",
-    "speaker:pasted",
-    "speaker:user",
-    "todo",
-];
 
 pub(crate) struct Remainder {
     pub(crate) memory: Memory,
@@ -116,7 +99,7 @@ fn adds_text(sources: &Sources, version: &Version) -> bool {
     let (label, content, tags) = next.map_or((&memory.label, &memory.content, &memory.tags), |next| {
         (&next.label, &next.content, &next.tags)
     });
-    let is_new = |tag: &String| !version.tags.contains(tag) && !NEUTRAL_TAGS.contains(&tag.as_str());
+    let is_new = |tag: &String| !version.tags.contains(tag) && !is_neutral(tag);
     (label, content) != (&version.label, &version.content) || tags.iter().any(is_new)
 }
 

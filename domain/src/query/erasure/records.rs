@@ -6,10 +6,10 @@ use crate::base::scope::Scope;
 use crate::base::time::Millis;
 use crate::federation::site_of;
 use crate::governance::erasure::record::{ErasureRecord, Name, SelectorKind, digest};
+use crate::graph::attributes::Provenance;
 use crate::graph::memory::Evidence;
 use crate::graph::record::{MemoryRecord, Record};
 use crate::graph::removal::RemovalKey;
-use crate::query::ownership::has_tag;
 use crate::query::trash::{FIRST_ID, LAST_ID};
 use crate::state::curation::TAG;
 use crate::state::recovery::RemovalRow;
@@ -174,7 +174,7 @@ impl<'a> ErasedNames<'a> {
 
     /// Whether any part of a memory was named.
     pub(crate) fn touch(&self, record: &MemoryRecord) -> bool {
-        let (memory, is_note) = (&record.memory, has_tag(&record.memory, TAG));
+        let (memory, is_note) = (&record.memory, record.memory.attributes().has(Provenance::Curated));
         (!is_note && self.cover(&memory.scope, &memory.author, memory.recorded_at))
             || record
                 .evidence

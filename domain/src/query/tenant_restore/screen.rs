@@ -7,6 +7,7 @@ use crate::base::scope::{Scope, name_key};
 use crate::base::time::Millis;
 use crate::federation::RecordKey;
 use crate::governance::erasure::record::{Name, SelectorKind};
+use crate::graph::attributes::Provenance;
 use crate::graph::link::Link;
 use crate::graph::memory::{Evidence, Vector};
 use crate::graph::record::{MemoryRecord, Record};
@@ -14,7 +15,7 @@ use crate::graph::removal::{RemovalCause, RemovedKind};
 use crate::graph::transcript::Session;
 use crate::query::erasure::contribution::NOBODY;
 use crate::query::erasure::records::{ErasedNames, stored_at};
-use crate::query::ownership::{Act, Source, has_tag};
+use crate::query::ownership::{Act, Source};
 use crate::state::curation::TAG;
 use crate::state::recovery::{Difference, RestorePage};
 use crate::state::tables::typed::TenantRows;
@@ -112,7 +113,7 @@ pub(crate) fn keeps_in_undo(
                     None => rows.tombstone(id).is_some() && !has_writer(record),
                 }
             };
-            is_touched || has_tag(&record.memory, TAG) || was_cleaned()
+            is_touched || record.memory.attributes().has(Provenance::Curated) || was_cleaned()
         }
         (Some(names), Difference::Put(Record::Turn(turn, _), _)) => names.cover(&turn.scope, &turn.author, Millis(0)),
         (Some(names), Difference::Put(Record::Link(link), _)) => {

@@ -5,10 +5,11 @@ use std::collections::BTreeSet;
 use waggle_domain::base::id::Item;
 use waggle_domain::base::kind::{Confidence, Kind};
 use waggle_domain::base::time::Millis;
+use waggle_domain::graph::attributes::tags::{PINNED, REQUIREMENT};
+use waggle_domain::graph::attributes::{Category, Placement, Provenance};
 use waggle_domain::graph::memory::{Memory, State};
-use waggle_domain::state::curation::{DEMOTED, PINNED, TAG, TRAP, is_curated, is_extracted};
+use waggle_domain::state::curation::{TAG, TRAP, is_curated, is_extracted};
 
-use super::has;
 use super::people::take_turns;
 use super::relevance::{is_stated, said_at, whole_sentence};
 use crate::index::Items;
@@ -39,6 +40,9 @@ pub(super) enum Class {
 /// Memories of these kinds with these tags. Each group has its own newest, so that a flood of one hides nothing of another.
 struct Group(Class, &'static [Kind], &'static [&'static str], usize);
 
+const USER: &str = Provenance::User.tag();
+const RULE: &str = Category::Rule.tag();
+
 const GROUPS: [Group; 21] = [
     Group(Class::Pinned, &[], &[PINNED], 300),
     Group(Class::Note, &[Kind::Concept, Kind::Preference], &[TAG], 300),
@@ -47,17 +51,17 @@ const GROUPS: [Group; 21] = [
     Group(Class::Stored, &[Kind::Concept, Kind::Preference], &[], 300),
     Group(Class::Stored, &[Kind::Decision], &[], 300),
     Group(Class::Stored, &[Kind::Fact, Kind::Note, Kind::Question], &[], 300),
-    Group(Class::Stated, &[], &["speaker:user", "constraint"], 300),
-    Group(Class::Stated, &[], &["speaker:user", "requirement"], 300),
-    Group(Class::Stated, &[Kind::Decision], &["speaker:user"], 300),
-    Group(Class::Stated, &[Kind::Preference], &["speaker:user"], 300),
-    Group(Class::Said, &[Kind::Fact], &["speaker:user"], 300),
+    Group(Class::Stated, &[], &[USER, RULE], 300),
+    Group(Class::Stated, &[], &[USER, REQUIREMENT], 300),
+    Group(Class::Stated, &[Kind::Decision], &[USER], 300),
+    Group(Class::Stated, &[Kind::Preference], &[USER], 300),
+    Group(Class::Said, &[Kind::Fact], &[USER], 300),
     Group(Class::Said, &[Kind::Decision], &[], 100),
-    Group(Class::Said, &[], &["constraint"], 100),
-    Group(Class::Said, &[], &["requirement"], 100),
+    Group(Class::Said, &[], &[RULE], 100),
+    Group(Class::Said, &[], &[REQUIREMENT], 100),
     Group(Class::Said, &[Kind::Preference], &[], 100),
     Group(Class::Said, &[Kind::Question], &[], 100),
-    Group(Class::Said, &[], &["todo"], 100),
+    Group(Class::Said, &[], &[Category::Todo.tag()], 100),
     Group(Class::Said, &[Kind::Concept], &[], 100),
     Group(Class::Said, &[Kind::Fact], &[], 100),
     Group(Class::Said, &[Kind::Note, Kind::Entity], &[], 100),
@@ -142,10 +146,12 @@ fn members(source: Source<'_>, request: &Request, Group(class, kinds, tags, limi
 }
 
 pub(super) fn class_of(source: Source<'_>, request: &Request, memory: &Memory) -> Class {
-    let is_stale = || has(memory, "todo") && said_at(source.rows, memory) < request.now.plus(-UNFINISHED_AGE_MAX);
+    let attributes = memory.attributes();
+    let is_stale =
+        || attributes.is(Category::Todo) && said_at(source.rows, memory) < request.now.plus(-UNFINISHED_AGE_MAX);
     match () {
-        () if has(memory, PINNED) => Class::Pinned,
-        () if has(memory, DEMOTED) || (is_curated(memory) && is_stale()) => Class::Demoted,
+        () if attributes.placement() == Placement::Pinned => Class::Pinned,
+        () if attributes.placement() == Placement::Demoted || (is_curated(memory) && is_stale()) => Class::Demoted,
         () if is_curated(memory) => Class::Note,
         () if is_extracted(memory) && is_stated(source, memory) => Class::Stated,
         () if memory.confidence == Confidence::Explicit => Class::Stored,

@@ -15,6 +15,7 @@ use std::collections::BTreeSet;
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::kind::{Confidence, Kind};
 use waggle_domain::base::time::Millis;
+use waggle_domain::graph::attributes::Category;
 use waggle_domain::graph::link::Link;
 use waggle_domain::graph::memory::{Memory, State, Vector};
 use waggle_domain::state::tables::typed::TenantRows;
@@ -126,12 +127,12 @@ const CHAPTERS: [Chapter; 7] = [
         m.kind == Kind::Decision && m.confidence != Confidence::Weak
     }),
     ("Constraints and requirements", |m, _, _| {
-        has(m, "constraint") || has(m, "requirement")
+        m.attributes().is(Category::Rule)
     }),
     ("Preferences", |m, _, _| m.kind == Kind::Preference),
     ("Facts", |m, _, _| m.kind == Kind::Fact),
     ("Open questions and to-dos", |m, _, _| {
-        m.kind == Kind::Question || has(m, "todo")
+        m.kind == Kind::Question || m.attributes().is(Category::Todo)
     }),
     ("Changes of the last 7 days", |m, request, rows| {
         relevance::said_at(rows, m) >= request.now.plus(-RECENT)
@@ -140,10 +141,6 @@ const CHAPTERS: [Chapter; 7] = [
         !request.query.trim().is_empty() || matches!(m.kind, Kind::Note | Kind::Concept)
     }),
 ];
-
-fn has(memory: &Memory, tag: &str) -> bool {
-    memory.tags.iter().any(|own| own == tag)
-}
 
 /// Current memories in scope: those that the query found in its order, or else the candidates.
 fn memories_for(source: Source<'_>, request: &Request, recall: &Recall) -> Vec<Memory> {

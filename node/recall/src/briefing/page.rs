@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 
 use waggle_domain::base::kind::{Confidence, Kind};
+use waggle_domain::graph::attributes::{Category, Provenance};
 use waggle_domain::graph::link::Link;
-use waggle_domain::graph::memory::{Memory, PASTED};
-use waggle_domain::state::curation::{FROM_OUTPUT, MODEL_WORDED, TAG, TRAP};
+use waggle_domain::graph::memory::Memory;
 
+use super::AUTHOR_SHARE;
 use super::candidates::{Candidate, Class, Weights, ranked};
 use super::people::{own_preferences, take_turns};
 use super::relevance::{is_worth_telling, still_conflict};
-use super::{AUTHOR_SHARE, has};
 use crate::graph::conflicts_at;
 use crate::pipeline::{Request, Source};
 
@@ -19,15 +19,13 @@ const BYTES_MAX: usize = 4_300;
 /// A line's dash and break, and the heading of a group of lines with its marks.
 const LINE_OVERHEAD_BYTES: usize = 3;
 const HEADING_BYTES: usize = 40;
-/// The tags that decide a line's section and marks.
-const GROUPING_TAGS: [&str; 7] = [
-    TAG,
-    TRAP,
-    FROM_OUTPUT,
-    MODEL_WORDED,
-    "constraint",
-    "todo",
-    "speaker:assistant",
+/// What decides a line's section and marks.
+const CATEGORIES: [Category; 3] = [Category::Rule, Category::Trap, Category::Todo];
+const MARKED: [Provenance; 4] = [
+    Provenance::Curated,
+    Provenance::ToolOutput,
+    Provenance::ModelWorded,
+    Provenance::Assistant,
 ];
 /// Memories beyond the page that are returned.
 const OTHERS_MAX: usize = 200;
@@ -43,7 +41,7 @@ pub struct Page {
     /// The room for further lines.
     pub bytes_left: usize,
     /// The groups that have a heading.
-    groups: BTreeSet<(String, u8, [bool; GROUPING_TAGS.len()])>,
+    groups: BTreeSet<(String, u8, [bool; CATEGORIES.len()], [bool; MARKED.len()])>,
 }
 
 impl Page {
@@ -64,10 +62,12 @@ impl Page {
     fn fill(&mut self, from: &mut Vec<Memory>, share: usize) {
         let reserved = self.bytes_left.saturating_sub(share);
         self.lines.extend(from.extract_if(.., |memory| {
+            let attributes = memory.attributes();
             let group = (
                 memory.author.0.clone(),
                 memory.kind.number(),
-                GROUPING_TAGS.map(|tag| has(memory, tag)),
+                CATEGORIES.map(|category| attributes.is(category)),
+                MARKED.map(|provenance| attributes.has(provenance)),
             );
             let heading = if self.groups.contains(&group) { 0 } else { HEADING_BYTES };
             let shows_label = memory.confidence == Confidence::Explicit && !memory.content.contains(&memory.label);
@@ -132,15 +132,13 @@ pub fn page(source: Source<'_>, request: &Request) -> Page {
 pub(super) fn weight(source: Source<'_>, candidate: &Candidate) -> Option<f32> {
     let memory = &candidate.memory;
     // Pinning and unpinning makes pasted text explicit.
-    let was_only_pinned = has(memory, PASTED)
+    let was_only_pinned = memory.attributes().has(Provenance::Pasted)
         && memory.confidence == Confidence::Explicit
         && memory.version > 1
         && memory.text_version == 1;
     let is_left_out = candidate.class == Class::Said || memory.kind == Kind::Entity || was_only_pinned;
-    let is_plain = matches!(memory.kind, Kind::Fact | Kind::Note | Kind::Question)
-        && ![TRAP, "constraint", "requirement", "todo"]
-            .into_iter()
-            .any(|tag| has(memory, tag));
+    let is_plain =
+        matches!(memory.kind, Kind::Fact | Kind::Note | Kind::Question) && !memory.attributes().has_category();
     (candidate.class == Class::Pinned || !is_left_out)
         .then(|| candidate.confirmations(source) as f32 + if is_plain { 0.0 } else { 0.5 })
 }

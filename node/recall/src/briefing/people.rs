@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use waggle_domain::base::id::Item;
 use waggle_domain::base::kind::Confidence;
 use waggle_domain::base::owner::is_end_user;
+use waggle_domain::graph::attributes::Placement;
 use waggle_domain::graph::memory::{Memory, State};
-use waggle_domain::state::curation::{DEMOTED, is_curated};
+use waggle_domain::state::curation::is_curated;
 use waggle_language::dialogue::is_personal_preference;
 
 use super::relevance::{evidence_of, is_stated};
@@ -43,7 +44,7 @@ pub(super) fn own_preferences(source: Source<'_>, request: &Request) -> Vec<Memo
         };
         is_elsewhere
             && memory.state_at(request.now) == State::Current
-            && !super::has(memory, DEMOTED)
+            && memory.attributes().placement() != Placement::Demoted
             && match () {
                 () if memory.confidence == Confidence::Explicit => project == personal,
                 () if is_curated(memory) => is_said_by_reader(),

@@ -9,7 +9,8 @@ use waggle_domain::base::kind::Kind;
 use waggle_domain::base::owner::is_end_user;
 use waggle_domain::base::time::Millis;
 use waggle_domain::federation::RecordKey;
-use waggle_domain::graph::memory::{Memory, PASTED, State, TurnSpan};
+use waggle_domain::graph::attributes::Provenance;
+use waggle_domain::graph::memory::{Memory, State, TurnSpan};
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::curation::is_extracted;
 use waggle_language::deleted::without_deleted;
@@ -18,7 +19,7 @@ use waggle_language::standing::{Score, by_subject, own_sentences};
 use super::candidates::{self, Candidate, Class, Weights};
 use super::quotes::{Quote, is_curated_turn};
 use super::relevance::evidence_of;
-use super::{Page, has, statements};
+use super::{Page, statements};
 use crate::index::Statement;
 use crate::pipeline::{Request, Source};
 
@@ -180,8 +181,8 @@ impl Reader<'_> {
     fn is_own_statement(&self, memory: &Memory) -> bool {
         is_extracted(memory)
             && matches!(memory.kind, Kind::Fact | Kind::Preference)
-            && has(memory, "speaker:user")
-            && !has(memory, PASTED)
+            && memory.attributes().has(Provenance::User)
+            && !memory.attributes().has(Provenance::Pasted)
             && self.is_users(&memory.author)
             && self.is_in_own_words(memory)
     }

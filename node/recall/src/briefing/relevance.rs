@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 
 use waggle_domain::base::kind::{Confidence, Kind, Origin, Role};
 use waggle_domain::base::time::Millis;
+use waggle_domain::graph::attributes::{Category, Provenance};
 use waggle_domain::graph::chronology::last_asserted;
 use waggle_domain::graph::episode::CODING_CLIENTS;
 use waggle_domain::graph::link::Link;
-use waggle_domain::graph::memory::{Evidence, Memory, PASTED, TurnSpan};
+use waggle_domain::graph::memory::{Evidence, Memory, TurnSpan};
 use waggle_domain::state::curation::{is_curated, is_extracted};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::dialogue::is_standing;
@@ -58,10 +59,12 @@ pub(super) fn whole_sentence(source: Source<'_>, request: &Request, memory: &Mem
 /// 1 for what was stored on purpose, and for the user's questions and dated plans, which the classifier does not know.
 pub(super) fn durability(source: Source<'_>, memory: &Memory) -> f32 {
     let (rows, tuning) = (source.rows, source.tuning);
-    let is_open_item = memory.kind == Kind::Question || memory.due.is_some() || super::has(memory, "todo");
+    let is_open_item = memory.kind == Kind::Question || memory.due.is_some() || memory.attributes().is(Category::Todo);
     match memory.kind {
         Kind::Entity if memory.confidence != Confidence::Explicit => return 0.0,
-        _ if is_extracted(memory) && memory.evidence_count <= 1 && super::has(memory, PASTED) => return 0.0,
+        _ if is_extracted(memory) && memory.evidence_count <= 1 && memory.attributes().has(Provenance::Pasted) => {
+            return 0.0;
+        }
         _ if is_from_episode(rows, memory) => return f32::from(is_stated(source, memory)),
         _ if !is_extracted(memory) || is_curated(memory) || (is_open_item && !is_assistants(memory)) => return 1.0,
         _ if is_fragment(&memory.content) => return 0.0,
@@ -109,8 +112,7 @@ pub(super) fn said_at(rows: TenantRows<'_>, memory: &Memory) -> Millis {
 
 /// Whether a memory was extracted from the assistant's words alone.
 fn is_assistants(memory: &Memory) -> bool {
-    let has = |tag: &str| memory.tags.iter().any(|own| own == tag);
-    memory.confidence != Confidence::Explicit && has("speaker:assistant") && !has("speaker:user")
+    memory.confidence != Confidence::Explicit && memory.attributes().is_only_assistants()
 }
 
 /// Whether a memory is an extracted question that the assistant answered in the same exchange, or that came up during its work.
@@ -180,5 +182,5 @@ pub(super) fn is_stated(source: Source<'_>, memory: &Memory) -> bool {
         super::memo::rating(rows, memory),
     ) && source_turn(rows, memory)
         .and_then(is_typed)
-        .unwrap_or(was_checked && !super::has(memory, PASTED))
+        .unwrap_or(was_checked && !memory.attributes().has(Provenance::Pasted))
 }

@@ -1,8 +1,9 @@
 //! What the index is told about a memory or a turn. It keeps postings, numbers and the vector of it, never its text.
 
 use waggle_domain::base::id::{Item, TurnId};
-use waggle_domain::base::kind::{Confidence, Kind};
+use waggle_domain::base::kind::{Confidence, Kind, Role};
 use waggle_domain::base::time::Millis;
+use waggle_domain::graph::attributes::tags;
 use waggle_domain::graph::memory::{Memory, Vector};
 use waggle_domain::graph::transcript::Turn;
 
@@ -109,7 +110,7 @@ impl Document {
             speaker: String::new(),
             kind: None,
             confidence: Confidence::Explicit,
-            tags: vec![format!("speaker:{}", turn.role.word())],
+            tags: vec![tags::of_speaker(turn.role)],
             label: String::new(),
             text: waggle_domain::graph::episode::without_recalled(&turn.text).to_owned(),
             aliases: Vec::new(),
@@ -136,17 +137,13 @@ impl Document {
 
     /// Whether it was said, and not by the user.
     pub(super) fn is_secondary(&self) -> bool {
-        let mut roles = self
-            .tags
-            .iter()
-            .filter_map(|tag| tag.strip_prefix("speaker:"))
-            .peekable();
+        let mut roles = self.tags.iter().filter_map(|tag| tags::speaker(tag)).peekable();
         let was_said = self.kind.is_none() || self.confidence != Confidence::Explicit;
         was_said && roles.peek().is_some() && roles.all(|role| role != "user")
     }
 
-    pub(super) fn is_turn_of(&self, speaker: &str) -> bool {
-        self.kind.is_none() && self.tags.iter().any(|tag| tag == speaker)
+    pub(super) fn is_turn_of(&self, role: Role) -> bool {
+        self.kind.is_none() && self.tags.iter().any(|tag| tags::speaker(tag) == Some(role.word()))
     }
 
     /// The tags that are searched and filtered by.

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use waggle_domain::base::id::{Item, TurnId};
 use waggle_domain::base::kind::{Confidence, Kind};
+use waggle_domain::graph::attributes::Provenance;
 use waggle_language::text::QueryTerms;
 use waggle_language::text::cues::asks_about_assistant;
 
@@ -125,7 +126,7 @@ impl<'a> Scorer<'a> {
             && index
                 .names
                 .tags
-                .find("observed")
+                .find(Provenance::Extracted.tag())
                 .is_some_and(|tag| columns.tags(slot).contains(&tag))
     }
 

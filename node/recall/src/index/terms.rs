@@ -2,6 +2,8 @@
 
 use std::hash::{BuildHasher as _, RandomState};
 
+use waggle_domain::base::kind::Role;
+use waggle_domain::graph::attributes::tags::NEGATED;
 use waggle_language::text::calendar::Day;
 use waggle_language::text::{self, Context, Form, Limits};
 
@@ -132,12 +134,12 @@ impl Analyzer {
         }
         let mut words = reader.words;
         for (holds, bit) in [
-            (document.tags.iter().any(|tag| tag == "negated"), flag::NEGATED),
+            (document.tags.iter().any(|tag| tag == NEGATED), flag::NEGATED),
             (document.is_secondary(), flag::SECONDARY),
             (ends_with_question(&document.text), flag::ENDS_WITH_QUESTION),
             (is_long, flag::LONG),
-            (document.is_turn_of("speaker:tool"), flag::BY_TOOL),
-            (document.is_turn_of("speaker:system"), flag::BY_SYSTEM),
+            (document.is_turn_of(Role::Tool), flag::BY_TOOL),
+            (document.is_turn_of(Role::System), flag::BY_SYSTEM),
         ] {
             words.flags |= if holds { bit } else { 0 };
         }

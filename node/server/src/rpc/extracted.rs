@@ -3,6 +3,7 @@
 use waggle_domain::base::kind::Kind;
 use waggle_domain::base::scope::Scope;
 use waggle_domain::base::time::Millis;
+use waggle_domain::graph::attributes::{MemoryAttributes, Provenance};
 use waggle_domain::graph::memory::VectorDraft;
 use waggle_domain::state::command::{NewLink, NewMemory};
 use waggle_language::deleted::is_deleted;
@@ -65,7 +66,7 @@ pub(super) async fn select(
 }
 
 fn is_assistants(new: &NewMemory) -> bool {
-    new.tags.iter().any(|tag| tag == "speaker:assistant")
+    MemoryAttributes::from_tags(&new.tags).has(Provenance::Assistant)
 }
 
 /// Only clear cases go, because this is final; briefings are stricter. What ends or changes something always stays.

@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Fields, NEUTRAL_TAGS, NOBODY, is_own_alias, is_own_change};
+use super::{Fields, NOBODY, is_own_alias, is_own_change};
 use crate::base::id::{ErasedId, Principal};
 use crate::base::time::Millis;
 use crate::federation::site_of;
 use crate::governance::erasure::Contribution;
+use crate::graph::attributes::tags::is_neutral;
 use crate::graph::memory::{Alias, ChangeReason, Evidence, Version};
 use crate::query::erasure::records::stored_at;
 use crate::query::ownership::{Act, Source, Sources};
@@ -226,7 +227,7 @@ impl Split<'_> {
             {
                 clean.content.clear();
             }
-            clean.tags.retain(|tag| NEUTRAL_TAGS.contains(&tag.as_str()));
+            clean.tags.retain(|tag| is_neutral(tag));
         }
         if self.starts_with_erased_edit() {
             clean.content.clear();

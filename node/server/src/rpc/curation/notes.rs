@@ -3,12 +3,13 @@
 use std::cell::Cell;
 
 use serde_json::json;
-use waggle_domain::base::kind::{Confidence, Kind, Role};
+use waggle_domain::base::kind::{Confidence, Role};
+use waggle_domain::graph::attributes::{Category, MemoryAttributes, Placement, Provenance};
 use waggle_domain::graph::episode::Activity;
 use waggle_domain::graph::memory::{Memory, VectorDraft};
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::command::{NewEvidence, NewMemory};
-use waggle_domain::state::curation::{DEMOTED, FROM_OUTPUT, MODEL_WORDED, NoteChange, PINNED, TAG, TRAP, is_curated};
+use waggle_domain::state::curation::{DEMOTED, NoteChange, TAG, is_curated};
 use waggle_language::deleted::is_deleted;
 use waggle_language::extract::first_words;
 use waggle_language::extract::secrets::find_secrets;
@@ -28,13 +29,13 @@ pub(super) const NOT_A_NOTE: &str = "only a person can change what a person wrot
 const NOT_TYPED: &str = "a rule needs words that a user typed about it";
 pub(super) const KEEPS_TYPED: &str = "only a person's words can replace or retire what a person typed";
 
-fn is_rule(kind: Kind, tags: &[String]) -> bool {
-    kind == Kind::Preference || tags.iter().any(|tag| tag == "constraint" || tag == "requirement")
+fn is_rule(memory: &Memory) -> bool {
+    memory.attributes().is_binding(memory.kind)
 }
 
 /// Whether a memory rests on words that a person typed.
 fn is_typed(memory: &Memory) -> bool {
-    is_rule(memory.kind, &memory.tags) || memory.tags.iter().any(|tag| tag == "speaker:user")
+    is_rule(memory) || memory.attributes().has(Provenance::User)
 }
 
 /// Whether a person has edited these words out of a note.
@@ -43,19 +44,14 @@ pub(super) fn was_corrected(page: &Page, content: &str) -> bool {
         .lines
         .iter()
         .chain(&page.others)
-        .filter(|line| !is_curated(line) && line.tags.iter().any(|tag| tag == TAG));
+        .filter(|line| !is_curated(line) && line.attributes().has(Provenance::Curated));
     edited
         .flat_map(|line| &line.aliases)
         .any(|earlier| word_terms(&earlier.text) == word_terms(content))
 }
 
 pub(super) fn confirmation(sources: &Sources<'_>, note: &Memory, cited: &Cited) -> Result<NewEvidence, &'static str> {
-    evidence_on(
-        sources,
-        note,
-        cited,
-        is_rule(note.kind, &note.tags).then_some(NOT_TYPED),
-    )
+    evidence_on(sources, note, cited, is_rule(note).then_some(NOT_TYPED))
 }
 
 pub(super) fn retirement(sources: &Sources<'_>, note: &Memory, cited: &Cited) -> Result<NewEvidence, &'static str> {
@@ -92,7 +88,7 @@ pub(super) fn check_removal(sources: &Sources<'_>, note: &Memory) -> Result<(), 
 
 /// A demotion needs no evidence, so a rule leaves the page only while room is needed. `room` grows with each.
 pub(super) fn demotion(note: &Memory, room: &Cell<usize>) -> Result<NoteChange, &'static str> {
-    if is_rule(note.kind, &note.tags) && room.replace(room.get() + note.content.len()) > Page::LINE_BYTES_MAX {
+    if is_rule(note) && room.replace(room.get() + note.content.len()) > Page::LINE_BYTES_MAX {
         return Err("the page has room for this rule");
     }
     Ok(NoteChange::Demote)
@@ -116,37 +112,27 @@ pub(super) fn new_memory(
         return Err("it contains a secret");
     }
     let is_edited = |old: &Memory| {
-        !is_curated(old)
-            && old
-                .tags
-                .iter()
-                .any(|tag| tag == PINNED || (sources.are_episodes && tag == TAG))
+        let attributes = old.attributes();
+        let is_note = sources.are_episodes && attributes.has(Provenance::Curated);
+        !is_curated(old) && (attributes.placement() == Placement::Pinned || is_note)
     };
     if replaced.iter().any(is_edited) {
         return Err(NOT_A_NOTE);
     }
     let kind = kind_of(add.kind).map_err(|_| "its kind is unknown")?;
     let mut tags = vec![TAG.to_owned()];
-    tags.extend(
-        ["constraint", "todo", TRAP]
-            .contains(&add.tag.as_str())
-            .then(|| add.tag.clone()),
-    );
+    tags.extend(Category::from_tag(&add.tag).map(|category| category.tag().to_owned()));
     tags.extend(add.demoted.then(|| DEMOTED.to_owned()));
 
-    let is_new_rule = is_rule(kind, &tags);
+    let is_new_rule = MemoryAttributes::from_tags(&tags).is_binding(kind);
     let may_replace = |old: &Memory| !is_typed(old) || quote.authority_on(&old.content) == Authority::Typed;
     if sources.are_episodes {
-        if is_new_rule
-            && replaced
-                .iter()
-                .any(|old| is_rule(old.kind, &old.tags) && !may_replace(old))
-        {
+        if is_new_rule && replaced.iter().any(|old| is_rule(old) && !may_replace(old)) {
             return Err(NOT_TYPED);
         }
         replaced.retain(may_replace);
     }
-    let rules = replaced.iter().filter(|old| is_rule(old.kind, &old.tags));
+    let rules = replaced.iter().filter(|old| is_rule(old));
     let inherited: String = rules.flat_map(|old| [old.content.as_str(), "\n"]).collect();
     let turn = &quote.turn;
     let (wording, has_wording) = (
@@ -155,25 +141,25 @@ pub(super) fn new_memory(
     );
     let authority = quote.authority.min(wording);
     let speaker = if turn.role == Role::User {
-        "speaker:user"
+        Provenance::User
     } else {
-        "speaker:assistant"
+        Provenance::Assistant
     };
-    let origin: &[&str] = match authority {
+    let origin: &[Provenance] = match authority {
         // Outside episodes, a reply that restates the user's rule is evidence too.
         Authority::Output if !sources.are_episodes && (is_new_rule || !inherited.is_empty()) => return Err(NOT_TYPED),
         _ if !sources.are_episodes => &[speaker],
         Authority::Typed if has_wording => &[speaker],
         _ if is_new_rule => return Err(NOT_TYPED),
-        Authority::Output => &[FROM_OUTPUT],
+        Authority::Output => &[Provenance::ToolOutput],
         _ if turn.role == Role::Assistant && has_wording => &[speaker],
-        _ if quote.authority == Authority::Typed => &[speaker, MODEL_WORDED],
-        _ => &[MODEL_WORDED],
+        _ if quote.authority == Authority::Typed => &[speaker, Provenance::ModelWorded],
+        _ => &[Provenance::ModelWorded],
     };
-    tags.extend(origin.iter().map(|tag| (*tag).to_owned()));
+    tags.extend(origin.iter().map(|provenance| provenance.tag().to_owned()));
     // A harmless quote must not let planted words take the place of a person's.
     if sources.are_episodes && authority == Authority::Output {
-        replaced.retain(|old| !is_rule(old.kind, &old.tags));
+        replaced.retain(|old| !is_rule(old));
     }
     let given = plan::Given {
         label: Some(first_words(content))
