@@ -230,7 +230,14 @@ fn a_restart_continues_the_log_and_a_trial_copy_changes_no_restore() -> Result<(
 
     let new = machine.serve("new")?;
     new.until_condition("backup_other_lines", false)?;
-    new.stop()
+    new.stop()?;
+    let earlier = machine.start("earlier")?;
+    let people = earlier.operator("person list --tenant-id team")?.to_string();
+    assert!(
+        people.contains("\"Administrator\"") && people.contains("\"Administrator 2\""),
+        "{people}"
+    );
+    earlier.stop()
 }
 
 #[test]
@@ -260,8 +267,8 @@ fn a_server_on_an_older_copy_of_its_data_leaves_the_log_alone() -> Result<()> {
 
     // Its location may be away, and needs no `head.json`.
     fs::rename(machine.path("backups"), machine.path("away"))?;
-    std::os::unix::fs::symlink("nowhere/at-all", machine.path("backups"))?;
     machine.start("snapshot")?.until_condition("backup_failing", true)?;
+    std::os::unix::fs::symlink("nowhere/at-all", machine.path("backups"))?;
     assert!(
         machine
             .run("standalone --data first --url http://127.0.0.1:7700 --backup-to backups")?
@@ -279,5 +286,28 @@ fn a_server_on_an_older_copy_of_its_data_leaves_the_log_alone() -> Result<()> {
         machine.json(&format!("backup drill --from away --line {name}"))?["memories"],
         3
     );
+    Ok(())
+}
+
+#[test]
+fn a_directory_that_goes_away_is_reported_and_then_gets_every_write() -> Result<()> {
+    let machine = Machine(tempfile::tempdir()?);
+    let live = machine.serve("data")?;
+    fs::rename(machine.path("backups"), machine.path("away"))?;
+    live.agent("memory add alpha")?;
+    live.until_condition("backup_failing", true)?;
+    assert!(!machine.path("backups").exists());
+    fs::rename(machine.path("away"), machine.path("backups"))?;
+    live.until_condition("backup_failing", false)?;
+    live.stop()?;
+    assert_eq!(machine.json("backup drill --from backups")?["memories"], 1);
+
+    let [backup] = &machine.list("backups")?[..] else {
+        anyhow::bail!("the outage has led to a new base");
+    };
+    let id = backup["id"].as_str().context("an ID")?;
+    fs::remove_file(machine.path(&format!("backups/{id}/log-00000001")))?;
+    assert_eq!(machine.list("backups")?[0]["state"], "damaged");
+    assert!(machine.list("periods")?.is_empty());
     Ok(())
 }

@@ -13,7 +13,9 @@ use waggle_gateway::OPERATOR_TENANT;
 use waggle_gateway::keys::{ApiKeyText, hash_matches};
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
 use waggle_proto::wire::team_change::Change;
-use waggle_proto::wire::{CreateKeyRequest, CreateTenantRequest, FindKeyRequest, KeyInfo, PolicyRequest, TeamChange};
+use waggle_proto::wire::{
+    CreateKeyRequest, CreateTenantRequest, FindKeyRequest, KeyInfo, ListKeysRequest, PolicyRequest, TeamChange,
+};
 
 const PRINCIPAL: &str = "system";
 
@@ -63,13 +65,14 @@ impl Bootstrap<'_> {
     /// A team's tenant, and its first administrator. Returns the ID of that person's key, which has no secret.
     pub(super) async fn first_administrator(&mut self, tenant: &str, environment: &str) -> Result<String> {
         self.tenant(tenant, tenant).await?;
+        let name = self.free_name(tenant, "Administrator").await?;
         let key_id = ApiKeyText::make(environment)?.kid().to_owned();
         let request = CreateKeyRequest {
             principal: PRINCIPAL.to_owned(),
             key: Some(KeyInfo {
                 key_id: key_id.clone(),
                 tenant_id: tenant.to_owned(),
-                name: "Administrator".to_owned(),
+                name,
                 scopes: u32::from(KeyScopes::GRAPH_READ.with(KeyScopes::GRAPH_WRITE).bits()),
                 created_by: PRINCIPAL.to_owned(),
                 created_at: self.clock.wall().0,
@@ -100,6 +103,26 @@ impl Bootstrap<'_> {
             .await
             .context("promote the first administrator")?;
         Ok(key_id)
+    }
+
+    /// After a restore to an earlier moment, the tenant still has its last first administrator, and commands find people by name.
+    async fn free_name(&mut self, tenant: &str, name: &str) -> Result<String> {
+        let mut request = ListKeysRequest {
+            tenant_id: tenant.to_owned(),
+            ..ListKeysRequest::default()
+        };
+        let mut earlier = 0;
+        loop {
+            let page = self.meta.list_keys(request.clone()).await;
+            let page = page.context("list the tenant's keys")?.into_inner();
+            let is_alike = |key: &&KeyInfo| key.created_by == PRINCIPAL && key.name.starts_with(name);
+            earlier += page.keys.iter().filter(is_alike).count();
+            match page.keys.last().filter(|_| page.truncated) {
+                Some(last) => (request.after_tenant, request.after_key) = (last.tenant_id.clone(), last.key_id.clone()),
+                None if earlier == 0 => return Ok(name.to_owned()),
+                None => return Ok(format!("{name} {}", earlier + 1)),
+            }
+        }
     }
 
     pub(super) async fn tenant(&mut self, id: &str, name: &str) -> Result<()> {

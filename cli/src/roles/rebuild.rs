@@ -115,9 +115,10 @@ impl NewCluster {
         let claimed = prepare::claim(root, WhenNew::Create(id))?;
         let root = claimed.dir.root().display();
         if !claimed.is_new || claimed.dir.store().exists() {
+            let setting = if config.is_some() { "node.data_dir" } else { "--data" };
             return Err(
                 Failure::new(failure::CONFLICT, format!("{root} already holds a node's data"))
-                    .next("move it away, or set node.data_dir to an empty directory")
+                    .next(format!("move it away, or set {setting} to an empty directory"))
                     .into(),
             );
         }
@@ -171,9 +172,12 @@ impl NewCluster {
                 pepper.display(),
                 secret.display()
             );
-            return Err(Failure::new(failure::CONFIGURATION, what)
-                .next("name the files that its gateways used, or pass --new-secrets and issue new API keys")
-                .into());
+            let next = if self.is_checked {
+                "replace your copies with the files that its gateways use"
+            } else {
+                "name the files that its gateways used, or pass --new-secrets and issue new API keys"
+            };
+            return Err(Failure::new(failure::CONFIGURATION, what).next(next).into());
         }
         Ok(secrets)
     }
@@ -230,6 +234,10 @@ impl NewCluster {
         if has_administrators {
             identity::write(&standalone::invited_file(dir), b"1\n", Access::Everyone)?;
         }
+        let settings = dir.config("standalone");
+        if let (None, Some(folder)) = (&self.config, settings.parent()) {
+            std::fs::create_dir_all(folder).with_context(|| format!("create {}", folder.display()))?;
+        }
         claimed.mark_started()?;
 
         let fields = json!({
@@ -265,20 +273,27 @@ impl NewCluster {
         } else {
             String::new()
         };
+        let keys = if self.new_secrets {
+            "The secrets are new, so no old API key works.\n"
+        } else {
+            ""
+        };
         let next = match &self.config {
             Some(config) => format!(
                 "run `waggle node --config {}`, restart the gateways, and join more nodes from empty directories",
                 config.display()
             ),
             None => format!(
-                "run `waggle standalone --url URL --data {0}`, or `waggle dev --data {0}` if that made the backup",
-                dir.root().display()
+                "put your copy of the settings at {1}, and run `waggle standalone --url URL --data {0}`, or `waggle dev --data {0}` \
+                 if that made the backup",
+                dir.root().display(),
+                settings.display()
             ),
         };
         let text = format!(
             "Created cluster {} on node {} with {shards} data shards: {} tenants, {} memories.\n\
              Later erasures removed {} memories and revoked {} keys.{deleted}\n\
-             A new operator key is in {}, beside the pepper and the cluster secret.\n{peers}{sign_ins}\nNext: {next}.\n",
+             A new operator key is in {}, beside the pepper and the cluster secret.\n{keys}{peers}{sign_ins}\nNext: {next}.\n",
             claimed.identity.cluster,
             id.0,
             counts.tenants,
@@ -297,7 +312,8 @@ fn sign_in_notice(invited: &BTreeSet<(TenantId, String)>) -> String {
         .map(|(tenant, name)| vec![tenant.to_string(), cell(&json!(name))])
         .collect();
     format!(
-        "\nAll sign-ins and open invitations have ended. Whoever has neither an API key nor a work account needs a new invitation:\n\
+        "\nAll sign-ins, promotions and open invitations have ended.\n\
+         Whoever has neither an API key nor a work account needs a new invitation:\n\
          `waggle person invite NAME --again --tenant-id TENANT`. Those whom release 0.2 invited are only in `waggle person list`.\n{}",
         if rows.is_empty() {
             String::new()

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
 use waggle_client::output::{OutputArgs, print_error};
-use waggle_config::identity::DataDir;
+use waggle_config::identity::{self, Access, DataDir};
 use waggle_config::runtime::clock::{Clock as _, System};
 use waggle_domain::base::id::TenantId;
 use waggle_domain::base::time::Millis;
@@ -25,6 +25,8 @@ use crate::roles::seeds::Expected;
 use crate::roles::shard_reader::{Interrupted, ShardReader, Source};
 
 const BASE_EVERY: Duration = Duration::from_secs(6 * 3_600);
+/// The file in a server's data directory that names the location of its last start.
+const LAST_USED: &str = "identity/backup-location";
 /// Attempts when a node stops or a tenant moves during the backup.
 const ATTEMPTS_MAX: usize = 3;
 
@@ -95,11 +97,26 @@ pub(crate) fn in_background(data: &std::path::Path, to: &str, options: &[String]
         format!("--data={}", data.display()),
     ];
     let args = <Line as clap::Parser>::try_parse_from(fixed.iter().chain(options))?.args;
-    match Location::open(to, true) {
-        Err(error) if error.is::<Unavailable>() && DataDir::new(data).started().exists() => {}
-        opened => drop(opened?),
-    }
-    Ok(move || schedule(&args, args.every.unwrap_or(BASE_EVERY)))
+    // A directory that this server has used is not created again, because it may be on a share that is not mounted.
+    let (dir, absolute) = (DataDir::new(data), std::path::absolute(to)?);
+    let (last_used, absolute) = (
+        dir.root().join(LAST_USED),
+        absolute.into_os_string().into_encoded_bytes(),
+    );
+    let is_known = std::fs::read(&last_used).is_ok_and(|last| last == absolute);
+    let is_present = match Location::open_to_write(to, !is_known) {
+        Err(error) if error.is::<Unavailable>() && dir.started().exists() => false,
+        opened => opened.map(|_| true)?,
+    };
+    Ok(move || {
+        if is_present
+            && !is_known
+            && let Err(error) = identity::write(&last_used, &absolute, Access::Owner)
+        {
+            print_error(&format!("warning: {error}"));
+        }
+        schedule(&args, args.every.unwrap_or(BASE_EVERY), !is_known)
+    })
 }
 
 pub(super) fn run(args: &Args) -> Result<()> {
@@ -117,10 +134,10 @@ pub(super) fn run(args: &Args) -> Result<()> {
     };
     source(args)?;
     drop(location);
-    schedule(args, every)
+    schedule(args, every, true)
 }
 
-fn schedule(args: &Args, every: Duration) -> ! {
+fn schedule(args: &Args, every: Duration, may_create: bool) -> ! {
     let (begin, find) = (|| begin(args), || ShardReader::find(&source(args)?, &args.cluster));
     let mut monitor = Monitor::new(
         &args.to,
@@ -131,7 +148,7 @@ fn schedule(args: &Args, every: Duration) -> ! {
     let mut retry = Retry::new(every);
     loop {
         let began = Instant::now();
-        let done = Location::open(&args.to, true).and_then(|location| {
+        let done = Location::open_to_write(&args.to, may_create).and_then(|location| {
             if !follows(args, &location)? {
                 return once(args, &location, &mut monitor);
             }

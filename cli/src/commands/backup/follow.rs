@@ -19,14 +19,13 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, anyhow};
 use base::Begun;
-use log::Trouble;
+use log::{Shared, Trouble};
 use waggle_client::output::{OutputArgs, print_error};
 
 use super::encryption::Recipient;
 use super::findings::Monitor;
 use super::lines::Continues;
 use super::location::Location;
-use super::manifest::Manifest;
 use super::report::{describe, summary};
 use super::retry::Retry;
 use crate::roles::shard_reader::ShardReader;
@@ -35,6 +34,8 @@ use crate::roles::shard_reader::ShardReader;
 const GAPS_APART_MIN: Duration = Duration::from_secs(600);
 /// How soon a change in the location shows in the conditions.
 const SURVEY_EVERY: Duration = Duration::from_secs(30);
+/// How soon a failure to store the log does.
+const FAILURE_CHECK_EVERY: Duration = Duration::from_secs(5);
 /// The files of a base begin with it.
 const BASE_PREFIX: &str = "base-";
 
@@ -54,46 +55,61 @@ pub(super) struct Settings<'a> {
 
 /// A log that a thread follows. The thread ends when this is dropped.
 struct Following {
-    manifest: Manifest,
+    shared: Arc<Shared>,
     due: Instant,
-    is_replaced: Arc<AtomicBool>,
     troubles: Receiver<Trouble>,
 }
 
 impl Drop for Following {
     fn drop(&mut self) {
-        self.is_replaced.store(true, Ordering::Relaxed);
+        self.shared.is_replaced.store(true, Ordering::Relaxed);
     }
 }
 
 impl Following {
     fn start<'s, 'a: 's>(scope: &'s Scope<'s, '_>, settings: &Settings<'a>, begun: Begun<'a>, is_new: bool) -> Self {
-        let (is_replaced, (tell, troubles)) = (Arc::new(AtomicBool::new(false)), mpsc::sync_channel(1));
-        let (ends, find) = (Arc::clone(&is_replaced), settings.find);
-        let (log, reader, manifest) = (begun.log, begun.reader, begun.manifest);
-        scope.spawn(move || log.follow(reader, find, &ends, &tell));
-        let (mut fields, verb) = (describe(&manifest), if is_new { "Created" } else { "Continuing" });
+        let shared = Arc::new(Shared {
+            manifest: begun.manifest,
+            is_replaced: AtomicBool::new(false),
+            failure: None.into(),
+        });
+        let (tell, troubles) = mpsc::sync_channel(1);
+        let (log, reader, find, theirs) = (begun.log, begun.reader, settings.find, Arc::clone(&shared));
+        scope.spawn(move || log.follow(reader, find, &theirs, &tell));
+        let (mut fields, verb) = (
+            describe(&shared.manifest),
+            if is_new { "Created" } else { "Continuing" },
+        );
         fields["continued"] = (!is_new).into();
         // A closed output must not end the backups.
         let _ = settings
             .output
-            .show(&fields, || format!("{verb} {}\n", summary(&manifest)));
+            .show(&fields, || format!("{verb} {}\n", summary(&shared.manifest)));
         Self {
-            manifest,
+            shared,
             due: begun.due,
-            is_replaced,
             troubles,
         }
     }
 
     /// Returns when the next base is due, or earlier with the reason for one.
     fn wait(&self, location: &Location, monitor: &mut Monitor<'_>) -> Option<Trouble> {
+        let (mut surveyed_at, mut was_failing) = (None, false);
         loop {
-            monitor.survey(location, &self.manifest.line());
+            let failure = self.shared.failure.lock().clone();
+            let has_changed = failure.is_some() != std::mem::replace(&mut was_failing, failure.is_some());
+            if has_changed || surveyed_at.is_none_or(|at: Instant| at.elapsed() >= SURVEY_EVERY) {
+                match failure {
+                    Some(cause) => monitor.failed(&anyhow!(cause)),
+                    None => monitor.succeeded(),
+                }
+                monitor.survey(location, &self.shared.manifest.line());
+                surveyed_at = Some(Instant::now());
+            }
             let left = self.due.saturating_duration_since(Instant::now());
-            match self.troubles.recv_timeout(left.min(SURVEY_EVERY)) {
+            match self.troubles.recv_timeout(left.min(FAILURE_CHECK_EVERY)) {
                 Ok(trouble) => return Some(trouble),
-                Err(RecvTimeoutError::Timeout) if left > SURVEY_EVERY => {}
+                Err(RecvTimeoutError::Timeout) if left > FAILURE_CHECK_EVERY => {}
                 Err(_) => return None,
             }
         }
@@ -126,7 +142,7 @@ pub(super) fn run(settings: &Settings<'_>, monitor: &mut Monitor<'_>) -> ! {
             }
             let late = following.iter().flat_map(|it| it.troubles.try_iter().take(2));
             if late.chain(trouble.take()).any(|it| matches!(it, Trouble::Diverged(_))) {
-                known = Continues::NoneOf(Vec::from_iter(following.take().map(|it| it.manifest.line())));
+                known = Continues::NoneOf(Vec::from_iter(following.take().map(|it| it.shared.manifest.line())));
             }
             let begun = match base::take(settings, monitor, &known) {
                 Ok(begun) => begun,
@@ -141,7 +157,7 @@ pub(super) fn run(settings: &Settings<'_>, monitor: &mut Monitor<'_>) -> ! {
             (fallback, known) = (None, Continues::Line(begun.manifest.line()));
             monitor.succeeded();
             let current = following.insert(Following::start(scope, settings, begun, true));
-            let prune = |keep| keep::prune(settings.location, &current.manifest, settings.every, keep);
+            let prune = |keep| keep::prune(settings.location, &current.shared.manifest, settings.every, keep);
             if let Some(Err(error)) = settings.keep.map(prune) {
                 print_error(&format!("warning: older backups were not deleted: {error:#}"));
             }

@@ -95,7 +95,7 @@ impl<'a> Line<'a> {
     /// For messages.
     pub(super) fn summary(&self) -> String {
         let origin = self.parent.as_ref().map(|fork| format!(", forked from {}", fork.line));
-        let (newest, until) = (self.newest(), Millis(self.newest().known_until()));
+        let (newest, until) = (self.newest(), Millis(clock::last_reading(&self.backups)));
         let origin = origin.unwrap_or_default();
         format!("{} (newest backup {}, until {until}{origin})", self.name, newest.id)
     }
@@ -157,7 +157,7 @@ impl<'a> Lines<'a> {
         own.sort_by_key(|line| {
             (
                 self.successor(line).is_some(),
-                std::cmp::Reverse(line.newest().known_until()),
+                std::cmp::Reverse(clock::last_reading(&line.backups)),
             )
         });
         own

@@ -1,8 +1,10 @@
 //! `waggle backup list`: the backups of a location, their lines, and the periods that they can restore.
 
+use std::collections::BTreeSet;
+
 use anyhow::Result;
 use serde_json::{Value, json};
-use waggle_client::output::{OutputArgs, cell, table};
+use waggle_client::output::{OutputArgs, cell, print_error, table};
 use waggle_config::runtime::clock::{Clock as _, System};
 use waggle_domain::base::time::Millis;
 
@@ -22,15 +24,31 @@ pub(crate) struct Args {
 }
 
 pub(super) fn run(args: &Args) -> Result<()> {
-    let catalog = Catalog::read(&Location::open(&args.from, false)?)?;
+    let location = Location::open(&args.from, false)?;
+    let catalog = Catalog::read(&location)?;
+    let mut damaged = BTreeSet::new();
+    for backup in catalog.complete() {
+        if let Some(file) = backup.first_missing(&location.list(&backup.id)?.files, backup.segments()) {
+            let id = &backup.id;
+            print_error(&format!(
+                "warning: {id}/{file} is missing; `waggle backup verify` says what can still be restored"
+            ));
+            damaged.insert(id);
+        }
+    }
     let backups = Vec::from_iter(catalog.backups.iter().map(|(id, found)| match found {
+        Found::Complete(backup) if damaged.contains(id) => {
+            let mut fields = describe(backup);
+            (fields["state"], fields["restorable_until"]) = ("damaged".into(), Value::Null);
+            fields
+        }
         Found::Complete(backup) => describe(backup),
         Found::Incomplete { .. } => json!({"id": id, "state": "incomplete"}),
         Found::Unreadable(error) => json!({"id": id, "state": "unreadable", "error": format!("{error:#}")}),
     }));
     let all = Lines::of(&catalog);
     let lines = Vec::from_iter(all.all.iter().map(|line| describe_line(&all, line)));
-    let periods = periods(&all, System::new().wall());
+    let periods = periods(&all, &damaged, System::new().wall());
     let fields = json!({"backups": backups, "lines": lines, "periods": periods});
     args.output.show(&fields, || {
         if backups.is_empty() {
@@ -85,12 +103,13 @@ fn describe_line<'a>(all: &Lines<'a>, line: &Line<'a>) -> Value {
 }
 
 /// Oldest first. Those of one line that touch are joined.
-fn periods(lines: &Lines<'_>, now: Millis) -> Vec<Value> {
+fn periods(lines: &Lines<'_>, damaged: &BTreeSet<&String>, now: Millis) -> Vec<Value> {
     let mut all = Vec::new();
     for line in &lines.all {
         let each = line
             .backups
             .iter()
+            .filter(|it| !damaged.contains(&it.id))
             .flat_map(|it| clock::periods(&line.backups, it, now));
         let mut own = Vec::from_iter(each.map(|period| period.into_inner()));
         own.sort_unstable();

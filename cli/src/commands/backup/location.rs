@@ -1,13 +1,14 @@
 //! Where backups are kept: a directory, or a prefix in an S3 bucket. Each backup is a folder of files. All methods block.
 
+mod directory;
 mod probe;
 mod request;
 mod s3;
 
-use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
 
 use anyhow::{Context as _, Result, ensure};
+use directory::Directory;
 use futures::TryStreamExt as _;
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
@@ -26,7 +27,7 @@ pub(crate) struct Location {
     store: Box<dyn ObjectStore>,
     root: Path,
     /// `None` for S3.
-    directory: Option<PathBuf>,
+    directory: Option<Directory>,
     runtime: Runtime,
     is_patient: AtomicBool,
     has_answered: AtomicBool,
@@ -58,7 +59,7 @@ impl Location {
                 let files = LocalFileSystem::new_with_prefix(text);
                 let files = files.map_err(|cause| Unavailable::new(&format!("open {text}"), &cause))?;
                 let files: Box<dyn ObjectStore> = Box::new(files.with_automatic_cleanup(true).with_fsync(true));
-                (files, Path::default(), Some(PathBuf::from(text)))
+                (files, Path::default(), Some(Directory::new(text)?))
             }
             Some(("s3", rest)) if !rest.is_empty() && !rest.starts_with('/') => {
                 let (bucket, prefix) = rest.split_once('/').unwrap_or((rest, ""));
@@ -83,6 +84,15 @@ impl Location {
         })
     }
 
+    /// Unless it may be created, a missing directory counts as an outage.
+    pub(super) fn open_to_write(text: &str, may_create: bool) -> Result<Self> {
+        if !may_create && !text.contains("://") {
+            let advice = format!("{text} was there at an earlier start, so mount it or create it again");
+            Directory::new(text).context(advice)?;
+        }
+        Self::open(text, may_create)
+    }
+
     /// Opens an existing location for a command that waits out an outage.
     pub(super) fn open_to_read(text: &str) -> Result<Self> {
         let location = Self::open(text, false)?;
@@ -92,9 +102,17 @@ impl Location {
 
     /// Whether it is a directory on the same file system as `data`.
     pub(super) fn shares_disk_with(&self, data: &std::path::Path) -> bool {
-        let device = |path: &std::path::Path| path.metadata().ok().map(|it| std::os::unix::fs::MetadataExt::dev(&it));
-        let own = self.directory.as_deref().and_then(device);
-        own.is_some() && own == device(data)
+        self.directory.as_ref().is_some_and(|own| own.shares_disk_with(data))
+    }
+
+    /// Whether a directory is known to lack a file. It costs no request, and is false for S3.
+    pub(super) fn lacks_locally(&self, backup: &str, file: &str) -> bool {
+        let lacks = |own: &Directory| matches!(own.path.join(backup).join(file).try_exists(), Ok(false));
+        self.directory.as_ref().is_some_and(lacks)
+    }
+
+    fn ensure_present(&self) -> Result<()> {
+        self.directory.as_ref().map_or(Ok(()), Directory::ensure_present)
     }
 
     /// Without a `backup`, the file is directly in the location.
@@ -108,8 +126,9 @@ impl Location {
         let folder = self.path(backup, "");
         let mut listing = Listing::default();
         if let Some(directory) = &self.directory {
+            directory.ensure_present()?;
             // The store would hide the temporary files that an interrupted write leaves behind.
-            let entries = match std::fs::read_dir(directory.join(backup)) {
+            let entries = match std::fs::read_dir(directory.path.join(backup)) {
                 Err(error) if error.kind() == std::io::ErrorKind::NotFound && !backup.is_empty() => Ok(Vec::new()),
                 entries => entries.and_then(Iterator::collect),
             };
@@ -157,13 +176,16 @@ impl Location {
     }
 
     fn write(&self, path: &Path, payload: PutPayload, mode: &PutMode) -> Result<Option<PutResult>> {
-        self.request(&format!("write {path}"), payload.content_length() as u64, &|| {
-            Box::pin(async {
+        let (what, bytes) = (format!("write {path}"), payload.content_length() as u64);
+        self.patiently(&mut || {
+            self.ensure_present()?;
+            let put = async {
                 match self.store.put_opts(path, payload.clone(), mode.clone().into()).await {
                     Err(object_store::Error::AlreadyExists { .. }) if *mode == PutMode::Create => Ok(None),
                     written => written.map(Some),
                 }
-            })
+            };
+            self.attempt(&what, bytes, Box::pin(put))
         })
     }
 
@@ -177,7 +199,9 @@ impl Location {
                 0,
                 Box::pin(async { absent_as_none(self.store.get(&path).await) }),
             )?;
-            let Some(found) = found else { return Ok(None) };
+            let Some(found) = found else {
+                return self.ensure_present().map(|()| None);
+            };
             let size = found.meta.size;
             ensure!(size <= bytes_max, "{path} has {size} bytes; the limit is {bytes_max}");
             Ok(Some(self.attempt(&what, size, Box::pin(found.bytes()))?.into()))
@@ -194,7 +218,7 @@ impl Location {
             });
             return deleted.map(drop);
         };
-        let folder = directory.join(backup);
+        let folder = directory.path.join(backup);
         match std::fs::remove_file(folder.join(file)) {
             Err(cause) if cause.kind() != std::io::ErrorKind::NotFound => Err(Unavailable::new(&what, &cause).into()),
             _ => {

@@ -203,6 +203,17 @@ impl Manifest {
         positions.is_some_and(|(own, others)| own.is_ahead_of(others))
     }
 
+    /// The first of its parts and log segments that is not among the sorted `files`.
+    pub(super) fn first_missing(&self, files: &[String], segments: u64) -> Option<String> {
+        let parts = self.parts().map(|part| part.file.clone());
+        let mut needed = parts.chain((1..=segments).map(segment::file));
+        needed.find(|file| files.binary_search(file).is_err())
+    }
+
+    pub(super) fn segments(&self) -> u64 {
+        self.head.as_ref().map_or(0, |head| head.segments)
+    }
+
     /// Completes the backup.
     pub(super) fn write(&self, location: &Location) -> Result<()> {
         location.put(&self.id, FILE, seal(self)?)

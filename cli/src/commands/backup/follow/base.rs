@@ -16,9 +16,7 @@ use crate::commands::backup::catalog::Catalog;
 use crate::commands::backup::create::{describe_cluster, parent_of};
 use crate::commands::backup::findings::Monitor;
 use crate::commands::backup::lines::{Continues, Line, Lines};
-use crate::commands::backup::location::Location;
 use crate::commands::backup::manifest::{self, Base, Head, Manifest, Series, ShardBase};
-use crate::commands::backup::segment;
 use crate::progress::Progress;
 use crate::roles::shard_reader::ShardReader;
 
@@ -78,7 +76,11 @@ pub(super) fn resume<'a>(settings: &Settings<'a>, monitor: &mut Monitor<'_>) -> 
         _ => keep::until_due(line.backups.iter().copied(), settings.every, System::new().wall().0),
     };
     let recipients = BTreeSet::from_iter(settings.recipients.iter().map(ToString::to_string));
-    let is_usable = recipients == last.recipients.iter().cloned().collect() && is_whole(settings.location, last)?;
+    // Entries behind a missing file could never be restored.
+    let is_usable = recipients == last.recipients.iter().cloned().collect()
+        && last
+            .first_missing(&settings.location.list(&last.id)?.files, last.segments())
+            .is_none();
     let begun = Begun {
         log,
         reader,
@@ -86,14 +88,6 @@ pub(super) fn resume<'a>(settings: &Settings<'a>, monitor: &mut Monitor<'_>) -> 
         due: Instant::now() + waits.unwrap_or_default(),
     };
     Ok((Continues::Line(line.name.clone()), is_usable.then_some(begun)))
-}
-
-/// Entries behind a missing file could never be restored.
-fn is_whole(location: &Location, backup: &Manifest) -> Result<bool> {
-    let files = location.list(&backup.id)?.files;
-    let segments = (1..=backup.head.as_ref().map_or(0, |head| head.segments)).map(segment::file);
-    let mut needed = backup.parts().map(|part| part.file.clone()).chain(segments);
-    Ok(needed.all(|file| files.binary_search(&file).is_ok()))
 }
 
 pub(super) fn take<'a>(settings: &Settings<'a>, monitor: &mut Monitor<'_>, known: &Continues) -> Result<Begun<'a>> {

@@ -6,6 +6,7 @@ use std::sync::mpsc::SyncSender;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
+use parking_lot::Mutex;
 use prost::Message as _;
 use waggle_client::output::print_error;
 use waggle_domain::cluster::meta::ShardId;
@@ -15,7 +16,7 @@ use super::Connect;
 use super::shard::Shard;
 use super::writer::{Taken, Writer};
 use crate::commands::backup::clock::Step;
-use crate::commands::backup::manifest::{self, Head, PART_BYTES};
+use crate::commands::backup::manifest::{self, Head, Manifest, PART_BYTES};
 use crate::commands::backup::position::Position;
 use crate::roles::shard_reader::ShardReader;
 
@@ -23,7 +24,7 @@ use crate::roles::shard_reader::ShardReader;
 const READ_EVERY: Duration = Duration::from_secs(1);
 const UPLOAD_EVERY: Duration = Duration::from_secs(10);
 const RETRY_AFTER: Duration = Duration::from_secs(2);
-/// While nothing is written, the head's time advances this often. The folder's presence is checked as often.
+/// While nothing is written, the head's time advances this often. The folder's files are counted as often.
 const HEARTBEAT_EVERY: Duration = Duration::from_secs(60);
 /// After so long without a shard's leader, its address, the certificate or the whole cluster may have been replaced.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
@@ -45,6 +46,14 @@ pub(super) enum Trouble {
     ClockWentBack,
     #[error("{0}")]
     Ended(String),
+}
+
+/// What the thread that follows a log shares with the one that takes the bases.
+pub(super) struct Shared {
+    pub(super) manifest: Manifest,
+    pub(super) is_replaced: AtomicBool,
+    /// Why the last attempt to store the log failed.
+    pub(super) failure: Mutex<Option<String>>,
 }
 
 /// Entries of one shard that were read and not yet stored.
@@ -291,21 +300,17 @@ impl<'a> Log<'a> {
         mut self,
         mut reader: ShardReader,
         reconnect: Connect<'_>,
-        is_replaced: &AtomicBool,
+        shared: &Shared,
         troubles: &SyncSender<Trouble>,
     ) {
         let (mut checked_at, mut has_failed, _following) = (Instant::now(), false, super::stop::hold());
         let ended = loop {
-            let is_last = is_replaced.load(Ordering::Relaxed) || super::stop::is_asked();
+            let is_last = shared.is_replaced.load(Ordering::Relaxed) || super::stop::is_asked();
             let has_more = self.catch_up(&reader);
-            let (location, id) = (self.writer.location, self.writer.id.clone());
             let is_check_due = checked_at.elapsed() >= HEARTBEAT_EVERY;
-            if is_check_due || is_last {
-                checked_at = Instant::now();
-                if matches!(location.get(&id, manifest::FILE, u64::MAX), Ok(None)) {
-                    let _ = manifest::delete(location, &id);
-                    break Trouble::Ended(format!("backup {id} was deleted"));
-                }
+            checked_at = if is_check_due { Instant::now() } else { checked_at };
+            if let Some(loss) = self.loss(&shared.manifest, is_check_due || is_last) {
+                break Trouble::Ended(loss);
             }
             let trouble = match self.trouble() {
                 Some(diverged @ Trouble::Diverged(_)) => break diverged,
@@ -322,6 +327,7 @@ impl<'a> Log<'a> {
                 (Ok(()), true) => print_error("archiving the log works again"),
                 _ => {}
             }
+            *shared.failure.lock() = stored.err().map(|error| format!("{error:#}"));
             if is_last {
                 return;
             }
@@ -348,6 +354,24 @@ impl<'a> Log<'a> {
         // A stop must not wait until this is heard.
         drop(_following);
         let _ = troubles.send(ended);
+    }
+
+    /// What has become of the backup, if further segments could not be restored. An outage of the location is no loss.
+    fn loss(&self, backup: &Manifest, is_check_due: bool) -> Option<String> {
+        let (location, id) = (self.writer.location, &backup.id);
+        if !is_check_due && !location.lacks_locally(id, manifest::FILE) {
+            return None;
+        }
+        let files = location.list(id).ok()?.files;
+        if files.iter().any(|file| file == manifest::FILE) {
+            let missing = backup.first_missing(&files, self.writer.head.segments)?;
+            return Some(format!("{id}/{missing} is missing"));
+        }
+        if !matches!(location.get(id, manifest::FILE, u64::MAX), Ok(None)) {
+            return None;
+        }
+        let _ = files.iter().try_for_each(|file| location.delete(id, file));
+        Some(format!("backup {id} is no longer in the location"))
     }
 
     /// The most serious one.
