@@ -83,16 +83,11 @@ fn each_engine() -> impl Iterator<Item = Engine> {
 
 #[test]
 fn all_kernels_give_equal_whole_sums() {
-    for (inputs, outputs) in [
-        (384, 1152),
-        (384, 384),
-        (1536, 384),
-        (384, 1536),
-        (400, 384),
-        (1552, 384),
-    ] {
+    // The widest tile has 64 outputs, so more of them only repeat it.
+    let narrow = [(384, 128), (400, 64), (1536, 64), (1552, 64)];
+    for (inputs, outputs) in narrow.into_iter().chain([(384, 1152), (1536, 384)]) {
         // All row counts that end in a tile of their own, and more than one full tile.
-        for rows in (1..=13).chain([40]).take(if outputs == 384 { 14 } else { 4 }) {
+        for rows in (1..=13).chain([40]).filter(|rows| outputs <= 128 || *rows == 2) {
             for case in cases(rows, inputs, outputs) {
                 let expected = expected(&case, inputs);
                 for engine in each_engine() {
