@@ -81,7 +81,7 @@ def in_source(pattern: str, *folders: str) -> Iterator[str]:
     """The matches in Rust files, without their tests and comments."""
     for name in lists.git("ls-files", "--cached", "--others", "--exclude-standard", *folders).splitlines():
         path = lists.ROOT / name
-        if "/src/" in name and path.suffix == ".rs" and path.stem != "tests" and path.exists():
+        if "/src/" in name and path.suffix == ".rs" and not path.stem.endswith("tests") and path.exists():
             code = path.read_text().split("#[cfg(test)]\nmod tests {")[0]
             yield from re.findall(pattern, re.sub(r"(?m)^\s*//.*", "", code))
 

@@ -43,7 +43,10 @@ fn only_one_module_spells_the_special_tags() -> Result<()> {
             .split(' ')
             .filter(|tag| !allowed.split(' ').any(|word| word == *tag));
         for literal in tags.map(|tag| format!("\"{tag}\"")).chain(["\"speaker:".to_owned()]) {
-            if code.contains(&literal) {
+            if code
+                .lines()
+                .any(|line| !line.trim_start().starts_with("//") && line.contains(&literal))
+            {
                 problems.push(format!("{path} has {literal}; use MemoryAttributes or {MODULE}"));
             }
         }
