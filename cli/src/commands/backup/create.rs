@@ -25,7 +25,7 @@ use crate::roles::seeds::Expected;
 use crate::roles::shard_reader::{Interrupted, ShardReader, Source};
 
 const BASE_EVERY: Duration = Duration::from_secs(6 * 3_600);
-/// The file in a server's data directory that names the location of its last start.
+/// The file in a server's data directory that has the device and the path of its directory of backups.
 const LAST_USED: &str = "identity/backup-location";
 /// Attempts when a node stops or a tenant moves during the backup.
 const ATTEMPTS_MAX: usize = 3;
@@ -97,25 +97,21 @@ pub(crate) fn in_background(data: &std::path::Path, to: &str, options: &[String]
         format!("--data={}", data.display()),
     ];
     let args = <Line as clap::Parser>::try_parse_from(fixed.iter().chain(options))?.args;
-    // A directory that this server has used is not created again, because it may be on a share that is not mounted.
     let (dir, absolute) = (DataDir::new(data), std::path::absolute(to)?);
-    let (last_used, absolute) = (
-        dir.root().join(LAST_USED),
-        absolute.into_os_string().into_encoded_bytes(),
-    );
-    let is_known = std::fs::read(&last_used).is_ok_and(|last| last == absolute);
-    let is_present = match Location::open_to_write(to, !is_known) {
-        Err(error) if error.is::<Unavailable>() && dir.started().exists() => false,
-        opened => opened.map(|_| true)?,
+    let (last_used, path) = (dir.root().join(LAST_USED), format!(" {}", absolute.display()));
+    let last = std::fs::read_to_string(&last_used).unwrap_or_default();
+    let last_device = last.strip_suffix(&path).and_then(|device| device.parse().ok());
+    let device = match Location::open_to_write(to, last_device) {
+        Err(error) if error.is::<Unavailable>() && dir.started().exists() => last_device,
+        opened => opened?.device(),
     };
     Ok(move || {
-        if is_present
-            && !is_known
-            && let Err(error) = identity::write(&last_used, &absolute, Access::Owner)
+        if let Some(device) = device.filter(|_| device != last_device)
+            && let Err(error) = identity::write(&last_used, format!("{device}{path}").as_bytes(), Access::Owner)
         {
             print_error(&format!("warning: {error}"));
         }
-        schedule(&args, args.every.unwrap_or(BASE_EVERY), !is_known)
+        schedule(&args, args.every.unwrap_or(BASE_EVERY), device)
     })
 }
 
@@ -134,10 +130,10 @@ pub(super) fn run(args: &Args) -> Result<()> {
     };
     source(args)?;
     drop(location);
-    schedule(args, every, true)
+    schedule(args, every, None)
 }
 
-fn schedule(args: &Args, every: Duration, may_create: bool) -> ! {
+fn schedule(args: &Args, every: Duration, last_device: Option<u64>) -> ! {
     let (begin, find) = (|| begin(args), || ShardReader::find(&source(args)?, &args.cluster));
     let mut monitor = Monitor::new(
         &args.to,
@@ -148,7 +144,7 @@ fn schedule(args: &Args, every: Duration, may_create: bool) -> ! {
     let mut retry = Retry::new(every);
     loop {
         let began = Instant::now();
-        let done = Location::open_to_write(&args.to, may_create).and_then(|location| {
+        let done = Location::open_to_write(&args.to, last_device).and_then(|location| {
             if !follows(args, &location)? {
                 return once(args, &location, &mut monitor);
             }

@@ -59,7 +59,7 @@ impl Location {
                 let files = LocalFileSystem::new_with_prefix(text);
                 let files = files.map_err(|cause| Unavailable::new(&format!("open {text}"), &cause))?;
                 let files: Box<dyn ObjectStore> = Box::new(files.with_automatic_cleanup(true).with_fsync(true));
-                (files, Path::default(), Some(Directory::new(text)?))
+                (files, Path::default(), Some(Directory::new(text.as_ref(), None)?))
             }
             Some(("s3", rest)) if !rest.is_empty() && !rest.starts_with('/') => {
                 let (bucket, prefix) = rest.split_once('/').unwrap_or((rest, ""));
@@ -84,13 +84,19 @@ impl Location {
         })
     }
 
-    /// Unless it may be created, a missing directory counts as an outage.
-    pub(super) fn open_to_write(text: &str, may_create: bool) -> Result<Self> {
-        if !may_create && !text.contains("://") {
-            let advice = format!("{text} was there at an earlier start, so mount it or create it again");
-            Directory::new(text).context(advice)?;
+    /// A directory that an earlier start found on `last_device` is not created again, because it may be a share that is not mounted.
+    pub(super) fn open_to_write(text: &str, last_device: Option<u64>) -> Result<Self> {
+        if last_device.is_some() {
+            let advice = || format!("{text} was there at an earlier start, so mount it or create it again");
+            let directory = Directory::new(text.as_ref(), last_device).with_context(advice)?;
+            directory.ensure_present()?;
         }
-        Self::open(text, may_create)
+        Self::open(text, last_device.is_none())
+    }
+
+    /// `None` for S3.
+    pub(super) fn device(&self) -> Option<u64> {
+        self.directory.as_ref().map(Directory::device)
     }
 
     /// Opens an existing location for a command that waits out an outage.

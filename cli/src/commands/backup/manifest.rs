@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use anyhow::{Context as _, Result, anyhow, ensure};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
@@ -214,8 +214,13 @@ impl Manifest {
         self.head.as_ref().map_or(0, |head| head.segments)
     }
 
-    /// Completes the backup.
+    /// Completes the backup, unless a file has vanished meanwhile. Older backups may expire after this.
     pub(super) fn write(&self, location: &Location) -> Result<()> {
+        // A credential may be allowed to write, and not to list.
+        let listed = location.list(&self.id).ok();
+        if let Some(file) = listed.and_then(|all| self.first_missing(&all.files, self.segments())) {
+            bail!("{}/{file} has vanished from the location", self.id);
+        }
         location.put(&self.id, FILE, seal(self)?)
     }
 

@@ -367,11 +367,9 @@ impl<'a> Log<'a> {
             let missing = backup.first_missing(&files, self.writer.head.segments)?;
             return Some(format!("{id}/{missing} is missing"));
         }
-        if !matches!(location.get(id, manifest::FILE, u64::MAX), Ok(None)) {
-            return None;
-        }
-        let _ = files.iter().try_for_each(|file| location.delete(id, file));
-        Some(format!("backup {id} is no longer in the location"))
+        // Its other files stay, because somebody may be copying the folder back.
+        let is_gone = matches!(location.get(id, manifest::FILE, u64::MAX), Ok(None));
+        is_gone.then(|| format!("backup {id} is no longer in the location"))
     }
 
     /// The most serious one.
