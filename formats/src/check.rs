@@ -4,6 +4,7 @@
 use waggle_domain::base::scope::Scope;
 use waggle_domain::base::statement::Statement;
 use waggle_domain::base::time::Millis;
+use waggle_domain::graph::attributes::extension;
 use waggle_domain::graph::link::Link;
 use waggle_domain::graph::memory::{Evidence, Memory, Version};
 use waggle_domain::graph::record::{MemoryRecord, Record, Redirect};
@@ -212,7 +213,7 @@ fn text(label: &str, content: &str, tags: &[String]) -> Result<(), Problem> {
     bytes("label", label, LABEL_BYTES_MAX)?;
     bytes("content", content, CONTENT_BYTES_MAX)?;
     count("tags", tags.len(), TAGS_MAX)?;
-    tags.iter().try_for_each(|tag| short("tags", tag))
+    tags.iter().try_for_each(|tag| short("tags", extension::text(tag)))
 }
 
 fn validity(from: Millis, to: Option<Millis>) -> Result<(), Problem> {

@@ -4,7 +4,6 @@
 use std::collections::BTreeSet;
 
 use super::delete::remove_versions;
-use super::duplicates::united;
 use super::links::leads_to;
 use super::transaction::Transaction;
 use crate::base::id::{Item, MemoryId, TurnId};
@@ -177,7 +176,7 @@ fn take_in(tx: &Transaction<'_>, canonical: &mut Memory, memory: &Memory) -> u32
             added += 1;
         }
     }
-    canonical.tags = united(&canonical.tags, &memory.tags);
+    canonical.tags = super::duplicates::merged(&canonical.tags, &memory.tags);
     canonical.confidence = canonical.confidence.min(memory.confidence);
     canonical.valid_from = canonical.valid_from.min(memory.valid_from);
     canonical.valid_from_stated |= memory.valid_from_stated;

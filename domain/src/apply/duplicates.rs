@@ -6,6 +6,7 @@ use crate::base::format::FormatVersion;
 use crate::base::id::MemoryId;
 use crate::base::kind::Kind;
 use crate::base::time::Millis;
+use crate::graph::attributes::{extension, tags::widen};
 use crate::graph::memory::{Alias, ChangeReason, Evidence, Memory, Version};
 use crate::state::command::{DedupReason, NewMemory, validity_agrees};
 use crate::state::outcome::StoredMemory;
@@ -13,6 +14,8 @@ use crate::state::tables::{Form, Row, TenantKey};
 
 /// Most tags that a memory collects by merges, bookkeeping tags included.
 const TAGS_MAX: usize = 64;
+/// Most entries of the extension that it collects beside them.
+const ENTRIES_MAX: usize = 128;
 
 /// A stored memory that the new one repeats.
 pub(super) struct Duplicate {
@@ -90,7 +93,7 @@ pub(super) fn merge(tx: &mut Transaction<'_>, found: Duplicate, new: &NewMemory,
             exact: Some(new.statement.reading()),
         });
     }
-    memory.tags = united(&memory.tags, &new.tags);
+    memory.tags = merged(&memory.tags, &new.tags);
     if memory.kind == Kind::Note && matches!(new.kind, Kind::Decision | Kind::Fact | Kind::Preference) {
         memory.kind = new.kind;
     }
@@ -180,10 +183,20 @@ fn unite_validity(memory: &mut Memory, new: &NewMemory) {
 
 /// Sorted union, bounded.
 pub(super) fn united(there: &[String], new: &[String]) -> Vec<String> {
-    let mut tags: Vec<String> = there.to_vec();
-    tags.extend(new.iter().filter(|tag| !there.contains(tag)).cloned());
+    let all = there.iter().chain(new.iter().filter(|tag| !there.contains(tag)));
+    let (mut entries, mut tags): (Vec<String>, Vec<String>) =
+        all.cloned().partition(|tag| extension::parse(tag).is_some());
     tags.truncate(TAGS_MAX);
+    entries.truncate(ENTRIES_MAX);
+    tags.append(&mut entries);
     tags.sort();
     tags.dedup();
+    tags
+}
+
+/// The tags of two memories that become one.
+pub(super) fn merged(there: &[String], new: &[String]) -> Vec<String> {
+    let mut tags = united(there, new);
+    widen(&mut tags, there, new);
     tags
 }

@@ -33,7 +33,12 @@ pub(super) fn apply_update(tx: &mut Transaction<'_>, command: &UpdateMemory) -> 
             .filter(|tag| survives_update(tag, tx.format))
             .cloned()
             .collect();
-        new.tags = super::duplicates::united(&kept, tags);
+        // From format 6 the leader bounds the list, and nothing of it is cut.
+        new.tags = if tx.format >= FormatVersion::SIXTH {
+            crate::state::import::sorted(&[kept.as_slice(), tags].concat())
+        } else {
+            super::duplicates::united(&kept, tags)
+        };
     }
     if let Some(from) = command.valid_from {
         new.valid_from = from;

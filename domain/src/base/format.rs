@@ -20,6 +20,8 @@ impl FormatVersion {
     pub const FOURTH: Self = Self(4);
     /// A memory lives while somebody supports it, an erasure leaves a record of its selector, and apply compares no words.
     pub const FIFTH: Self = Self(5);
+    /// A memory's attributes are apart from its caller's tags.
+    pub const SIXTH: Self = Self(6);
 }
 
 impl fmt::Display for FormatVersion {
@@ -42,7 +44,7 @@ impl FormatRange {
     /// earliest, so that neighbouring releases work together.
     pub const SUPPORTED: Self = Self {
         lowest: FormatVersion::FIRST,
-        highest: FormatVersion::FIFTH,
+        highest: FormatVersion::SIXTH,
     };
     /// Of a node from before ranges were told.
     pub const FIRST: Self = Self {

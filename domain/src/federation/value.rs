@@ -3,6 +3,7 @@
 use crate::base::id::{MemoryId, Principal};
 use crate::base::kind::{Confidence, Kind, Origin};
 use crate::base::time::{Millis, Stamp};
+use crate::graph::attributes::extension;
 use crate::graph::link::Link;
 use crate::graph::memory::{Alias, Evidence, Memory};
 use crate::graph::transcript::Turn;
@@ -126,6 +127,23 @@ impl Value {
             }
         }
         self
+    }
+
+    /// As a site before format 6 stores it.
+    pub fn drop_extension(&mut self) {
+        match self {
+            Self::Memory(memory) => memory.tags = extension::visible(&memory.tags),
+            Self::Attributes(attributes) => attributes.tags = extension::visible(&attributes.tags),
+            _ => {}
+        }
+    }
+
+    pub(crate) fn has_extension(&self) -> bool {
+        match self {
+            Self::Memory(memory) => extension::is_in(&memory.tags),
+            Self::Attributes(attributes) => extension::is_in(&attributes.tags),
+            _ => false,
+        }
     }
 
     pub(crate) fn retain_aliases(&mut self, keep: impl Fn(&Alias) -> bool) {

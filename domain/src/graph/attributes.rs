@@ -1,8 +1,18 @@
-//! What the product knows about a memory besides its text: where it came from, what sort it is, and its place on the page.
+//! What the product knows about a memory besides its text: where it came from, what sort it is, its place on the page, its
+//! audience, and the part of a repository that it concerns.
 
+pub mod extension;
 pub mod tags;
 
 use crate::base::kind::Kind;
+use crate::base::owner::{is_end_user, person_of};
+
+const FOLDER: &str = "folder";
+const BRANCH: &str = "branch";
+const AUDIENCE: &str = "audience";
+const TEAM: &str = "team";
+/// The keys that narrow a memory. A merge keeps one only if both memories have it.
+const NARROWING: [&str; 3] = [FOLDER, BRANCH, AUDIENCE];
 
 /// One part of how a memory came to be. A merge keeps those of both memories.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,6 +34,8 @@ pub enum Provenance {
     ToolOutput,
     /// Its wording is not that of the turn that it cites.
     ModelWorded,
+    /// It is from a file of instructions for agents. Needs format 6.
+    Imported,
 }
 
 /// What a memory is for, beyond its [`Kind`]. A merge keeps those of both memories.
@@ -51,6 +63,20 @@ pub enum Placement {
     Demoted,
 }
 
+/// Who can read a memory, within their permissions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Audience {
+    /// Its author alone.
+    Author,
+    /// Whoever reads its project.
+    Repository,
+    /// The people and agents of every repository, and no end user.
+    Team,
+    /// The end user of its project, or without a project, all end users and the team.
+    EndUsers,
+}
+
 /// The attributes of one memory. Its fields are private, so that it can grow. [`Self::from_tags`] derives it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MemoryAttributes {
@@ -58,9 +84,80 @@ pub struct MemoryAttributes {
     provenance: u32,
     categories: u32,
     placement: Placement,
+    /// Keys and values, also those that this release does not know.
+    extension: Vec<(String, String)>,
 }
 
 impl MemoryAttributes {
+    /// Most folders that a caller gives one memory.
+    pub const FOLDERS_MAX: usize = 16;
+    /// Longest folder or branch.
+    pub const PLACE_BYTES_MAX: usize = 512;
+
+    /// The same with this part of its origin.
+    #[must_use]
+    pub const fn with(mut self, provenance: Provenance) -> Self {
+        self.provenance |= 1 << provenance as u32;
+        self
+    }
+
+    /// The same in this category.
+    #[must_use]
+    pub const fn in_category(mut self, category: Category) -> Self {
+        self.categories |= 1 << category as u32;
+        self
+    }
+
+    /// The same for this folder too. It is a path from the repository's root, and may have wildcards.
+    #[must_use]
+    pub fn in_folder(self, folder: &str) -> Self {
+        self.extended(FOLDER, folder)
+    }
+
+    /// The same for work on this branch.
+    #[must_use]
+    pub fn on_branch(self, branch: &str) -> Self {
+        self.extended(BRANCH, branch)
+    }
+
+    /// The same with the audience [`Audience::Team`], if its memory has no project.
+    #[must_use]
+    pub fn for_team(self) -> Self {
+        self.extended(AUDIENCE, TEAM)
+    }
+
+    fn extended(mut self, key: &str, value: &str) -> Self {
+        if !value.is_empty() {
+            self.extension.push((key.to_owned(), value.to_owned()));
+        }
+        self
+    }
+
+    fn values(&self, key: &'static str) -> impl Iterator<Item = &str> {
+        let own = self.extension.iter().filter(move |(one, _)| one == key);
+        own.map(|(_, value)| value.as_str())
+    }
+
+    /// The folders that it concerns. Without any, it concerns the whole repository.
+    pub fn folders(&self) -> impl Iterator<Item = &str> {
+        self.values(FOLDER)
+    }
+
+    /// The branch on which it was written, unless it was repeated on another.
+    pub fn branch(&self) -> Option<&str> {
+        self.values(BRANCH).next().filter(|_| self.values(BRANCH).count() == 1)
+    }
+
+    /// Who can read a memory of this project. An audience that this release does not know keeps end users out too.
+    pub fn audience(&self, project_key: &str) -> Audience {
+        match project_key {
+            "" if self.values(AUDIENCE).next().is_some() => Audience::Team,
+            key if key.is_empty() || is_end_user(key) => Audience::EndUsers,
+            key if person_of(key).is_some() => Audience::Author,
+            _ => Audience::Repository,
+        }
+    }
+
     /// Whether this is part of how it came to be. An edit does not change that.
     pub const fn has(&self, provenance: Provenance) -> bool {
         self.provenance & (1 << provenance as u32) != 0

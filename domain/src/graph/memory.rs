@@ -22,7 +22,8 @@ pub struct Memory {
     pub content: String,
     /// What sort of memory.
     pub kind: Kind,
-    /// Caller's and bookkeeping tags, sorted, without doubles.
+    /// The caller's tags and the stored form of [`Self::attributes`], sorted, without doubles. Show them through
+    /// [`visible`](crate::graph::attributes::extension::visible).
     pub tags: Vec<String>,
     /// Other wordings that were merged in, oldest first; at most [`Memory::ALIASES_MAX`].
     pub aliases: Vec<Alias>,

@@ -4,6 +4,7 @@ use crate::base::id::{MemoryId, Principal};
 use crate::base::scope::Scope;
 use crate::base::time::Millis;
 use crate::governance::approval::Approvals;
+use crate::graph::attributes::extension;
 use crate::graph::transcript::storage::TurnChange;
 use crate::state::command::{Command, Entry, Remember};
 use crate::state::curation::NoteChange;
@@ -64,6 +65,11 @@ pub fn contents(command: &Command) -> Vec<(&'static str, String)> {
     let mut all: Vec<(&'static str, String)> = Vec::new();
     let time = |at: Option<Millis>| at.map(|at| at.to_string()).unwrap_or_default();
     let weight = |thousandths: u32| format!("{}.{:03}", thousandths / 1_000, thousandths % 1_000);
+    let tag = |stored: &String| match extension::parse(stored) {
+        Some(("tag", value)) => ("tag", value.to_owned()),
+        Some((key, value)) => ("attribute", format!("{key}: {value}")),
+        None => ("tag", stored.clone()),
+    };
     let remember = |all: &mut Vec<(&'static str, String)>, c: &Remember| {
         all.extend(c.turns.iter().map(|turn| (turn.role.word(), turn.text.clone())));
         for memory in &c.memories {
@@ -71,7 +77,7 @@ pub fn contents(command: &Command) -> Vec<(&'static str, String)> {
             let others = [("label", &memory.label), ("evidence", &memory.evidence.text)];
             let others = others.into_iter().filter(|(_, text)| **text != memory.content);
             all.extend(others.map(|(name, text)| (name, text.clone())));
-            all.extend(memory.tags.iter().map(|tag| ("tag", tag.clone())));
+            all.extend(memory.tags.iter().map(tag));
             all.extend([
                 ("source_prompt", memory.source_prompt.clone()),
                 ("metadata", memory.metadata.clone()),
@@ -131,7 +137,7 @@ pub fn contents(command: &Command) -> Vec<(&'static str, String)> {
                 ),
                 ("note", c.note.clone()),
             ]);
-            all.extend(c.tags.iter().flatten().map(|tag| ("tag", tag.clone())));
+            all.extend(c.tags.iter().flatten().map(tag));
             if c.tags.as_ref().is_some_and(Vec::is_empty) {
                 all.push(("tag", cleared(String::new())));
             }

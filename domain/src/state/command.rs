@@ -223,7 +223,7 @@ impl Command {
     }
 
     /// The new turns and memories of a write that can be held.
-    fn as_remember(&self) -> Option<&Remember> {
+    pub(crate) fn as_remember(&self) -> Option<&Remember> {
         match self {
             Self::Remember(remember) => Some(remember),
             Self::RememberLinked(linked) => Some(&linked.remember),

@@ -3,6 +3,8 @@
 use crate::base::format::FormatVersion;
 use crate::federation::Action;
 use crate::governance::erasure;
+use crate::graph::attributes::extension;
+use crate::graph::record::Record;
 use crate::graph::removal::RemovalKey;
 use crate::graph::transcript::storage::TurnChange;
 use crate::state::command::{Command, UpdateMemory};
@@ -18,6 +20,7 @@ impl Command {
     /// A command that gains a field must return the new format whenever that field is set: an older replica would drop it.
     pub fn min_format(&self) -> FormatVersion {
         match self {
+            _ if has_extension(self) => FormatVersion::SIXTH,
             _ if is_of_format_5(self) => FormatVersion::FIFTH,
             Self::CreateKey(key) if key.permissions.is_some() => FormatVersion::SECOND,
             Self::UpdateMemory(update) if update.valid_to == Some(UpdateMemory::NO_END) => FormatVersion::THIRD,
@@ -81,6 +84,41 @@ impl Command {
             Self::RequeueVectors(_) => FormatVersion::SECOND,
             Self::SplitAlias(_) => FormatVersion::SECOND,
         }
+    }
+}
+
+/// Whether a command brings in attributes of format 6. Rows that move between shards have them only once that is active.
+fn has_extension(command: &Command) -> bool {
+    let of_record = |record: &Record| match record {
+        Record::Memory(record) => {
+            extension::is_in(&record.memory.tags) || record.versions.iter().any(|one| extension::is_in(&one.tags))
+        }
+        _ => false,
+    };
+    let of_difference = |difference: &Difference| match difference {
+        Difference::Put(record, _) => of_record(record),
+        Difference::Version(_, version) => extension::is_in(&version.tags),
+        Difference::Remove(..) | Difference::Hide(_) => false,
+    };
+    match command {
+        Command::Reviewed(_, command) => has_extension(command),
+        Command::UpdateMemory(update) => update.tags.as_deref().is_some_and(extension::is_in),
+        Command::ImportRecords(import) => import.records.iter().any(of_record),
+        Command::Recovery(recovery) => match &recovery.step {
+            RecoveryStep::Stage(_, items) | RecoveryStep::Mask { items, .. } => items.iter().any(of_difference),
+            _ => false,
+        },
+        Command::Federate(federate) => match &federate.action {
+            Action::Merge(batch) => {
+                let mut heads = batch.records.iter().flat_map(|shipped| &shipped.record.heads);
+                heads.any(|head| head.value.has_extension())
+            }
+            _ => false,
+        },
+        Command::RememberMessages(one) => one.remember.memories.iter().any(|new| extension::is_in(&new.tags)),
+        other => other
+            .as_remember()
+            .is_some_and(|one| one.memories.iter().any(|new| extension::is_in(&new.tags))),
     }
 }
 

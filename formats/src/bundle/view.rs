@@ -6,6 +6,7 @@ use waggle_domain::base::id::{LinkId, MemoryId};
 use waggle_domain::base::kind::{Confidence, Kind, Role};
 use waggle_domain::base::scope::name_key;
 use waggle_domain::base::time::Millis;
+use waggle_domain::graph::attributes::extension;
 use waggle_domain::graph::link::Link;
 use waggle_domain::graph::memory::{Memory, State};
 
@@ -140,7 +141,10 @@ impl<'a> Node<'a> {
             label,
             content,
             aliases: memory.aliases.iter().map(|alias| redactor.text(&alias.text)).collect(),
-            tags: memory.tags.iter().map(|tag| redactor.text(tag)).collect(),
+            tags: extension::visible(&memory.tags)
+                .iter()
+                .map(|tag| redactor.text(tag))
+                .collect(),
             support,
         }
     }

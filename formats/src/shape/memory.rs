@@ -1,11 +1,14 @@
 //! Memories with all that belongs to them, redirects and tombstones.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use waggle_domain::base::id::{EvidenceId, MemoryId, Principal, TurnId};
 use waggle_domain::base::kind::{Confidence, Kind, Role};
 use waggle_domain::base::scope::Scope;
 use waggle_domain::base::statement::Fingerprint;
 use waggle_domain::base::time::Millis;
+use waggle_domain::graph::attributes::extension;
 use waggle_domain::graph::memory::{
     Alias, ChangeReason, Erased, Evidence, Memory, Tombstone, TurnSpan, Usage, Version,
 };
@@ -13,6 +16,25 @@ use waggle_domain::graph::record::{MemoryRecord, Redirect};
 
 use super::statement::StatementShape;
 use crate::json::{self, Text};
+
+/// The values of each attribute that the tags cannot express.
+type Extension = BTreeMap<String, Vec<String>>;
+
+fn split_tags(stored: &[String]) -> (Vec<String>, Extension) {
+    let ((tags, pairs), mut attributes) = (extension::split(stored), Extension::new());
+    for (key, value) in pairs {
+        attributes.entry(key).or_default().push(value);
+    }
+    (tags, attributes)
+}
+
+/// One pair more than the limit is enough for the record's check to refuse it.
+fn join_tags(tags: Vec<String>, attributes: Extension) -> Vec<String> {
+    let pairs = attributes
+        .into_iter()
+        .flat_map(|(key, values)| values.into_iter().map(move |value| (key.clone(), value)));
+    extension::join(tags, pairs.take(crate::limits::TAGS_MAX + 1))
+}
 
 /// Counts of links are not in it: whoever stores the links counts them, and an export of one project leaves some out.
 #[derive(Serialize, Deserialize)]
@@ -23,6 +45,8 @@ pub(crate) struct MemoryShape {
     access_count: u32,
     agent_id: String,
     aliases: Vec<AliasShape>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    attributes: Extension,
     author: String,
     confidence: Text<Confidence>,
     content: String,
@@ -90,6 +114,8 @@ struct SpanShape {
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct VersionShape {
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    attributes: Extension,
     content: String,
     label: String,
     node_type: Text<Kind>,
@@ -132,7 +158,9 @@ fn is_zero(number: &u32) -> bool {
 impl From<&MemoryRecord> for MemoryShape {
     fn from(record: &MemoryRecord) -> Self {
         let memory = &record.memory;
+        let (tags, attributes) = split_tags(&memory.tags);
         Self {
+            attributes,
             access_count: record.usage.days,
             agent_id: memory.scope.agent_id.clone(),
             aliases: memory.aliases.iter().map(AliasShape::from).collect(),
@@ -155,7 +183,7 @@ impl From<&MemoryRecord> for MemoryShape {
             source_prompt: memory.source_prompt.clone(),
             statement: StatementShape::from(&memory.statement),
             superseded_by: memory.superseded_by.map(Text),
-            tags: memory.tags.clone(),
+            tags,
             text_version: memory.text_version,
             updated_at: Text(memory.updated_at),
             valid_from: Text(memory.valid_from),
@@ -180,7 +208,7 @@ impl From<MemoryShape> for MemoryRecord {
             label: shape.label,
             content: shape.content,
             kind: shape.node_type.0,
-            tags: shape.tags,
+            tags: join_tags(shape.tags, shape.attributes),
             aliases: shape.aliases.into_iter().map(Alias::from).collect(),
             source_prompt: shape.source_prompt,
             metadata: shape.metadata,
@@ -283,7 +311,9 @@ impl EvidenceShape {
 
 impl From<&Version> for VersionShape {
     fn from(version: &Version) -> Self {
+        let (tags, attributes) = split_tags(&version.tags);
         Self {
+            attributes,
             content: version.content.clone(),
             label: version.label.clone(),
             node_type: Text(version.kind),
@@ -293,7 +323,7 @@ impl From<&Version> for VersionShape {
             replaced_at: Text(version.replaced_at),
             replaced_by: version.replaced_by.0.clone(),
             superseded_by: version.superseded_by.map(Text),
-            tags: version.tags.clone(),
+            tags,
             valid_from: Text(version.valid_from),
             valid_to: version.valid_to.map(Text),
             version: version.version,
@@ -312,7 +342,7 @@ impl From<VersionShape> for Version {
             label: shape.label,
             content: shape.content,
             kind: shape.node_type.0,
-            tags: shape.tags,
+            tags: join_tags(shape.tags, shape.attributes),
             valid_from: shape.valid_from.0,
             valid_to: shape.valid_to.map(|at| at.0),
             superseded_by: shape.superseded_by.map(|id| id.0),

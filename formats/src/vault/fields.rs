@@ -3,6 +3,7 @@
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::kind::Kind;
 use waggle_domain::base::time::Millis;
+use waggle_domain::graph::attributes::extension;
 use waggle_domain::graph::attributes::tags::survives_update;
 use waggle_domain::graph::memory::{Memory, Version};
 use waggle_domain::graph::record::MemoryRecord;
@@ -74,7 +75,10 @@ pub(super) fn shown_label(label: &str) -> String {
 }
 
 pub(super) fn shown_tags(tags: &[String], redactor: &Redactor) -> Vec<String> {
-    let mut shown: Vec<String> = tags.iter().map(|tag| redactor.again(tag).trim().to_owned()).collect();
+    let mut shown: Vec<String> = extension::visible(tags)
+        .iter()
+        .map(|tag| redactor.again(tag).trim().to_owned())
+        .collect();
     shown.retain(|tag| !tag.is_empty());
     shown.sort();
     shown.dedup();

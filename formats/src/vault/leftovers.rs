@@ -27,8 +27,9 @@ const SCALAR_KEYS: [&str; 9] = [
     "source_prompt",
 ];
 /// Front matter that has a meaning only in an exported note.
-const EXPORT_KEYS: [&str; 9] = [
+const EXPORT_KEYS: [&str; 10] = [
     "namespace",
+    "attributes",
     "aliases",
     "confidence",
     "version",

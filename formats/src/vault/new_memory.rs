@@ -4,6 +4,7 @@ use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::kind::{Kind, Role};
 use waggle_domain::base::scope::Scope;
 use waggle_domain::base::time::Millis;
+use waggle_domain::graph::attributes::extension;
 
 use super::body::Layout;
 use super::changes::{check_content, check_label, check_tags};
@@ -49,6 +50,19 @@ pub(super) fn store_of(note: &Note, id: Option<MemoryId>) -> Result<StoreMemory,
         _ => Vec::new(),
     };
     check_tags(&tags).map_err(bad("tags", ""))?;
+    let attributes = note.records("attributes").iter().filter_map(Yaml::text);
+    let attributes: Vec<(String, String)> = attributes
+        .filter_map(|line| line.split_once('='))
+        .filter(|_| note.layout != Layout::Freeform)
+        .map(|(key, value)| (key.to_owned(), value.to_owned()))
+        .collect();
+    if attributes.len() > crate::limits::TAGS_MAX {
+        return Err(bad("attributes", "")(format!(
+            "at most {} are allowed",
+            crate::limits::TAGS_MAX
+        )));
+    }
+    let tags = extension::join(tags, attributes);
     let word = note.text("node_type").map(str::trim).filter(|word| !word.is_empty());
     let kind = match word {
         None => Kind::Note,

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use waggle_domain::base::id::{MemoryId, TenantId};
 use waggle_domain::base::kind::Confidence;
+use waggle_domain::graph::attributes::extension;
 use waggle_domain::graph::link::{Link, Resolution};
 use waggle_domain::graph::memory::Evidence;
 use waggle_domain::graph::record::MemoryRecord;
@@ -103,10 +104,18 @@ impl File {
         front.text("agent_id", &memory.scope.agent_id);
         front.text("session_id", &memory.scope.session_id);
         front.text("node_type", memory.kind.word());
-        memory.tags.iter().for_each(|tag| {
+        let (tags, attributes) = extension::split(&memory.tags);
+        for tag in &tags {
             redactor.text(tag);
-        });
+        }
         front.texts("tags", shown_tags(&memory.tags, redactor).iter().map(String::as_str));
+        if !attributes.is_empty() {
+            let lines: Vec<String> = attributes
+                .iter()
+                .map(|(key, value)| format!("{key}={}", redactor.text(value)))
+                .collect();
+            front.texts("attributes", lines.iter().map(String::as_str));
+        }
         front.texts("aliases", aliases.iter().map(String::as_str));
         front.text("confidence", memory.confidence.word());
         front.raw("version", &memory.version.to_string());

@@ -7,7 +7,7 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 use serde_json::{Value, json};
 use waggle_domain::base::kind::Kind;
-use waggle_domain::graph::attributes::Category;
+use waggle_domain::graph::attributes::{Category, MemoryAttributes};
 use waggle_proto::wire;
 
 use super::types::schema;
@@ -18,9 +18,9 @@ const TRAP: &str = "trap";
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum NodeType {
     Stored(Kind),
-    /// A concept with the tag `constraint`. As a filter, also a requirement or a preference.
+    /// A concept in that category. As a filter, also a requirement or a preference.
     Rule,
-    /// A fact with the tag `trap`.
+    /// A fact in that category.
     Trap,
 }
 
@@ -50,16 +50,13 @@ impl NodeType {
         kind.number().into()
     }
 
-    /// The tags with which it is stored.
-    pub(crate) fn tags(self, mut given: Vec<String>) -> Vec<String> {
-        let own = match self {
-            Self::Stored(_) => return given,
-            Self::Rule => Category::Rule.tag(),
-            Self::Trap => Category::Trap.tag(),
-        };
-        given.retain(|tag| tag != own);
-        given.push(own.to_owned());
-        given
+    /// The attributes with which it is stored.
+    pub(crate) fn attributes(self) -> MemoryAttributes {
+        match self {
+            Self::Stored(_) => MemoryAttributes::default(),
+            Self::Rule => MemoryAttributes::default().in_category(Category::Rule),
+            Self::Trap => MemoryAttributes::default().in_category(Category::Trap),
+        }
     }
 
     /// The stored kinds among which a node looks for these. [`Self::admits`] has the last word.
@@ -69,12 +66,10 @@ impl NodeType {
     }
 
     /// A filter's tags. Traps are few among the facts, so the node picks them where it can.
-    pub(crate) fn with_tag(types: &[Self], tags: Vec<String>) -> Vec<String> {
-        if types == [Self::Trap] {
-            Self::Trap.tags(tags)
-        } else {
-            tags
-        }
+    pub(crate) fn with_tag(types: &[Self], mut tags: Vec<String>) -> Vec<String> {
+        let trap = Category::Trap.tag().to_owned();
+        tags.extend((types == [Self::Trap] && !tags.contains(&trap)).then_some(trap));
+        tags
     }
 
     pub(crate) fn admits(types: &[Self], memory: &wire::Memory) -> bool {

@@ -37,7 +37,9 @@ impl Lines<'_> {
                     .map(|name| format!("about {}", as_mark(&name))),
             );
         }
-        marks.extend((was_said && attributes.has(Provenance::ToolOutput)).then(|| "from tool output".to_owned()));
+        // A pin or a tag does not vouch for the words. A person's own wording does.
+        let is_from_output = attributes.has(Provenance::ToolOutput) && (was_said || wording.written_as == TAG);
+        marks.extend(is_from_output.then(|| "from tool output".to_owned()));
         let is_models = wording.written_as == TAG && attributes.has(Provenance::ModelWorded);
         marks.extend(is_models.then(|| "model's wording".to_owned()));
         let is_updated = memory.conflicts.iter().any(|conflict| conflict.updated_by_other);

@@ -2,8 +2,7 @@
 
 use serde_json::{Map, Value};
 use waggle_domain::base::kind::{Confidence, Kind};
-use waggle_domain::graph::attributes::MemoryAttributes;
-use waggle_domain::graph::attributes::tags::is_of_extraction;
+use waggle_domain::graph::attributes::{MemoryAttributes, extension, tags};
 use waggle_proto::wire;
 
 use super::{ConflictMark, PersonName, Wording, confidence, from_thousandths, id, node_type, output, role, time};
@@ -146,7 +145,7 @@ impl From<&wire::Memory> for BriefNode {
             content,
             content_truncated,
             node_type: node_type(memory.kind),
-            tags: user_tags(&memory.tags).collect(),
+            tags: tags::listed(&stored_tags(memory)),
             project: memory.scope.clone().unwrap_or_default().project,
             confidence: (!is_explicit).then(|| confidence(memory.confidence)),
             state: Some(memory.state.clone()).filter(|state| state != "current" && !state.is_empty()),
@@ -313,12 +312,20 @@ fn updated_by(memory: &wire::Memory) -> String {
     mark.map(|mark| id(&mark.with)).unwrap_or_default()
 }
 
-pub(crate) fn user_tags(tags: &[String]) -> impl Iterator<Item = String> {
-    tags.iter().filter(|tag| !is_of_extraction(tag)).cloned()
+fn stored_tags(memory: &wire::Memory) -> Vec<String> {
+    let pairs = memory.attributes.iter().map(|one| (one.key.clone(), one.value.clone()));
+    extension::join(memory.tags.clone(), pairs)
 }
 
 pub(crate) fn attributes(memory: &wire::Memory) -> MemoryAttributes {
-    MemoryAttributes::from_tags(&memory.tags)
+    MemoryAttributes::from_tags(&stored_tags(memory))
+}
+
+/// The fields `tags` and `attributes` of a write.
+pub(crate) fn tags_with(mut own: Vec<String>, attributes: &MemoryAttributes) -> (Vec<String>, Option<wire::TagList>) {
+    let tags = attributes.to_tags();
+    own.extend(extension::visible(&tags));
+    (own, Some(wire::TagList { tags }))
 }
 
 /// Non-zero counts by node type, from counts indexed by the type's number.

@@ -11,6 +11,8 @@ use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::time::Instant;
 use uuid::Uuid;
+use waggle_domain::base::scope::name_key;
+use waggle_domain::governance::repositories::ALL;
 use waggle_formats::handoff::utc_offset_minutes;
 
 use super::context::{Context, Request, select_tenant};
@@ -92,6 +94,8 @@ async fn run(
         .try_fold(None, |selected, named| select_tenant(caller, selected, named))?;
 
     normalize(&entry.fields, &mut arguments);
+    let project = arguments.get("project").and_then(Value::as_str);
+    let is_for_team = project.is_some_and(|project| name_key(project) == ALL);
     let (caller, warning) = Box::pin(scoped(app, caller, entry, bounded, &mut arguments)).await?;
     let is_agents_write = surface == Surface::Agent && entry.project_use == ProjectUse::Stores;
     let private = is_agents_write.then(|| agent::remove_private(&mut arguments)).flatten();
@@ -120,6 +124,7 @@ async fn run(
         now,
         walk: None,
         surface,
+        is_for_team,
         utc_offset_minutes: arguments
             .get("observed_at")
             .and_then(Value::as_str)

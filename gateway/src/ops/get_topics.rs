@@ -77,7 +77,7 @@ fn item(topic: wire::Topic) -> Item {
         cluster_id: cluster_id.clone(),
         label,
         node_count: topic.memory_count,
-        top_tags: user_tags(&topic.tags).take(TOP_TAGS_MAX).collect(),
+        top_tags: topic.tags.iter().take(TOP_TAGS_MAX).cloned().collect(),
         nodes_cut: topic.memories.len() < topic.memory_count as usize,
         nodes: topic.memories.into_iter().map(node).collect(),
     };

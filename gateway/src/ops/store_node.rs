@@ -66,7 +66,13 @@ impl Operation for StoreNode {
             // A node of the previous release would drop the field.
             cx.require_format_2().await?;
         }
+        let mut attributes = self.node_type.attributes();
+        if cx.is_for_team {
+            attributes = attributes.for_team();
+        }
+        let (tags, attributes) = tags_with(self.tags.into_strings(), &attributes);
         let request = wire::StoreMemoryRequest {
+            attributes,
             transcript: self.transcript.map(|text| text.0),
             supersedes: supersedes.into_iter().map(Id::to_vec).collect(),
             stable_id: Vec::new(),
@@ -77,7 +83,7 @@ impl Operation for StoreNode {
             label,
             content,
             kind: self.node_type.kind(),
-            tags: self.node_type.tags(self.tags.into_strings()),
+            tags,
             source_prompt: self.source_prompt.0,
             valid_from,
             valid_to,

@@ -1,5 +1,6 @@
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::state::command::UpdateMemory;
+use waggle_domain::state::import::check;
 
 use super::prelude::*;
 use super::store_node::{Validity, not_blank};
@@ -11,8 +12,8 @@ pub(super) struct UpdateNode {
     content: Option<Text<CONTENT_BYTES_MAX>>,
     /// New name
     label: Option<Label>,
-    /// Replaces all tags
-    tags: Option<Tags>,
+    /// Replaces your tags
+    tags: Option<List<Text<{ check::TAG_BYTES_MAX }>, { check::TAGS_MAX }>>,
     #[serde(flatten)]
     validity: Validity,
     /// Refuse if it changed since

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use waggle_domain::base::id::{MemoryId, Principal, TenantId};
 use waggle_domain::base::kind::Kind;
+use waggle_domain::graph::attributes::{MemoryAttributes, extension, tags};
 use waggle_domain::graph::link::Resolution;
 use waggle_formats::vault::{
     ArchiveLimits, Change, Importer, MemoryRef, NoteOptions, Plan, StoreLink, StoreMemory, UpdateMemory,
@@ -126,6 +127,13 @@ fn count(done: &mut VaultImported, change: &Change) {
     }
 }
 
+/// The fields `tags` and `attributes` of a write, for a list in its stored form.
+fn apart(stored: &[String]) -> (Vec<String>, Option<TagList>) {
+    let owned = |list: Vec<&str>| list.into_iter().map(str::to_owned).collect::<Vec<_>>();
+    let (own, attributes) = tags::partition(stored);
+    crate::model::tags_with(owned(own), &MemoryAttributes::from_tags(&owned(attributes)))
+}
+
 /// A plan that is being done.
 struct Steps<'a> {
     app: &'a App,
@@ -203,12 +211,14 @@ impl Steps<'_> {
     }
 
     async fn store(&mut self, store: &StoreMemory) -> Result<Option<(MemoryId, bool)>, Fault> {
+        let (tags, attributes) = apart(&store.tags);
         let request = StoreMemoryRequest {
+            attributes,
             scope: Some(wire::scope(&store.scope)),
             label: store.label.clone(),
             content: store.content.clone(),
             kind: u32::from(store.kind.number()),
-            tags: store.tags.clone(),
+            tags,
             source_prompt: store.source_prompt.clone(),
             valid_from: store.valid_from.map(|at| at.0),
             valid_to: store.valid_to.map(|at| at.0),
@@ -240,12 +250,21 @@ impl Steps<'_> {
 
     async fn update(&mut self, update: &UpdateMemory) -> Result<(), Fault> {
         let call = self.next_call();
+        // The tags of an exported note are those that it showed. Only a file of rules gives attributes.
+        let (tags, attributes) = match update.tags.as_deref() {
+            Some(stored) if extension::is_in(stored) => {
+                let (tags, attributes) = apart(stored);
+                (Some(tags), attributes)
+            }
+            _ => (update.tags.clone(), None),
+        };
         let request = UpdateMemoryRequest {
+            attributes,
             id: update.id.bytes().to_vec(),
             expected_version: Some(update.expected_version),
             label: update.label.clone(),
             content: update.content.clone(),
-            tags: update.tags.clone().map(|tags| TagList { tags }),
+            tags: tags.map(|tags| TagList { tags }),
             valid_from: update.valid_from.map(|at| at.0),
             valid_to: update.valid_to.map(|at| at.0),
             metadata: update.metadata.clone(),

@@ -191,7 +191,10 @@ impl<'a> Signer<'a> {
             hasher.update(&key.to_bytes());
         }
         let mut mac = [0; 16];
-        hasher.update(&encode_revision(revision)).finalize_xof().fill(&mut mac);
+        // A peer before format 6 returns a revision without its extension.
+        let mut signed = revision.clone();
+        signed.value.drop_extension();
+        hasher.update(&encode_revision(&signed)).finalize_xof().fill(&mut mac);
         mac
     }
 }

@@ -44,6 +44,7 @@ pub(crate) mod statements;
 mod stats;
 mod store_link;
 pub(crate) mod store_memory;
+mod tags;
 mod tenant_count;
 mod timeline;
 mod topics;

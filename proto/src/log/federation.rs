@@ -53,14 +53,18 @@ impl Persisted for Value {
         match self {
             Self::Turn(turn) => Case::Turn(turn.to_message()),
             Self::Memory(memory) => Case::Memory(memory.to_message()),
-            Self::Attributes(value) => Case::Attributes(revision::Attributes {
-                kind: value.kind.number().into(),
-                confidence: value.confidence.number().into(),
-                tags: value.tags.clone(),
-                aliases: to_messages(&value.aliases),
-                agent_id: value.agent_id.clone(),
-                session_id: value.session_id.clone(),
-            }),
+            Self::Attributes(value) => {
+                let (tags, attributes) = super::memory::split_tags(&value.tags);
+                Case::Attributes(revision::Attributes {
+                    kind: value.kind.number().into(),
+                    confidence: value.confidence.number().into(),
+                    tags,
+                    attributes,
+                    aliases: to_messages(&value.aliases),
+                    agent_id: value.agent_id.clone(),
+                    session_id: value.session_id.clone(),
+                })
+            }
             Self::Validity(value) => Case::Validity(revision::Validity {
                 from: value.from.0,
                 from_stated: value.from_stated,
@@ -90,7 +94,7 @@ impl Persisted for Value {
             Case::Attributes(m) => Self::Attributes(Attributes {
                 kind: word("attributes.kind", m.kind, Kind::from_number)?,
                 confidence: word("attributes.confidence", m.confidence, Confidence::from_number)?,
-                tags: texts("attributes.tags", m.tags)?,
+                tags: super::memory::join_tags("attributes.tags", m.tags, m.attributes)?,
                 aliases: from_messages("attributes.aliases", m.aliases)?,
                 agent_id: m.agent_id,
                 session_id: m.session_id,

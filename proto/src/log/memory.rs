@@ -4,18 +4,45 @@ use waggle_domain::base::id::{EvidenceId, MemoryId, Principal, TurnId};
 use waggle_domain::base::kind::{Confidence, Kind, Role};
 use waggle_domain::base::statement::Fingerprint;
 use waggle_domain::base::time::Millis;
+use waggle_domain::graph::attributes::extension;
 use waggle_domain::graph::memory::{
     Alias, ChangeReason, Erased, Evidence, Memory, Tombstone, TurnSpan, Usage, Version,
 };
+use waggle_domain::state::import::check::TAGS_MAX;
 
 use super::generated as pb;
 use super::malformed::{Malformed, id, texts, word};
 use super::message::{Persisted, from_messages, needed, optional, to_messages};
 
+/// A memory's tags as every release reads them, and the extension beside them.
+pub(super) fn split_tags(stored: &[String]) -> (Vec<String>, Vec<pb::Attribute>) {
+    let (tags, extension) = extension::split(stored);
+    let attributes = extension.into_iter().map(|(key, value)| pb::Attribute { key, value });
+    (tags, attributes.collect())
+}
+
+pub(super) fn join_tags(
+    field: &'static str,
+    tags: Vec<String>,
+    attributes: Vec<pb::Attribute>,
+) -> Result<Vec<String>, Malformed> {
+    // Joining compares the two lists, so a peer must not choose their lengths.
+    if attributes.len() > TAGS_MAX {
+        return Err(Malformed::TooMany {
+            field,
+            count: attributes.len(),
+            count_max: TAGS_MAX,
+        });
+    }
+    let pairs = attributes.into_iter().map(|one| (one.key, one.value));
+    Ok(extension::join(texts(field, tags)?, pairs))
+}
+
 impl Persisted for Memory {
     type Message = pb::Memory;
 
     fn to_message(&self) -> pb::Memory {
+        let (tags, attributes) = split_tags(&self.tags);
         pb::Memory {
             id: self.id.bytes().to_vec(),
             namespace: self.namespace.clone(),
@@ -23,7 +50,8 @@ impl Persisted for Memory {
             label: self.label.clone(),
             content: self.content.clone(),
             kind: self.kind.number().into(),
-            tags: self.tags.clone(),
+            tags,
+            attributes,
             aliases: to_messages(&self.aliases),
             source_prompt: self.source_prompt.clone(),
             evidence_count: self.evidence_count,
@@ -54,7 +82,7 @@ impl Persisted for Memory {
             label: m.label,
             content: m.content,
             kind: word("memory.kind", m.kind, Kind::from_number)?,
-            tags: texts("memory.tags", m.tags)?,
+            tags: join_tags("memory.tags", m.tags, m.attributes)?,
             aliases: from_messages("memory.aliases", m.aliases)?,
             source_prompt: m.source_prompt,
             metadata: m.metadata,
@@ -104,6 +132,7 @@ impl Persisted for Version {
     type Message = pb::Version;
 
     fn to_message(&self) -> pb::Version {
+        let (tags, attributes) = split_tags(&self.tags);
         pb::Version {
             version: self.version,
             recorded_at: self.recorded_at.0,
@@ -113,7 +142,8 @@ impl Persisted for Version {
             label: self.label.clone(),
             content: self.content.clone(),
             kind: self.kind.number().into(),
-            tags: self.tags.clone(),
+            tags,
+            attributes,
             valid_from: self.valid_from.0,
             valid_to: self.valid_to.map(|at| at.0),
             superseded_by: self.superseded_by.map(|id| id.bytes().to_vec()),
@@ -131,7 +161,7 @@ impl Persisted for Version {
             label: m.label,
             content: m.content,
             kind: word("version.kind", m.kind, Kind::from_number)?,
-            tags: texts("version.tags", m.tags)?,
+            tags: join_tags("version.tags", m.tags, m.attributes)?,
             valid_from: Millis(m.valid_from),
             valid_to: m.valid_to.map(Millis),
             superseded_by: superseded_by(m.superseded_by)?,

@@ -10,6 +10,7 @@ use waggle_domain::cluster::meta::{
 };
 use waggle_domain::cluster::placement::moves::{Measured, Move, MoveState};
 use waggle_domain::cluster::unit::{MoveId, Unit};
+use waggle_domain::graph::attributes::extension;
 use waggle_domain::graph::memory::{Evidence, Memory};
 
 use super::generated as wire;
@@ -91,7 +92,12 @@ pub fn scope_of(scope: Option<wire::Scope>) -> Result<Scope, BadField> {
 /// A memory as it travels, with the evidence that the caller wants to show. `at` decides its state. Conflicts and the
 /// vector's presence and the days of use are the caller's to fill in.
 pub fn memory(memory: &Memory, evidence: &[Evidence], at: Millis) -> wire::Memory {
+    let (tags, attributes) = extension::split(&memory.tags);
+    let attributes = attributes
+        .into_iter()
+        .map(|(key, value)| wire::Attribute { key, value });
     wire::Memory {
+        attributes: attributes.collect(),
         speaker: String::new(),
         editor: String::new(),
         said_at: None,
@@ -102,7 +108,7 @@ pub fn memory(memory: &Memory, evidence: &[Evidence], at: Millis) -> wire::Memor
         label: memory.label.clone(),
         content: memory.content.clone(),
         kind: u32::from(memory.kind.number()),
-        tags: memory.tags.clone(),
+        tags,
         aliases: memory.aliases.iter().map(alias).collect(),
         source_prompt: memory.source_prompt.clone(),
         evidence_count: memory.evidence_count,

@@ -2,6 +2,7 @@
 
 use anyhow::Result;
 use serde_json::json;
+use waggle_domain::state::curation::{DEMOTED, PINNED};
 
 use super::label_of;
 use crate::client::ClientArgs;
@@ -19,7 +20,7 @@ pub struct Edit {
     /// The new title. One that was made from the old text follows the new text.
     #[arg(long, group = "change")]
     label: Option<String>,
-    /// A tag; the given ones replace all. May be repeated.
+    /// A tag; the given ones replace your earlier ones. May be repeated.
     #[arg(long = "tag", group = "change")]
     tags: Vec<String>,
     /// When it stops being true: a date, a time, or `now` to retire it.
@@ -45,17 +46,22 @@ pub(crate) fn edit(args: &Edit) -> Result<()> {
     let client = args.client.public()?;
     let mut arguments =
         json!({"node_id": args.id, "content": args.content, "label": args.label, "valid_to": args.valid_to});
-    if !args.tags.is_empty() {
-        arguments["tags"] = json!(args.tags);
-    }
-    // Otherwise the old wording would still be found, and shown, through the label.
-    if let (Some(content), None) = (&args.content, &args.label) {
+    let mut old = Memory::default();
+    if !args.tags.is_empty() || (args.content.is_some() && args.label.is_none()) {
         let asked = json!({"node_id": args.id, "max_depth": 0, "include_invalidated": true});
         let (found, _) = client.tool("get_related", &asked)?;
-        let old = decode::<Recall>(&found)?.nodes.into_iter().next().unwrap_or_default();
-        if old.content.trim_start().starts_with(old.label.trim_end_matches('…')) {
-            arguments["label"] = json!(label_of(content));
-        }
+        old = decode::<Recall>(&found)?.nodes.into_iter().next().unwrap_or_default();
+    }
+    if !args.tags.is_empty() {
+        // Leaving only this out is how a released client changes the place on the page.
+        let placement = old.tags.iter().filter(|tag| [PINNED, DEMOTED].contains(&tag.as_str()));
+        arguments["tags"] = json!(args.tags.iter().chain(placement).collect::<Vec<_>>());
+    }
+    // Otherwise the old wording would still be found, and shown, through the label.
+    if let (Some(content), None) = (&args.content, &args.label)
+        && old.content.trim_start().starts_with(old.label.trim_end_matches('…'))
+    {
+        arguments["label"] = json!(label_of(content));
     }
     let (data, _) = client.tool("update_node", &arguments)?;
     let memory: Memory = decode(&data)?;

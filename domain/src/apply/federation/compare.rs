@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use super::records::{Projects, Records};
 use crate::apply::conflicts::{conflict_link, has_conflict, in_slot, opposes, periods_overlap, reason_of};
-use crate::apply::duplicates::united;
 use crate::apply::transaction::is_open;
 use crate::base::id::{LinkId, MemoryId, Principal, derived_uuid};
 use crate::base::kind::{Modality, Relationship};
@@ -71,7 +70,7 @@ impl Records<'_, '_> {
             return;
         }
         let projects = Projects::from([twin.scope.project_key()]);
-        let tags = united(&survivor.tags, &twin.tags);
+        let tags = crate::apply::duplicates::merged(&survivor.tags, &twin.tags);
         if tags != survivor.tags {
             let attributes = Attributes {
                 tags,

@@ -1,7 +1,10 @@
 //! The tags in which attributes are stored. No other module spells them, which a tidy test checks. Apply reads them, so what this
 //! module says of a tag cannot change within a released format.
+//!
+//! From format 6, a caller's tag with such a spelling is stored in the [`extension`], so that it is never taken for an attribute.
 
-use super::{Category, MemoryAttributes, Placement, Provenance};
+use super::extension::{self, OWN_TAG};
+use super::{AUDIENCE, Category, FOLDER, MemoryAttributes, NARROWING, Placement, Provenance};
 use crate::base::format::FormatVersion;
 use crate::base::kind::Role;
 
@@ -34,7 +37,7 @@ const OF_SENTENCE: [&str; 12] = [
 const OF_SENTENCE_PREFIXES: [&str; 4] = ["category:", "choice:", "previous:", "rejected:"];
 
 impl Provenance {
-    const ALL: [Self; 8] = [
+    const ALL: [Self; 9] = [
         Self::Extracted,
         Self::Decomposed,
         Self::Curated,
@@ -43,6 +46,7 @@ impl Provenance {
         Self::Pasted,
         Self::ToolOutput,
         Self::ModelWorded,
+        Self::Imported,
     ];
 
     /// The tag that stores it.
@@ -56,6 +60,7 @@ impl Provenance {
             Self::Pasted => "speaker:pasted",
             Self::ToolOutput => "from-output",
             Self::ModelWorded => "model-worded",
+            Self::Imported => "\0origin=imported",
         }
     }
 
@@ -65,6 +70,8 @@ impl Provenance {
 }
 
 impl Category {
+    const ALL: [Self; 3] = [Self::Rule, Self::Trap, Self::Todo];
+
     /// The tag that stores it.
     pub const fn tag(self) -> &'static str {
         match self {
@@ -76,7 +83,7 @@ impl Category {
 
     /// The category that a tag stands for.
     pub fn from_tag(tag: &str) -> Option<Self> {
-        let mut all = [Self::Rule, Self::Trap, Self::Todo].into_iter();
+        let mut all = Self::ALL.into_iter();
         all.find(|it| it.tag() == tag || (*it == Self::Rule && tag == REQUIREMENT))
     }
 }
@@ -93,17 +100,45 @@ impl MemoryAttributes {
                 (DEMOTED, Placement::Ranked) => all.placement = Placement::Demoted,
                 _ => {}
             }
+            if let Some((key, value)) = extension::parse(tag)
+                && key != OWN_TAG
+                && Provenance::from_tag(tag).is_none()
+            {
+                all = all.extended(key, value);
+            }
         }
         all
     }
+
+    /// The reverse of [`Self::from_tags`].
+    pub fn to_tags(&self) -> Vec<String> {
+        let provenance = Provenance::ALL.into_iter().filter(|it| self.has(*it));
+        let categories = Category::ALL.into_iter().filter(|it| self.is(*it));
+        let placement = match self.placement {
+            Placement::Ranked => None,
+            Placement::Pinned => Some(PINNED),
+            Placement::Demoted => Some(DEMOTED),
+        };
+        let spelled = provenance
+            .map(Provenance::tag)
+            .chain(categories.map(Category::tag))
+            .chain(placement);
+        let entries = self.extension.iter().map(|(key, value)| extension::entry(key, value));
+        spelled.map(str::to_owned).chain(entries).collect()
+    }
 }
 
-/// Whether a tag stays when a caller replaces the tags.
+/// Whether apply keeps a tag when a command replaces the tags.
 pub fn survives_update(tag: &str, format: FormatVersion) -> bool {
     match Provenance::from_tag(tag) {
         Some(Provenance::Extracted | Provenance::Decomposed | Provenance::User | Provenance::Assistant) => true,
         Some(Provenance::Pasted | Provenance::Curated) => format >= FormatVersion::FOURTH,
-        Some(Provenance::ToolOutput | Provenance::ModelWorded) | None => false,
+        _ if format < FormatVersion::SIXTH => false,
+        Some(_) => true,
+        None => {
+            matches!(Category::from_tag(tag), Some(Category::Rule | Category::Trap))
+                || extension::parse(tag).is_some_and(|(key, _)| ![OWN_TAG, FOLDER].contains(&key))
+        }
     }
 }
 
@@ -112,18 +147,110 @@ pub(crate) fn is_neutral(tag: &str) -> bool {
     Provenance::from_tag(tag).is_some()
         || Category::from_tag(tag).is_some()
         || [PINNED, DEMOTED, NEGATED].contains(&tag)
+        || extension::parse(tag).is_some_and(|(key, _)| key == AUDIENCE)
+}
+
+/// Removes from `merged` what narrows only one of the two memories. A rule for one folder that repeats a rule for all is for all.
+pub(crate) fn widen(merged: &mut Vec<String>, one: &[String], other: &[String]) {
+    let has = |stored: &[String], key: &str| stored.iter().any(|tag| key_of(tag) == Some(key));
+    merged.retain(|tag| key_of(tag).is_none_or(|key| !NARROWING.contains(&key) || (has(one, key) && has(other, key))));
+}
+
+fn key_of(tag: &str) -> Option<&str> {
+    Some(extension::parse(tag)?.0)
 }
 
 /// Whether extraction adds this tag for its own use. Lists leave it out.
-pub fn is_of_extraction(tag: &str) -> bool {
+fn is_of_extraction(tag: &str) -> bool {
     matches!(
         Provenance::from_tag(tag),
         Some(Provenance::Extracted | Provenance::Decomposed)
     ) || matches!(Category::from_tag(tag), Some(Category::Rule | Category::Todo))
         || speaker(tag).is_some()
-        || tag == NEGATED
-        || OF_SENTENCE.contains(&tag)
-        || OF_SENTENCE_PREFIXES.iter().any(|prefix| tag.starts_with(prefix))
+        || is_of_sentence(tag)
+}
+
+fn is_of_sentence(tag: &str) -> bool {
+    tag == NEGATED || OF_SENTENCE.contains(&tag) || OF_SENTENCE_PREFIXES.iter().any(|prefix| tag.starts_with(prefix))
+}
+
+fn is_reserved(tag: &str) -> bool {
+    is_neutral(tag) || is_of_extraction(tag)
+}
+
+/// The form in which format 6 stores a caller's tag. Only [`PINNED`] keeps its meaning, because released clients pin with it.
+pub fn of_caller(tag: &str) -> String {
+    if is_reserved(tag) && tag != PINNED {
+        extension::entry(OWN_TAG, tag)
+    } else {
+        tag.to_owned()
+    }
+}
+
+/// Divides a stored list into the caller's tags, as they were given, and the tags and entries of attributes.
+pub fn partition(stored: &[String]) -> (Vec<&str>, Vec<&str>) {
+    let attributes = MemoryAttributes::from_tags(stored);
+    let was_read = attributes.has(Provenance::Extracted) || attributes.has(Provenance::Decomposed);
+    let (mut own, mut others) = (Vec::new(), Vec::new());
+    for tag in stored {
+        // Before format 6, only a caller can have put these on a memory that neither extraction nor a curator wrote.
+        let is_callers = (is_of_sentence(tag) && !was_read)
+            || (tag == Category::Todo.tag() && !was_read && !attributes.has(Provenance::Curated));
+        match extension::parse(tag) {
+            Some((OWN_TAG, value)) => own.push(value),
+            None if is_callers || !is_reserved(tag) => own.push(tag.as_str()),
+            _ => others.push(tag.as_str()),
+        }
+    }
+    own.sort_unstable();
+    own.dedup();
+    (own, others)
+}
+
+/// The tags that a list of memories shows: the caller's, and those attributes that released clients saw there.
+pub fn listed(stored: &[String]) -> Vec<String> {
+    let (mut shown, others) = partition(stored);
+    shown.extend(others.into_iter().filter(|tag| is_listed(tag)));
+    shown.sort_unstable();
+    shown.dedup();
+    shown.into_iter().map(str::to_owned).collect()
+}
+
+fn is_listed(attribute: &str) -> bool {
+    key_of(attribute).is_none() && !is_of_extraction(attribute)
+}
+
+/// The list that format 6 stores when a caller replaces its tags by `given`, with `added` in place of the present folders.
+///
+/// Released clients send back the tags that they were shown, so those of attributes do not become the caller's. They unpin by
+/// leaving out [`PINNED`] and changing nothing else.
+pub fn replaced(stored: &[String], given: &[String], added: Option<&[String]>) -> Vec<String> {
+    let (own, mut attributes) = partition(stored);
+    let is_given = |tag: &str| given.iter().any(|one| one == tag);
+    let is_whole = attributes
+        .iter()
+        .all(|tag| key_of(tag).is_some() || is_listed(tag) || is_given(tag));
+    let is_echo = |tag: &str| attributes.contains(&tag) && (is_listed(tag) || is_whole) && !own.contains(&tag);
+    let mut new: Vec<&str> = given.iter().map(String::as_str).collect();
+    new.retain(|tag| *tag != PINNED && !is_echo(tag));
+    new.sort_unstable();
+    new.dedup();
+    if new == own && added.is_none() {
+        attributes.retain(|tag| ![PINNED, DEMOTED].contains(tag) || is_given(tag));
+    }
+    attributes.retain(|tag| added.is_none() || key_of(tag) != Some(FOLDER));
+    attributes.extend(is_given(PINNED).then_some(PINNED));
+    // A tag from before format 6 keeps the meaning that it has had.
+    let form = |tag: &&str| match own.contains(tag) && stored.iter().any(|one| one == tag) {
+        true => (*tag).to_owned(),
+        false => of_caller(tag),
+    };
+    let mut all: Vec<String> = new.iter().map(form).collect();
+    all.extend(attributes.into_iter().map(str::to_owned));
+    all.extend(added.unwrap_or_default().iter().cloned());
+    all.sort();
+    all.dedup();
+    all
 }
 
 /// The tag under which the index files a turn of this role.
@@ -190,11 +317,90 @@ mod tests {
         );
     }
 
+    fn list(text: &str) -> Vec<String> {
+        text.split_whitespace().map(|one| one.replace('$', "\0")).collect()
+    }
+
     #[test]
-    fn lists_show_what_released_clients_saw() {
+    fn lists_show_what_released_clients_saw_and_all_of_the_callers_tags() {
+        let stored = list(&format!(
+            "{STORED} billing hedged choice:redis $tag=personal $folder=api"
+        ));
         assert_eq!(
-            those(|tag| !is_of_extraction(tag)),
-            "curated demoted from-output model-worded pinned trap billing Pinned"
+            listed(&stored).join(" "),
+            "billing curated demoted from-output model-worded personal pinned trap"
         );
+        assert_eq!(
+            listed(&list("category:travel constraint todo")),
+            ["category:travel", "todo"]
+        );
+    }
+
+    #[test]
+    fn a_callers_tag_gives_no_attribute_but_a_pin() {
+        let given: Vec<&str> = STORED.split(' ').chain(["hedged", "billing"]).collect();
+        let stored: Vec<String> = given.iter().map(|tag| of_caller(tag)).collect();
+        assert_eq!(MemoryAttributes::from_tags(&stored), of("pinned"));
+        assert!(given.iter().all(|tag| listed(&stored).iter().any(|one| one == tag)));
+    }
+
+    #[test]
+    fn replacing_the_tags_changes_nothing_else() {
+        for (stored, given, expected) in [
+            ("constraint pinned", "charts", "charts constraint pinned"),
+            ("$folder=a api trap", "", "$folder=a trap"),
+            (
+                "curated demoted from-output",
+                "build",
+                "build curated demoted from-output",
+            ),
+            ("books", "books curated", "$tag=curated books"),
+            (
+                "observed speaker:user todo",
+                "todo",
+                "$tag=todo observed speaker:user todo",
+            ),
+            // As released clients pin and unpin.
+            (
+                "constraint observed",
+                "constraint observed pinned",
+                "constraint observed pinned",
+            ),
+            ("curated demoted", "curated pinned", "curated pinned"),
+            ("api constraint pinned", "api constraint", "api constraint"),
+            ("api constraint pinned", "api", "api constraint"),
+            // As a release before format 6 stored a caller's tags.
+            ("personal todo", "a todo", "a todo"),
+        ] {
+            assert_eq!(
+                replaced(&list(stored), &list(given), None),
+                list(expected),
+                "{stored} with {given}"
+            );
+        }
+        let moved = replaced(&list("$folder=a pinned"), &[], Some(&list("$folder=b constraint")));
+        assert_eq!(moved, list("$folder=b constraint pinned"));
+    }
+
+    #[test]
+    fn the_value_keeps_keys_that_it_does_not_know() {
+        let stored = list("curated $origin=imported trap pinned $branch=next $folder=api $later=x");
+        let attributes = MemoryAttributes::from_tags(&stored);
+        assert_eq!(attributes.to_tags(), stored);
+        assert_eq!(
+            (attributes.branch(), attributes.folders().next()),
+            (Some("next"), Some("api"))
+        );
+    }
+
+    #[test]
+    fn a_merge_is_as_wide_as_the_wider_memory() {
+        let (one, other) = (
+            list("$audience=team $folder=a $later=x"),
+            list("$branch=next $folder=b"),
+        );
+        let mut merged = [one.clone(), other.clone()].concat();
+        widen(&mut merged, &one, &other);
+        assert_eq!(merged, list("$folder=a $later=x $folder=b"));
     }
 }

@@ -126,14 +126,19 @@ pub(crate) fn texts<'a>(memory: &'a Memory, versions: &'a [Version]) -> BTreeSet
 fn of_memory(memory: &Memory) -> impl Iterator<Item = &str> {
     let own = [&memory.label, &memory.content, &memory.source_prompt, &memory.metadata];
     let aliases = memory.aliases.iter().map(|alias| &alias.text);
-    own.into_iter().chain(&memory.tags).chain(aliases).map(String::as_str)
+    let own = own.into_iter().map(String::as_str);
+    own.chain(of_tags(&memory.tags)).chain(aliases.map(String::as_str))
 }
 
 /// The note of a merge is ours.
 fn of_version(version: &Version) -> impl Iterator<Item = &str> {
     let note = (version.reason != ChangeReason::Merge).then_some(&version.note);
     let own = [&version.label, &version.content].into_iter().chain(note);
-    own.chain(&version.tags).map(String::as_str)
+    own.map(String::as_str).chain(of_tags(&version.tags))
+}
+
+fn of_tags(stored: &[String]) -> impl Iterator<Item = &str> {
+    stored.iter().map(|tag| crate::graph::attributes::extension::text(tag))
 }
 
 pub(crate) fn of_link(link: &Link) -> impl Iterator<Item = &str> {
@@ -155,7 +160,7 @@ pub(super) fn of_record(record: &Record) -> Vec<&str> {
             Value::Evidence(_, evidence) => texts.push(&evidence.text),
             Value::Attributes(attributes) => {
                 let aliases = attributes.aliases.iter().map(|alias| &alias.text);
-                texts.extend(aliases.chain(&attributes.tags).map(String::as_str));
+                texts.extend(aliases.map(String::as_str).chain(of_tags(&attributes.tags)));
             }
             Value::Validity(_) | Value::Merged { .. } | Value::Removed => {}
         }

@@ -100,8 +100,7 @@ fn is_valid(record: &Record, head: &Revision) -> bool {
                     && fits(&alias.author.0, fields::PRINCIPAL_BYTES_MAX)
                     && fields::times(&[alias.added_at]).is_ok()
             };
-            value.tags.len() <= fields::TAGS_MAX
-                && value.tags.iter().all(|tag| fits(tag, fields::TAG_BYTES_MAX))
+            fields::tags(&value.tags).is_ok()
                 && value.aliases.len() <= Memory::ALIASES_MAX
                 && value.aliases.iter().all(alias_fits)
                 && fits(&value.agent_id, Scope::FIELD_BYTES_MAX)

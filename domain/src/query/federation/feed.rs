@@ -367,9 +367,9 @@ pub fn digest(rows: TenantRows<'_>, key: RecordKey) -> u64 {
             RecordKey::Attributes(id) => {
                 let memory = rows.memory(id)?;
                 let aliases: Vec<String> = memory.aliases.into_iter().map(|alias| alias.text).collect();
-                [memory.tags, aliases, vec![memory.kind.to_string()]]
-                    .concat()
-                    .join("\0")
+                // A peer before format 6 has no more than these.
+                let tags = crate::graph::attributes::extension::visible(&memory.tags);
+                [tags, aliases, vec![memory.kind.to_string()]].concat().join("\0")
             }
             RecordKey::Validity(id) => rows
                 .memory(id)

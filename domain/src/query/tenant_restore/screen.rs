@@ -7,7 +7,7 @@ use crate::base::scope::{Scope, name_key};
 use crate::base::time::Millis;
 use crate::federation::RecordKey;
 use crate::governance::erasure::record::{Name, SelectorKind};
-use crate::graph::attributes::Provenance;
+use crate::graph::attributes::{Provenance, extension};
 use crate::graph::link::Link;
 use crate::graph::memory::{Evidence, Vector};
 use crate::graph::record::{MemoryRecord, Record};
@@ -341,7 +341,7 @@ impl Screen<'_> {
         if memory.author != present.author || !record.evidence.iter().any(|(_, one)| one.scope == memory.scope) {
             (memory.author, memory.scope) = (present.author.clone(), present.scope.clone());
         }
-        memory.tags.retain(|tag| clean.contains(tag.as_str()));
+        memory.tags.retain(|tag| clean.contains(extension::text(tag)));
         memory.aliases.retain(|alias| clean.contains(alias.text.as_str()));
         if was_erased && memory.content != before.content {
             self.report.erased.push((RemovedKind::Memory, id.into()));

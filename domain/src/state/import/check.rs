@@ -5,6 +5,7 @@ use crate::base::id::Principal;
 use crate::base::scope::Scope;
 use crate::base::statement::Statement;
 use crate::base::time::Millis;
+use crate::graph::attributes::extension;
 use crate::graph::memory::{Evidence, Memory, Version};
 use crate::graph::record::{MemoryRecord, Record};
 use crate::graph::transcript::{Session, Turn};
@@ -88,7 +89,7 @@ fn check_memory(record: &MemoryRecord) -> Checked {
     shown("content", &memory.content, CONTENT_BYTES_MAX)?;
     text("source_prompt", &memory.source_prompt, NOTE_BYTES_MAX)?;
     text("metadata", &memory.metadata, METADATA_BYTES_MAX)?;
-    texts("tags", &memory.tags, TAGS_MAX, TAG_BYTES_MAX)?;
+    tags(&memory.tags)?;
     principal(&memory.author)?;
     count("aliases", memory.aliases.len(), Memory::ALIASES_MAX)?;
     for alias in &memory.aliases {
@@ -167,7 +168,7 @@ fn check_versions(memory: &Memory, versions: &[Version]) -> Checked {
         before = earlier.version;
         text("label", &earlier.label, LABEL_BYTES_MAX)?;
         text("content", &earlier.content, CONTENT_BYTES_MAX)?;
-        texts("tags", &earlier.tags, TAGS_MAX, TAG_BYTES_MAX)?;
+        tags(&earlier.tags)?;
         text("reason", &earlier.note, NOTE_BYTES_MAX)?;
         principal(&earlier.replaced_by)?;
         times(&[earlier.recorded_at, earlier.replaced_at, earlier.valid_from])?;
@@ -210,6 +211,12 @@ pub(crate) fn text(field: &'static str, value: &str, bytes_max: usize) -> Checke
         return invalid(field, "must not hold a NUL character".to_owned());
     }
     Ok(())
+}
+
+pub(crate) fn tags(stored: &[String]) -> Checked {
+    count("tags", stored.len(), TAGS_MAX)?;
+    let mut all = stored.iter().map(|tag| extension::text(tag));
+    all.try_for_each(|tag| text("tags", tag, TAG_BYTES_MAX))
 }
 
 fn texts(field: &'static str, values: &[String], count_max: usize, bytes_max: usize) -> Checked {

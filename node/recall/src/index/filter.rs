@@ -2,6 +2,7 @@
 
 use waggle_domain::base::kind::Kind;
 use waggle_domain::governance::permissions::{Permissions, Right};
+use waggle_domain::graph::attributes::tags::of_caller;
 
 use super::columns::{Columns, NEVER};
 use super::query::{Filter, Items, StateFilter};
@@ -22,7 +23,8 @@ pub(super) struct Compiled {
     /// Bits by number of the kind.
     kinds: Option<u16>,
     /// None inside: a tag that nobody has.
-    tags: Vec<Option<u32>>,
+    /// Each as an attribute spells it, and as a caller's tag.
+    tags: Vec<[Option<u32>; 2]>,
     state: StateFilter,
     known_at: i64,
     period: Option<(i64, i64)>,
@@ -74,7 +76,8 @@ impl Compiled {
             tags: filter
                 .tags
                 .iter()
-                .map(|tag| names.tags.find(&tag.to_lowercase()))
+                .map(|tag| tag.to_lowercase())
+                .map(|tag| [names.tags.find(&tag), names.tags.find(&of_caller(&tag))])
                 .collect(),
             state: filter.state,
             known_at: filter.known_at.map_or(NEVER, |at| at.0),
@@ -172,7 +175,7 @@ impl Compiled {
             && self
                 .tags
                 .iter()
-                .all(|tag| tag.is_some_and(|tag| columns.tags(slot).contains(&tag)))
+                .all(|forms| forms.iter().flatten().any(|tag| columns.tags(slot).contains(tag)))
     }
 
     fn state(&self, columns: &Columns, slot: usize) -> Verdict {

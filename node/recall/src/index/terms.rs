@@ -3,6 +3,7 @@
 use std::hash::{BuildHasher as _, RandomState};
 
 use waggle_domain::base::kind::Role;
+use waggle_domain::graph::attributes::extension;
 use waggle_domain::graph::attributes::tags::NEGATED;
 use waggle_language::text::calendar::Day;
 use waggle_language::text::{self, Context, Form, Limits};
@@ -124,11 +125,9 @@ impl Analyzer {
         if !(is_long && document.text.starts_with(document.label.trim_end_matches(['…', '.']))) {
             length += reader.read_whole(&document.label);
         }
-        let tags = document
-            .memory_tags()
-            .iter()
-            .filter(|tag| !tag.starts_with(super::metadata::PREFIX));
-        let others = document.aliases.iter().chain(tags);
+        let mut tags = extension::visible(document.memory_tags());
+        tags.retain(|tag| !tag.starts_with(super::metadata::PREFIX));
+        let others = document.aliases.iter().chain(&tags);
         for other in others.chain([&document.speaker]) {
             length = length.saturating_add(reader.read_whole(other));
         }

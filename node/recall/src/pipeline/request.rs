@@ -9,6 +9,7 @@ use waggle_domain::base::kind::Kind;
 use waggle_domain::base::scope::Scope;
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::viewer::Viewer;
+use waggle_domain::graph::attributes::extension;
 use waggle_domain::graph::memory::{Memory, State, Vector};
 use waggle_domain::graph::transcript::{Counters, Turn};
 use waggle_domain::state::tables::typed::TenantRows;
@@ -237,7 +238,9 @@ impl<'a> Context<'a> {
     pub(super) fn has_type(&self, memory: &Memory) -> bool {
         let Request { kinds, tags, .. } = self.request;
         let has_tag = |tag: &String| {
-            memory.tags.iter().any(|own| own.to_lowercase() == tag.to_lowercase())
+            extension::visible(&memory.tags)
+                .iter()
+                .any(|own| own.to_lowercase() == tag.to_lowercase())
                 || metadata_tags(&memory.metadata).contains(tag)
         };
         (kinds.is_empty() || kinds.contains(&memory.kind)) && tags.iter().all(has_tag)

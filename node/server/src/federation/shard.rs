@@ -273,6 +273,10 @@ impl Feed<'_> {
                 .iter_mut()
                 .for_each(|shipped| shipped.record.generation = 0);
         }
+        if self.site.engine.require_format(FormatVersion::SIXTH).is_err() {
+            let heads = batch.records.iter_mut().flat_map(|shipped| &mut shipped.record.heads);
+            heads.for_each(|head| head.value.drop_extension());
+        }
         if batch.records.iter().any(|shipped| !shipped.record.is_deleted()) {
             self.check_room()?;
         }

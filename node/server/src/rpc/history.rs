@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use waggle_domain::graph::attributes::extension;
 use waggle_domain::graph::memory::Memory;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::{self, HistoryReply, HistoryRequest, Version};
@@ -123,7 +124,7 @@ fn current(memory: &Memory) -> Version {
         label: memory.label.clone(),
         content: memory.content.clone(),
         kind: u32::from(memory.kind.number()),
-        tags: memory.tags.clone(),
+        tags: extension::visible(&memory.tags),
         valid_from: memory.valid_from.0,
         valid_to: memory.valid_to.map(|at| at.0),
         superseded_by: memory.superseded_by.map(|id| id.bytes().to_vec()).unwrap_or_default(),
@@ -138,7 +139,7 @@ fn former(version: &waggle_domain::graph::memory::Version) -> Version {
         label: version.label.clone(),
         content: version.content.clone(),
         kind: u32::from(version.kind.number()),
-        tags: version.tags.clone(),
+        tags: extension::visible(&version.tags),
         valid_from: version.valid_from.0,
         valid_to: version.valid_to.map(|at| at.0),
         superseded_by: version.superseded_by.map(|id| id.bytes().to_vec()).unwrap_or_default(),

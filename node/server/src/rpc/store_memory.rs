@@ -47,7 +47,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: StoreMemoryRequest) ->
         label: request.label,
         content: request.content,
         kind,
-        tags: checked_tags(request.tags)?,
+        tags: super::tags::of_new(&call, request.tags, request.attributes)?,
         source_prompt: request.source_prompt,
         metadata: checked_metadata(request.metadata)?,
         valid_from: request.valid_from.map(Millis),
@@ -198,24 +198,6 @@ pub(super) fn checked_metadata(metadata: String) -> Result<String, CallError> {
         return Err(CallError::invalid("metadata", why));
     }
     Ok(metadata)
-}
-
-/// At most 32 tags of 64 bytes, trimmed, without doubles.
-pub(super) fn checked_tags(tags: Vec<String>) -> Result<Vec<String>, CallError> {
-    if tags.len() > 32 {
-        return Err(CallError::invalid("tags", format!("{} tags; at most 32", tags.len())));
-    }
-    let mut checked = Vec::new();
-    for tag in tags {
-        let tag = tag.trim().to_owned();
-        if tag.is_empty() || tag.len() > 64 || tag.contains('\0') {
-            return Err(CallError::invalid("tags", "each tag has 1 to 64 bytes and no NUL"));
-        }
-        if !checked.contains(&tag) {
-            checked.push(tag);
-        }
-    }
-    Ok(checked)
 }
 
 #[cfg(test)]

@@ -148,7 +148,7 @@ fn found(rows: TenantRows<'_>, scope: &Scoped, now: Millis) -> TopicsReply {
                 id: memory.id,
                 label: shortened(memory.label),
                 kind: memory.kind,
-                tags: memory.tags,
+                tags: waggle_domain::graph::attributes::tags::listed(&memory.tags),
                 links: memory.link_count,
             });
         },

@@ -11,9 +11,7 @@ use waggle_language::extract::RULES_VERSION;
 use waggle_language::read::{StatementInput, read_statement};
 use waggle_proto::wire::{self, UpdateMemoryReply, UpdateMemoryRequest};
 
-use super::store_memory::{
-    CONTENT_BYTES_MAX, LABEL_BYTES_MAX, check_text, checked_metadata, checked_tags, near_to, possible,
-};
+use super::store_memory::{CONTENT_BYTES_MAX, LABEL_BYTES_MAX, check_text, checked_metadata, near_to, possible};
 use super::views;
 use crate::call::Call;
 use crate::engine::Engine;
@@ -128,6 +126,10 @@ async fn planned(
         (near, _) = near_to(call, &current.scope.project_key(), content, compared).await?;
         vector = Some(draft);
     }
+    let tags = request
+        .tags
+        .map(|list| super::tags::replacing(call, &current.tags, list.tags, request.attributes))
+        .transpose()?;
     let command = UpdateMemory {
         tenant: call.tenant.clone(),
         id: current.id,
@@ -135,7 +137,7 @@ async fn planned(
         based_on_version: current.version,
         label: request.label,
         content: request.content,
-        tags: request.tags.map(|list| checked_tags(list.tags)).transpose()?,
+        tags,
         valid_from: request.valid_from.map(Millis),
         valid_to: request.valid_to.map(Millis),
         metadata: request.metadata.map(checked_metadata).transpose()?,

@@ -15,8 +15,10 @@ use crate::base::owner::PERSONAL;
 use crate::base::scope::Scope;
 use crate::base::time::Millis;
 use crate::governance::permissions::{Permissions, Right};
+use crate::graph::attributes::Audience;
 use crate::graph::change::{Change, ChangeKind};
 use crate::graph::link::Link;
+use crate::graph::memory::Memory;
 use crate::graph::transcript::storage::TranscriptKey;
 use crate::graph::transcript::{Agent, Counters, Project};
 use crate::state::tables::{Key, ReadTables, Row, ShardKey, TenantKey};
@@ -96,6 +98,11 @@ impl<'a> Restricted<'a> {
         self.permissions.allows_project(Right::Read, project)
     }
 
+    fn reads_memory(&self, memory: &Memory) -> bool {
+        let is_the_teams = || memory.attributes().audience(&memory.scope.project_key()) == Audience::Team;
+        self.reads(&memory.scope.project) && !(self.permissions.end_user().is_some() && is_the_teams())
+    }
+
     fn reads_transcripts(&self, project: &str) -> bool {
         self.permissions.allows_project(Right::Transcripts, project)
     }
@@ -105,14 +112,18 @@ impl<'a> Restricted<'a> {
         if let Some(known) = self.visible.borrow().get(&Item::Memory(id)) {
             return *known;
         }
-        let scope = match self.all.resolved(id) {
-            Some(memory) => Some(memory.scope),
+        let is_visible = match self.all.resolved(id) {
+            Some(memory) => self.reads_memory(&memory),
             None => {
-                let tombstone = self.all.tombstone(self.all.follow(id));
-                tombstone.and_then(|tombstone| tombstone.of).map(|erased| erased.scope)
+                let erased = self
+                    .all
+                    .tombstone(self.all.follow(id))
+                    .and_then(|tombstone| tombstone.of);
+                erased.map_or(!self.permissions.has_rules(), |erased| {
+                    self.reads(&erased.scope.project)
+                })
             }
         };
-        let is_visible = scope.map_or(!self.permissions.has_rules(), |scope| self.reads(&scope.project));
         self.note(Item::Memory(id), is_visible)
     }
 
@@ -175,7 +186,7 @@ impl<'a> Restricted<'a> {
     fn filter(&self, key: &TenantKey, row: Row) -> Option<Row> {
         match (key, row) {
             (_, Row::State(state)) => Some(Row::State(self.state(&state))),
-            (_, Row::Memory(mut memory)) if self.note(Item::Memory(memory.id), self.reads(&memory.scope.project)) => {
+            (_, Row::Memory(mut memory)) if self.note(Item::Memory(memory.id), self.reads_memory(&memory)) => {
                 memory.superseded_by = memory.superseded_by.filter(|id| self.sees_memory(*id));
                 Some(Row::Memory(memory))
             }

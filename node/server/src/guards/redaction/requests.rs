@@ -5,6 +5,7 @@
 
 use prost::Message;
 use waggle_domain::base::id::{LinkId, MemoryId};
+use waggle_domain::graph::attributes::extension;
 use waggle_formats::redaction::{Error, Pass};
 use waggle_proto::wire::curation_request::{Action as Curation, Add};
 use waggle_proto::wire::pending_write::Kind;
@@ -95,6 +96,14 @@ impl Redactable for wire::ObserveRequest {
     }
 }
 
+fn redact_attributes(pass: &mut Pass<'_>, namespace: &str, list: Option<&mut wire::TagList>) -> Result<(), Error> {
+    let all = list.into_iter().flat_map(|list| &mut list.tags);
+    for entry in all.filter(|one| extension::parse(one).is_some()) {
+        extension::edit_text(entry, |text| pass.text(namespace, "attributes", text))?;
+    }
+    Ok(())
+}
+
 impl Redactable for wire::StoreMemoryRequest {
     fn destination(&self) -> Result<Destination, CallError> {
         Ok(in_scope(self.context.as_ref(), self.scope.as_ref()))
@@ -117,7 +126,9 @@ impl Redactable for wire::StoreMemoryRequest {
             valid_to: _,
             supersedes: _,
             stable_id: _,
+            attributes,
         } = self;
+        redact_attributes(pass, namespace, attributes.as_mut())?;
         pass.text(namespace, "label", label)?;
         pass.text(namespace, "content", content)?;
         pass.text(namespace, "source_prompt", source_prompt)?;
@@ -151,7 +162,9 @@ impl Redactable for wire::UpdateMemoryRequest {
             expected_version: _,
             valid_from: _,
             valid_to: _,
+            attributes,
         } = self;
+        redact_attributes(pass, namespace, attributes.as_mut())?;
         if let Some(label) = label {
             pass.text(namespace, "label", label)?;
         }

@@ -6,6 +6,7 @@ use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{ErasedId, MemoryId};
 use waggle_domain::base::scope::namespace_of;
 use waggle_domain::base::time::Millis;
+use waggle_domain::graph::attributes::extension;
 use waggle_domain::graph::record::Record;
 use waggle_domain::graph::removal::{RemovalKey, RemovedKind};
 use waggle_domain::query::tenant_restore::{effective, later, screen, screen_since};
@@ -214,7 +215,7 @@ pub(super) fn prepare(
                 .into_iter()
                 .chain(&mut version.tags)
             {
-                pass.text(&namespace(id), "version", text)?;
+                extension::edit_text(text, |text| pass.text(&namespace(id), "version", text))?;
             }
         }
         Difference::Put(record, vector) => {
