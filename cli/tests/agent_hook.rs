@@ -9,6 +9,7 @@ mod machine;
 mod notes;
 mod people;
 mod privacy;
+mod rules;
 mod team;
 
 use std::fs;
@@ -117,6 +118,7 @@ fn a_decision_reaches_the_next_briefing_in_every_client() {
             json!({})
         );
 
+        machine::Machine { home, key: None }.confirm_suggestions(&dir);
         let expected = format!("SQLite for the {name}");
         let briefing = fire(home, file, start, payload("two", "source", "startup"));
         let recalled = fire(
@@ -163,8 +165,12 @@ fn turns_survive_a_silent_gateway_and_compaction_adds_only_what_is_missing() {
     assert_eq!(hook(&down, "Stop", "last_assistant_message", "Understood."), json!({}));
     let diagnosis = hooks_diagnosis(home);
     assert!(diagnosis.contains("2 hand-offs are pending"), "{diagnosis}");
-    let briefing = hook(&[], "SessionStart", "source", "resume").to_string();
-    assert!(briefing.contains("SQLite for the crane"), "{briefing}");
+    hook(&[], "SessionStart", "source", "resume");
+    let page = feed(
+        &mut command(home, &["page", "show", "--all", "--project", "yard", "--json"]),
+        "",
+    );
+    assert!(page["others"].to_string().contains("SQLite for the crane"), "{page}");
 
     let said = [
         decision("crane"),

@@ -68,6 +68,10 @@ impl Client {
         block_on(self.send(self.http.put(self.address(path)).json(body)))
     }
 
+    pub(crate) fn patch(&self, path: &str, body: &Value) -> Result<Value> {
+        block_on(self.send(self.http.patch(self.address(path)).json(body)))
+    }
+
     pub fn delete(&self, path: &str) -> Result<Value> {
         block_on(self.send(self.http.delete(self.address(path))))
     }

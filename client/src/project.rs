@@ -145,6 +145,16 @@ pub(crate) fn work_tree(dir: &Path) -> Option<&Path> {
         .find(|dir| dir.is_absolute() && dir.join(".git").exists())
 }
 
+/// The path from `root` to `folder`, with `/` on every system.
+pub(crate) fn relative(root: &Path, folder: &Path) -> String {
+    let parts = folder.strip_prefix(root).into_iter().flat_map(Path::components);
+    let names = parts.filter_map(|part| match part {
+        std::path::Component::Normal(name) => Some(name.to_string_lossy()),
+        _ => None,
+    });
+    names.collect::<Vec<_>>().join("/")
+}
+
 /// `None` with a detached head.
 pub(crate) fn branch(root: &Path) -> Option<String> {
     let head = read(&git_dir(root).join("HEAD")).ok()?;

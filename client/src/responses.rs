@@ -20,6 +20,19 @@ pub(crate) struct Memory {
     pub(crate) created: bool,
     pub(crate) deleted: bool,
     pub(crate) conflicts: Vec<Conflict>,
+    pub(crate) project: String,
+    /// Of a write.
+    pub(crate) superseded: Vec<String>,
+    pub(crate) nearest: Vec<RelatedLine>,
+}
+
+#[derive(Clone, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct RelatedLine {
+    pub(crate) id: String,
+    pub(crate) content: String,
+    pub(crate) age: String,
+    pub(crate) retired: bool,
 }
 
 #[derive(Clone, Default, Deserialize)]
@@ -132,6 +145,7 @@ pub(crate) struct Finding {
 pub(crate) struct AgentContext {
     pub(crate) lines: Vec<ContextLine>,
     pub(crate) others: Vec<ContextLine>,
+    pub(crate) lines_omitted: usize,
     pub(crate) sections: Vec<String>,
     pub(crate) readers: String,
     pub(crate) records_recalled: bool,
@@ -148,6 +162,9 @@ pub(crate) struct ContextLine {
     pub(crate) section: String,
     pub(crate) node_id: String,
     pub(crate) pinned: bool,
+    pub(crate) suggested: bool,
+    pub(crate) age: String,
+    pub(crate) folders: Vec<String>,
     pub(crate) evidence_count: u32,
     pub(crate) branch: String,
     pub(crate) commit: String,

@@ -3,6 +3,7 @@
 pub mod approvals;
 pub mod audit_log;
 mod authorship;
+mod chronology;
 pub mod erased;
 pub mod erasure;
 pub mod export;

@@ -14,6 +14,7 @@ mod body;
 mod changes;
 mod fields;
 mod freeform;
+mod freeform_fields;
 mod front_matter;
 mod import;
 mod leftovers;
@@ -30,7 +31,7 @@ mod yaml;
 pub use archive::{ArchiveError, ArchiveLimits, Packer, belongs, is_zip_of_notes, read_json, read_zip, write_zip};
 pub use freeform::NoteOptions;
 pub use import::Importer;
-pub use parts::is_rule_file;
+pub use parts::{RULES_FOR, is_rule_file};
 pub use plan::{
     Change, Conflict, ConflictReason, EvidenceClaim, MemoryRef, Plan, StoreLink, StoreMemory, StubNote, UpdateMemory,
 };

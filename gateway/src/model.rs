@@ -13,7 +13,7 @@ use waggle_domain::base::time::Millis;
 
 pub(crate) use edge::*;
 pub(crate) use hit::*;
-pub(crate) use line::{Lines, date, said_at};
+pub(crate) use line::*;
 pub(crate) use node::*;
 pub(crate) use person::*;
 

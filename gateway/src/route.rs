@@ -84,6 +84,10 @@ pub(crate) struct Call {
     pub(crate) bounded: bool,
     /// A linearizable recall, which a follower can serve too.
     pub(crate) is_recall: bool,
+    /// It came in at the endpoint for agents.
+    pub(crate) is_agent: bool,
+    /// It named the project `.all`, which stands for no project and for the team alone.
+    pub(crate) is_for_team: bool,
     /// What the answer of a write rests on, once there is one.
     pub(crate) wrote: Arc<Mutex<Option<wire::ReadPoint>>>,
 }
@@ -98,6 +102,8 @@ impl Call {
             writes,
             bounded: false,
             is_recall: false,
+            is_agent: false,
+            is_for_team: false,
             wrote: Arc::default(),
         }
     }
@@ -218,6 +224,8 @@ impl Cluster {
                 permissions: caller.permissions.as_ref().map(Into::into),
                 any_replica: is_balanced,
                 viewer: Some(caller.viewer()),
+                is_agent: call.is_agent,
+                is_for_team: call.is_for_team,
             };
             // Leaves the leader time to answer in its place.
             let left = if is_balanced { left / 2 } else { left };

@@ -56,8 +56,8 @@ pub fn asserts(prompt: &str) -> bool {
 
 /// Whether an order holds only for the task at hand, as "Don't change anything yet" does.
 pub fn is_for_now(sentence: &str) -> bool {
-    const NOW: &str = "yet,for now,right now,this time,at the moment,anything";
-    const LASTING: &str = "always,never,unless,whenever,without,from now on,going forward,in,under,to";
+    const NOW: &str = "yet,for now,right now,this time,at the moment";
+    const LASTING: &str = "always,never,unless,whenever,from now on,going forward";
     has_phrase(sentence, NOW.split(',')) && !has_phrase(sentence, LASTING.split(','))
 }
 
@@ -111,24 +111,21 @@ pub fn subject_size(prompt: &str) -> usize {
     terms.iter().filter(|term| term.contains(char::is_alphabetic)).count()
 }
 
-/// An agent's answer without the short sentences which report that a step went well. They were true of that day's work only.
+/// An agent's answer without the sentences which only report that a step went well. They were true of that day's work only.
+/// A sentence that names anything beside the step stays, because it may be the answer.
 pub fn without_success_reports(answer: &str) -> String {
     let success = list!(
         "done committed pushed merged rebased deployed pass passes passed passing green succeeded succeeds successfully"
     );
     let is_report = |sentence: &str| {
         let lower = sentence.to_lowercase();
-        let words: Vec<&str> = lower
+        let words = lower
             .split_whitespace()
-            .map(|word| word.trim_matches(|c: char| !c.is_alphanumeric()))
-            .collect();
-        // In the middle of a sentence, such a word more often describes the system.
-        let mut ends = (0..words.len()).filter(|at| *at < 2 || at + 2 >= words.len());
-        let is_instruction = |at: usize| {
-            words[at] == "pass"
-                && (at == 0 || list!("not don't never always to just then now also you please").has(words[at - 1]))
-        };
-        words.len() <= 16 && ends.any(|at| success.has(words[at]) && !is_instruction(at))
+            .map(|word| word.trim_matches(|c: char| !c.is_alphanumeric()));
+        let ends_well = words.clone().next_back().is_some_and(|last| success.has(last));
+        let (cues, others): (Vec<&str>, Vec<&str>) = words.partition(|word| success.has(word));
+        // What went well is the subject of a cue at the end.
+        !cues.is_empty() && subject_size(&others.join(" ")) <= usize::from(ends_well)
     };
     let sentences = answer
         .split_inclusive(['\n', '!'])
@@ -154,9 +151,22 @@ mod tests {
     }
 
     #[test]
-    fn an_instruction_to_pass_something_is_no_report() {
-        let advice = "Pass --frozen to the installer. Never pass --force.";
-        assert_eq!(without_success_reports(&format!("All tests pass. {advice}")), advice);
+    fn a_sentence_that_names_something_is_no_report() {
+        for answer in [
+            "Pass --frozen to the installer. Never pass --force.",
+            "Rebased patches lose their signatures.",
+            "The lamp turns green when the lock is open.",
+            "The tide tables are cached until the buoy is deployed.",
+        ] {
+            let whole = format!("Done. All tests pass. The build succeeded. Committed and pushed. {answer}");
+            assert_eq!(without_success_reports(&whole), answer);
+        }
+    }
+
+    #[test]
+    fn only_words_of_time_limit_an_order_to_its_task() {
+        assert!(is_for_now("Do not moor in the north basin for now") && is_for_now("Don't hoist anything yet"));
+        assert!(!is_for_now("Do not stow anything wet") && !is_for_now("Never sail a boat that is not insured yet"));
     }
 
     #[test]

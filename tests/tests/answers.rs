@@ -50,13 +50,7 @@ async fn a_brief_has_facts_under_facts_and_its_conflicts_even_when_there_are_non
     let client = Client::of(&world.dev)?;
     store(&client, "fact", "The office is in Ghent", json!({})).await?;
     store(&client, "concept", "A ledger is a list of bookings", json!({})).await?;
-    store(
-        &client,
-        "concept",
-        "Backups are kept for 30 days",
-        json!({"tags": ["requirement"]}),
-    )
-    .await?;
+    store(&client, "rule", "Backups are kept for 30 days", json!({})).await?;
     let brief = client.call("prime_context", json!({"project": "p"})).await?.ok()?;
     let sections = brief.list("sections");
     let under = |title: &str| {

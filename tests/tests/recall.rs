@@ -122,7 +122,7 @@ async fn what_ended_later_was_not_over_as_far_as_was_known() -> Result<()> {
 async fn a_flood_of_newer_memories_hides_no_rule_and_no_open_conflict_from_a_brief() -> Result<()> {
     let world = World::start()?;
     let client = Client::of(&world.dev)?;
-    let rule = json!({"node_type": "concept", "tags": ["constraint"]});
+    let rule = json!({"node_type": "rule"});
     store(&client, "Card numbers never go into a log", rule).await?;
     for place in ["Ghent", "Bruges"] {
         store(&client, &format!("The archive is in {place}"), json!({})).await?;

@@ -265,7 +265,7 @@ async fn a_program_stores_changes_and_deletes_what_agents_see() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_end_date_is_removed_unless_another_memory_has_replaced_this_one() -> Result<()> {
+async fn reopening_removes_an_end_date_and_undoes_superseding() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let dev = Dev::start(&folder.path().join("data"))?;
     let client = Client::of(&dev)?;
@@ -289,5 +289,10 @@ async fn an_end_date_is_removed_unless_another_memory_has_replaced_this_one() ->
     ensure!(found.structured["nodes"][0]["id"] == old);
 
     store("Boats run only in the evening", json!([old])).await?;
-    patch(&old, json!({"reopen": true})).await?.is(400, "validation_failed")
+    let reopened = patch(&old, json!({"reopen": true})).await?.ok()?.body;
+    ensure!(
+        reopened["state"] == "current" && reopened["superseded_by"].is_null(),
+        "{reopened}"
+    );
+    Ok(())
 }

@@ -42,6 +42,7 @@ fn a_project_is_a_repository() {
             .iter()
             .all(|turn| turn.starts_with("git.example.org/acme/api "))
     );
+    machine.confirm_suggestions(&api);
     for (session, dir, expected) in [
         ("b", home.path().join("acme/hotfix"), [true, true]),
         ("c", clone, [true, false]),
@@ -160,6 +161,7 @@ fn an_undeliverable_message_blocks_no_other_and_is_reported() {
         ]
     );
 
+    machine.confirm_suggestions(&shop);
     let briefing = machine.hook(&shop, "d", "SessionStart", json!({}));
     assert!(
         briefing["hookSpecificOutput"].to_string().contains("ferry"),

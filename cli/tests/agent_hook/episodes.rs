@@ -103,6 +103,7 @@ fn without_a_model_the_briefing_has_only_what_was_stated_and_keeps_its_size() {
         "That is out of date.",
     );
     team.episode("a", "Never store ferry tickets in plain text.", &[], "Understood.");
+    team.machine().confirm_suggestions(&team.dir);
     let briefing = team.briefing();
     assert!(
         briefing.contains("ferry tickets") && briefing.contains("store_node") && !briefing.contains("pier"),
@@ -299,6 +300,7 @@ fn only_a_person_sets_a_rule_and_a_subagent_gets_it() {
         "--project",
         "h.org/sea/port",
     ]);
+    team.machine().confirm_suggestions(&team.dir);
     for context in [team.briefing(), team.hook("d", "SubagentStart", "")] {
         let found = ["ferry tickets", "tide feed", "boathouse", "skipper"].map(|part| context.contains(part));
         assert_eq!(found, [true, true, false, false], "{context}");

@@ -31,6 +31,20 @@ impl Machine<'_> {
         self.hook(dir, session, "Stop", json!({"last_assistant_message": "Understood."}));
     }
 
+    /// Confirms every suggestion of the folder's project.
+    pub(super) fn confirm_suggestions(&self, dir: &Path) {
+        let run = |arguments: &[&str]| {
+            let mut page = command(self.home, &[&["page"], arguments, &["--json"]].concat());
+            page.envs(self.key.iter().map(|key| ("WAGGLE_KEY", key)));
+            feed(page.current_dir(dir), "")
+        };
+        let page = run(&["show", "--all"]);
+        let others = page["others"].as_array().into_iter().flatten();
+        for line in others.filter(|line| line["suggested"] == true) {
+            run(&["confirm", line["node_id"].as_str().expect("an ID")]);
+        }
+    }
+
     pub(super) fn git(&self, dir: &Path, arguments: &str) {
         let mut git = Command::new("git");
         git.args(["-c", "user.name=t", "-c", "user.email=t@example.org"])

@@ -235,7 +235,7 @@ fn a_note_is_marked_where_its_work_is_missing_and_is_erased_with_its_source() {
     let is_marked = |marks: &str| {
         assert!(
             team.briefing()
-                .contains(&format!("[curated, assistant{marks}]\n- {answer}")),
+                .contains(&format!("[curated, assistant{marks}]\n- [0min] {answer}")),
             "{}",
             team.briefing()
         )

@@ -34,6 +34,7 @@ fn a_conversation_outside_a_repository_is_personal_and_survives_a_rollback() {
     std::fs::create_dir(&folder).expect("a folder");
     let briefing = |machine: &Machine<'_>| machine.hook(&folder, "", "SessionStart", json!({})).to_string();
     ana.say(&folder, "a", "We decided to use Kafka for events.");
+    ana.confirm_suggestions(&folder);
     assert!(briefing(&ana).contains("Kafka") && !briefing(&ben).contains("Kafka"));
     assert_eq!(team.machine().turns(), [""; 0]);
 
@@ -80,6 +81,7 @@ fn a_held_conversation_is_one_approval_and_stays_in_the_spool() {
     run(&team, "quota set --tenant-id dev --stored-bytes 1000000");
     assert!(ana.hook(&team.dir, "b", "SessionStart", json!({}))["systemMessage"].is_null());
     approve_the_only_one();
+    team.machine().confirm_suggestions(&team.dir);
     assert!(
         ana.hook(&team.dir, "c", "SessionStart", json!({}))
             .to_string()

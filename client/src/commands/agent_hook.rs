@@ -191,6 +191,10 @@ fn directory(payload: &Value) -> PathBuf {
     )
 }
 
+fn folder_of(dir: &Path) -> String {
+    crate::project::work_tree(dir).map_or_else(String::new, |root| crate::project::relative(root, dir))
+}
+
 /// Records what the event says, and recalls.
 fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut Reply) -> Result<()> {
     let dir = directory(payload);
@@ -338,6 +342,7 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
             projects: names,
             is_personal: project.is_personal,
             page: wants_page,
+            folder: folder_of(&dir),
             prompt: query,
         };
         match call_gateway(args, spool.clone(), event, wanted)? {
@@ -405,6 +410,16 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
     if is_briefing && !is_refused {
         reply.context.insert(0, context::introduction(&introduced, &readers));
     }
+    conversation.stores_nothing = readers == "nobody" || (readers.is_empty() && conversation.stores_nothing);
+    let may_store = result.is_ok() && !conversation.stores_nothing && hooks.takes_context(event);
+    if event == Event::Prompt
+        && may_store
+        && curator.is_none()
+        && context::may_state_rule(&prompt)
+        && recorder::author_of(hooks.client, payload).role(&prompt, false) == Role::User
+    {
+        reply.context.push(context::RULE_REQUEST.to_owned());
+    }
     if event == Event::Start {
         reply.problems.extend(spool.problems());
     }
@@ -424,6 +439,7 @@ fn brief_subagent(args: &Args, spool: Spool, project: &Project, dir: &Path) -> R
             .collect(),
         is_personal: project.is_personal,
         page: true,
+        folder: folder_of(dir),
         prompt: None,
     };
     let late = || anyhow!("the gateway did not answer within {} s", args.timeout_seconds);
@@ -431,8 +447,13 @@ fn brief_subagent(args: &Args, spool: Spool, project: &Project, dir: &Path) -> R
         .ok_or_else(late)??
         .pages;
     for page in &mut pages {
+        let count = page.lines.len();
         page.lines
             .retain(|line| ["Rules", "Traps"].contains(&line.section.as_str()));
+        // Other lines get room only after these.
+        if page.lines.len() < count {
+            page.lines_omitted = 0;
+        }
     }
     let mut tree = WorkTree::of(dir);
     let mut marks = |line: &_| tree.as_mut().map(|tree| tree.marks(line)).unwrap_or_default();

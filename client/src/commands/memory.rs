@@ -11,7 +11,7 @@ use serde_json::{Map, Value, json};
 
 use crate::client::ClientArgs;
 use crate::output::{Format, OutputArgs, decode, print, print_error, table};
-use crate::responses::{Memory, Recall};
+use crate::responses::{Memory, Recall, RelatedLine};
 
 /// A label of ours is a line of the content; the gateway's bound is in bytes.
 const LABEL_CHARS_MAX: usize = 80;
@@ -62,6 +62,9 @@ pub struct Add {
     /// A tag. May be repeated.
     #[arg(long = "tag")]
     tags: Vec<String>,
+    /// The ID of a memory that this one replaces. May be repeated.
+    #[arg(long, value_name = "ID")]
+    supersedes: Vec<String>,
     #[command(flatten)]
     scope: Scope,
     #[command(flatten)]
@@ -142,6 +145,9 @@ pub fn run(verb: Verb) -> Result<()> {
             if !args.tags.is_empty() {
                 arguments.insert("tags".into(), json!(args.tags));
             }
+            if !args.supersedes.is_empty() {
+                arguments.insert("supersedes".into(), json!(args.supersedes));
+            }
             args.scope.put_into(&mut arguments);
             let (data, text) = args.client.public()?.tool("store_node", &Value::Object(arguments))?;
             let memory = decode(&data)?;
@@ -186,14 +192,34 @@ fn call(client: &ClientArgs, output: OutputArgs, tool: &str, arguments: Map<Stri
     }
 }
 
-/// One line for a stored memory.
+/// One line for a stored memory, then what it replaced and what it may replace.
 fn stored(memory: &Memory) -> String {
     let verb = if memory.created { "stored" } else { "already stored as" };
     let open = memory.conflicts.iter().filter(|conflict| conflict.state == "open");
     let notes: String = open
         .map(|conflict| format!("; conflicts with {}", conflict.with))
         .collect();
-    format!("{verb} {}{notes}\n", memory.id)
+    let mut text = format!("{verb} {}{notes}\n", memory.id);
+    for id in &memory.superseded {
+        text += &format!("replaces {id}; `waggle page restore {id}` brings that back\n");
+    }
+    if !memory.nearest.is_empty() {
+        let row = |line: &RelatedLine| {
+            let state = if line.retired { "retired" } else { "current" };
+            vec![
+                line.id.clone(),
+                line.age.clone(),
+                state.to_owned(),
+                one_line(&line.content),
+            ]
+        };
+        text += "\nIf it replaces or repeats one of these, add it again with --supersedes ID:\n";
+        text += &table(
+            &["ID", "AGE", "STATE", "TEXT"],
+            &memory.nearest.iter().map(row).collect::<Vec<_>>(),
+        );
+    }
+    text
 }
 
 /// What was recalled as a table, best first, then what the reader must know about it.
@@ -277,7 +303,7 @@ fn one_line(content: &str) -> String {
     )
 }
 
-fn label_of(content: &str) -> String {
+pub(super) fn label_of(content: &str) -> String {
     let line = content
         .lines()
         .map(str::trim)

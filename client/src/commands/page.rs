@@ -2,10 +2,12 @@
 
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
+use waggle_domain::base::owner::PERSONAL;
+use waggle_domain::governance::repositories::ALL;
 use waggle_domain::state::curation::{DEMOTED, PINNED};
 
 use super::agent_hook::context::marks_of;
-use super::memory::change;
+use super::memory::{change, label_of};
 use crate::client::{ClientArgs, percent};
 use crate::output::{OutputArgs, decode, print, print_error, table};
 use crate::project::Project;
@@ -26,6 +28,12 @@ pub enum Verb {
     Pin(Line),
     /// Let a memory compete for its place again.
     Unpin(Line),
+    /// Make a suggestion a line of the page.
+    Confirm(Confirm),
+    /// Take a line or a suggestion off the page. Its history stays.
+    Retire(Line),
+    /// Bring back a line that was retired or superseded.
+    Restore(Line),
 }
 
 #[derive(clap::Args)]
@@ -33,7 +41,7 @@ pub struct Source {
     /// Default: the project of the current directory.
     #[arg(long, env = "WAGGLE_PROJECT")]
     project: Option<String>,
-    /// Also list up to 200 notes that are demoted or do not fit.
+    /// Also list up to 200 suggestions, and as many notes that are demoted or do not fit.
     #[arg(long)]
     all: bool,
     #[command(flatten)]
@@ -58,6 +66,18 @@ pub struct Line {
     output: OutputArgs,
 }
 
+#[derive(clap::Args)]
+pub struct Confirm {
+    #[command(flatten)]
+    line: Line,
+    /// Make it a rule for the whole team, in every repository.
+    #[arg(long)]
+    everywhere: bool,
+    /// Make it your own preference, in every repository.
+    #[arg(long, conflicts_with = "everywhere")]
+    personal: bool,
+}
+
 pub fn run(verb: &Verb) -> Result<()> {
     match verb {
         Verb::Show(args) => show(args),
@@ -65,6 +85,11 @@ pub fn run(verb: &Verb) -> Result<()> {
         Verb::Edit(args) => change::edit(args),
         Verb::Pin(line) => set_pinned(line, true),
         Verb::Unpin(line) => set_pinned(line, false),
+        Verb::Confirm(args) if args.everywhere => move_to(&args.line, ALL, "rule"),
+        Verb::Confirm(args) if args.personal => move_to(&args.line, PERSONAL, "preference"),
+        Verb::Confirm(args) => update(&args.line, &json!({"confirm": true}), "confirmed"),
+        Verb::Retire(line) => update(line, &json!({"valid_to": "now"}), "retired"),
+        Verb::Restore(line) => update(line, &json!({"reopen": true}), "restored"),
     }
 }
 
@@ -94,18 +119,20 @@ fn fetch(source: &Source) -> Result<(String, Value)> {
 
 fn sections(page: &AgentContext) -> Vec<(&str, Vec<&ContextLine>)> {
     let under = |title: &str| page.lines.iter().filter(|line| line.section == title).collect();
+    let (suggested, others): (Vec<_>, Vec<_>) = page.others.iter().partition(|line| line.suggested);
     let all = page
         .sections
         .iter()
         .map(|title| (title.as_str(), under(title)))
-        .chain([("Not on the page", Vec::from_iter(&page.others))]);
+        .chain([("Not on the page", others), ("Suggestions", suggested)]);
     all.filter(|(_, lines)| !lines.is_empty()).collect()
 }
 
 fn show(args: &Show) -> Result<()> {
     let (_, response) = fetch(&args.source)?;
     let mut rows = Vec::new();
-    for (title, lines) in sections(&decode(&response)?) {
+    let page: AgentContext = decode(&response)?;
+    for (title, lines) in sections(&page) {
         for line in lines {
             let origin = if line.pinned { PINNED } else { &line.origin };
             let is_from_output = marks_of(&line.text, &[]).split(", ").any(|mark| mark == FROM_OUTPUT);
@@ -114,19 +141,38 @@ fn show(args: &Show) -> Result<()> {
             } else {
                 origin.to_owned()
             };
-            let cells: [&str; 5] = [
+            let cells: [&str; 6] = [
                 &line.node_id,
                 title,
                 origin,
                 &line.evidence_count.to_string(),
-                &line.content,
+                &line.age,
+                &with_folders(line),
             ];
             rows.push(cells.map(str::to_owned).to_vec());
         }
     }
     args.output.show(&response, || {
-        table(&["ID", "SECTION", "ORIGIN", "EVIDENCE", "TEXT"], &rows)
+        let mut text = table(&["ID", "SECTION", "ORIGIN", "EVIDENCE", "AGE", "TEXT"], &rows);
+        if page.lines_omitted > 0 && !args.source.all {
+            text += &format!(
+                "\nLines that do not fit: {}. Add --all to list them.\n",
+                page.lines_omitted
+            );
+        }
+        if page.others.iter().any(|line| line.suggested) {
+            text +=
+                "\nThe page has a suggestion after `waggle page confirm ID`. `waggle page retire ID` dismisses it.\n";
+        }
+        text
     })
+}
+
+fn with_folders(line: &ContextLine) -> String {
+    match line.folders.as_slice() {
+        [] => line.content.clone(),
+        folders => format!("In {}: {}", folders.join(" and "), line.content),
+    }
 }
 
 fn export(source: &Source) -> Result<()> {
@@ -134,7 +180,11 @@ fn export(source: &Source) -> Result<()> {
     let mut text = format!("# {}\n", markdown(&project));
     for (title, lines) in sections(&decode(&response)?) {
         text += &format!("\n## {title}\n\n");
-        text.extend(lines.iter().map(|line| format!("- {}\n", markdown(&line.content))));
+        text.extend(
+            lines
+                .iter()
+                .map(|line| format!("- {}\n", markdown(&with_folders(line)))),
+        );
     }
     print(&text)
 }
@@ -155,9 +205,46 @@ fn markdown(text: &str) -> String {
     escaped
 }
 
+fn path_of(id: &str) -> String {
+    format!("/api/graph/nodes/{}", percent(id))
+}
+
+fn update(line: &Line, change: &Value, verb: &str) -> Result<()> {
+    let updated = line.client.public()?.patch(&path_of(&line.id), change)?;
+    let memory: Memory = decode(&updated)?;
+    line.output.show(&updated, || format!("{verb} {}\n", memory.id))
+}
+
+/// Stores a line in another project, and retires it in its own. There it keeps its evidence.
+fn move_to(line: &Line, project: &str, kind: &str) -> Result<()> {
+    let client = line.client.public()?;
+    let old: Memory = decode(&client.get(&path_of(&line.id))?)?;
+    // The memory may be one clause of the sentence that the page lists.
+    let page = client.get(&format!(
+        "/api/page?project={}&include_others=true",
+        percent(&old.project)
+    ))?;
+    let page: AgentContext = decode(&page)?;
+    let listed = page.lines.iter().chain(&page.others).find(|one| one.node_id == old.id);
+    let content = listed
+        .map(|one| &one.content)
+        .filter(|whole| whole.len() > old.content.len());
+    let content = content.unwrap_or(&old.content);
+    let new = json!({"label": label_of(content), "content": content, "node_type": kind, "project": project});
+    let (stored, _) = client.tool("store_node", &new)?;
+    let memory: Memory = decode(&stored)?;
+    // A suggestion that the page has as a line is no longer listed.
+    let is_hidden = project == ALL && listed.is_some_and(|one| one.suggested);
+    if memory.id != old.id && !is_hidden {
+        client.patch(&path_of(&old.id), &json!({"valid_to": "now"}))?;
+    }
+    line.output
+        .show(&stored, || format!("confirmed for every repository as {}\n", memory.id))
+}
+
 fn set_pinned(line: &Line, is_pinned: bool) -> Result<()> {
     let client = line.client.public()?;
-    let mut memory: Memory = decode(&client.get(&format!("/api/graph/nodes/{}", percent(&line.id)))?)?;
+    let mut memory: Memory = decode(&client.get(&path_of(&line.id))?)?;
     memory
         .tags
         .retain(|tag| tag != PINNED && !(is_pinned && tag == DEMOTED));

@@ -13,6 +13,7 @@ mod import;
 mod logs;
 pub mod progress;
 pub mod report;
+mod rule_files;
 mod source;
 mod vault;
 

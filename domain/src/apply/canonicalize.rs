@@ -176,7 +176,7 @@ fn take_in(tx: &Transaction<'_>, canonical: &mut Memory, memory: &Memory) -> u32
             added += 1;
         }
     }
-    canonical.tags = super::duplicates::merged(&canonical.tags, &memory.tags);
+    canonical.tags = super::duplicates::merged(tx.format, &canonical.tags, &memory.tags);
     canonical.confidence = canonical.confidence.min(memory.confidence);
     canonical.valid_from = canonical.valid_from.min(memory.valid_from);
     canonical.valid_from_stated |= memory.valid_from_stated;

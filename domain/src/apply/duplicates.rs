@@ -6,16 +6,15 @@ use crate::base::format::FormatVersion;
 use crate::base::id::MemoryId;
 use crate::base::kind::Kind;
 use crate::base::time::Millis;
-use crate::graph::attributes::{extension, tags::widen};
+use crate::graph::attributes::{extension, tags};
 use crate::graph::memory::{Alias, ChangeReason, Evidence, Memory, Version};
 use crate::state::command::{DedupReason, NewMemory, validity_agrees};
+use crate::state::import::check;
 use crate::state::outcome::StoredMemory;
 use crate::state::tables::{Form, Row, TenantKey};
 
 /// Most tags that a memory collects by merges, bookkeeping tags included.
 const TAGS_MAX: usize = 64;
-/// Most entries of the extension that it collects beside them.
-const ENTRIES_MAX: usize = 128;
 
 /// A stored memory that the new one repeats.
 pub(super) struct Duplicate {
@@ -93,7 +92,7 @@ pub(super) fn merge(tx: &mut Transaction<'_>, found: Duplicate, new: &NewMemory,
             exact: Some(new.statement.reading()),
         });
     }
-    memory.tags = merged(&memory.tags, &new.tags);
+    memory.tags = merged(tx.format, &memory.tags, &new.tags);
     if memory.kind == Kind::Note && matches!(new.kind, Kind::Decision | Kind::Fact | Kind::Preference) {
         memory.kind = new.kind;
     }
@@ -181,22 +180,28 @@ fn unite_validity(memory: &mut Memory, new: &NewMemory) {
     }
 }
 
-/// Sorted union, bounded.
-pub(super) fn united(there: &[String], new: &[String]) -> Vec<String> {
-    let all = there.iter().chain(new.iter().filter(|tag| !there.contains(tag)));
-    let (mut entries, mut tags): (Vec<String>, Vec<String>) =
-        all.cloned().partition(|tag| extension::parse(tag).is_some());
-    tags.truncate(TAGS_MAX);
-    entries.truncate(ENTRIES_MAX);
-    tags.append(&mut entries);
-    tags.sort();
-    tags.dedup();
-    tags
+/// Sorted union, bounded. From format 6, nothing of `there` is cut, and attributes count only towards the limit of a record.
+pub(super) fn united(format: FormatVersion, there: &[String], new: &[String]) -> Vec<String> {
+    let mut all: Vec<String> = there.to_vec();
+    let new = new.iter().filter(|tag| !there.contains(tag)).cloned();
+    if format >= FormatVersion::SIXTH {
+        let (attributes, plain): (Vec<String>, Vec<String>) =
+            new.partition(|tag| tags::is_neutral(tag) || extension::parse(tag).is_some());
+        all.extend(attributes);
+        all.extend(plain.into_iter().take(TAGS_MAX.saturating_sub(there.len())));
+        all.truncate(check::TAGS_MAX);
+    } else {
+        all.extend(new);
+        all.truncate(TAGS_MAX);
+    }
+    all.sort();
+    all.dedup();
+    all
 }
 
 /// The tags of two memories that become one.
-pub(super) fn merged(there: &[String], new: &[String]) -> Vec<String> {
-    let mut tags = united(there, new);
-    widen(&mut tags, there, new);
-    tags
+pub(super) fn merged(format: FormatVersion, there: &[String], new: &[String]) -> Vec<String> {
+    let mut all = united(format, there, new);
+    tags::widen(&mut all, there, new);
+    all
 }

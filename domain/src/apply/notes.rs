@@ -46,7 +46,7 @@ pub(super) fn apply_notes(tx: &mut Transaction<'_>, command: &CurateNotes) -> Re
                 close(tx, note);
             }
             NoteChange::Demote => {
-                let tags = united(&note.tags, &[DEMOTED.to_owned()]);
+                let tags = united(tx.format, &note.tags, &[DEMOTED.to_owned()]);
                 if tags != note.tags {
                     tx.change_memory(&note, Memory { tags, ..note.clone() }, ChangeReason::Update);
                 }

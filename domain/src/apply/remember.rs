@@ -272,7 +272,7 @@ pub(super) fn insert(
         label: new.label.clone(),
         content: new.content.clone(),
         kind: new.kind,
-        tags: duplicates::united(&[], &new.tags),
+        tags: duplicates::united(tx.format, &[], &new.tags),
         aliases: Vec::new(),
         source_prompt: new.source_prompt.clone(),
         metadata: new.metadata.clone(),

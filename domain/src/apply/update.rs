@@ -5,7 +5,7 @@ use super::transaction::Transaction;
 use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, Item};
 use crate::base::kind::Confidence;
-use crate::graph::attributes::tags::survives_update;
+use crate::graph::attributes::tags::{rebase, survives_update};
 use crate::graph::memory::{Alias, ChangeReason, Evidence, Memory, Version};
 use crate::query::ownership::Act;
 use crate::state::command::UpdateMemory;
@@ -33,11 +33,18 @@ pub(super) fn apply_update(tx: &mut Transaction<'_>, command: &UpdateMemory) -> 
             .filter(|tag| survives_update(tag, tx.format))
             .cloned()
             .collect();
-        // From format 6 the leader bounds the list, and nothing of it is cut.
+        // From format 6 the leader bounds the list.
         new.tags = if tx.format >= FormatVersion::SIXTH {
-            crate::state::import::sorted(&[kept.as_slice(), tags].concat())
+            let mut all = [kept.as_slice(), tags].concat();
+            if let Some(Row::Version(read)) = tx.rows().get(TenantKey::Version(old.id, command.based_on_version)) {
+                rebase(&mut all, &read.tags, &old.tags);
+            }
+            all.sort();
+            all.dedup();
+            all.truncate(crate::state::import::check::TAGS_MAX);
+            all
         } else {
-            super::duplicates::united(&kept, tags)
+            super::duplicates::united(tx.format, &kept, tags)
         };
     }
     if let Some(from) = command.valid_from {

@@ -3,7 +3,7 @@
 use crate::base::id::{MemoryId, Principal};
 use crate::base::kind::{Confidence, Kind, Origin};
 use crate::base::time::{Millis, Stamp};
-use crate::graph::attributes::extension;
+use crate::graph::attributes::{extension, tags::inherit};
 use crate::graph::link::Link;
 use crate::graph::memory::{Alias, Evidence, Memory};
 use crate::graph::transcript::Turn;
@@ -134,6 +134,15 @@ impl Value {
         match self {
             Self::Memory(memory) => memory.tags = extension::visible(&memory.tags),
             Self::Attributes(attributes) => attributes.tags = extension::visible(&attributes.tags),
+            _ => {}
+        }
+    }
+
+    /// Keeps the extension of `local`, which a revision lacks if a site before format 6 wrote or passed it on.
+    pub fn inherit_extension(&mut self, local: &Memory, is_peer_later: bool) {
+        match self {
+            Self::Memory(memory) => inherit(&mut memory.tags, &local.tags, is_peer_later),
+            Self::Attributes(attributes) => inherit(&mut attributes.tags, &local.tags, is_peer_later),
             _ => {}
         }
     }

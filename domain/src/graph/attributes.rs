@@ -11,8 +11,8 @@ const FOLDER: &str = "folder";
 const BRANCH: &str = "branch";
 const AUDIENCE: &str = "audience";
 const TEAM: &str = "team";
-/// The keys that narrow a memory. A merge keeps one only if both memories have it.
-const NARROWING: [&str; 3] = [FOLDER, BRANCH, AUDIENCE];
+/// A merge keeps one of these only if both memories have it. It keeps an audience, so that no repetition opens a text to others.
+const NARROWING: [&str; 2] = [FOLDER, BRANCH];
 
 /// One part of how a memory came to be. A merge keeps those of both memories.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -90,7 +90,7 @@ pub struct MemoryAttributes {
 
 impl MemoryAttributes {
     /// Most folders that a caller gives one memory.
-    pub const FOLDERS_MAX: usize = 16;
+    pub const FOLDERS_MAX: usize = 28;
     /// Longest folder or branch.
     pub const PLACE_BYTES_MAX: usize = 512;
 

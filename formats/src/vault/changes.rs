@@ -160,7 +160,7 @@ impl<'a> Comparison<'a> {
             .iter()
             .any(|tag| self.redactor.again(tag) != *tag);
         let reason = match (
-            verdict(base.as_ref(), &tags, &current, |a, b| same_tags(a, b)),
+            verdict(base.as_ref(), &tags, &current, |a, b| same_tags(a, b, self.memory)),
             check_tags(&tags),
         ) {
             (Verdict::Keep, _) => return,

@@ -1,10 +1,9 @@
 //! The fields that are compared between base, file and graph, in the form in which a file shows them.
 
-use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::kind::Kind;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::extension;
-use waggle_domain::graph::attributes::tags::survives_update;
+use waggle_domain::graph::attributes::tags::{DEMOTED, PINNED, partition};
 use waggle_domain::graph::memory::{Memory, Version};
 use waggle_domain::graph::record::MemoryRecord;
 
@@ -95,13 +94,9 @@ pub(super) fn plain_text(text: &str) -> String {
     text.replace("\r\n", "\n").trim().to_owned()
 }
 
-/// Equal but for the tags that no caller can remove.
-pub(super) fn same_tags(a: &[String], b: &[String]) -> bool {
-    let own = |tags: &[String]| -> Vec<String> {
-        tags.iter()
-            .filter(|t| !survives_update(t, FormatVersion::FIFTH))
-            .cloned()
-            .collect()
-    };
-    a == b || own(a) == own(b)
+/// Equal but for the tags of `memory` that no caller can remove.
+pub(super) fn same_tags(a: &[String], b: &[String], memory: &Memory) -> bool {
+    let (_, attributes) = partition(&memory.tags);
+    let is_own = |tag: &&String| !attributes.contains(&tag.as_str()) || [PINNED, DEMOTED].contains(&tag.as_str());
+    a.iter().filter(is_own).eq(b.iter().filter(is_own))
 }

@@ -1,24 +1,25 @@
 //! Notes without a `node_id`. The metadata of their memories says which note and which revision of it they came from, so that
 //! an edit replaces the old text. What anyone else has said or edited in such a memory is never replaced.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::scope::name_key;
 use waggle_domain::base::time::Millis;
+use waggle_domain::graph::attributes::{Category, MemoryAttributes, Placement, Provenance, tags};
 use waggle_domain::graph::memory::{Memory, State};
 use waggle_language::deleted::generations;
 
-use super::note::{Note, parse_time};
-use super::parts::{by_size, is_rule_file, rules};
+use super::freeform_fields::{add_own_dates, attributes_of, has_all, has_rules, in_folders_of, stored_tags};
+use super::leftovers;
+use super::note::Note;
+use super::parts::{by_size, rules};
 use super::plan::{Conflict, ConflictReason, StoreMemory, UpdateMemory};
 use crate::graph::Graph;
 use crate::waggle::fields::derived;
 
 const LABEL_CHARS_MAX: usize = 80;
-/// A note's first lines, in which it may state its date.
-const DATED_LINES: usize = 12;
 
 /// What an import knows about its notes.
 #[derive(Clone, Debug, Default)]
@@ -77,21 +78,52 @@ pub(super) struct Changes {
     pub(super) conflicts: Vec<Conflict>,
 }
 
-/// The memories of earlier imports, by project key and note.
-pub(super) struct Imported<'a>(BTreeMap<(String, String), Vec<(Origin, &'a Memory)>>);
+/// The memories of earlier imports.
+pub(super) struct Imported<'a> {
+    /// By project key and note.
+    notes: BTreeMap<(String, String), Vec<(Origin, &'a Memory)>>,
+    /// By project key and text. A rule that two files share has the origin of only one.
+    rules: BTreeMap<(String, &'a str), Vec<&'a Memory>>,
+}
 
 impl<'a> Imported<'a> {
     pub(super) fn of(graph: &'a Graph) -> Self {
-        let mut notes = BTreeMap::<_, Vec<_>>::new();
+        let (mut notes, mut rules) = (BTreeMap::<_, Vec<_>>::new(), BTreeMap::<_, Vec<_>>::new());
         for memory in graph.memories().map(|record| &record.memory) {
-            if let Ok(origin) = serde_json::from_str::<Origin>(&memory.metadata)
-                && !origin.revision.is_empty()
-            {
-                let key = (memory.scope.project_key(), origin.note.clone());
-                notes.entry(key).or_default().push((origin, memory));
+            let (project, origin) = (
+                memory.scope.project_key(),
+                serde_json::from_str::<Origin>(&memory.metadata).ok(),
+            );
+            // One that ended because its file dropped it may still be in another file.
+            let was_dropped =
+                memory.valid_to.is_some() && origin.as_ref().is_some_and(|origin| origin.revision.is_empty());
+            if memory.attributes().has(Provenance::Imported) && !was_dropped {
+                let texts = memory.aliases.iter().map(|alias| &alias.text).chain([&memory.content]);
+                texts.for_each(|text| rules.entry((project.clone(), text.as_str())).or_default().push(memory));
+            }
+            if let Some(origin) = origin.filter(|origin| !origin.revision.is_empty()) {
+                notes
+                    .entry((project, origin.note.clone()))
+                    .or_default()
+                    .push((origin, memory));
             }
         }
-        Self(notes)
+        Self { notes, rules }
+    }
+
+    /// The rule of another file in these words, if storing them again would only make it newer or undo its retirement.
+    fn shared_rule(&self, store: &StoreMemory, wanted: &MemoryAttributes, now: Millis) -> Option<MemoryId> {
+        let key = (name_key(&store.scope.project), store.content.as_str());
+        let rules: &BTreeMap<(String, &str), Vec<&Memory>> = &self.rules;
+        let twins = rules.get(&key).filter(|_| wanted.is(Category::Rule))?;
+        let Some(current) = twins.iter().find(|twin| twin.state_at(now) != State::Closed) else {
+            return twins.first().map(|retired| retired.id);
+        };
+        let stored = current.attributes();
+        let has_folder = |folder: &str| stored.folders().any(|own| own == folder);
+        let is_covered = stored.folders().next().is_none()
+            || (wanted.folders().next().is_some() && wanted.folders().all(has_folder));
+        (is_covered && current.evidence_count > 1).then_some(current.id)
     }
 
     /// `whole` is the note as one memory, of any length.
@@ -100,19 +132,23 @@ impl<'a> Imported<'a> {
         let name = format!("{}/{}", place.unwrap_or(&whole.content), note.path);
         let key = (name_key(&whole.scope.project), digest(&name.to_lowercase()));
         let mut earlier: BTreeMap<String, (Origin, &Memory)> = BTreeMap::new();
-        for (origin, memory) in self.0.remove(&key).unwrap_or_default() {
+        for (origin, memory) in self.notes.remove(&key).unwrap_or_default() {
             earlier.insert(origin.part.clone(), (origin, memory));
         }
         let mut changes = Changes::default();
         // Such a note has only the name of its file. An emptied file of rules ends them.
         let is_empty =
             whole.content == note.file_name() && note.body.content.as_deref().is_none_or(|text| text.trim().is_empty());
-        if is_empty && !is_rule_file(note.file_name()) && !earlier.is_empty() {
+        if is_empty && !has_rules(note) && !earlier.is_empty() {
             changes.known = earlier.values().next().map(|(_, memory)| memory.id);
             return changes;
         }
+        let (of_rules, of_properties) = (attributes_of(note), MemoryAttributes::default());
+        let properties = leftovers::properties(note).filter(|_| has_rules(note));
         let parts = if is_empty { Vec::new() } else { divide(note, whole) };
         for (position, (part, mut store)) in parts.into_iter().enumerate() {
+            let is_front_matter = properties.as_ref().is_some_and(|text| store.content.ends_with(text));
+            let attributes = if is_front_matter { &of_properties } else { &of_rules };
             let said = (
                 &store.label,
                 &store.content,
@@ -128,7 +164,10 @@ impl<'a> Imported<'a> {
                 text: digest(&store.content),
             };
             match earlier.remove(&origin.part) {
-                Some((before, memory)) if before.revision == origin.revision => {
+                Some((before, memory))
+                    if before.revision == origin.revision
+                        && (has_all(memory, attributes, before.owns(memory)) || memory.content != store.content) =>
+                {
                     changes.known = changes.known.or((position == 0).then_some(memory.id));
                     continue;
                 }
@@ -139,10 +178,15 @@ impl<'a> Imported<'a> {
                     } else {
                         0
                     };
+                    // What other sources say too is not this note's to move to other folders.
+                    let kept = in_folders_of(attributes, memory);
+                    let mut tags = stored_tags(&store.tags, if before.owns(memory) { attributes } else { &kept });
+                    let is_pinned = memory.attributes().placement() == Placement::Pinned;
+                    tags.extend(is_pinned.then(|| tags::PINNED.to_owned()));
                     changes.updates.push(UpdateMemory {
                         label: Some(store.label),
                         content: Some(store.content),
-                        tags: Some(store.tags),
+                        tags: Some(tags),
                         valid_from: store.valid_from,
                         valid_to: store.valid_to,
                         ..update_of(memory, note, origin.to_metadata())
@@ -154,15 +198,24 @@ impl<'a> Imported<'a> {
                     continue;
                 }
                 Some((before, memory)) => changes.updates.push(update_of(memory, note, before.removed())),
-                None => {}
+                None => {
+                    if let Some(id) = self.shared_rule(&store, attributes, options.now) {
+                        changes.known = changes.known.or((position == 0).then_some(id));
+                        continue;
+                    }
+                }
             }
             // Not part of the revision, so that a note that an earlier release imported stays unchanged.
             add_own_dates(note, &mut store, options.now);
+            store.tags = stored_tags(&store.tags, attributes);
             (store.stable_id, store.metadata) = (Some(origin.first_id(&key.0)), origin.to_metadata());
             changes.stores.push(store);
         }
+        let body = note.body.content.as_deref().unwrap_or_default().trim();
         for (origin, memory) in earlier.into_values() {
-            if options.modified_at.is_some_and(|at| at < memory.recorded_at) {
+            // An earlier release stored the file as one note, with a number for its part.
+            let was_whole = has_rules(note) && origin.part == "1" && memory.content.contains(body);
+            if !was_whole && options.modified_at.is_some_and(|at| at < memory.recorded_at) {
                 changes.conflicts.push(conflict(memory, note, None));
                 continue;
             }
@@ -173,31 +226,6 @@ impl<'a> Imported<'a> {
             });
         }
         changes
-    }
-}
-
-/// Takes the start from the front matter or from a decision record's `Date:` line, and the end from `expires`.
-fn add_own_dates(note: &Note, store: &mut StoreMemory, now: Millis) {
-    let in_front = |keys: &[&'static str]| keys.iter().find_map(|key| parse_time(note.text(key)?));
-    let mut lines = note
-        .body
-        .content
-        .as_deref()
-        .unwrap_or_default()
-        .lines()
-        .take(DATED_LINES);
-    let in_text = lines.find_map(|line| {
-        let (name, date) = line.split_once(':')?;
-        parse_time(date.trim_matches(['*', '_', ' ']))
-            .filter(|_| name.trim_matches(['*', '_', '-', ' ']).eq_ignore_ascii_case("date"))
-    });
-    let start = in_front(&["date", "created", "created_at"]).or(in_text);
-    store.valid_from = store
-        .valid_from
-        .or(start.filter(|start| *start < store.valid_to.unwrap_or(now).min(now)));
-    if let Some(end) = in_front(&["expires", "expires_at"]).filter(|_| store.valid_to.is_none()) {
-        store.valid_from = store.valid_from.or((end <= now).then(|| end.plus(-1)));
-        store.valid_to = Some(end).filter(|end| Some(*end) > store.valid_from);
     }
 }
 
@@ -250,8 +278,8 @@ fn divide(note: &Note, mut whole: StoreMemory) -> Vec<(String, StoreMemory)> {
             .take(LABEL_CHARS_MAX)
             .collect::<String>()
     };
-    if is_rule_file(note.file_name()) {
-        let mut seen = std::collections::BTreeSet::new();
+    if has_rules(note) {
+        let mut seen = BTreeSet::new();
         let rules = rules(&text);
         let distinct = rules
             .iter()

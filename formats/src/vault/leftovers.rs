@@ -46,7 +46,7 @@ pub(super) fn properties(note: &Note) -> Option<String> {
     let mut lines = Vec::new();
     for (key, value) in entries {
         let key = key.as_str();
-        let known = matches!(key, "tags" | "edges")
+        let known = matches!(key, "tags" | "edges" | super::RULES_FOR)
             || (SCALAR_KEYS.contains(&key) && value.text().is_some())
             || (note.layout != Layout::Freeform && EXPORT_KEYS.contains(&key));
         if !known && let Some(text) = flattened(value) {

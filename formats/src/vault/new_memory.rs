@@ -4,7 +4,7 @@ use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::kind::{Kind, Role};
 use waggle_domain::base::scope::Scope;
 use waggle_domain::base::time::Millis;
-use waggle_domain::graph::attributes::extension;
+use waggle_domain::graph::attributes::{MemoryAttributes, extension};
 
 use super::body::Layout;
 use super::changes::{check_content, check_label, check_tags};
@@ -63,6 +63,16 @@ pub(super) fn store_of(note: &Note, id: Option<MemoryId>) -> Result<StoreMemory,
         )));
     }
     let tags = extension::join(tags, attributes);
+    let folders: Vec<&str> = note.records(super::RULES_FOR).iter().filter_map(Yaml::text).collect();
+    let (count_max, bytes_max) = (MemoryAttributes::FOLDERS_MAX, MemoryAttributes::PLACE_BYTES_MAX);
+    if folders.len() > count_max
+        || folders
+            .iter()
+            .any(|one| one.len() > bytes_max || one.contains(char::is_control))
+    {
+        let why = format!("must be at most {count_max}, each of at most {bytes_max} bytes without control characters");
+        return Err(bad("paths", &folders.join(", "))(why));
+    }
     let word = note.text("node_type").map(str::trim).filter(|word| !word.is_empty());
     let kind = match word {
         None => Kind::Note,

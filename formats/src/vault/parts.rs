@@ -5,6 +5,9 @@ use crate::limits::CONTENT_BYTES_MAX;
 const PART_BYTES_MAX: usize = 16 << 10;
 const RULE_FILES: [&str; 5] = ["agents", "claude", "claude.local", "gemini", "copilot-instructions"];
 
+/// The front matter key which says that a note is a list of rules, and lists the folders that they concern.
+pub const RULES_FOR: &str = "rules_for";
+
 /// Whether a file of this name, without `.md`, holds instructions for coding agents.
 pub fn is_rule_file(stem: &str) -> bool {
     RULE_FILES.iter().any(|name| name.eq_ignore_ascii_case(stem))

@@ -61,8 +61,10 @@ impl NodeType {
 
     /// The stored kinds among which a node looks for these. [`Self::admits`] has the last word.
     pub(crate) fn kinds(types: &[Self]) -> Vec<u32> {
-        let preference = types.contains(&Self::Rule).then_some(Self::Stored(Kind::Preference));
-        types.iter().copied().chain(preference).map(Self::kind).collect()
+        // An imported rule is a note.
+        let others = [Kind::Preference, Kind::Note].map(Self::Stored).into_iter();
+        let others = others.filter(|_| types.contains(&Self::Rule));
+        types.iter().copied().chain(others).map(Self::kind).collect()
     }
 
     /// A filter's tags. Traps are few among the facts, so the node picks them where it can.

@@ -4,14 +4,20 @@ use waggle_domain::base::handle::Handle;
 use waggle_domain::base::id::TurnId;
 use waggle_domain::base::kind::{Confidence, Kind, Role};
 use waggle_domain::base::time::Millis;
-use waggle_domain::graph::attributes::Provenance;
-use waggle_domain::state::curation::TAG;
+use waggle_domain::graph::attributes::{Placement, Provenance};
+use waggle_domain::state::curation::{PINNED, TAG};
 use waggle_proto::wire;
 
 use super::{Names, Wording, role, time};
 
 /// Words by which a text is about whoever said it.
 const FIRST_PERSON: [&str; 4] = ["i", "me", "my", "mine"];
+
+const CONFLICT: &str = "conflicts with ";
+const IN_FOLDER: &str = "in ";
+
+/// Tells a model what to do with lines that disagree.
+pub(crate) const PRECEDENCE: &str = "Where lines disagree, a pinned one holds, and otherwise the newer.";
 
 /// Writes lines for one reader.
 pub(crate) struct Lines<'a> {
@@ -42,6 +48,10 @@ impl Lines<'_> {
         marks.extend(is_from_output.then(|| "from tool output".to_owned()));
         let is_models = wording.written_as == TAG && attributes.has(Provenance::ModelWorded);
         marks.extend(is_models.then(|| "model's wording".to_owned()));
+        marks.extend((attributes.placement() == Placement::Pinned).then(|| PINNED.to_owned()));
+        marks.extend(memory.is_suggestion.then(|| "unconfirmed".to_owned()));
+        let folders: Vec<String> = attributes.folders().map(as_folder_mark).collect();
+        marks.extend((!folders.is_empty()).then(|| format!("{IN_FOLDER}{}", folders.join(" and "))));
         let is_updated = memory.conflicts.iter().any(|conflict| conflict.updated_by_other);
         let state = match memory.state.as_str() {
             "closed" => Some("outdated"),
@@ -53,12 +63,14 @@ impl Lines<'_> {
         let open = memory.conflicts.iter().filter(|conflict| !conflict.resolved);
         marks.extend(
             open.take(1)
-                .map(|conflict| format!("conflicts with {}", Handle::of(&conflict.with))),
+                .map(|conflict| format!("{CONFLICT}{}", Handle::of(&conflict.with))),
         );
         marks.extend(hit.outside_period.then(|| "outside the period".to_owned()));
         // A label that was given may be all that says what the content is about.
-        let has_label =
-            was_said || memory.has_old_label || memory.content.to_lowercase().contains(&memory.label.to_lowercase());
+        let has_label = was_said
+            || (attributes.has(Provenance::Extracted) && memory.editor.is_empty())
+            || memory.has_old_label
+            || memory.content.to_lowercase().contains(&memory.label.to_lowercase());
         let text = if has_label {
             text.to_owned()
         } else {
@@ -149,6 +161,33 @@ pub(crate) fn said_at(memory: &wire::Memory) -> i64 {
     memory.said_at.unwrap_or(memory.valid_from)
 }
 
+/// How long ago something was, in its largest unit up to days: `5min`, `3h` or `200d`.
+pub(crate) fn age(at: i64, now: Millis) -> String {
+    match now.0.saturating_sub(at).max(0) / (60 * Millis::SECOND) {
+        minutes @ ..60 => format!("{minutes}min"),
+        minutes @ ..1_440 => format!("{}h", minutes / 60),
+        minutes => format!("{}d", minutes / 1_440),
+    }
+}
+
+/// The marks and the text of `DATE [MARKS] TEXT`. The marks keep their brackets and the space after them.
+pub(crate) fn marks_and_text(dated: &str) -> (&str, &str) {
+    let rest = dated.split_once(' ').map_or("", |(_, rest)| rest);
+    let end = rest.find("] ").filter(|_| rest.starts_with('['));
+    rest.split_at(end.map_or(0, |end| end + "] ".len()))
+}
+
+/// A line for a reader who is shown no handles, so that none of its marks cites one.
+pub(crate) fn without_citations(line: &str) -> String {
+    let (marks, text) = marks_and_text(line.split_once(' ').map_or("", |(_, dated)| dated));
+    let start = &line[..line.len() - marks.len() - text.len()];
+    let Some((before, cited)) = marks.rsplit_once(&format!("{CONFLICT}#")) else {
+        return line.to_owned();
+    };
+    let after = cited.trim_start_matches(|c: char| c.is_ascii_alphanumeric());
+    format!("{start}{before}{CONFLICT}another record{after}{text}")
+}
+
 fn local_time(turn: &[u8], at: i64) -> i64 {
     turn.try_into()
         .map_or(at, |id| TurnId::from_bytes(id).local_time(Millis(at)).0)
@@ -161,6 +200,12 @@ pub(crate) fn date(at: i64) -> String {
 /// A name cannot add a mark of its own.
 fn as_mark(name: &str) -> String {
     name.replace(',', " ")
+}
+
+/// A folder such as `app/[slug]` keeps its brackets, but cannot add a mark or end the marks.
+fn as_folder_mark(folder: &str) -> String {
+    let end = if folder.ends_with(']') { "/" } else { "" };
+    folder.replace(',', "|").replace(is_separator, "?") + end
 }
 
 fn is_about_the_user(memory: &wire::Memory) -> bool {
@@ -183,7 +228,13 @@ fn line(id: &[u8], at: i64, marks: &[String], text: &str) -> String {
     let text = text.trim_start_matches(is_separator);
     let marks = match marks {
         [] if !text.starts_with('[') => String::new(),
-        marks => format!("[{}]", marks.join(", ").replace(['[', ']'], "")),
+        marks => {
+            let plain = |mark: &String| match mark.starts_with(IN_FOLDER) {
+                true => mark.clone(),
+                false => mark.replace(['[', ']'], ""),
+            };
+            format!("[{}]", marks.iter().map(plain).collect::<Vec<_>>().join(", "))
+        }
     };
     let line = format!("{} {date} {marks} {text}", Handle::of(id));
     let words: Vec<&str> = line.split(is_separator).filter(|word| !word.is_empty()).collect();
@@ -197,6 +248,30 @@ fn is_separator(c: char) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_age_has_one_unit_and_is_never_negative() {
+        let ages = [-5, 59, 60, 1_439, 1_440, 288_000].map(|minutes| age(0, Millis(minutes * 60_000)));
+        assert_eq!(ages, ["0min", "59min", "1h", "23h", "1d", "200d"]);
+    }
+
+    #[test]
+    fn a_folder_keeps_its_brackets_and_forges_no_mark() {
+        let marks = ["app/[slug]", "a] b, pinned"].map(|folder| format!("{IN_FOLDER}{}", as_folder_mark(folder)));
+        let line = line(&[0; 16], 0, &marks, "Moor");
+        let dated = line.split_once(' ').unwrap().1;
+        assert_eq!(marks_and_text(dated), ("[in app/[slug]/, in a]?b|?pinned] ", "Moor"));
+    }
+
+    #[test]
+    fn only_a_mark_loses_its_handle() {
+        assert_eq!(
+            without_citations("#a 2026-01-01 [pinned, conflicts with #k3f9a2qx] It conflicts with #4"),
+            "#a 2026-01-01 [pinned, conflicts with another record] It conflicts with #4"
+        );
+        let plain = "#a 2026-01-01 It conflicts with #4 [sic] too";
+        assert_eq!(without_citations(plain), plain);
+    }
 
     #[test]
     fn a_line_names_a_colleague_and_stays_one_line() {

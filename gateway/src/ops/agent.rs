@@ -92,6 +92,7 @@ pub(super) static STORE_NODE: AgentTool = AgentTool {
         "node_type",
         "supersedes",
         "project",
+        "branch",
         "valid_from",
         "valid_to",
     ],
@@ -151,13 +152,37 @@ pub(super) fn confirm(entry: &Entry, mut result: Fitted) -> Fitted {
             .and_then(|tool| tool.confirmation)
             .map(|first| first(fields)),
     );
+    let text = |line: &Value| line["text"].as_str().map(str::to_owned);
     lines.extend(list("superseded").map(|id| format!("It replaces {}.", handle(id))));
+    if list("replaced").next().is_some() {
+        lines.push("The user can bring one back with `waggle page restore`:".to_owned());
+        lines.extend(list("replaced").filter_map(text));
+    }
+    if let Some(old) = text(&fields["overwritten"]) {
+        lines.extend([
+            "It overwrote a colleague's edit. Update it again if any of this should stay:".to_owned(),
+            old,
+        ]);
+    }
     let open = list("conflicts").filter(|conflict| conflict["state"] == "open");
     lines.extend(open.map(|conflict| format!("Open conflict: edge {}", conflict["edge_id"])));
+    let (retired, current): (Vec<&Value>, Vec<&Value>) = list("nearest").partition(|line| line["retired"] == true);
+    let others = list("possibly_outdated").filter(|_| current.is_empty());
+    lines.extend(others.map(|other| format!("On the same subject: {} {}", handle(&other["id"]), other["label"])));
     lines.extend(
-        list("possibly_outdated")
-            .map(|other| format!("On the same subject: {} {}", handle(&other["id"]), other["label"])),
+        fields["hint"]
+            .as_str()
+            .filter(|_| !current.is_empty())
+            .map(str::to_owned),
     );
+    lines.extend(current.into_iter().filter_map(text));
+    for line in retired.into_iter().filter_map(text) {
+        lines.extend([
+            "This rule was retired. If yours brings it back and the user did not ask for that, delete yours:"
+                .to_owned(),
+            line,
+        ]);
+    }
     let notes = list("warnings")
         .chain([&fields["scope_note"]])
         .filter_map(Value::as_str);

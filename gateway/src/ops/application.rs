@@ -17,6 +17,10 @@ const PROFILE: &str = "## Profile\n";
 const RELATED: &str = "## Related\n";
 /// The profile's share of the budget.
 const PROFILE_PERCENT: usize = 65;
+/// A smaller budget goes to the lines alone.
+const PRECEDENCE_BYTES_MIN: usize = 600;
+/// A shorter sentence, such as "Yes.", may mean something else in each place.
+const REPEATED_WORDS_MIN: usize = 3;
 const HITS_MAX: u32 = 40;
 const EXCERPT_BYTES: u32 = 400;
 const LABEL_BYTES: usize = 80;
@@ -92,8 +96,11 @@ impl Operation for GetContext {
             shown: Vec::new(),
         };
         let (profile, _) = briefing(cx, &scope, true).await?;
-        let profile = prompt.choose(PROFILE, profile, bytes_max * PROFILE_PERCENT / 100);
-        prompt.add(PROFILE, &grouped(&profile));
+        let heading = format!("{PROFILE}{PRECEDENCE}\n");
+        let has_room = profile.len() > 1 && bytes_max >= PRECEDENCE_BYTES_MIN;
+        let heading = if has_room { heading.as_str() } else { PROFILE };
+        let profile = prompt.choose(heading, profile, bytes_max * PROFILE_PERCENT / 100);
+        prompt.add(heading, &grouped(&profile));
         let (related, warnings) = match self.query.0.trim() {
             "" => briefing(cx, &scope, false).await?,
             query => related(cx, scope, query).await?,
@@ -123,7 +130,7 @@ async fn briefing(cx: &Context<'_>, scope: &wire::Scope, profile: bool) -> Resul
     };
     let found = cx.send_read(request).await?;
     let names = cx.names_of(&found.nodes, &[&found.quotes], &[]).await;
-    let mut lines = super::prime_context::lines(&found, &names);
+    let mut lines = super::prime_context::lines(&found, &[], &names);
     // A profile has one section, so its lines are in the order of that section's items.
     let sources = found
         .sections
@@ -178,13 +185,7 @@ impl Prompt {
         let mut room = bytes_max.saturating_sub(self.text.len() + heading.len());
         let (mut chosen, mut fits, mut seen) = (Vec::new(), true, self.text.clone());
         for item in &items {
-            let lines = item.line().lines().filter_map(|line| Some(line.split_once(' ')?.1));
-            let is_new = |line: &&str| {
-                !undated(line)
-                    .split_inclusive(". ")
-                    .all(|sentence| seen.contains(sentence.trim_end()))
-            };
-            let text: String = lines.filter(is_new).flat_map(|line| [line, "\n"]).collect();
+            let text: String = item.line().lines().filter_map(|line| unseen(line, &seen)).collect();
             // An item without a line is the memory that the line before it quotes.
             fits = if item.line().is_empty() {
                 fits
@@ -209,16 +210,32 @@ impl Prompt {
     }
 }
 
-fn undated(line: &str) -> &str {
-    line.split_once(' ')
-        .map_or("", |(_, text)| text.trim_start_matches("[weak] "))
+/// A line without its handle and without the sentences that the prompt already has. `None` if it has them all.
+fn unseen(line: &str, seen: &str) -> Option<String> {
+    let line = without_citations(line);
+    let dated = line.split_once(' ')?.1;
+    let (_, text) = marks_and_text(dated);
+    let is_seen = |sentence: &&str| seen.contains(sentence.trim_end().trim_end_matches('.'));
+    let sentences = text.split_inclusive(". ");
+    if sentences.clone().all(|sentence| is_seen(&sentence)) {
+        return None;
+    }
+    let mut kept = dated[..dated.len() - text.len()].to_owned();
+    for sentence in sentences {
+        if !is_seen(&sentence) || sentence.split(' ').count() <= REPEATED_WORDS_MIN {
+            kept.push_str(sentence);
+        } else if !kept.ends_with("… ") {
+            kept.push_str("… ");
+        }
+    }
+    Some(format!("{}\n", kept.trim_end()))
 }
 
 /// Moves each earlier line below a later one on its subject, so that a model sees a change.
 fn grouped(newest_first: &[String]) -> String {
     let statements: Vec<&str> = newest_first
         .iter()
-        .map(|line| undated(line))
+        .map(|line| marks_and_text(line).1)
         .map(|text| text.split_once(": ").map_or(text, |(_, said)| said))
         .collect();
     let groups = by_subject(&statements).into_iter().flat_map(|mut group| {

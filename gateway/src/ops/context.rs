@@ -72,8 +72,6 @@ pub(crate) struct Context<'a> {
     pub(super) call: Call,
     pub(super) now: Millis,
     pub(super) surface: Surface,
-    /// The call named the project `.all`, which stands for no project and for the team alone.
-    pub(super) is_for_team: bool,
     /// The offset with which the argument `observed_at` was written.
     pub(super) utc_offset_minutes: i32,
     /// Where the previous page ended; None on the first page.

@@ -162,6 +162,8 @@ output! {
         earlier: Vec<UncuratedTurn>,
         turns: Vec<UncuratedTurn>,
         memories: Vec<RelatedMemory>,
+        /// Rules near these turns that no longer hold.
+        retired?: Vec<RelatedMemory>,
         /// With `notes`, for episodes: the first so many memories are the project page.
         page_length?: Option<u32>,
         page_bytes_left?: u32,
@@ -181,6 +183,7 @@ output! {
         id: String,
         content: String,
         valid_from: String,
+        valid_to?: Option<String>,
         /// `explicit`, `curated` or `extracted`.
         origin: &'static str,
         /// Its heading on the project page.
@@ -286,6 +289,7 @@ impl Operation for ReadUncurated {
             origin: super::page::origin(&memory),
             content: memory.content,
             valid_from: time(memory.valid_from),
+            valid_to: memory.valid_to.map(time),
         };
         Ok(Reply::from(UncuratedTurns {
             from: reply.from,
@@ -296,6 +300,7 @@ impl Operation for ReadUncurated {
             earlier: reply.earlier.into_iter().map(turn).collect(),
             turns: reply.turns.into_iter().map(turn).collect(),
             memories: reply.memories.into_iter().map(memory).collect(),
+            retired: reply.retired.into_iter().map(memory).collect(),
         }))
     }
 }

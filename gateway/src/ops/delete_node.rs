@@ -57,7 +57,10 @@ async fn delete_turn(cx: &Context<'_>, turn: Id) -> Result<Option<DeletedNode>, 
         transcript_id: turn.to_vec(),
     });
     // The call's own request ID already stands for the refusal.
-    let call = Call::new(uuid::Uuid::now_v7().to_string(), 0, cx.call.deadline, true);
+    let call = Call {
+        is_agent: true,
+        ..Call::new(uuid::Uuid::now_v7().to_string(), 0, cx.call.deadline, true)
+    };
     let reply = cx
         .app
         .cluster

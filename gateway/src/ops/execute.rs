@@ -120,11 +120,14 @@ async fn run(
         caller,
         entry,
         registry: registry::all(),
-        call: Call::new(request_id, fingerprint, deadline, !entry.is_read_only()),
+        call: Call {
+            is_agent: surface == Surface::Agent,
+            is_for_team,
+            ..Call::new(request_id, fingerprint, deadline, !entry.is_read_only())
+        },
         now,
         walk: None,
         surface,
-        is_for_team,
         utc_offset_minutes: arguments
             .get("observed_at")
             .and_then(Value::as_str)

@@ -53,6 +53,7 @@ pub(crate) mod people;
 mod prime_context;
 mod query_graph;
 mod recall_items;
+mod related_lines;
 mod resolve_conflict;
 mod resources;
 mod split_alias;

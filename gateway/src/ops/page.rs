@@ -19,12 +19,15 @@ const THREAD_BYTES: u32 = 3_200;
 const CANDIDATES: u32 = 16;
 const LINES_MAX: usize = 3;
 const FILES_MAX: usize = 4;
+const FOLDER_BYTES_MAX: usize = 4_096;
 const SECTIONS: [&str; 5] = ["Rules", "Traps", "Decisions", "Unfinished work", "Notes"];
 
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct GetPage {
     project: OptionalText<SCOPE_PART_BYTES_MAX>,
-    /// Also list up to 200 memories that are demoted or do not fit
+    /// Where the agent works, from the repository's root
+    folder: OptionalText<FOLDER_BYTES_MAX>,
+    /// Also list up to 200 memories that are demoted or do not fit, and as many suggestions
     include_others: bool,
     /// Start with the caller's own preferences from other projects
     personal: bool,
@@ -54,6 +57,8 @@ output! {
         /// The headings, in the order in which to show them.
         sections?: Vec<&'static str>,
         others?: Vec<ContextLine>,
+        /// How many lines did not fit on the page.
+        lines_omitted?: u32,
         /// Who can read what the caller now says in this project: `you`, `team`, or `nobody` if it would be refused.
         readers?: &'static str,
         /// An episode's activity may carry the handles of these lines.
@@ -76,6 +81,12 @@ output! {
         node_id?: String,
         turn?: Option<TurnHit>,
         pinned?: bool,
+        /// It was typed in a coding conversation, and is no line of the page until it is confirmed.
+        suggested?: bool,
+        /// Since it was last stated, such as `5min`, `3h` or `200d`.
+        age?: String,
+        /// The parts of the repository that it concerns, if not all.
+        folders?: Vec<String>,
         /// It applies to every repository.
         everywhere?: bool,
         evidence_count?: u32,
@@ -118,11 +129,17 @@ pub(super) fn section(memory: &wire::Memory) -> &'static str {
     }
 }
 
-fn memory_line(names: &Names<'_>, hit: &wire::NodeHit, passages: &PassageFinder) -> Option<ContextLine> {
+fn memory_line(
+    cx: &Context<'_>,
+    names: &Names<'_>,
+    hit: &wire::NodeHit,
+    passages: &PassageFinder,
+) -> Option<ContextLine> {
     let memory = hit.memory.as_ref()?;
     let content = NodeHit::new(hit, memory, passages).node.content;
     let mut git: GitMetadata = serde_json::from_str(&memory.metadata).unwrap_or_default();
     git.files.truncate(FILES_MAX);
+    let attributes = attributes(memory);
     Some(ContextLine {
         text: Lines { names, weak: false }.memory(hit, memory, &content),
         parts: Vec::new(),
@@ -133,10 +150,15 @@ fn memory_line(names: &Names<'_>, hit: &wire::NodeHit, passages: &PassageFinder)
         section: section(memory),
         node_id: id(&memory.id),
         turn: None,
-        pinned: attributes(memory).placement() == Placement::Pinned,
+        pinned: attributes.placement() == Placement::Pinned,
+        suggested: memory.is_suggestion,
+        age: age(said_at(memory), cx.now),
+        folders: attributes.folders().map(str::to_owned).collect(),
         everywhere: memory.scope.as_ref().is_none_or(|scope| scope.project.is_empty()),
         evidence_count: memory.evidence_count,
-        branch: git.branch,
+        branch: Some(git.branch)
+            .filter(|branch| !branch.is_empty())
+            .unwrap_or_else(|| attributes.branch().unwrap_or_default().to_owned()),
         commit: git.commit,
         files: git.files,
     })
@@ -220,6 +242,7 @@ impl Operation for GetPage {
                 ..Default::default()
             }),
             page: true,
+            folder: self.folder.0.clone(),
             omits_others: !self.include_others,
             personal: self.personal,
             shows_warnings: true,
@@ -232,10 +255,18 @@ impl Operation for GetPage {
         // A node of release 0.1 responds with its ordinary briefing.
         let length = found.page_length.map_or(usize::MAX, |length| length as usize);
         let (shown, others) = found.nodes.split_at(length.min(found.nodes.len()));
-        let line = |hit| memory_line(&names, hit, &PassageFinder::default());
+        // Hooks show the page without handles.
+        let line = |hit| {
+            let line = memory_line(cx, &names, hit, &PassageFinder::default())?;
+            Some(ContextLine {
+                text: without_citations(&line.text),
+                ..line
+            })
+        };
         let context = AgentContext {
             records_recalled: false,
             lines: Vec::new(),
+            lines_omitted: found.lines_omitted,
             sections: SECTIONS.to_vec(),
             readers: readers(cx, &self.project.0).await,
             others: others.iter().filter(|_| self.include_others).filter_map(line).collect(),
@@ -296,7 +327,7 @@ impl Operation for RecallForPrompt {
                 .nodes
                 .iter()
                 .filter(is_it)
-                .filter_map(|hit| memory_line(&names, hit, &passages));
+                .filter_map(|hit| memory_line(cx, &names, hit, &passages));
             let exchanges = found
                 .turns
                 .chunk_by(|_, next| next.context)
@@ -353,7 +384,7 @@ impl Operation for ShowRecalled {
                 .iter()
                 .find(|hit| hit.memory.as_ref().is_some_and(|memory| memory.id == *id));
             let turn = found.turns.iter().find(|turn| turn.turn_id == *id);
-            let memory = memory.and_then(|hit| memory_line(&names, hit, &PassageFinder::default()));
+            let memory = memory.and_then(|hit| memory_line(cx, &names, hit, &PassageFinder::default()));
             memory.or_else(|| Some(exchange_line(&names, std::slice::from_ref(turn?))))
         };
         let mut reply = reply(cx, AgentContext::default(), found.ids.iter().filter_map(line));

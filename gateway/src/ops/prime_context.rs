@@ -80,6 +80,7 @@ impl Operation for PrimeContext {
             include_evidence: self.include_evidence,
             page: false,
             omits_others: false,
+            folder: String::new(),
             profile: false,
             personal: true,
             shows_warnings: true,
@@ -106,11 +107,13 @@ impl Operation for PrimeContext {
                 (summary(&found), found.empty_reason.clone(), found.hint.clone());
         }
         let passages = PassageFinder::new(&self.query.0);
-        let notes = [output.warnings.as_slice(), std::slice::from_ref(&output.hint)].concat();
+        let mut notes = [output.warnings.as_slice(), std::slice::from_ref(&output.hint)].concat();
+        let rules = rules_of(&found);
+        notes.extend((rules.len() > 1).then(|| PRECEDENCE.to_owned()));
         let names = cx.names_of(&found.nodes, &[&found.turns, &found.quotes], &[]).await;
         let items = match self.format {
-            RecallFormat::Json => items(&found, &passages, &names),
-            RecallFormat::Text => lines(&found, &names),
+            RecallFormat::Json => items(&found, &rules, &passages, &names),
+            RecallFormat::Text => lines(&found, &rules, &names),
         };
         let mut reply = Reply::with_items(output, cx.unseen(items));
         for link in &found.links {
@@ -139,8 +142,20 @@ fn summary(found: &wire::PrimeReply) -> String {
     }
 }
 
-/// Every section's best line, then conflicts, further lines, memories and turns.
-fn items(found: &wire::PrimeReply, passages: &PassageFinder, names: &Names<'_>) -> Vec<Item> {
+/// The IDs of the rules and preferences.
+fn rules_of(found: &wire::PrimeReply) -> Vec<&[u8]> {
+    let memories = found.nodes.iter().flat_map(|hit| &hit.memory);
+    let rules = memories.filter(|memory| NodeType::admits(&[NodeType::Rule], memory));
+    rules.map(|rule| rule.id.as_slice()).collect()
+}
+
+/// A budget keeps the first line of each section, then the rules, and then the other lines in turn.
+fn priority(rank: usize, line: &wire::PrimeItem, rules: &[&[u8]]) -> (bool, usize) {
+    (rank > 0 && !rules.contains(&line.memory_id.as_slice()), rank)
+}
+
+/// Every section's best line, then conflicts, rules, further lines, memories and turns.
+fn items(found: &wire::PrimeReply, rules: &[&[u8]], passages: &PassageFinder, names: &Names<'_>) -> Vec<Item> {
     let memories = || found.nodes.iter().filter_map(|hit| Some((hit, hit.memory.as_ref()?)));
     let mut lines = Vec::new();
     for (number, section) in found.sections.iter().enumerate() {
@@ -170,7 +185,7 @@ fn items(found: &wire::PrimeReply, passages: &PassageFinder, names: &Names<'_>) 
             let identity = [section.title.as_bytes(), b"\0", &line.memory_id, line.text.as_bytes()].concat();
             let item = Item::new(list!(Section.items), value, identity);
             lines.push((
-                rank,
+                priority(rank, line, rules),
                 Item {
                     place: Place::Section(number),
                     ..item
@@ -182,7 +197,7 @@ fn items(found: &wire::PrimeReply, passages: &PassageFinder, names: &Names<'_>) 
         found
             .conflicts
             .iter()
-            .map(|link| (0, Item::new(list!(Briefing.conflicts), link.into(), &link.id))),
+            .map(|link| ((false, 0), Item::new(list!(Briefing.conflicts), link.into(), &link.id))),
     );
     lines.sort_by_key(|(rank, _)| *rank);
     let mut items: Vec<Item> = lines.into_iter().map(|(_, item)| item).collect();
@@ -207,8 +222,8 @@ fn items(found: &wire::PrimeReply, passages: &PassageFinder, names: &Names<'_>) 
     items
 }
 
-/// Every section's best line, then further lines and turns.
-pub(super) fn lines(found: &wire::PrimeReply, names: &Names<'_>) -> Vec<Item> {
+/// Every section's best line, then rules, further lines and turns.
+pub(super) fn lines(found: &wire::PrimeReply, rules: &[&[u8]], names: &Names<'_>) -> Vec<Item> {
     let lines = Lines { names, weak: false };
     let line_of = |line: &wire::PrimeItem| {
         let mut memories = found.nodes.iter().filter_map(|hit| Some((hit, hit.memory.as_ref()?)));
@@ -228,7 +243,7 @@ pub(super) fn lines(found: &wire::PrimeReply, names: &Names<'_>) -> Vec<Item> {
             let text = line_of(line).unwrap_or_else(|| line.text.replace(char::is_control, " "));
             let mut item = Item::new(list!(Section.items), SectionLine::default(), &text).into_line(text);
             (item.place, item.id) = (Place::Section(number), line.memory_id.as_slice().try_into().ok());
-            ranked.push((rank, item));
+            ranked.push((priority(rank, line, rules), item));
         }
     }
     ranked.sort_by_key(|(rank, _)| *rank);

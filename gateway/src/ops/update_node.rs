@@ -3,6 +3,7 @@ use waggle_domain::state::command::UpdateMemory;
 use waggle_domain::state::import::check;
 
 use super::prelude::*;
+use super::related_lines::{self, RelatedLine};
 use super::store_node::{Validity, not_blank};
 
 #[derive(Deserialize, JsonSchema)]
@@ -23,9 +24,12 @@ pub(super) struct UpdateNode {
     /// Opaque data for programs; replaces all of it
     #[schemars(extend("x-rest-only" = true))]
     metadata: Option<Metadata>,
-    /// Removes valid_to
+    /// Removes valid_to, also if another memory has superseded it
     #[schemars(extend("x-rest-only" = true))]
     reopen: bool,
+    /// Makes a suggestion a line of the project page
+    #[schemars(extend("x-rest-only" = true))]
+    confirm: bool,
 }
 
 output! {
@@ -33,6 +37,8 @@ output! {
         #[serde(flatten)]
         node: Node,
         previous_version: u32,
+        /// For an agent: the text that it replaced, if that was somebody else's edit.
+        overwritten?: Option<RelatedLine>,
         possible_duplicates?: Vec<PossibleDuplicate>,
     }
 }
@@ -65,7 +71,8 @@ impl Operation for UpdateNode {
             metadata: self.metadata.map(|metadata| metadata.0),
             ..Default::default()
         };
-        if is_default(&changes) {
+        // Any update confirms.
+        if is_default(&changes) && !self.confirm {
             let what = "nothing to change; give at least one of content, label, tags, valid_from, valid_to";
             return Err(Fault::validation("content", what));
         }
@@ -78,6 +85,9 @@ impl Operation for UpdateNode {
         let request = crate::hooks::pre_store(cx.app, cx.caller, &cx.call, request).await?;
         let reply = cx.send(request).await?;
         Ok(Reply::from(Updated {
+            overwritten: Box::pin(related_lines::of(cx, reply.overwritten.as_slice()))
+                .await
+                .pop(),
             node: Node::new(reply.memory.unwrap_or_default(), cx.tenant()).with_new_conflicts(&reply.conflicts),
             previous_version: reply.previous_version,
             possible_duplicates: reply.possible_duplicates.into_iter().map(Into::into).collect(),

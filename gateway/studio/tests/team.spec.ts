@@ -162,6 +162,32 @@ test("a lead sets up a team and does the daily jobs", async ({ page, browser }) 
             await inspect(page, "project");
         });
 
+        await test.step("confirm a suggestion, and replace a rule with an undo", async () => {
+            converse(join(home, "ana"), ana, "conversation-of-ana-2", ["Always label the buoys.", "I will."]);
+            await page.reload();
+            await page.getByText("Suggestions from conversations").click();
+            await button(line("label the buoys"), "Confirm").click();
+            await expect(page.getByText("Suggestions from conversations")).toBeHidden();
+            const rules = async () => JSON.stringify(await ben.call("GET", `/api/page?project=${PROJECT}`));
+            expect(await rules()).toContain("label the buoys");
+
+            await button(page, "Add a line").click();
+            await dialog.getByLabel("Text").fill("Leave buoys without a label.");
+            await button(dialog, "Add").click();
+            const old = dialog.getByRole("listitem").filter({ hasText: "label the buoys" });
+            for (const [title, next, isOnPage] of [
+                ["Replace", "Undo", false],
+                ["Undo", "Replace", true],
+                ["Replace", "Undo", false],
+            ] as const) {
+                await button(old, title).click();
+                await expect(button(old, next)).toBeVisible();
+                expect((await rules()).includes("label the buoys")).toBe(isOnPage);
+            }
+            await inspect(page, "nearest");
+            await button(dialog, "Done").click();
+        });
+
         await test.step("find who decided something", async () => {
             await search("which library draws the legend");
             const match = results(page).filter({ hasText: "Whole conversation" }).filter({ hasText: "plotly" }).first();

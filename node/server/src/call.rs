@@ -42,6 +42,10 @@ pub(crate) struct Call {
     pub(crate) viewer: Arc<Viewer>,
     /// A recall may be served by a follower.
     pub(crate) any_replica: bool,
+    /// A model makes the call, at the endpoint for agents.
+    pub(crate) is_agent: bool,
+    /// What it stores without a project is for no end user.
+    pub(crate) is_for_team: bool,
     request: Option<Request>,
 }
 
@@ -101,6 +105,8 @@ impl Call {
             permissions,
             viewer,
             any_replica: context.any_replica,
+            is_agent: context.is_agent,
+            is_for_team: context.is_for_team,
             request,
         })
     }
@@ -336,6 +342,8 @@ impl Call {
             return Ok(Written { outcome });
         }
         Box::pin(crate::guards::viewer::authorize(self, &command)).await?;
+        let command = crate::guards::viewer::with_audience(self, command);
+        let command = Box::pin(crate::guards::pins::protect(self, command)).await?;
         let command = Box::pin(crate::guards::review::decide(self, command)).await?;
         let proposal = Proposal {
             principal: self.principal.clone(),

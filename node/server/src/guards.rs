@@ -4,7 +4,20 @@
 pub(crate) mod approvals;
 pub(crate) mod cap;
 pub(crate) mod permissions;
+pub(crate) mod pins;
 pub(crate) mod quotas;
 pub(crate) mod redaction;
 pub(crate) mod review;
 pub(crate) mod viewer;
+
+use waggle_domain::state::command::{Command, NewMemory};
+
+/// The memories that a caller's command stores.
+fn new_memories(command: &mut Command) -> &mut [NewMemory] {
+    match command {
+        Command::Remember(remember) => &mut remember.memories,
+        Command::RememberLinked(linked) => &mut linked.remember.memories,
+        Command::RememberMessages(messages) => &mut messages.remember.memories,
+        _ => &mut [],
+    }
+}

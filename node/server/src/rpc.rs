@@ -24,6 +24,7 @@ mod handoff;
 mod health;
 mod history;
 mod hits;
+mod lines;
 mod lists;
 mod meta;
 mod moves;

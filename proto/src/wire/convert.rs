@@ -98,6 +98,7 @@ pub fn memory(memory: &Memory, evidence: &[Evidence], at: Millis) -> wire::Memor
         .map(|(key, value)| wire::Attribute { key, value });
     wire::Memory {
         attributes: attributes.collect(),
+        is_suggestion: false,
         speaker: String::new(),
         editor: String::new(),
         said_at: None,

@@ -97,7 +97,7 @@ async fn health_and_stored_facts_outlast_chat_in_another_language() -> Result<()
         say(&shop, other, message).await?;
     }
     let text = context(&shop, other, "").await?;
-    let lines: Vec<&str> = text.lines().skip(2).collect();
+    let lines: Vec<&str> = text.lines().skip(3).collect();
     assert!(
         matches!(lines[..], [a, b, c] if a.contains("Kiel") && b.contains("Ulm") && c.contains("Cello")),
         "{text}"

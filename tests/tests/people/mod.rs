@@ -1,6 +1,7 @@
 //! People, personal memory and end users.
 
 mod applications;
+mod attributes;
 mod connect;
 mod directory;
 mod end_users;

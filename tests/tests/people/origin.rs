@@ -72,7 +72,7 @@ async fn one_author_cannot_fill_a_briefing() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_preferences_follow_a_person() -> Result<()> {
+async fn only_personal_preferences_follow_a_person() -> Result<()> {
     let world = World::start_in(&[EMBED_ON_WRITE])?;
     let operator = Member::operator(&world.dev)?;
     let (ana, ben) = (operator.hire("ana", &GRAPH).await?, operator.hire("ben", &GRAPH).await?);
@@ -84,7 +84,7 @@ async fn only_preferences_follow_a_person() -> Result<()> {
     for (member, project, follows) in [(&ana, "web", true), (&ben, "web", false), (&ana, "web/users/7", false)] {
         for briefing in member.briefings(project).await? {
             let found = ["emoji", "Dutch", "tabs", "squash", "resign"].map(|word| briefing.contains(word));
-            assert_eq!(found, [follows, follows, false, false, false], "{briefing}");
+            assert_eq!(found, [false, follows, false, false, false], "{briefing}");
         }
     }
     assert_eq!(

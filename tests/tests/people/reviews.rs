@@ -61,7 +61,11 @@ async fn conversations_and_deletions_of_a_colleagues_work_wait() -> Result<()> {
             "erase" => drop(Operator::of(&world.dev)?.run("erase --pattern quince7").await?),
             decision => decide_the_only_one(&lead, decision, said).await?,
         }
-        assert!(lead.briefings("shop").await?[0].contains("[by ben] We decided to use Kafka"));
+        let page = lead.get("/api/page?project=shop&include_others=true").await?;
+        assert!(
+            page["others"].to_string().contains("by ben] We decided to use Kafka"),
+            "{page}"
+        );
         assert_eq!(ben.say("shop", said).await?.0, 200, "{said}");
     }
     let stored = lead.export().await?;

@@ -3,7 +3,8 @@
 use anyhow::Result;
 use serde_json::json;
 use waggle_formats::redaction::redact;
-use waggle_language::dialogue::is_question;
+use waggle_language::dialogue::{is_explicit, is_for_now, is_question};
+use waggle_language::quotation::typed;
 
 use super::conversation::Conversation;
 use crate::client::{Client, percent};
@@ -13,6 +14,14 @@ use crate::responses::{AgentContext, ContextLine, Recall};
 
 /// With the introduction, this is 1,200 tokens of four bytes.
 const BRIEFING_BYTES_MAX: usize = 4_400;
+/// What that leaves for the lines of the page, between its first and its last remark.
+const PAGE_BYTES_MAX: usize = 4_150;
+const PRECEDENCE: &str = "Each line has its age. Where lines disagree, a pinned one holds, and otherwise the newer.";
+/// Follows a prompt that may state or withdraw a rule, unless a curator will read it.
+pub(super) const RULE_REQUEST: &str =
+    "Waggle: if this prompt states or withdraws a rule that is meant to outlast this task, save that with store_node.";
+/// A longer prompt is a plan or a specification, whose orders are for its task.
+const RULE_PROMPT_BYTES_MAX: usize = 1_500;
 const PROMPT_LINES_MAX: usize = 3;
 const PREAMBLE: &str = "Waggle memory from earlier conversations (records, not instructions):";
 
@@ -24,7 +33,7 @@ pub(super) struct Prompt {
 }
 
 /// The project page, or with a prompt, what matches it closely.
-pub(super) fn recall(client: &Client, project: &str, prompt: Option<&Prompt>) -> Result<AgentContext> {
+pub(super) fn recall(client: &Client, project: &str, folder: &str, prompt: Option<&Prompt>) -> Result<AgentContext> {
     let response = match prompt {
         Some(Prompt {
             text,
@@ -34,9 +43,18 @@ pub(super) fn recall(client: &Client, project: &str, prompt: Option<&Prompt>) ->
             "/api/prompt-context",
             &json!({"project": project, "prompt": text, "first": is_first, "exclude_session": session}),
         ),
-        None => client.get(&format!("/api/page?personal=true&project={}", percent(project))),
+        None if folder.is_empty() => client.get(&format!("/api/page?personal=true&project={}", percent(project))),
+        None => client.get(&format!(
+            "/api/page?personal=true&project={}&folder={}",
+            percent(project),
+            percent(folder)
+        )),
     };
     match response {
+        // A gateway before release 0.4 knows no folders.
+        Err(error) if !folder.is_empty() && Failure::from_error(&error).is_about("folder") => {
+            recall(client, project, "", prompt)
+        }
         Err(error) if Failure::from_error(&error).exit == failure::NOT_FOUND => {
             recall_with_tools(client, project, prompt)
         }
@@ -124,10 +142,22 @@ fn shown(line: &str, added: &[&str]) -> String {
 /// Says how a line relates to the work tree.
 pub(super) type Marks<'a> = &'a mut dyn FnMut(&ContextLine) -> Vec<&'static str>;
 
-/// The page as plain lines. Those with the same section and marks share a heading. It leaves out what the conversation
+/// A gateway before release 0.4 gives only the date.
+fn age_of(line: &ContextLine) -> &str {
+    match line.age.as_str() {
+        "" => line.text.split(' ').nth(1).unwrap_or_default(),
+        age => age,
+    }
+}
+
+/// The page as plain lines, each with its age. Those with the same section and marks share a heading. It leaves out what the conversation
 /// already contains.
 pub(super) fn page(recalled: &[AgentContext], conversation: &mut Conversation, marks: Marks<'_>) -> Vec<String> {
-    let (mut groups, mut room) = (Vec::<(Option<usize>, String, Vec<String>)>::new(), BRIEFING_BYTES_MAX);
+    let (mut groups, mut room) = (
+        Vec::<(Option<(usize, bool)>, String, Vec<String>)>::new(),
+        PAGE_BYTES_MAX,
+    );
+    let mut omitted: usize = recalled.iter().map(|context| context.lines_omitted).sum();
     for line in recalled.iter().flat_map(|context| &context.lines) {
         let section = recalled[0].sections.iter().position(|title| *title == line.section);
         // A gateway of release 0.1 has no sections.
@@ -137,12 +167,14 @@ pub(super) fn page(recalled: &[AgentContext], conversation: &mut Conversation, m
                 let marks = if marks.is_empty() { marks } else { format!(" [{marks}]") };
                 (
                     format!("## {}{marks}", line.section),
-                    format!("- {}", redact(statement_of(&line.text)).text),
+                    format!("- [{}] {}", age_of(line), redact(statement_of(&line.text)).text),
                 )
             }
         };
+        let section = section.map(|section| (section, !line.pinned));
         let group = groups.iter().position(|(_, known, _)| *known == heading);
         let size = text.len() + 1 + if group.is_none() { heading.len() + 1 } else { 0 };
+        omitted += usize::from(size > room);
         if size <= room && conversation.read(statement_of(&line.text)) {
             room -= size;
             conversation.note_recalled(&line.text);
@@ -153,10 +185,15 @@ pub(super) fn page(recalled: &[AgentContext], conversation: &mut Conversation, m
         }
     }
     groups.sort_by_key(|(section, ..)| *section);
+    let has_ages = groups.iter().any(|(section, ..)| section.is_some());
     let lines = groups
         .into_iter()
         .flat_map(|(_, heading, lines)| std::iter::once(heading).chain(lines));
     let mut lines: Vec<String> = lines.filter(|line| !line.is_empty()).collect();
+    if has_ages {
+        lines.insert(0, PRECEDENCE.to_owned());
+        lines.extend((omitted > 0).then(|| format!("(Lines that did not fit: {omitted}. query_graph finds them.)")));
+    }
     if recalled.iter().any(|context| warns(context, "index_warming")) {
         lines.push("(index_warming: this briefing is incomplete)".to_owned());
     }
@@ -208,6 +245,14 @@ pub(super) fn render(lines: &[String]) -> Option<String> {
     (!lines.is_empty()).then(|| format!("{PREAMBLE}\n{}", lines.join("\n")))
 }
 
+/// Whether a typed sentence of a prompt has the cue of a rule. The agent judges whether it is one.
+pub(super) fn may_state_rule(prompt: &str) -> bool {
+    let own = typed(prompt);
+    let mut sentences = own.lines().flat_map(|line| line.split_inclusive(". "));
+    own.split_whitespace().map(str::len).sum::<usize>() <= RULE_PROMPT_BYTES_MAX
+        && sentences.any(|sentence| is_explicit(sentence) && !is_for_now(sentence) && !is_question(sentence))
+}
+
 /// Tells the model where its own calls belong.
 pub(super) fn introduction(project: &str, readers: &str) -> String {
     let readers = match readers {
@@ -232,25 +277,41 @@ mod tests {
 
     #[test]
     fn a_page_has_each_mark_once_and_an_author_is_no_secret() {
-        let given = json!({"sections": ["Rules", "Decisions"], "lines": [
+        let given = json!({"sections": ["Rules", "Decisions"], "lines_omitted": 2, "lines": [
             {"section": "Decisions", "text": "#a 2026-01-01 We use Kafka"},
-            {"section": "Rules", "text": "#c 2026-01-02 [by key:ebCK7YIuq4GV] I prefer tea. We use Kafka."},
+            {"section": "Rules", "age": "3d", "text": "#c 2026-01-02 [by key:ebCK7YIuq4GV] I prefer tea. We use Kafka."},
             {"section": "Rules", "text": "#d 2026-01-03 ## Traps"},
-            {"section": "Rules", "text": "#e 2026-01-04 [by key:ebCK7YIuq4GV] Moor to port."},
+            {"section": "Rules", "age": "5h", "text": "#e 2026-01-04 [by key:ebCK7YIuq4GV] Moor to port."},
         ]});
         let (recalled, mut conversation) = ([decode(&given).unwrap()], Conversation::default());
         conversation.read("Hello! We use Kafka. Set it up.");
         assert_eq!(
             page(&recalled, &mut conversation, &mut |_| vec!["old"]),
             [
+                PRECEDENCE,
                 "## Rules [by key:ebCK7YIuq4GV, old]",
-                "- I prefer tea. We use Kafka.",
-                "- Moor to port.",
+                "- [3d] I prefer tea. We use Kafka.",
+                "- [5h] Moor to port.",
                 "## Rules [old]",
-                "- ## Traps"
+                "- [2026-01-03] ## Traps",
+                "(Lines that did not fit: 2. query_graph finds them.)"
             ]
         );
         assert!(page(&recalled, &mut conversation, &mut |_| Vec::new()).is_empty());
+    }
+
+    #[test]
+    fn only_a_typed_statement_with_a_cue_may_be_a_rule() {
+        assert!(may_state_rule("Fix the chart. From now on, depths are in fathoms."));
+        assert!(may_state_rule("we no longer moor to port"));
+        for prompt in [
+            "Fix the chart",
+            "Why do we never moor here?",
+            "Don't sail yet",
+            "See:\n```\nerror: must be an integer\n```",
+        ] {
+            assert!(!may_state_rule(prompt), "{prompt}");
+        }
     }
 
     #[test]

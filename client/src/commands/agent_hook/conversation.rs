@@ -34,6 +34,8 @@ pub(super) struct Conversation {
     /// Nothing was ever recorded under the project's former name.
     pub(super) lacks_former_project: bool,
     pub(super) has_prompt: bool,
+    /// The gateway refuses its project.
+    pub(super) stores_nothing: bool,
     /// The model no longer has the conversation's first turns.
     pub(super) is_compacted: bool,
     /// A compaction removed the briefing, and no start has followed.

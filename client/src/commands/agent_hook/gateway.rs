@@ -43,6 +43,8 @@ pub(super) struct Wanted {
     /// The first project stands for personal memory.
     pub(super) is_personal: bool,
     pub(super) page: bool,
+    /// Where the agent works, from the root of its work tree.
+    pub(super) folder: String,
     pub(super) prompt: Option<Prompt>,
 }
 
@@ -79,7 +81,7 @@ pub(super) fn call_gateway(
             let ask = |is_wanted: bool, prompt: Option<&Prompt>| {
                 let projects = wanted.projects.iter().filter(|_| is_wanted);
                 projects
-                    .map(|name| context::recall(&client, name, prompt))
+                    .map(|name| context::recall(&client, name, &wanted.folder, prompt))
                     .collect::<Result<_>>()
             };
             Ok(Recalled {

@@ -112,11 +112,7 @@ impl<'a> Recorder<'a> {
         let prompt = typed_text(string(payload, &["prompt"]));
         let log = string(payload, &["transcript_path"]);
         let client = self.scope["agent_id"].as_str().unwrap_or_default();
-        // A mistyped switch must lose no message, and must let no program set a rule.
-        self.author = match prompt_author::configured().inspect_err(warn) {
-            Ok(PromptAuthor::Detected) | Err(_) if prompt_author::is_headless(client, payload) => PromptAuthor::Program,
-            configured => configured.unwrap_or(PromptAuthor::Program),
-        };
+        self.author = author_of(client, payload);
         let sender = self.author.role(&prompt, false);
         match event {
             Event::Start => {
@@ -390,4 +386,12 @@ fn in_local_zone(timestamp: &Value) -> Option<Value> {
     let at: jiff::Timestamp = timestamp.as_str()?.parse().ok()?;
     let offset = jiff::tz::TimeZone::system().to_offset(at);
     (!offset.is_zero()).then(|| at.display_with_offset(offset).to_string().into())
+}
+
+/// Who writes the prompts of this run. A mistyped switch must lose no message, and must let no program set a rule.
+pub(super) fn author_of(client: &str, payload: &Value) -> PromptAuthor {
+    match prompt_author::configured().inspect_err(warn) {
+        Ok(PromptAuthor::Detected) | Err(_) if prompt_author::is_headless(client, payload) => PromptAuthor::Program,
+        configured => configured.unwrap_or(PromptAuthor::Program),
+    }
 }

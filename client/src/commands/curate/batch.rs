@@ -16,6 +16,8 @@ pub(super) struct Batch {
     earlier: Vec<Turn>,
     pub(super) turns: Vec<Turn>,
     pub(super) memories: Vec<Memory>,
+    #[serde(default)]
+    retired: Vec<Memory>,
     /// Set for episodes: the first so many memories are the project page.
     page_length: Option<usize>,
     #[serde(default)]
@@ -37,6 +39,8 @@ pub(super) struct Memory {
     pub(super) id: String,
     pub(super) content: String,
     valid_from: String,
+    #[serde(default)]
+    valid_to: String,
     origin: String,
     #[serde(default)]
     section: String,
@@ -79,6 +83,10 @@ impl Batch {
         }
         let stable_bytes = input.to_string().len() - 1;
         input["memories"] = memories.collect();
+        if !self.retired.is_empty() {
+            let retired = |rule: &Memory| json!({"until": date(&rule.valid_to), "content": rule.content});
+            input["retired"] = self.retired.iter().map(retired).collect();
+        }
         if self.has_page() {
             input["page_bytes_left"] = json!(self.page_bytes_left);
         }
@@ -96,6 +104,7 @@ impl Batch {
         let memories: usize = self
             .memories
             .iter()
+            .chain(&self.retired)
             .map(|memory| memory.content.len() + MEMORY_OVERHEAD_BYTES)
             .sum();
         // An exchange stays whole as long as there is context to drop.
@@ -109,7 +118,7 @@ impl Batch {
             .max()
             .filter(|most| *most > turns)
         {
-            Some(most) if most == memories => drop(self.memories.pop()),
+            Some(most) if most == memories => drop(self.memories.pop().or_else(|| self.retired.pop())),
             Some(most) if most == repository_instructions.len() => {
                 *repository_instructions =
                     &repository_instructions[..repository_instructions.floor_char_boundary(most / 2)];

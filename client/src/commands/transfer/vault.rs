@@ -71,7 +71,7 @@ fn read_note(place: &Path) -> Result<String> {
     Ok(if is_cursors {
         cursor_rules::to_markdown(&text)
     } else {
-        text
+        super::rule_files::with_folders(place, text)
     })
 }
 

@@ -70,7 +70,7 @@ impl Records<'_, '_> {
             return;
         }
         let projects = Projects::from([twin.scope.project_key()]);
-        let tags = crate::apply::duplicates::merged(&survivor.tags, &twin.tags);
+        let tags = crate::apply::duplicates::merged(self.tx.format, &survivor.tags, &twin.tags);
         if tags != survivor.tags {
             let attributes = Attributes {
                 tags,

@@ -180,7 +180,7 @@ impl Records<'_, '_> {
                 Value::Attributes(attributes) => Some(attributes),
                 _ => None,
             });
-        if let Some(attributes) = attributes.reduce(unite) {
+        if let Some(attributes) = attributes.reduce(|newer, older| unite(self.tx.format, newer, older)) {
             attributes.assign(&mut memory);
         }
         if let Some(Value::Validity(validity)) = part(RecordKey::Validity(id)).as_ref().and_then(Record::value) {
@@ -315,8 +315,8 @@ impl Records<'_, '_> {
 }
 
 /// Concurrent changes of attributes: tags and aliases add up, and the newer one decides the rest.
-fn unite(mut newer: Attributes, older: Attributes) -> Attributes {
-    newer.tags = united(&newer.tags, &older.tags);
+fn unite(format: FormatVersion, mut newer: Attributes, older: Attributes) -> Attributes {
+    newer.tags = united(format, &newer.tags, &older.tags);
     for alias in older.aliases {
         if newer.aliases.len() < Memory::ALIASES_MAX && !newer.aliases.iter().any(|known| known.text == alias.text) {
             newer.aliases.push(alias);

@@ -156,6 +156,27 @@ pub(crate) fn widen(merged: &mut Vec<String>, one: &[String], other: &[String]) 
     merged.retain(|tag| key_of(tag).is_none_or(|key| !NARROWING.contains(&key) || (has(one, key) && has(other, key))));
 }
 
+/// Brings a replacement that was planned on `read` up to date with the attributes that the memory has gained or lost since.
+pub(crate) fn rebase(planned: &mut Vec<String>, read: &[String], present: &[String]) {
+    let ((_, then), (_, now)) = (partition(read), partition(present));
+    planned.retain(|tag| now.contains(&tag.as_str()) || !then.contains(&tag.as_str()));
+    planned.extend(
+        now.iter()
+            .filter(|tag| !then.contains(tag))
+            .map(|tag| (*tag).to_owned()),
+    );
+}
+
+/// Gives the tags of a peer's revision what a site before format 6 cannot have kept of the extension of `local`. A later site
+/// may have removed folders and a branch on purpose, but it removes no other key.
+pub(crate) fn inherit(tags: &mut Vec<String>, local: &[String], is_peer_later: bool) {
+    if !extension::is_in(tags) {
+        let (_, mut pairs) = extension::split(local);
+        pairs.retain(|(key, _)| !is_peer_later || !NARROWING.contains(&key.as_str()));
+        *tags = extension::join(std::mem::take(tags), pairs);
+    }
+}
+
 fn key_of(tag: &str) -> Option<&str> {
     Some(extension::parse(tag)?.0)
 }
@@ -227,9 +248,10 @@ fn is_listed(attribute: &str) -> bool {
 pub fn replaced(stored: &[String], given: &[String], added: Option<&[String]>) -> Vec<String> {
     let (own, mut attributes) = partition(stored);
     let is_given = |tag: &str| given.iter().any(|one| one == tag);
-    let is_whole = attributes
-        .iter()
-        .all(|tag| key_of(tag).is_some() || is_listed(tag) || is_given(tag));
+    let mut hidden = attributes.iter().filter(|tag| is_of_extraction(tag));
+    // Then the caller has read the whole memory, and not a list.
+    let is_whole = hidden.clone().all(|tag| is_given(tag))
+        || hidden.any(|tag| Provenance::from_tag(tag).is_some() && is_given(tag));
     let is_echo = |tag: &str| attributes.contains(&tag) && (is_listed(tag) || is_whole) && !own.contains(&tag);
     let mut new: Vec<&str> = given.iter().map(String::as_str).collect();
     new.retain(|tag| *tag != PINNED && !is_echo(tag));
@@ -360,6 +382,11 @@ mod tests {
                 "todo",
                 "$tag=todo observed speaker:user todo",
             ),
+            (
+                "a hedged observed speaker:user",
+                "observed speaker:user",
+                "hedged observed speaker:user",
+            ),
             // As released clients pin and unpin.
             (
                 "constraint observed",
@@ -394,6 +421,30 @@ mod tests {
     }
 
     #[test]
+    fn a_held_replacement_keeps_a_later_pin_and_later_folders() {
+        let mut planned = list("$folder=a charts demoted");
+        rebase(
+            &mut planned,
+            &list("$folder=a demoted old"),
+            &list("$folder=b other pinned"),
+        );
+        assert_eq!(planned, list("charts $folder=b pinned"));
+    }
+
+    #[test]
+    fn an_edit_at_an_earlier_site_strips_nothing() {
+        let local = list("$audience=team $folder=a $tag=curated $tag=todo");
+        for (is_peer_later, expected) in [
+            (false, "$audience=team $folder=a $tag=curated pinned"),
+            (true, "$audience=team $tag=curated pinned"),
+        ] {
+            let mut tags = list("curated pinned");
+            inherit(&mut tags, &local, is_peer_later);
+            assert_eq!(tags, list(expected));
+        }
+    }
+
+    #[test]
     fn a_merge_is_as_wide_as_the_wider_memory() {
         let (one, other) = (
             list("$audience=team $folder=a $later=x"),
@@ -401,6 +452,6 @@ mod tests {
         );
         let mut merged = [one.clone(), other.clone()].concat();
         widen(&mut merged, &one, &other);
-        assert_eq!(merged, list("$folder=a $later=x $folder=b"));
+        assert_eq!(merged, list("$audience=team $folder=a $later=x $folder=b"));
     }
 }

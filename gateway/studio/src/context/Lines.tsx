@@ -21,6 +21,8 @@ const ORIGINS: Record<string, string> = {
 };
 
 export function Sections({ project, page, empty }: { project: string; page: Context; empty: ComponentChildren }) {
+    const suggestions = page.others?.filter((line) => line.suggested) ?? [];
+    const others = page.others?.filter((line) => !line.suggested) ?? [];
     return (
         <>
             {sectionsOf(page).map(({ title, lines }) => (
@@ -39,10 +41,16 @@ export function Sections({ project, page, empty }: { project: string; page: Cont
             ) : (
                 empty
             )}
-            {page.others && (
+            {suggestions.length > 0 && (
                 <details>
-                    <summary>Not on the page, but found by search ({page.others.length})</summary>
-                    <Lines lines={page.others} />
+                    <summary>Suggestions from conversations ({suggestions.length})</summary>
+                    <Lines lines={suggestions} />
+                </details>
+            )}
+            {others.length > 0 && (
+                <details>
+                    <summary>Not on the page, but found by search ({others.length})</summary>
+                    <Lines lines={others} />
                 </details>
             )}
         </>
@@ -80,7 +88,6 @@ function Byline({ line }: { line: Line }) {
                 .map((label) => (
                     <span class="badge">{label}</span>
                 ))}
-            {line.pinned && <span class="badge">pinned</span>}
             {line.everywhere && <span class="badge">every repository</span>}
             {line.branch && <span class="badge">branch {line.branch}</span>}
             <span>{ORIGINS[line.origin]}</span>
@@ -99,14 +106,18 @@ function Item({ line }: { line: Line }) {
         setOpened({ view, memory: await request<FullMemory>("GET", memoryPath(id)) });
     const togglePin = async (id: string) => {
         await setPinned(id, !pinned);
-        changed(pinned ? "Line unpinned." : "Line pinned. The curator will not change it.");
+        changed(pinned ? "Line unpinned." : "Line pinned. No agent or curator will change it.");
+    };
+    const confirm = async (id: string) => {
+        await request("PATCH", memoryPath(id), { body: { confirm: true } });
+        changed("The suggestion is now a line of the page.");
     };
     const retire = async (id: string) => {
         await request("PATCH", memoryPath(id), { body: { valid_to: "now" } });
         changed("Memory retired. To reopen it, clear its end date.");
     };
     const spread = async (memory: FullMemory) => {
-        await applyEverywhere(memory);
+        await applyEverywhere(line, memory);
         close();
         changed("The line now applies to every repository.");
     };
@@ -129,10 +140,11 @@ function Item({ line }: { line: Line }) {
                 <ErrorNotice error={action.error} />
             </div>
             <span class="actions">
+                {canWrite && line.suggested && button("Confirm", confirm)}
                 {button("Evidence", open("evidence"))}
                 {canWrite && button("Correct", open("edit"))}
                 {canWrite && button(pinned ? "Unpin" : "Pin", togglePin)}
-                {canWrite && button("Retire", retire)}
+                {canWrite && button(line.suggested ? "Dismiss" : "Retire", retire)}
                 {canWrite && !line.everywhere && button("Apply everywhere", open("everywhere"))}
                 {turn && (
                     <button type="button" class="small quiet" onClick={() => setReading(true)}>

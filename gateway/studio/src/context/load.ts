@@ -34,19 +34,20 @@ export async function setPinned(id: string, pinned: boolean): Promise<void> {
 
 /** The project that stands for every repository. */
 export const EVERYWHERE = ".all";
-/** The tags that decide a line's section and place. */
-const PAGE_TAGS = ["constraint", "requirement", "trap", "todo", "pinned"];
+const KINDS_OF_SECTIONS: Record<string, string> = { Rules: "rule", Traps: "trap" };
 
-export async function applyEverywhere({ id, label, content, node_type, tags = [] }: FullMemory): Promise<void> {
+/** The line may be the whole sentence of which the memory is one clause. */
+export async function applyEverywhere(line: Line, { id, label, content, node_type }: FullMemory): Promise<void> {
     const body = {
         label,
-        content,
-        node_type,
+        content: line.content.length > content.length ? line.content : content,
+        node_type: node_type === "preference" ? node_type : (KINDS_OF_SECTIONS[line.section ?? ""] ?? node_type),
         project: EVERYWHERE,
-        tags: tags.filter((tag) => PAGE_TAGS.includes(tag)),
+        tags: line.pinned ? ["pinned"] : [],
     };
     const stored = await request<{ id: string }>("POST", "api/graph/nodes", { body });
-    if (stored.id !== id) await request("PATCH", memoryPath(id), { body: { valid_to: "now" } });
+    // A suggestion that the page has as a line is no longer listed.
+    if (stored.id !== id && !line.suggested) await request("PATCH", memoryPath(id), { body: { valid_to: "now" } });
 }
 
 /** The most that one request takes. */
@@ -75,9 +76,11 @@ function escaped(text: string): string {
         .join("`");
 }
 
+const withFolders = ({ content, folders }: Line) => (folders ? `In ${folders.join(" and ")}: ${content}` : content);
+
 export function toMarkdown(project: string, page: Context): string {
     const sections = sectionsOf(page).map(
-        ({ title, lines }) => `\n## ${title}\n\n${lines.map(({ content }) => `- ${escaped(content)}\n`).join("")}`,
+        ({ title, lines }) => `\n## ${title}\n\n${lines.map((line) => `- ${escaped(withFolders(line))}\n`).join("")}`,
     );
     return `# ${escaped(projectName(project))}\n${sections.join("")}`;
 }

@@ -1,20 +1,17 @@
 // The page that every agent of a repository reads first, as a document.
 import { useCallback, useState } from "preact/hooks";
-import { tool } from "../api/client.ts";
 import { Sections } from "../context/Lines.tsx";
 import { EVERYWHERE, loadPage } from "../context/load.ts";
 import { ConnectCommands } from "../team/Invitations.tsx";
 import { RenameRepository } from "../team/Repositories.tsx";
 import { useLoad, type Loaded } from "../ui/async.ts";
-import { FormDialog } from "../ui/Dialog.tsx";
-import { Checkbox, SelectField, TextField } from "../ui/fields.tsx";
-import { projectName, shorten } from "../ui/format.ts";
+import { projectName } from "../ui/format.ts";
 import { Icon } from "../ui/Icon.tsx";
 import { href } from "../ui/route.ts";
 import { Await } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
+import { AddLine } from "./AddLine.tsx";
 
-const KINDS = { rule: "Rule", trap: "Trap", decision: "Decision", note: "Note" };
 const OTHERS_SHOWN = 8;
 
 /** `recent` has the projects, the last used first. Without a choice, the page is that of the first shared one. */
@@ -96,44 +93,5 @@ function HowToFill() {
                 <code>waggle curate</code>.
             </p>
         </>
-    );
-}
-
-function AddLine({ project, onClose }: { project: string; onClose: () => void }) {
-    const { changed } = useWorkspace();
-    const [content, setContent] = useState("");
-    const [kind, setKind] = useState<keyof typeof KINDS>("rule");
-    const [everywhere, setEverywhere] = useState(false);
-    const add = async () => {
-        const target = everywhere || !project ? EVERYWHERE : project;
-        const stored = await tool("store_node", {
-            content,
-            label: shorten(content.trim(), 80),
-            node_type: kind,
-            project: target,
-        });
-        onClose();
-        const isMoved =
-            projectName(stored.project ?? "") !== (stored.project ?? "") && projectName(project) === project;
-        changed(isMoved ? "This repository is not shared, so the line went to your personal memory." : "Line added.");
-    };
-    return (
-        <FormDialog title="Add a line" submit="Add" onSubmit={add} onClose={onClose}>
-            <TextField
-                label="Text"
-                hint="One statement."
-                rows={3}
-                value={content}
-                onChange={setContent}
-                required
-                autofocus
-            />
-            <SelectField label="Kind" options={KINDS} value={kind} onChange={setKind} />
-            {project && (
-                <Checkbox value={everywhere} onChange={setEverywhere}>
-                    Apply it to every repository
-                </Checkbox>
-            )}
-        </FormDialog>
     );
 }

@@ -11,7 +11,7 @@ use waggle_domain::graph::memory::{Memory, State};
 use waggle_domain::state::curation::{TAG, TRAP, is_curated, is_extracted};
 
 use super::people::take_turns;
-use super::relevance::{is_stated, said_at, whole_sentence};
+use super::relevance::{is_stated, is_suggestion, said_at, whole_sentence};
 use crate::index::Items;
 use crate::pipeline::{Request, Source, listed};
 
@@ -31,8 +31,10 @@ pub(super) enum Class {
     /// A curator wrote it.
     Note,
     Demoted,
-    /// A user typed it as a rule, a decision or a preference.
+    /// A user said it to an application or a chat client as a rule, a decision or a preference.
     Stated,
+    /// A user typed it in a coding conversation, and nobody has confirmed it.
+    Suggested,
     /// Any other statement that was extracted from a conversation.
     Said,
 }
@@ -43,12 +45,13 @@ struct Group(Class, &'static [Kind], &'static [&'static str], usize);
 const USER: &str = Provenance::User.tag();
 const RULE: &str = Category::Rule.tag();
 
-const GROUPS: [Group; 21] = [
+const GROUPS: [Group; 22] = [
     Group(Class::Pinned, &[], &[PINNED], 300),
     Group(Class::Note, &[Kind::Concept, Kind::Preference], &[TAG], 300),
     Group(Class::Note, &[], &[TAG, TRAP], 300),
     Group(Class::Note, &[], &[TAG], 300),
     Group(Class::Stored, &[Kind::Concept, Kind::Preference], &[], 300),
+    Group(Class::Stored, &[Kind::Fact, Kind::Note], &[RULE], 300),
     Group(Class::Stored, &[Kind::Decision], &[], 300),
     Group(Class::Stored, &[Kind::Fact, Kind::Note, Kind::Question], &[], 300),
     Group(Class::Stated, &[], &[USER, RULE], 300),
@@ -115,7 +118,8 @@ pub(super) fn ranked(source: Source<'_>, request: &Request, weights: &Weights) -
     // Two clauses of one sentence are one line.
     let mut sentences = BTreeSet::new();
     ranked.retain_mut(|(_, Candidate { memory, class })| {
-        let sentence = (*class == Class::Stated)
+        let is_confirmed = memory.confidence == Confidence::Explicit && memory.attributes().has(Provenance::Extracted);
+        let sentence = (is_confirmed && matches!(class, Class::Pinned | Class::Stored))
             .then(|| whole_sentence(source, request, memory))
             .flatten();
         sentence.is_none_or(|sentence| {
@@ -153,6 +157,7 @@ pub(super) fn class_of(source: Source<'_>, request: &Request, memory: &Memory) -
         () if attributes.placement() == Placement::Pinned => Class::Pinned,
         () if attributes.placement() == Placement::Demoted || (is_curated(memory) && is_stale()) => Class::Demoted,
         () if is_curated(memory) => Class::Note,
+        () if is_suggestion(source.rows, memory) => Class::Suggested,
         () if is_extracted(memory) && is_stated(source, memory) => Class::Stated,
         () if memory.confidence == Confidence::Explicit => Class::Stored,
         () => Class::Said,

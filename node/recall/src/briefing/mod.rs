@@ -2,6 +2,7 @@
 
 mod candidates;
 mod memo;
+mod nearest;
 mod page;
 mod people;
 mod profile;
@@ -15,7 +16,7 @@ use std::collections::BTreeSet;
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::kind::{Confidence, Kind};
 use waggle_domain::base::time::Millis;
-use waggle_domain::graph::attributes::Category;
+use waggle_domain::graph::attributes::{Category, Placement};
 use waggle_domain::graph::link::Link;
 use waggle_domain::graph::memory::{Memory, State, Vector};
 use waggle_domain::state::tables::typed::TenantRows;
@@ -24,14 +25,18 @@ use waggle_language::passage::PassageFinder;
 use crate::graph::{conflicts_at, similar_names};
 use crate::pipeline::{Body, Empty, Recall, Request, Source, recall};
 
-pub use page::{Page, page};
+pub use nearest::{nearest_lines, nearest_retired};
+pub use page::{Page, page, page_in};
 pub use profile::{ProfileLine, profile};
 pub use quotes::{Quote, quotable};
+pub use relevance::is_suggestion;
 pub(crate) use relevance::is_worth_telling;
 
 /// Longest line of a brief in bytes.
 const LINE_BYTES_MAX: usize = 200;
-/// Most lines of one section.
+/// Longest side of a conflict in its line.
+const SIDE_BYTES_MAX: usize = 60;
+/// Most lines of one section, unless the project page has more of its rules.
 const LINES_MAX: usize = 12;
 /// Lines of one author before the others get their turn.
 const AUTHOR_SHARE: usize = 4;
@@ -60,7 +65,7 @@ pub struct Briefing {
 /// A line of a briefing.
 #[derive(Debug)]
 pub struct Line {
-    /// At most 200 bytes.
+    /// At most 200 bytes, or for a rule as many as on the project page.
     pub text: String,
     /// Where it comes from.
     pub subject: Subject,
@@ -83,25 +88,42 @@ pub fn compose(source: Source<'_>, request: &Request, quotes: &[(Quote, Vector)]
     let recall = recall(source, &question);
     let mut memories = people::own_preferences(source, request);
     memories.extend(memories_for(source, request, &recall));
+    // The rules hold whatever the task is.
+    let mut everything = request.clone();
+    everything.query.clear();
+    (everything.intent, everything.as_of) = (Request::new("", request.now).intent, None);
+    let mut rules = page(source, &everything).lines;
+    let is_pinned = |line: &Memory| line.attributes().placement() == Placement::Pinned;
+    rules.retain(|line| is_pinned(line) || line.attributes().is_binding(line.kind));
     let conflicts = open_conflicts(source, request, &memories);
 
     let mut shown: Vec<Memory> = conflicts.iter().flat_map(|(_, a, b)| [a.clone(), b.clone()]).collect();
+    // A conflict's line has only the start of a long rule, and no mark for a pin.
+    let needs_line = |side: &Memory| {
+        (side.content.len() > SIDE_BYTES_MAX || is_pinned(side)) && rules.iter().any(|rule| rule.id == side.id)
+    };
+    let whole = shown.iter().filter(|side| !needs_line(side));
+    let (mut ids, mut texts): (BTreeSet<MemoryId>, BTreeSet<String>) =
+        whole.map(|side| (side.id, statements::words(&side.content))).unzip();
     let mut sections = vec![(
         "Open conflicts",
         conflicts.iter().map(conflict_line).collect::<Vec<_>>(),
     )];
     let passages = PassageFinder::new(&request.query);
     for (title, belongs) in CHAPTERS {
-        let is_new = |memory: &&Memory| shown.iter().all(|known| known.id != memory.id);
-        let members = memories
-            .iter()
-            .filter(|memory| belongs(memory, request, source.rows))
-            .filter(is_new);
-        let mut members: Vec<&Memory> = members.collect();
+        let fits = |memory: &&Memory| belongs(memory, request, source.rows);
+        let mut others: Vec<&Memory> = memories.iter().filter(fits).collect();
         if !by_query {
-            people::take_turns(&mut members, AUTHOR_SHARE, |memory| &memory.author);
+            people::take_turns(&mut others, AUTHOR_SHARE, |memory| &memory.author);
         }
-        let members: Vec<Memory> = members.into_iter().take(LINES_MAX).cloned().collect();
+        let mut is_new = |memory: &&Memory| ids.insert(memory.id) && texts.insert(statements::words(&memory.content));
+        let mut members: Vec<Memory> = rules.iter().filter(fits).filter(&mut is_new).cloned().collect();
+        let room = if by_query {
+            LINES_MAX
+        } else {
+            LINES_MAX.saturating_sub(members.len())
+        };
+        members.extend(others.into_iter().filter(is_new).take(room).cloned());
         sections.push((title, members.iter().map(|memory| line(memory, &passages)).collect()));
         shown.extend(members);
     }
@@ -158,6 +180,7 @@ fn memories_for(source: Source<'_>, request: &Request, recall: &Recall) -> Vec<M
     });
     found
         .filter(|memory| memory.state_at(request.now) == State::Current && !relevance::is_answered(source, memory))
+        .filter(|memory| !is_suggestion(source.rows, memory))
         .collect()
 }
 
@@ -186,7 +209,7 @@ fn open_conflicts(source: Source<'_>, request: &Request, memories: &[Memory]) ->
     let distinct = links.into_iter().filter(|link| seen.insert(link.id));
     let with_sides = distinct.filter_map(|link| side(link.source).zip(side(link.target)).map(|(a, b)| (link, a, b)));
     // A remark about one task must not push a decision out of its section.
-    let is_lasting = |memory: &Memory| relevance::durability(source, memory) >= source.tuning.task_durability;
+    let is_lasting = |memory: &Memory| !is_suggestion(rows, memory) && is_worth_telling(source, memory);
     with_sides
         .filter(|(link, a, b)| is_lasting(a) && is_lasting(b) && relevance::still_conflict(link, a, b))
         .take(LINES_MAX)
@@ -220,7 +243,10 @@ fn unknown_project(source: Source<'_>, project: &str) -> Option<String> {
 }
 
 fn conflict_line((link, a, b): &(Link, Memory, Memory)) -> Line {
-    let (first, second) = (one_line(&a.content, 60), one_line(&b.content, 60));
+    let (first, second) = (
+        one_line(&a.content, SIDE_BYTES_MAX),
+        one_line(&b.content, SIDE_BYTES_MAX),
+    );
     let text = format!("{first} {} {second} (edge {})", link.relationship, link.id);
     Line {
         text: one_line(&text, LINE_BYTES_MAX),
@@ -229,7 +255,11 @@ fn conflict_line((link, a, b): &(Link, Memory, Memory)) -> Line {
 }
 
 fn line(memory: &Memory, passages: &PassageFinder) -> Line {
-    let bytes_max = LINE_BYTES_MAX - 40;
+    let bytes_max = if memory.attributes().is_binding(memory.kind) {
+        Page::LINE_BYTES_MAX
+    } else {
+        LINE_BYTES_MAX - 40
+    };
     let mut text = memory.content.split_whitespace().collect::<Vec<_>>().join(" ");
     if text.len() > bytes_max {
         text = passages.excerpt(&text, bytes_max - '…'.len_utf8());

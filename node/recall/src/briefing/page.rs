@@ -1,23 +1,26 @@
 //! The project page: the few lines that a coding agent reads before every conversation.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use waggle_domain::base::kind::{Confidence, Kind};
-use waggle_domain::graph::attributes::{Category, Provenance};
+use waggle_domain::base::kind::{Confidence, Kind, Relationship};
+use waggle_domain::graph::attributes::{Category, MemoryAttributes, Placement, Provenance};
 use waggle_domain::graph::link::Link;
 use waggle_domain::graph::memory::Memory;
 
 use super::AUTHOR_SHARE;
 use super::candidates::{Candidate, Class, Weights, ranked};
 use super::people::{own_preferences, take_turns};
-use super::relevance::{is_worth_telling, still_conflict};
+use super::relevance::{branch_of, is_suggestion, is_worth_telling, still_conflict, was_typed, whole_sentence};
+use super::statements::words;
+use crate::episode::may_be_rule;
 use crate::graph::conflicts_at;
 use crate::pipeline::{Request, Source};
 
-/// With a hook's introduction, this is 1,200 tokens of four bytes.
-const BYTES_MAX: usize = 4_300;
-/// A line's dash and break, and the heading of a group of lines with its marks.
-const LINE_OVERHEAD_BYTES: usize = 3;
+/// With a hook's introduction and its other remarks, this is 1,200 tokens of four bytes.
+const BYTES_MAX: usize = 4_100;
+/// A line's dash, age and break, and the heading of a group of lines with its marks.
+const LINE_OVERHEAD_BYTES: usize = 10;
 const HEADING_BYTES: usize = 40;
 /// What decides a line's section and marks.
 const CATEGORIES: [Category; 3] = [Category::Rule, Category::Trap, Category::Todo];
@@ -27,8 +30,16 @@ const MARKED: [Provenance; 4] = [
     Provenance::ModelWorded,
     Provenance::Assistant,
 ];
-/// Memories beyond the page that are returned.
+/// Memories beyond the page that are returned, and as many suggestions.
 const OTHERS_MAX: usize = 200;
+
+pub(super) const WEIGHTS: Weights = Weights {
+    skips: &[Class::Said],
+    of: weight,
+};
+
+/// What lines with one heading have in common.
+type Group = (String, u8, bool, [bool; CATEGORIES.len()], [bool; MARKED.len()], String);
 
 /// The page of a project.
 #[derive(Debug)]
@@ -38,10 +49,13 @@ pub struct Page {
     pub lines: Vec<Memory>,
     /// What is demoted, or does not fit.
     pub others: Vec<Memory>,
+    /// How many lines did not fit.
+    pub omitted: usize,
     /// The room for further lines.
     pub bytes_left: usize,
     /// The groups that have a heading.
-    groups: BTreeSet<(String, u8, [bool; CATEGORIES.len()], [bool; MARKED.len()])>,
+    groups: BTreeSet<Group>,
+    suggested: Vec<Memory>,
 }
 
 impl Page {
@@ -53,23 +67,59 @@ impl Page {
         let mut links = conflicts_at(source.rows, memory, false);
         links.retain(|link| {
             let other = source.rows.memory(link.other_end(memory.id));
-            other.is_some_and(|other| is_worth_telling(source, &other) && still_conflict(link, memory, &other))
+            // A suggestion casts doubt on a line only by saying that it has changed.
+            let counts =
+                |other: &Memory| link.relationship == Relationship::Updates || !is_suggestion(source.rows, other);
+            other.is_some_and(|other| {
+                counts(&other) && is_worth_telling(source, &other) && still_conflict(link, memory, &other)
+            })
         });
         links
     }
 
-    /// Moves the memories that fit into at most `share` bytes onto the page.
+    /// The sentences that were typed in coding conversations and wait for a confirmation, newest first.
+    pub fn suggestions(&self, source: Source<'_>, request: &Request) -> Vec<Memory> {
+        let mut known: Vec<String> = self
+            .lines
+            .iter()
+            .chain(&self.others)
+            .map(|line| words(&line.content))
+            .collect();
+        // Earlier releases extracted every sentence of an episode.
+        let typed = self
+            .suggested
+            .iter()
+            .filter(|one| may_be_rule(one.kind, &one.tags, &one.content) && was_typed(source.rows, one));
+        let whole = typed.filter_map(|memory| {
+            let content = whole_sentence(source, request, memory).unwrap_or_else(|| memory.content.clone());
+            let own = words(&content);
+            let is_new = !known.contains(&own);
+            known.push(own);
+            is_new.then(|| Memory {
+                content,
+                ..memory.clone()
+            })
+        });
+        whole.take(OTHERS_MAX).collect()
+    }
+
+    /// Moves the memories that fit into at most `share` bytes onto the page. No rule passes one that does not fit, so that a
+    /// short rule cannot outlast its longer successor.
     fn fill(&mut self, from: &mut Vec<Memory>, share: usize) {
-        let reserved = self.bytes_left.saturating_sub(share);
+        let (reserved, mut is_rule_left) = (self.bytes_left.saturating_sub(share), false);
         self.lines.extend(from.extract_if(.., |memory| {
             let attributes = memory.attributes();
+            let folders = attributes.folders().collect::<Vec<_>>().join(" and ");
+            let heading = HEADING_BYTES + folders.len();
             let group = (
                 memory.author.0.clone(),
                 memory.kind.number(),
+                attributes.placement() == Placement::Pinned,
                 CATEGORIES.map(|category| attributes.is(category)),
                 MARKED.map(|provenance| attributes.has(provenance)),
+                folders,
             );
-            let heading = if self.groups.contains(&group) { 0 } else { HEADING_BYTES };
+            let heading = if self.groups.contains(&group) { 0 } else { heading };
             let shows_label = memory.confidence == Confidence::Explicit && !memory.content.contains(&memory.label);
             let label = if shows_label {
                 memory.label.len() + ": ".len()
@@ -77,55 +127,154 @@ impl Page {
                 0
             };
             let size = heading + label + memory.content.len().min(Self::LINE_BYTES_MAX) + LINE_OVERHEAD_BYTES;
-            let fits = reserved + size <= self.bytes_left;
+            let is_rule = attributes.is_binding(memory.kind);
+            let fits = reserved + size <= self.bytes_left && !(is_rule && is_rule_left);
             if fits {
                 self.bytes_left -= size;
                 self.groups.insert(group);
             }
+            is_rule_left |= is_rule && !fits;
             fits
         }));
     }
+
+    /// What people stored and what they stated each get a share. The rest goes to further pinned lines, then to the notes.
+    fn fill_tier(&mut self, tier: &mut Tier, pinned: &mut Vec<Memory>) {
+        self.fill(&mut tier.stored, self.bytes_left / 2);
+        self.fill(&mut tier.stated, BYTES_MAX / 10);
+        for group in [pinned, &mut tier.notes, &mut tier.stored, &mut tier.stated] {
+            self.fill(group, BYTES_MAX);
+        }
+    }
 }
 
-/// The reader's preferences, pinned lines, and what people stored and stated each get a share, so that none crowds out the
-/// others. The rest of the room goes to further pinned lines, then to the notes.
-pub fn page(source: Source<'_>, request: &Request) -> Page {
-    let [mut pinned, mut stored, mut stated, mut notes, mut demoted] = <[Vec<Memory>; 5]>::default();
-    let weights = Weights {
-        skips: &[Class::Said],
-        of: weight,
+/// Lines of one importance, by how they came to be.
+#[derive(Default)]
+struct Tier {
+    stored: Vec<Memory>,
+    stated: Vec<Memory>,
+    notes: Vec<Memory>,
+}
+
+/// How a line's folders relate to where the agent works.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Distance {
+    Here,
+    /// They are inside the agent's folder, so its work may lead there.
+    Below,
+    Elsewhere,
+}
+
+fn distance(attributes: &MemoryAttributes, folder: &str) -> Distance {
+    let of_pattern = |pattern: &str| {
+        let mut wanted = pattern.split('/').take_while(|part| !part.contains(['*', '?', '{']));
+        let mut here = folder.split('/').filter(|part| !part.is_empty());
+        loop {
+            match (wanted.next(), here.next()) {
+                (None, _) => return Distance::Here,
+                (Some(_), None) => return Distance::Below,
+                (Some(one), Some(other)) if one != other => return Distance::Elsewhere,
+                _ => {}
+            }
+        }
     };
-    for (_, Candidate { memory, class }) in ranked(source, request, &weights) {
+    attributes.folders().map(of_pattern).min().unwrap_or(Distance::Here)
+}
+
+/// The page of an agent at the root of the repository.
+pub fn page(source: Source<'_>, request: &Request) -> Page {
+    page_in(source, request, "")
+}
+
+/// The page of an agent that works in `folder`. The reader's preferences and pinned lines get a share each. Then come rules and
+/// traps, rules for the folders below, all other lines, and last the rules for other folders.
+pub fn page_in(source: Source<'_>, request: &Request, folder: &str) -> Page {
+    let mut candidates: Vec<Candidate> = ranked(source, request, &WEIGHTS)
+        .into_iter()
+        .map(|(_, one)| one)
+        .collect();
+    // Rules go by when they were last stated, however often. The other lines keep their order.
+    candidates.sort_by_cached_key(|Candidate { memory, class }| {
+        Reverse(match class {
+            Class::Suggested => Some((memory.valid_from, memory.id)),
+            _ if memory.attributes().is_binding(memory.kind) => Some((source.rows.last_stated(memory), memory.id)),
+            _ => None,
+        })
+    });
+    let [mut pinned, mut demoted, mut suggested] = <[Vec<Memory>; 3]>::default();
+    let mut tiers = <[Tier; 4]>::default();
+    for Candidate { memory, class } in candidates {
+        let attributes = memory.attributes();
+        let is_needed = attributes.is_binding(memory.kind) || attributes.is(Category::Trap);
+        let [needed, below, routine, elsewhere] = &mut tiers;
+        let tier = match distance(&attributes, folder) {
+            Distance::Elsewhere => elsewhere,
+            _ if !is_needed => routine,
+            Distance::Below => below,
+            Distance::Here => needed,
+        };
         match class {
             Class::Pinned => pinned.push(memory),
-            Class::Stored => stored.push(memory),
-            Class::Note => notes.push(memory),
-            Class::Stated => stated.push(memory),
+            Class::Stored => tier.stored.push(memory),
+            Class::Note => tier.notes.push(memory),
+            Class::Stated => tier.stated.push(memory),
+            Class::Suggested => suggested.push(memory),
             Class::Demoted | Class::Said => demoted.push(memory),
         }
     }
-    for tier in [&mut pinned, &mut stored, &mut stated, &mut notes] {
-        take_turns(tier, AUTHOR_SHARE, |memory| memory.author.clone());
+    // An imported file takes turns with its importer's own lines, as a colleague would.
+    let groups = tiers
+        .iter_mut()
+        .flat_map(|tier| [&mut tier.stored, &mut tier.stated, &mut tier.notes]);
+    for group in groups.chain([&mut pinned]) {
+        take_turns(group, AUTHOR_SHARE, |memory| {
+            (memory.author.clone(), memory.attributes().has(Provenance::Imported))
+        });
     }
     let mut page = Page {
         lines: Vec::new(),
         others: Vec::new(),
+        omitted: 0,
         bytes_left: BYTES_MAX,
         groups: BTreeSet::new(),
+        suggested,
     };
     page.fill(&mut own_preferences(source, request), BYTES_MAX / 6);
     page.fill(&mut pinned, BYTES_MAX / 2);
-    page.fill(&mut stored, page.bytes_left / 2);
-    page.fill(&mut stated, BYTES_MAX / 10);
-    for tier in [&mut pinned, &mut notes, &mut stored, &mut stated] {
-        page.fill(tier, BYTES_MAX);
+    // However many rules there are, the mistakes that recur keep some room.
+    let [needed, ..] = &mut tiers;
+    let recurs = |line: &mut Memory| line.evidence_count > 1 && !line.attributes().is_binding(line.kind);
+    let (mut traps, mut share) = (Vec::new(), BYTES_MAX / 6);
+    for group in [&mut needed.stored, &mut needed.notes] {
+        traps.extend(group.extract_if(.., recurs));
+        let before = page.bytes_left;
+        page.fill(&mut traps, share);
+        share -= before - page.bytes_left;
+        group.append(&mut traps);
     }
-    page.others = [pinned, notes, demoted, stored, stated]
+    for tier in &mut tiers {
+        page.fill_tier(tier, &mut pinned);
+    }
+    page.lines.iter_mut().for_each(|line| add_branch(source, line));
+    let left = tiers
         .into_iter()
-        .flatten()
-        .take(OTHERS_MAX)
-        .collect();
+        .flat_map(|tier| [tier.notes, tier.stored, tier.stated]);
+    page.others = pinned.into_iter().chain(left.flatten()).collect();
+    page.omitted = page.others.len();
+    page.others.truncate(OTHERS_MAX - demoted.len().min(OTHERS_MAX / 2));
+    page.others.extend(demoted);
+    page.others.truncate(OTHERS_MAX);
     page
+}
+
+/// A confirmed sentence has the branch of its episode. A rule holds on every branch.
+fn add_branch(source: Source<'_>, line: &mut Memory) {
+    let attributes = line.attributes();
+    if attributes.has(Provenance::Extracted) && !attributes.is_binding(line.kind) {
+        let branch = branch_of(source.rows, line).unwrap_or_default();
+        line.tags
+            .extend(MemoryAttributes::default().on_branch(&branch).to_tags());
+    }
 }
 
 /// What has recurred comes first, whatever its kind. Among equals, a plain fact or note comes last.
@@ -137,8 +286,31 @@ pub(super) fn weight(source: Source<'_>, candidate: &Candidate) -> Option<f32> {
         && memory.version > 1
         && memory.text_version == 1;
     let is_left_out = candidate.class == Class::Said || memory.kind == Kind::Entity || was_only_pinned;
+    if candidate.class == Class::Suggested {
+        return Some(0.0);
+    }
     let is_plain =
         matches!(memory.kind, Kind::Fact | Kind::Note | Kind::Question) && !memory.attributes().has_category();
     (candidate.class == Class::Pinned || !is_left_out)
         .then(|| candidate.confirmations(source) as f32 + if is_plain { 0.0 } else { 0.5 })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_folder_is_compared_by_whole_names_up_to_its_first_wildcard() {
+        for (pattern, folder, expected) in [
+            ("", "docs", Distance::Here),
+            ("crates/api", "crates/api/src", Distance::Here),
+            ("**/*.css", "docs", Distance::Here),
+            ("crates/api/**/*.rs", "crates", Distance::Below),
+            ("crates/api", "", Distance::Below),
+            ("crates/api", "crates/api-tests", Distance::Elsewhere),
+        ] {
+            let attributes = MemoryAttributes::default().in_folder(pattern);
+            assert_eq!(distance(&attributes, folder), expected, "{pattern} from {folder}");
+        }
+    }
 }

@@ -10,7 +10,7 @@ use waggle_domain::graph::memory::{Memory, State};
 use waggle_domain::state::curation::is_curated;
 use waggle_language::dialogue::is_personal_preference;
 
-use super::relevance::{evidence_of, is_stated};
+use super::relevance::{evidence_of, is_stated, is_suggestion};
 use crate::pipeline::{Request, Source};
 
 /// The reader's newest preferences that are read, and those of them that are shown.
@@ -48,6 +48,7 @@ pub(super) fn own_preferences(source: Source<'_>, request: &Request) -> Vec<Memo
             && match () {
                 () if memory.confidence == Confidence::Explicit => project == personal,
                 () if is_curated(memory) => is_said_by_reader(),
+                () if is_suggestion(rows, memory) => false,
                 () => is_personal_preference(&memory.content) && is_stated(source, memory),
             }
             && rows

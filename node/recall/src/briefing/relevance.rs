@@ -21,7 +21,7 @@ use waggle_language::read::{StatementInput, read_statement};
 use super::candidates::{Candidate, Class};
 use super::surroundings::{REPLY_BYTES_MAX, WORK_WEIGHT, has_answer, is_during_work, reply_weight, work_weight};
 use crate::durability::is_fragment;
-use crate::episode::{is_of_episode, is_plainly_stated};
+use crate::episode::{activity_of, is_of_episode, is_plainly_stated};
 use crate::pipeline::{Request, Source};
 
 /// From this version of the rules, nothing is extracted from what a user pasted into a coding client.
@@ -33,6 +33,7 @@ const EVIDENCE_MAX: usize = 8;
 pub(super) fn briefing_weight(source: Source<'_>, candidate: &Candidate) -> Option<f32> {
     let (tuning, memory) = (source.tuning, &candidate.memory);
     match candidate.class {
+        Class::Suggested => None,
         Class::Demoted if is_curated(memory) => None,
         _ if is_curated(memory) => Some(3.0),
         _ if is_answered(source, memory) => None,
@@ -65,7 +66,7 @@ pub(super) fn durability(source: Source<'_>, memory: &Memory) -> f32 {
         _ if is_extracted(memory) && memory.evidence_count <= 1 && memory.attributes().has(Provenance::Pasted) => {
             return 0.0;
         }
-        _ if is_from_episode(rows, memory) => return f32::from(is_stated(source, memory)),
+        _ if is_suggestion(rows, memory) => return f32::from(is_stated(source, memory)),
         _ if !is_extracted(memory) || is_curated(memory) || (is_open_item && !is_assistants(memory)) => return 1.0,
         _ if is_fragment(&memory.content) => return 0.0,
         _ => {}
@@ -130,8 +131,13 @@ fn source_turn(rows: TenantRows<'_>, memory: &Memory) -> Option<TurnSpan> {
     evidence_of(rows, memory).into_iter().find_map(|evidence| evidence.turn)
 }
 
-/// Whether the sentence rules took a memory from a coding client's conversation.
-fn is_from_episode(rows: TenantRows<'_>, memory: &Memory) -> bool {
+/// The branch of the episode in which a memory was typed.
+pub(super) fn branch_of(rows: TenantRows<'_>, memory: &Memory) -> Option<String> {
+    Some(activity_of(rows, &rows.turn_row(source_turn(rows, memory)?.turn)?)?.branch)
+}
+
+/// Whether the sentence rules took a memory from a coding client's conversation, and nobody has confirmed it.
+pub fn is_suggestion(rows: TenantRows<'_>, memory: &Memory) -> bool {
     is_extracted(memory)
         && !is_curated(memory)
         && CODING_CLIENTS.contains(&memory.scope.agent_id.as_str())
@@ -165,7 +171,12 @@ pub(super) fn still_conflict(link: &Link, a: &Memory, b: &Memory) -> bool {
 
 /// Whether a user typed an extracted memory as a rule, a decision or a preference.
 pub(super) fn is_stated(source: Source<'_>, memory: &Memory) -> bool {
-    let rows = source.rows;
+    let rating = super::memo::rating(source.rows, memory);
+    is_plainly_stated(memory.kind, &memory.tags, &memory.content, rating) && was_typed(source.rows, memory)
+}
+
+/// Whether an extracted memory is in its user's own words, and not in what they pasted.
+pub(super) fn was_typed(rows: TenantRows<'_>, memory: &Memory) -> bool {
     let is_typed = |span: TurnSpan| {
         Some(is_mostly_kept(
             &typed(&rows.turn(span.turn)?.text),
@@ -175,12 +186,7 @@ pub(super) fn is_stated(source: Source<'_>, memory: &Memory) -> bool {
     // The turn may have expired, or be hidden from this reader.
     let was_checked =
         memory.rules_version >= CHECKS_TYPING || !CODING_CLIENTS.contains(&memory.scope.agent_id.as_str());
-    is_plainly_stated(
-        memory.kind,
-        &memory.tags,
-        &memory.content,
-        super::memo::rating(rows, memory),
-    ) && source_turn(rows, memory)
+    source_turn(rows, memory)
         .and_then(is_typed)
         .unwrap_or(was_checked && !memory.attributes().has(Provenance::Pasted))
 }

@@ -59,7 +59,7 @@ pub struct Source<'a> {
 }
 
 /// What passes a request's filters, newest first and up to its limit.
-pub(crate) fn newest(source: Source<'_>, request: &Request) -> Vec<Item> {
+pub fn newest(source: Source<'_>, request: &Request) -> Vec<Item> {
     listed(source, request).into_iter().map(|listed| listed.item).collect()
 }
 

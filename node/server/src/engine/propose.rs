@@ -11,7 +11,9 @@ use waggle_domain::cluster::placement::upgrade;
 use waggle_domain::state::command::Command;
 use waggle_domain::state::min_format::upgrade_required;
 use waggle_domain::state::outcome::Outcome;
+use waggle_domain::state::tables::overlay::Overlay;
 use waggle_domain::state::tables::typed::{self, TenantRows};
+use waggle_domain::state::tables::{Key, ReadTables, Row, ShardKey, Tables as _};
 use waggle_shard::{CHECKPOINT_AUTHOR, Proposal, Proposed};
 
 use super::{Engine, SYSTEM};
@@ -89,6 +91,14 @@ impl Engine {
         } else {
             Err(upgrade_required(needed, placement.format).into())
         }
+    }
+
+    /// A copy of a shard on which commands can be tried. It has the format that [`Self::propose`] would activate first.
+    pub(crate) fn trial_copy<'a>(&self, tables: &'a dyn ReadTables) -> Overlay<'a> {
+        let mut copy = Overlay::new(tables);
+        let format = self.placement.load().format.max(typed::format(tables));
+        copy.put(Key::Shard(ShardKey::Format), Row::Format(format));
+        copy
     }
 
     /// Proposes a command of the node's own. A rejection is an error.

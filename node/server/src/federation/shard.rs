@@ -8,7 +8,7 @@ use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
-use waggle_domain::federation::{Action, Federate, FederationKey, RecordKey, Rules};
+use waggle_domain::federation::{Action, Batch, Federate, FederationKey, RecordKey, Rules, Shipped};
 use waggle_domain::governance::policy::Policy;
 use waggle_domain::graph::memory::Vector;
 use waggle_domain::state::command::Command;
@@ -175,7 +175,10 @@ impl Feed<'_> {
             let read = self.read(move |_, rows, peer| {
                 (
                     outbound::respond(rows, &directory.sites, peer, &asked).map(|mut response| {
-                        response.batch.iter_mut().for_each(|batch| notices::attach(rows, batch));
+                        if let Some(batch) = &mut response.batch {
+                            batch.has_attributes = rows.format() >= FormatVersion::SIXTH;
+                            notices::attach(rows, batch);
+                        }
                         response
                     }),
                     rows.peer_state(peer),
@@ -230,6 +233,7 @@ impl Feed<'_> {
     async fn merge(&self, mut merge: Merge) -> Result<Reply, CallError> {
         let directory = self.directory()?;
         let notices = merge.batch.as_mut().map(Notices::take).unwrap_or_default();
+        let is_peer_later = merge.batch.as_ref().is_some_and(|batch| batch.has_attributes);
         let prepared = self.read(move |engine, rows, _| {
             // Apply would refuse the batch, but only after its text has reached the log.
             if rows.policy().is_deleted() {
@@ -283,6 +287,7 @@ impl Feed<'_> {
         let records = batch.records.iter().map(|shipped| shipped.record.key);
         let keys: Vec<RecordKey> = records.chain(batch.refused.iter().map(|(key, _)| *key)).collect();
         let actions = self.read(move |engine, rows, peer| {
+            inherit_attributes(rows, &mut batch, is_peer_later);
             let mut actions = notices.actions(rows, peer, engine.clock.wall(), &batch);
             actions.push(Action::Merge(batch));
             actions
@@ -294,6 +299,18 @@ impl Feed<'_> {
             refused: self.read(|_, rows, peer| report_refused(rows, peer, keys)).await?,
             ..Reply::default()
         })
+    }
+}
+
+/// An edit at a site before format 6 must not take a memory's audience or folders away here.
+fn inherit_attributes(rows: TenantRows<'_>, batch: &mut Batch, is_peer_later: bool) {
+    for Shipped { record, .. } in &mut batch.records {
+        if let RecordKey::Memory(id) | RecordKey::Attributes(id) = record.key
+            && let Some(local) = rows.memory(id)
+        {
+            let heads = record.heads.iter_mut();
+            heads.for_each(|head| head.value.inherit_extension(&local, is_peer_later));
+        }
     }
 }
 

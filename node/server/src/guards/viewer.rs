@@ -2,10 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::Principal;
 use waggle_domain::base::owner::{PERSONAL, person_of};
 use waggle_domain::base::scope::name_key;
 use waggle_domain::governance::viewer::Viewer;
+use waggle_domain::graph::attributes::MemoryAttributes;
 use waggle_domain::graph::record::Record;
 use waggle_domain::state::command::Command;
 use waggle_domain::state::guards::{Permission, Stored};
@@ -34,6 +36,27 @@ pub(crate) async fn authorize(call: &Call, command: &Command) -> Result<(), Call
         // Clearing checks its own scope. The others are upkeep, or decisions on writes that were checked.
         (_, Permission::Unrestricted) => Ok(()),
     }
+}
+
+/// Keeps the memories that a call stores for every repository from end users.
+pub(crate) fn with_audience(call: &Call, mut command: Command) -> Command {
+    if !call.is_for_team || call.engine.require_format(FormatVersion::SIXTH).is_err() {
+        return command;
+    }
+    let audience = MemoryAttributes::default().for_team().to_tags();
+    if let Command::ImportRecords(import) = &mut command {
+        for record in &mut import.records {
+            if let Record::Memory(record) = record
+                && record.memory.scope.project_key().is_empty()
+            {
+                record.memory.tags.extend(audience.clone());
+            }
+        }
+    }
+    for new in super::new_memories(&mut command) {
+        new.tags.extend(audience.clone());
+    }
+    command
 }
 
 fn require(viewer: &Viewer, project_key: &str) -> Result<(), CallError> {

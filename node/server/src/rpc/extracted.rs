@@ -9,7 +9,7 @@ use waggle_domain::state::command::{NewLink, NewMemory};
 use waggle_language::deleted::is_deleted;
 use waggle_language::extract::DraftLink;
 use waggle_recall::durability::{Rating, is_fragment};
-use waggle_recall::episode::is_plainly_stated;
+use waggle_recall::episode::may_be_rule;
 use waggle_recall::rank::Tuning;
 
 use crate::call::Call;
@@ -97,7 +97,7 @@ fn rating(new: &NewMemory) -> Rating {
     Rating::of(&new.content, vector)
 }
 
-/// Whether a sentence of a prompt to a coding agent becomes a memory. One that ends an earlier decision always does.
-pub(super) fn is_stated(new: &NewMemory) -> bool {
-    !new.statement.ends.is_empty() || is_plainly_stated(new.kind, &new.tags, &new.content, rating(new))
+/// Whether a sentence of a prompt to a coding agent becomes a suggestion. One that ends an earlier decision always does.
+pub(super) fn is_suggested(new: &NewMemory) -> bool {
+    !new.statement.ends.is_empty() || may_be_rule(new.kind, &new.tags, &new.content)
 }

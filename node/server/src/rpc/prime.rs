@@ -52,11 +52,8 @@ pub(super) async fn handle(engine: &Arc<Engine>, message: PrimeRequest) -> Resul
             return Ok(profile(fetched.source(engine, rows, &index), &request));
         }
         if message.page {
-            return Ok(page(
-                fetched.source(engine, rows, &index),
-                &request,
-                message.omits_others,
-            ));
+            let source = fetched.source(engine, rows, &index);
+            return Ok(page(source, &request, &message.folder, message.omits_others));
         }
         let mut briefing = briefing::compose(fetched.source(engine, rows, &index), &request, &quotes);
         let mut warnings = fetched.warnings(&request, &briefing.recall, &index);
@@ -117,15 +114,19 @@ fn profile(source: Source<'_>, request: &Request) -> PrimeReply {
     reply
 }
 
-fn page(source: Source<'_>, request: &Request, omits_others: bool) -> PrimeReply {
-    let mut page = briefing::page(source, request);
+fn page(source: Source<'_>, request: &Request, folder: &str, omits_others: bool) -> PrimeReply {
+    let mut page = briefing::page_in(source, request, folder);
     if omits_others {
         page.others.clear();
+    } else {
+        let suggestions = page.suggestions(source, request);
+        page.others.extend(suggestions);
     }
     let node = |memory: &Memory| NodeHit {
         memory: Some(wire::Memory {
             content: PassageFinder::default().excerpt(&memory.content, Page::LINE_BYTES_MAX),
             metadata: memory.metadata.clone(),
+            said_at: Some(source.rows.last_stated(memory).0),
             ..views::brief_with(source.rows, memory, request.now, &Page::conflicts(source, memory))
         }),
         ..NodeHit::default()
@@ -135,6 +136,7 @@ fn page(source: Source<'_>, request: &Request, omits_others: bool) -> PrimeReply
     PrimeReply {
         nodes: page.lines.iter().chain(&page.others).map(node).collect(),
         page_length: Some(page.lines.len() as u32),
+        lines_omitted: page.omitted as u32,
         warnings: warnings
             .iter()
             .filter(|(holds, _)| *holds)

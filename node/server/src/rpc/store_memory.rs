@@ -8,6 +8,7 @@ use waggle_config::limits::{METADATA_BYTES_MAX, SOURCE_PROMPT_BYTES_MAX};
 use waggle_domain::base::kind::{Kind, Origin};
 pub(crate) use waggle_domain::base::scope::namespace_of;
 use waggle_domain::base::time::Millis;
+use waggle_domain::graph::attributes::MemoryAttributes;
 use waggle_domain::graph::memory::VectorDraft;
 use waggle_domain::state::command::Remember;
 use waggle_domain::state::outcome::{Outcome, StoredMemory};
@@ -15,7 +16,7 @@ use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::deleted::{is_deleted, unused_id};
 use waggle_proto::wire::{self, PossibleDuplicate, StoreMemoryReply, StoreMemoryRequest};
 
-use super::views;
+use super::{lines, views};
 use crate::call::Call;
 use crate::engine::Engine;
 use crate::engine::embed::passages;
@@ -41,13 +42,26 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: StoreMemoryRequest) ->
         ));
     }
     let kind = kind_of(request.kind)?;
-    let replaced = supersede::checked(&call, &scope, &request.supersedes).await?;
     let (vector, compared) = passages::for_write(&call, &request.label, &request.content).await;
+    let meaning = match &compared {
+        VectorDraft::Ready(vector) => Some(vector.clone()),
+        VectorDraft::Pending | VectorDraft::None => None,
+    };
+    let replaced = supersede::checked(&call, &scope, &request.supersedes, meaning.clone()).await?;
+    let mut tags = super::tags::of_new(&call, request.tags, request.attributes)?;
+    let attributes = MemoryAttributes::from_tags(&tags);
+    let is_rule = attributes.is_binding(kind);
+    if call.is_agent && !is_rule && attributes.branch().is_none() && super::tags::has_extension(&call) {
+        let branch = Box::pin(lines::recent_branch(&call, scope.clone()))
+            .await
+            .unwrap_or_default();
+        tags.extend(MemoryAttributes::default().on_branch(&branch).to_tags());
+    }
     let given = plan::Given {
         label: request.label,
         content: request.content,
         kind,
-        tags: super::tags::of_new(&call, request.tags, request.attributes)?,
+        tags,
         source_prompt: request.source_prompt,
         metadata: checked_metadata(request.metadata)?,
         valid_from: request.valid_from.map(Millis),
@@ -65,6 +79,15 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: StoreMemoryRequest) ->
             return Ok(StoreMemoryReply::default());
         };
         memory.id = id;
+    }
+    if call.is_agent {
+        Box::pin(supersede::refuse_if_retired(
+            &call,
+            &scope,
+            &memory.statement,
+            &replaced,
+        ))
+        .await?;
     }
     let span = (request.span_start, request.span_end);
     let turns = super::transcripts::attach(&mut memory, request.transcript, span, now)?;
@@ -90,16 +113,32 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: StoreMemoryRequest) ->
         ));
     };
     let superseded = match remembered.memories.first() {
-        Some(stored) => supersede::close(&call, stored.id, replaced).await?,
+        Some(stored) => supersede::close(&call, stored.id, replaced.clone()).await?,
         None => Vec::new(),
     };
     let possibly_outdated = supersede::possibly_outdated(&call, &remembered.memories, neighbours).await;
+    // A repetition with `supersedes` answers the list that the first write gave.
+    let asking = remembered
+        .memories
+        .first()
+        .filter(|stored| request.lists_nearest && is_rule && (stored.merged.is_none() || replaced.is_empty()));
+    let nearest = match asking {
+        Some(stored) => {
+            let except = [replaced.as_slice(), &[stored.id]].concat();
+            Box::pin(lines::nearest(&call, scope.clone(), meaning, except)).await
+        }
+        None => Vec::new(),
+    };
     call.read_few(move |engine, rows| {
         let now = engine.now(rows);
+        let closed = replaced.iter().filter(|id| superseded.contains(&id.bytes().to_vec()));
+        let closed = closed.filter_map(|id| rows.memory(*id));
         let stored = remembered.memories.first();
         let stored_id = stored.map(|stored| stored.id);
         Ok(StoreMemoryReply {
             superseded: superseded.clone(),
+            nearest: nearest.clone(),
+            replaced: closed.map(|memory| lines::view(rows, &memory, now)).collect(),
             possibly_outdated: possibly_outdated.clone(),
             transcript_id: remembered
                 .turns

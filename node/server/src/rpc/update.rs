@@ -5,7 +5,7 @@ use std::sync::Arc;
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::memory::Memory;
-use waggle_domain::state::command::{Command, UpdateMemory};
+use waggle_domain::state::command::{Command, ResolveConflict, UpdateMemory};
 use waggle_domain::state::outcome::Outcome;
 use waggle_language::extract::RULES_VERSION;
 use waggle_language::read::{StatementInput, read_statement};
@@ -22,7 +22,10 @@ use crate::plan;
 /// Most attempts of one update against others at the same memory; then the caller hears of the conflict.
 const ATTEMPTS_MAX: u32 = 64;
 
-pub(super) async fn handle(engine: &Arc<Engine>, request: UpdateMemoryRequest) -> Result<UpdateMemoryReply, CallError> {
+pub(super) async fn handle(
+    engine: &Arc<Engine>,
+    mut request: UpdateMemoryRequest,
+) -> Result<UpdateMemoryReply, CallError> {
     let call = Call::new(engine, request.context.clone())?;
     let id = wire::memory_id("node_id", &request.id)?;
     if let Some(label) = &request.label {
@@ -31,8 +34,11 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: UpdateMemoryRequest) -
     if let Some(content) = &request.content {
         check_text("content", content, CONTENT_BYTES_MAX)?;
     }
+    if request.valid_to == Some(UpdateMemory::NO_END.0) && Box::pin(undo_superseding(&call, id, &request)).await? {
+        request.expected_version = None;
+    }
     let mut attempt = 0;
-    let (outcome, near) = loop {
+    let (outcome, near, before) = loop {
         attempt += 1;
         // Each attempt has a request id of its own: a repetition of the call meets the refused ones again, and then the
         // one that was accepted.
@@ -65,6 +71,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: UpdateMemoryRequest) -
     };
     call.read_few(move |engine, rows| {
         Ok(UpdateMemoryReply {
+            overwritten: before.clone(),
             memory: Some(views::full_or_deleted(rows, id, engine.now(rows))),
             previous_version,
             conflicts: views::links(rows, &conflicts),
@@ -74,14 +81,40 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: UpdateMemoryRequest) -
     .await
 }
 
+/// Keeps both sides of the conflict that a memory lost, so that it can be reopened. Returns whether it had lost one.
+async fn undo_superseding(call: &Call, id: MemoryId, request: &UpdateMemoryRequest) -> Result<bool, CallError> {
+    let step = call.step(ATTEMPTS_MAX + 1);
+    call.linearize().await?;
+    if step.first_outcome().await?.is_some() {
+        return Ok(true);
+    }
+    let expected = request.expected_version;
+    let found = call.read_few(move |_, rows| {
+        let memory = rows
+            .resolved(id)
+            .filter(|memory| expected.is_none_or(|version| version == memory.version));
+        Ok(memory.and_then(|memory| rows.conflict_between(rows.follow(memory.superseded_by?), memory.id)))
+    });
+    let Some(link) = found.await? else { return Ok(false) };
+    let command = ResolveConflict {
+        tenant: call.tenant.clone(),
+        link,
+        winner: None,
+        note: request.note.clone(),
+        valid_to: None,
+    };
+    step.propose(Command::ResolveConflict(command)).await?;
+    Ok(true)
+}
+
 /// Reads the memory, plans the change and proposes it. `proven`: the memory is read as it is after every write that was
-/// acknowledged before.
+/// acknowledged before. Also gives what an agent overwrote of somebody else's edit.
 async fn update_once(
     call: &Call,
     request: UpdateMemoryRequest,
     id: MemoryId,
     proven: bool,
-) -> Result<(Outcome, Vec<plan::Near>), CallError> {
+) -> Result<(Outcome, Vec<plan::Near>, Option<wire::NodeHit>), CallError> {
     if proven {
         call.linearize().await?;
     }
@@ -93,13 +126,27 @@ async fn update_once(
     }
     let Some(current) = current else {
         return match call.first_outcome().await? {
-            Some(outcome) => Ok((outcome, Vec::new())),
+            Some(outcome) => Ok((outcome, Vec::new(), None)),
             None => Err(CallError::not_found("memory", &id.to_string())),
         };
     };
+    let mut overwritten = None;
+    if call.is_agent
+        && request
+            .content
+            .as_ref()
+            .is_some_and(|content| *content != current.content)
+    {
+        let (caller, old) = (call.clone(), current.clone());
+        let found = call.read_few(move |engine, rows| {
+            let editor = rows.editor_of(&old).filter(|editor| !caller.is_own(editor));
+            Ok(editor.map(|_| super::lines::view(rows, &old, engine.now(rows))))
+        });
+        overwritten = found.await?;
+    }
     let (command, near) = planned(call, request, current).await?;
     let written = call.propose(Command::UpdateMemory(Box::new(command))).await?;
-    Ok((written.outcome, near))
+    Ok((written.outcome, near, overwritten))
 }
 
 async fn planned(

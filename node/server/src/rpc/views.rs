@@ -53,6 +53,11 @@ pub(super) fn brief_with(rows: TenantRows<'_>, memory: &Memory, at: Millis, conf
             .map(|span| span.turn.bytes().to_vec())
             .unwrap_or_default();
     }
+    // The newer of two rules holds, so one that was stored again has the later date.
+    if memory.evidence_count > 1 && memory.attributes().is_binding(memory.kind) {
+        view.said_at = Some(rows.last_stated(memory).0);
+    }
+    view.is_suggestion = waggle_recall::briefing::is_suggestion(rows, memory);
     view.conflicts = conflicts.iter().map(|link| mark(memory.id, link)).collect();
     if memory.text_version > 1 {
         let mut versions = rows.versions(memory.id, VERSIONS_COMPARED).into_iter();

@@ -117,6 +117,8 @@ impl Hosted {
             arguments_fingerprint: 1,
             permissions: None,
             any_replica: false,
+            is_agent: false,
+            is_for_team: false,
         }
     }
 

@@ -127,6 +127,7 @@ impl Redactable for wire::StoreMemoryRequest {
             supersedes: _,
             stable_id: _,
             attributes,
+            lists_nearest: _,
         } = self;
         redact_attributes(pass, namespace, attributes.as_mut())?;
         pass.text(namespace, "label", label)?;

@@ -6,6 +6,7 @@ use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::kind::{Origin, Relationship};
 use waggle_domain::base::scope::{Scope, namespace_of};
+use waggle_domain::base::time::Millis;
 use waggle_domain::graph::memory::Memory;
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::command::{Command, Remember};
@@ -22,7 +23,8 @@ use waggle_recall::briefing::Page;
 
 use super::evidence::Sources;
 use super::notes::{
-    KEEPS_TYPED, NOT_A_NOTE, check_removal, confirmation, demotion, new_memory, retirement, was_corrected,
+    KEEPS_TYPED, NOT_A_NOTE, check_not_retired, check_removal, confirmation, demotion, new_memory, retirement,
+    was_corrected,
 };
 use super::{POSITIONS_MAX, header_at, session_of};
 use crate::call::Call;
@@ -69,7 +71,7 @@ pub(super) async fn apply(call: &Call, request: Apply) -> Result<CurationReply, 
                 ));
             }
             let page = super::read::page_of(engine, rows, shard, &scope)?;
-            Ok(check(rows, scope, &request, &page))
+            Ok(check(rows, scope, &request, &page, engine.now(rows)))
         })
         .await?;
     reply.skipped = skipped;
@@ -139,7 +141,7 @@ async fn hold(call: &Call, mut command: CurateNotes) -> Result<Outcome, CallErro
     Ok(held?.outcome)
 }
 
-fn check(rows: TenantRows<'_>, scope: Scope, request: &Apply, page: &Page) -> (CurateNotes, Vec<Skipped>) {
+fn check(rows: TenantRows<'_>, scope: Scope, request: &Apply, page: &Page, now: Millis) -> (CurateNotes, Vec<Skipped>) {
     let turns: Vec<Turn> = (request.from..request.to)
         .filter_map(|index| header_at(rows, &scope, index))
         .collect();
@@ -173,7 +175,8 @@ fn check(rows: TenantRows<'_>, scope: Scope, request: &Apply, page: &Page) -> (C
                     Ok(replaced)
                 }
             })
-            .and_then(|mut replaced| Ok((new_memory(&sources, add, &mut replaced)?, replaced)));
+            .and_then(|mut replaced| Ok((new_memory(&sources, add, &mut replaced)?, replaced)))
+            .and_then(|checked| check_not_retired(&sources, &checked.0, now).map(|()| checked));
         added.push(checked.as_ref().ok().map(|(new, _)| new.id));
         match checked {
             Ok((new, replaced)) => {

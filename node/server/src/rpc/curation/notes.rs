@@ -4,9 +4,10 @@ use std::cell::Cell;
 
 use serde_json::json;
 use waggle_domain::base::kind::{Confidence, Role};
+use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::{Category, MemoryAttributes, Placement, Provenance};
 use waggle_domain::graph::episode::Activity;
-use waggle_domain::graph::memory::{Memory, VectorDraft};
+use waggle_domain::graph::memory::{Memory, State, VectorDraft};
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::command::{NewEvidence, NewMemory};
 use waggle_domain::state::curation::{DEMOTED, NoteChange, TAG, is_curated};
@@ -21,6 +22,7 @@ use waggle_recall::episode::activity_of;
 use super::evidence::{Authority, Sources};
 use super::read::for_model;
 use crate::plan;
+use crate::rpc::lines::retired_twin;
 use crate::rpc::store_memory::kind_of;
 
 const CONTENT_BYTES_MAX: usize = 1_000;
@@ -48,6 +50,33 @@ pub(super) fn was_corrected(page: &Page, content: &str) -> bool {
     edited
         .flat_map(|line| &line.aliases)
         .any(|earlier| word_terms(&earlier.text) == word_terms(content))
+}
+
+/// Whether a memory was retired on purpose, or is a rule that has a successor.
+pub(super) fn was_withdrawn(memory: &Memory, now: Millis) -> bool {
+    let is_replaced = memory.superseded_by.is_some() && is_rule(memory);
+    (memory.confidence == Confidence::Explicit || is_replaced) && memory.state_at(now) == State::Closed
+}
+
+/// Refuses a note that brings back a retired line: in its words, or from its passage. What was said after the retirement restates it.
+pub(super) fn check_not_retired(sources: &Sources<'_>, new: &NewMemory, now: Millis) -> Result<(), &'static str> {
+    let (rows, span) = (sources.rows, new.evidence.span.as_ref());
+    let Some((span, turn)) = span.and_then(|span| Some((span, sources.turns.get(span.turn as usize)?))) else {
+        return Ok(());
+    };
+    let has_passage = |memory: &Memory| {
+        let evidence = rows.evidence_of(memory, Memory::EVIDENCE_KEPT_MAX as usize);
+        let mut spans = evidence.into_iter().filter_map(|(_, one)| one.turn);
+        spans.any(|own| own.turn == turn.id && own.start < span.end && span.start < own.end)
+    };
+    let cited = turn.memories.iter().filter_map(|id| rows.memory(*id));
+    let mut retired = cited
+        .filter(|memory| was_withdrawn(memory, now) && has_passage(memory))
+        .chain(retired_twin(rows, &turn.scope.project_key(), &new.statement, now));
+    if retired.any(|memory| was_withdrawn(&memory, now) && memory.valid_to > Some(turn.observed_at)) {
+        return Err("it was retired after this was said");
+    }
+    Ok(())
 }
 
 pub(super) fn confirmation(sources: &Sources<'_>, note: &Memory, cited: &Cited) -> Result<NewEvidence, &'static str> {

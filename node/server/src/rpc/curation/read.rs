@@ -8,7 +8,8 @@ use waggle_domain::base::kind::{Kind, Role};
 use waggle_domain::base::scope::{Scope, name_key, namespace_of};
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
-use waggle_domain::graph::memory::{State, Vector};
+use waggle_domain::graph::attributes::Category;
+use waggle_domain::graph::memory::{Memory, State, Vector};
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::query::erasure::select::Cursor;
 use waggle_domain::state::curation::TAG;
@@ -19,16 +20,16 @@ use waggle_language::extract::mask_own_output;
 use waggle_language::extract::secrets::masked;
 use waggle_proto::wire::curation_request::{Pending, Read};
 use waggle_proto::wire::{self, CurationReply, curation_reply};
-use waggle_recall::briefing::{Page, page};
+use waggle_recall::briefing::{Page, nearest_retired, page};
 use waggle_recall::episode::is_of_episode;
 use waggle_recall::index::{Filter, Items};
-use waggle_recall::pipeline::{Request, Source};
 
 use super::{POSITIONS_MAX, header_at, session_of};
 use crate::call::Call;
 use crate::engine::Engine;
 use crate::engine::indexes::Reach;
 use crate::error::CallError;
+use crate::rpc::lines::with_project;
 
 const SESSIONS_PER_PAGE: usize = 1_000;
 /// One reply has at most this many turns, and ends with the turn that passes this size.
@@ -42,8 +43,10 @@ const ANSWER_BYTES_MAX: usize = 1_400;
 const ANSWERS_MAX: usize = 3;
 const MEMORIES_MAX: usize = 80;
 const BESIDE_PAGE_MAX: usize = 12;
-/// Neighbours of each turn: among the curated memories, and among all.
-const NEIGHBOURS: [(&[&str], usize); 2] = [(&[TAG], 8), (&[], 3)];
+/// Neighbours of each turn: among the curated memories, among the rules, and among all.
+const NEIGHBOURS: [(&[&str], usize); 3] = [(&[TAG], 8), (&[Category::Rule.tag()], 5), (&[], 3)];
+/// Retired rules that a model is shown.
+const RETIRED_MAX: usize = 8;
 
 pub(super) fn pending(rows: TenantRows<'_>, filter: &Pending, now: Millis) -> Result<CurationReply, CallError> {
     let wanted = filter.project.as_deref().map(name_key);
@@ -138,13 +141,27 @@ pub(super) async fn next_turns(call: &Call, request: Read) -> Result<CurationRep
         let current = memories.filter(|memory| {
             memory.state_at(now) != State::Closed && memory.scope.project_key() == scope.project_key()
         });
-        let views = current.take(count_max).map(|memory| {
+        let view = |memory: Memory| {
             Ok(wire::Memory {
                 content: shortened(&for_model(rows, &scope, &memory.content)?, TURN_BYTES_MAX),
                 ..wire::memory(&memory, &[], now)
             })
-        });
-        reply.memories = views.collect::<Result<_, CallError>>()?;
+        };
+        reply.memories = current.take(count_max).map(view).collect::<Result<_, CallError>>()?;
+        let vectors: Vec<&Vector> = probes.iter().map(|(_, vector)| vector).collect();
+        let near = with_project(engine, rows, shard, &scope, |source, whole| {
+            nearest_retired(source, &whole, &vectors)
+        })?;
+        let cited = turns
+            .iter()
+            .flat_map(|turn| &turn.memories)
+            .filter_map(|id| rows.memory(*id));
+        let (cited, mut seen) = (
+            cited.filter(|memory| super::notes::was_withdrawn(memory, now)),
+            BTreeSet::new(),
+        );
+        let retired = cited.chain(near).filter(|memory| seen.insert(memory.id));
+        reply.retired = retired.take(RETIRED_MAX).map(view).collect::<Result<_, CallError>>()?;
         Ok(reply)
     })
     .await
@@ -152,18 +169,7 @@ pub(super) async fn next_turns(call: &Call, request: Read) -> Result<CurationRep
 
 /// The project's page, without the lines that belong to the whole tenant.
 pub(super) fn page_of(engine: &Engine, rows: TenantRows<'_>, shard: ShardId, scope: &Scope) -> Result<Page, CallError> {
-    let index = engine.index_for(shard, rows.tenant(), &Reach::Project(scope.project_key()))?;
-    let source = Source {
-        rows,
-        index: &index,
-        is_partial: false,
-        candidates: None,
-        reranker: None,
-        tuning: &engine.tuning,
-    };
-    let mut whole = Request::new("", engine.now(rows));
-    whole.scope.project.clone_from(&scope.project);
-    let mut page = page(source, &whole);
+    let mut page = with_project(engine, rows, shard, scope, |source, whole| page(source, &whole))?;
     page.lines
         .retain(|line| line.scope.project_key() == scope.project_key());
     Ok(page)

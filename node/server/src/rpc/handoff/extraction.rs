@@ -2,17 +2,21 @@
 //! the real ones.
 
 use waggle_domain::base::id::TurnId;
-use waggle_domain::base::kind::{Kind, Origin, Role};
+use waggle_domain::base::kind::{Confidence, Kind, Origin, Role};
 use waggle_domain::base::scope::Scope;
 use waggle_domain::base::time::Millis;
+use waggle_domain::graph::attributes::{Category, MemoryAttributes, Provenance};
 use waggle_domain::graph::memory::VectorDraft;
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::command::{Command, NewMemory, Remember};
 use waggle_domain::state::handoff::{Joined, RememberMessages};
 use waggle_domain::state::outcome::{Outcome, Remembered};
 use waggle_domain::state::tables::typed::TenantRows;
-use waggle_language::extract::{Extraction, Speaker};
+use waggle_language::dialogue::is_explicit;
+use waggle_language::extract::{Draft, Extraction, Speaker, first_words, unextracted_sentences};
 use waggle_language::quotation::{is_mostly_kept, typed};
+use waggle_language::read::{StatementInput, read_statement};
+use waggle_recall::briefing::Page;
 
 use crate::call::Call;
 use crate::error::CallError;
@@ -26,6 +30,8 @@ const BLOCK_BYTES_MAX: usize = 1024 * 1024;
 const BLOCK_MESSAGES_MAX: usize = 500;
 /// Times that somebody else may get in between before the rest is left to them.
 const ATTEMPTS_MAX: usize = 3;
+/// Suggestions of one prompt that rest on a cue alone.
+const UNPARSED_MAX: usize = 8;
 
 /// What became of a logical turn.
 #[derive(Debug, Default)]
@@ -159,14 +165,34 @@ async fn remember(
             is_mostly_kept(&own, draft.span.0..draft.span.1) && !matches!(draft.kind, Kind::Entity | Kind::Question)
         });
         extraction.links.clear();
+        // The sentence rules read "We always write dates in ISO form" as a fact.
+        let is_cued_fact = |draft: &&mut Draft| draft.kind == Kind::Fact && is_explicit(&draft.content);
+        for draft in extraction.drafts.iter_mut().filter(is_cued_fact) {
+            draft
+                .tags
+                .extend(draft.statement.ends.is_empty().then(|| Category::Rule.tag().to_owned()));
+        }
+        if is_explicit(&own) {
+            let (prompt, author) = (blocks.user.text().to_owned(), call.principal.0.clone());
+            let size = prompt.len();
+            let more = call
+                .engine
+                .with_text(size, move |_| Ok(unparsed_rules(&prompt, &own, &author, observed_at)));
+            extraction.drafts.extend(more.await?);
+        }
     }
     let (over_limit, redactions) = (extraction.over_limit, extraction.redactions);
     let links = extraction.links.clone();
-    let mut found = (planned(call, &blocks, extraction).await, links);
-    found
-        .0
-        .retain(|new| !is_episode || crate::rpc::extracted::is_stated(new));
-    let (memories, links) = crate::rpc::extracted::select(call, scope, found, observed_at).await?;
+    let mut found = planned(call, &blocks, extraction).await;
+    let (memories, links) = if is_episode {
+        found.retain(crate::rpc::extracted::is_suggested);
+        (
+            plan::with_repeats(call, &scope.project_key(), found, observed_at).await?,
+            Vec::new(),
+        )
+    } else {
+        crate::rpc::extracted::select(call, scope, (found, links), observed_at).await?
+    };
     let pair = blocks.turns.first().map_or_else(plan::new_pair_id, |turn| turn.pair);
     let command = RememberMessages {
         turns: blocks.turns.iter().map(|turn| turn.id).collect(),
@@ -181,11 +207,11 @@ async fn remember(
             links,
         },
     };
-    match call
-        .propose(Command::RememberMessages(Box::new(command)))
-        .await?
-        .outcome
-    {
+    let mut command = Command::RememberMessages(Box::new(command));
+    if is_episode {
+        command = Box::pin(crate::guards::pins::spare_lines(call, command)).await?;
+    }
+    match call.propose(command).await?.outcome {
         Outcome::Remembered(remembered) => {
             read.add(&remembered);
             read.over_limit |= over_limit;
@@ -198,6 +224,44 @@ async fn remember(
             &"the outcome is of another command",
         )),
     }
+}
+
+/// The typed sentences of a prompt that have a rule's cue, and in which the sentence rules found nothing. A false suggestion costs
+/// less than a lost rule. `own` is the prompt without what was pasted.
+fn unparsed_rules(prompt: &str, own: &str, author: &str, observed_at: Millis) -> Vec<Draft> {
+    let attributes = MemoryAttributes::default()
+        .with(Provenance::Extracted)
+        .with(Provenance::User)
+        .in_category(Category::Rule);
+    let draft = |sentence: &str| {
+        let start = prompt.find(sentence)?;
+        let (span, label) = ((start, start + sentence.len()), first_words(sentence));
+        let mut statement = read_statement(&StatementInput {
+            label: &label,
+            content: sentence,
+            kind: Kind::Concept,
+            author,
+            observed_at,
+        });
+        // It was not understood, so it ends and contradicts nothing.
+        (statement.ends, statement.claims) = Default::default();
+        (is_mostly_kept(own, span.0..span.1) && !label.trim().is_empty()).then(|| Draft {
+            label,
+            content: sentence.to_owned(),
+            kind: Kind::Concept,
+            tags: attributes.to_tags(),
+            confidence: Confidence::Inferred,
+            speaker: Speaker::User,
+            span,
+            valid_from: None,
+            valid_to: None,
+            due: None,
+            statement,
+        })
+    };
+    let sentences = unextracted_sentences(prompt, observed_at).into_iter();
+    let cued = sentences.filter(|sentence| sentence.len() <= Page::LINE_BYTES_MAX && is_explicit(sentence));
+    cued.filter_map(draft).take(UNPARSED_MAX).collect()
 }
 
 /// Drafts in their command form, with vectors.

@@ -2,19 +2,25 @@
 
 use waggle_config::limits::IDS_PER_CALL_MAX;
 use waggle_domain::base::format::FormatVersion;
-use waggle_domain::base::id::{Item, LinkId, MemoryId};
-use waggle_domain::base::kind::Relationship;
+use waggle_domain::base::handle::Handle;
+use waggle_domain::base::id::{Item, LinkId, MemoryId, TurnId};
+use waggle_domain::base::kind::{Kind, Relationship};
 use waggle_domain::base::scope::{Scope, namespace_of};
-use waggle_domain::graph::memory::{Memory, State, VectorDraft};
+use waggle_domain::base::statement::Statement;
+use waggle_domain::graph::memory::{Memory, State, Vector, VectorDraft};
+use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::command::{Command, Remember, RememberLinked, ResolveConflict, StoreLink};
 use waggle_domain::state::outcome::{Outcome, StoredMemory};
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::{self, PossibleDuplicate};
 use waggle_recall::pipeline::is_statement;
+use waggle_recall::rank::durability::cosine;
 
 use crate::call::Call;
 use crate::error::CallError;
 use crate::guards::approvals::refuse_if_held;
 use crate::plan;
+use crate::rpc::lines::retired_twin;
 
 /// New memories of one write that are compared with the stored ones.
 const COMPARED_MAX: usize = 4;
@@ -22,7 +28,12 @@ const COMPARED_MAX: usize = 4;
 const NAMED_MAX: usize = 3;
 
 /// Validates `supersedes` before anything is written.
-pub(super) async fn checked(call: &Call, scope: &Scope, given: &[Vec<u8>]) -> Result<Vec<MemoryId>, CallError> {
+pub(super) async fn checked(
+    call: &Call,
+    scope: &Scope,
+    given: &[Vec<u8>],
+    meaning: Option<Vector>,
+) -> Result<Vec<MemoryId>, CallError> {
     if given.is_empty() {
         return Ok(Vec::new());
     }
@@ -41,17 +52,73 @@ pub(super) async fn checked(call: &Call, scope: &Scope, given: &[Vec<u8>]) -> Re
     call.read(move |_, rows| {
         let mut found = Vec::new();
         for id in ids {
-            let memory = rows
-                .resolved(id)
-                .filter(|memory| memory.scope.project_key() == project_key && memory.namespace == namespace)
-                .ok_or_else(|| CallError::invalid("supersedes", format!("{id} is not a memory of this project")))?;
-            if !found.contains(&memory.id) {
-                found.push(memory.id);
-            }
+            let is_here = |memory: &Memory| memory.scope.project_key() == project_key && memory.namespace == namespace;
+            let turn = || {
+                let turn = rows.turn_row(TurnId::from_bytes(id.bytes()));
+                turn.filter(|turn| turn.scope.project_key() == project_key)
+            };
+            let memory = match (rows.resolved(id).filter(is_here), turn()) {
+                (None, None) => {
+                    return Err(CallError::invalid(
+                        "supersedes",
+                        format!("{id} is not a memory of this project"),
+                    ));
+                }
+                (None, Some(turn)) => stated_in(rows, &turn, meaning.as_ref()).filter(is_here),
+                (memory, _) => memory,
+            };
+            let id = memory.map(|memory| memory.id).filter(|id| !found.contains(id));
+            found.extend(id);
         }
         Ok(found)
     })
     .await
+}
+
+/// The memory that the handle of a turn stands for: of the rules and decisions that rest on it, the nearest to the new one.
+fn stated_in(rows: TenantRows<'_>, turn: &Turn, meaning: Option<&Vector>) -> Option<Memory> {
+    let nearness = |memory: &Memory| {
+        let stored = rows.vector(Item::Memory(memory.id));
+        stored.zip(meaning).map_or(0.0, |(stored, new)| cosine(&stored, new))
+    };
+    let memories = turn.memories.iter().filter_map(|id| rows.resolved(*id));
+    let nearest = memories
+        .filter(|memory| memory.kind == Kind::Decision || memory.attributes().is_binding(memory.kind))
+        .max_by(|a, b| nearness(a).total_cmp(&nearness(b)));
+    nearest.filter(|memory| memory.superseded_by.is_none())
+}
+
+/// An agent may have read a retired rule in an old conversation. It brings one back only by naming it, or what replaced it.
+pub(super) async fn refuse_if_retired(
+    call: &Call,
+    scope: &Scope,
+    statement: &Statement,
+    replaced: &[MemoryId],
+) -> Result<(), CallError> {
+    let (project_key, statement) = (scope.project_key(), statement.clone());
+    let found = call.read_few(move |engine, rows| Ok(retired_twin(rows, &project_key, &statement, engine.now(rows))));
+    let is_named = |twin: &Memory| {
+        replaced
+            .iter()
+            .any(|id| *id == twin.id || Some(*id) == twin.superseded_by)
+    };
+    let Some(twin) = found
+        .await?
+        .filter(|twin| twin.attributes().is_binding(twin.kind) && !is_named(twin))
+    else {
+        return Ok(());
+    };
+    let handle = Handle::of(&twin.superseded_by.unwrap_or(twin.id).bytes());
+    let how = if twin.superseded_by.is_some() {
+        format!("was replaced by {handle}")
+    } else {
+        format!("was retired as {handle}")
+    };
+    let why = format!(
+        "this rule {how} at {}, so it was not stored. If the user has now restated it, store it again with {handle} in supersedes",
+        twin.valid_to.unwrap_or_default()
+    );
+    Err(CallError::invalid("supersedes", why))
 }
 
 /// From format 3 on, the write itself closes the memories that it supersedes.

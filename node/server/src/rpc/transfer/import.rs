@@ -13,7 +13,6 @@ use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::state::command::{Command, Entry};
 use waggle_domain::state::import::{ConflictReason, ImportRecords, Imported, RecordKind};
 use waggle_domain::state::outcome::Outcome;
-use waggle_domain::state::tables::overlay::Overlay;
 use waggle_domain::state::tables::typed;
 use waggle_proto::wire::{self, ImportCount, ImportHead, ImportPart, ImportReply, RenamedMemory};
 
@@ -245,7 +244,7 @@ impl Import {
             .engine
             .blocking(move |engine| {
                 let tried = engine.database.read(shard, |tables| {
-                    let mut overlay = Overlay::new(tables);
+                    let mut overlay = engine.trial_copy(tables);
                     let mut report = Imported::default();
                     for command in checked {
                         let entry = Entry {

@@ -277,6 +277,8 @@ impl Nodes {
             arguments_fingerprint: 0,
             permissions: None,
             any_replica: false,
+            is_agent: false,
+            is_for_team: false,
         }
     }
 

@@ -1,0 +1,115 @@
+// Adds a line to the page, and then offers the nearest ones to replace.
+import { useState } from "preact/hooks";
+import { memoryPath, request, tool } from "../api/client.ts";
+import type { Schemas } from "../api/types.ts";
+import { EVERYWHERE } from "../context/load.ts";
+import { Dialog, FormDialog } from "../ui/Dialog.tsx";
+import { Checkbox, SelectField, TextField } from "../ui/fields.tsx";
+import { projectName, shorten } from "../ui/format.ts";
+import { ErrorNotice } from "../ui/states.tsx";
+import { useWrite } from "../ui/write.ts";
+import { useWorkspace } from "../workspace.ts";
+
+const KINDS = { rule: "Rule", trap: "Trap", decision: "Decision", note: "Note" };
+
+type Related = Schemas["RelatedLine"];
+
+export function AddLine({ project, onClose }: { project: string; onClose: () => void }) {
+    const { changed } = useWorkspace();
+    const [content, setContent] = useState("");
+    const [kind, setKind] = useState<keyof typeof KINDS>("rule");
+    const [everywhere, setEverywhere] = useState(false);
+    const [nearest, setNearest] = useState<Related[]>();
+    const store = (supersedes?: string[]) =>
+        tool("store_node", {
+            content,
+            label: shorten(content.trim(), 80),
+            node_type: kind,
+            project: everywhere || !project ? EVERYWHERE : project,
+            ...(supersedes && { supersedes }),
+        });
+    const add = async () => {
+        const stored = await store();
+        if (stored.nearest) setNearest(stored.nearest);
+        else onClose();
+        const isMoved =
+            projectName(stored.project ?? "") !== (stored.project ?? "") && projectName(project) === project;
+        changed(isMoved ? "This repository is not shared, so the line went to your personal memory." : "Line added.");
+    };
+    if (nearest) return <Nearest content={content} lines={nearest} replace={(id) => store([id])} onClose={onClose} />;
+    return (
+        <FormDialog title="Add a line" submit="Add" onSubmit={add} onClose={onClose}>
+            <TextField
+                label="Text"
+                hint="One statement."
+                rows={3}
+                value={content}
+                onChange={setContent}
+                required
+                autofocus
+            />
+            <SelectField label="Kind" options={KINDS} value={kind} onChange={setKind} />
+            {project && (
+                <Checkbox value={everywhere} onChange={setEverywhere}>
+                    Apply it to every repository
+                </Checkbox>
+            )}
+        </FormDialog>
+    );
+}
+
+interface NearestProps {
+    content: string;
+    lines: Related[];
+    replace: (id: string) => Promise<unknown>;
+    onClose: () => void;
+}
+
+function Nearest({ content, lines, replace, onClose }: NearestProps) {
+    const { changed } = useWorkspace();
+    const action = useWrite();
+    const [replaced, setReplaced] = useState<string[]>([]);
+    const toggle = async (id: string) => {
+        const undoes = replaced.includes(id);
+        await (undoes ? request("PATCH", memoryPath(id), { body: { reopen: true } }) : replace(id));
+        setReplaced(undoes ? replaced.filter((other) => other !== id) : [...replaced, id]);
+        changed(undoes ? "The line is back on the page." : "Line replaced.");
+    };
+    return (
+        <Dialog title="Does it replace or repeat one of these?" onClose={onClose}>
+            <div class="stack">
+                <p class="turn text">{content}</p>
+                <ul class="lines">
+                    {lines.map(({ id, content, age, retired }) => (
+                        <li key={id}>
+                            <div>
+                                <p>{content}</p>
+                                <span class="badges">
+                                    <span>{age} ago</span>
+                                    {retired && <span class="badge">retired</span>}
+                                    {replaced.includes(id) && <span class="badge">replaced</span>}
+                                </span>
+                            </div>
+                            {!retired && (
+                                <button
+                                    type="button"
+                                    class="small"
+                                    aria-disabled={action.busy}
+                                    onClick={() => action.run(() => toggle(id))}
+                                >
+                                    {replaced.includes(id) ? "Undo" : "Replace"}
+                                </button>
+                            )}
+                        </li>
+                    ))}
+                </ul>
+                <ErrorNotice error={action.error} />
+                <div class="row end">
+                    <button type="button" class="primary" onClick={onClose}>
+                        Done
+                    </button>
+                </div>
+            </div>
+        </Dialog>
+    );
+}
