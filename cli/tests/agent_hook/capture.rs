@@ -161,7 +161,8 @@ fn an_undeliverable_message_blocks_no_other_and_is_reported() {
         ]
     );
 
-    machine.confirm_suggestions(&shop);
+    let line = run("page show --all --project shop --json")["others"][0]["node_id"].take();
+    run(&format!("page confirm {} --json", line.as_str().expect("a suggestion")));
     let briefing = machine.hook(&shop, "d", "SessionStart", json!({}));
     assert!(
         briefing["hookSpecificOutput"].to_string().contains("ferry"),

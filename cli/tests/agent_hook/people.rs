@@ -81,11 +81,7 @@ fn a_held_conversation_is_one_approval_and_stays_in_the_spool() {
     run(&team, "quota set --tenant-id dev --stored-bytes 1000000");
     assert!(ana.hook(&team.dir, "b", "SessionStart", json!({}))["systemMessage"].is_null());
     approve_the_only_one();
-    team.machine().confirm_suggestions(&team.dir);
-    assert!(
-        ana.hook(&team.dir, "c", "SessionStart", json!({}))
-            .to_string()
-            .contains("Kafka")
-    );
+    assert!(ana.hook(&team.dir, "c", "SessionStart", json!({}))["systemMessage"].is_null());
+    assert!(team.page()["others"].to_string().contains("Kafka"));
     assert_eq!(team.machine().turns().len(), 4);
 }

@@ -38,7 +38,7 @@ async fn an_attribute_of_a_later_release_survives_every_copy() -> Result<()> {
         "---\nnode_id: {id}\nproject: p\nnode_type: concept\nversion: 1\ntags: [constraint]\n\
          attributes: [folder=kiln, reviewer=ana]\n---\n\n# Kiln\n\n## Content\n\n{RULE}\n"
     );
-    let vault = json!({"files": [{"path": "kiln.md", "content": note}]}).to_string();
+    let vault = json!({"kiln.md": note}).to_string();
     first
         .lead
         .tool("import_markdown_vault", json!({"content": vault}))

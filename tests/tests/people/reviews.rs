@@ -63,7 +63,9 @@ async fn conversations_and_deletions_of_a_colleagues_work_wait() -> Result<()> {
         }
         let page = lead.get("/api/page?project=shop&include_others=true").await?;
         assert!(
-            page["others"].to_string().contains("by ben] We decided to use Kafka"),
+            page["others"]
+                .to_string()
+                .contains("[by ben, unconfirmed] We decided to use Kafka"),
             "{page}"
         );
         assert_eq!(ben.say("shop", said).await?.0, 200, "{said}");

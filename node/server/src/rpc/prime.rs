@@ -122,14 +122,21 @@ fn page(source: Source<'_>, request: &Request, folder: &str, omits_others: bool)
         let suggestions = page.suggestions(source, request);
         page.others.extend(suggestions);
     }
-    let node = |memory: &Memory| NodeHit {
-        memory: Some(wire::Memory {
-            content: PassageFinder::default().excerpt(&memory.content, Page::LINE_BYTES_MAX),
-            metadata: memory.metadata.clone(),
-            said_at: Some(source.rows.last_stated(memory).0),
-            ..views::brief_with(source.rows, memory, request.now, &Page::conflicts(source, memory))
-        }),
-        ..NodeHit::default()
+    let node = |line: &Memory| {
+        // A line may be the whole sentence of which its memory is a clause. That is nobody's edit.
+        let memory = &Memory {
+            tags: line.tags.clone(),
+            ..source.rows.memory(line.id).unwrap_or_else(|| line.clone())
+        };
+        NodeHit {
+            memory: Some(wire::Memory {
+                content: PassageFinder::default().excerpt(&line.content, Page::LINE_BYTES_MAX),
+                metadata: memory.metadata.clone(),
+                said_at: Some(source.rows.last_stated(memory).0),
+                ..views::brief_with(source.rows, memory, request.now, &Page::conflicts(source, line))
+            }),
+            ..NodeHit::default()
+        }
     };
     let is_unknown = source.rows.project(&request.scope.project).is_none();
     let warnings = [(source.is_partial, query::INDEX_WARMING), (is_unknown, "scope_unknown")];
