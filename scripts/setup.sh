@@ -47,6 +47,7 @@ if [ -n "$with_tests" ]; then
     need npm npm
     need curl curl
     need shellcheck shellcheck
+    PATH=$PATH:/usr/sbin need nginx nginx-light
 fi
 if [ "${1:-}" = --deploy ]; then
     python3 -c 'import venv, ensurepip' 2> /dev/null || packages+=(python3-venv)

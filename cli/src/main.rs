@@ -64,9 +64,6 @@ enum Command {
     /// Create, list and delete tenants.
     #[command(subcommand)]
     Tenant(commands::tenant::Verb),
-    /// Create, list, rotate and revoke API keys.
-    #[command(subcommand)]
-    Key(commands::key::Verb),
     #[command(flatten)]
     Team(waggle_client::command::TeamCommand),
     /// Delete a tenant's unused memories after a number of days.
@@ -134,11 +131,11 @@ enum Command {
     #[command(name = "create-tenant", hide = true)]
     CreateTenant(commands::tenant::Create),
     #[command(name = "create-api-key", hide = true)]
-    CreateApiKey(commands::key::Create),
+    CreateApiKey(client::key::Create),
     #[command(name = "list-api-keys", hide = true)]
-    ListApiKeys(commands::key::List),
+    ListApiKeys(client::key::List),
     #[command(name = "revoke-api-key", hide = true)]
-    RevokeApiKey(commands::key::Revoke),
+    RevokeApiKey(client::key::Revoke),
     #[command(name = "retention-status", hide = true)]
     RetentionStatus(commands::retention::Common),
     #[command(name = "set-retention", hide = true)]
@@ -184,7 +181,6 @@ fn main() -> ExitCode {
         Command::Site(verb) => commands::site::run(verb),
         Command::Status(args) => commands::status::run(args),
         Command::Tenant(verb) => commands::tenant::run(verb),
-        Command::Key(verb) => commands::key::run(verb),
         Command::Team(command) => return command.run(),
         Command::Retention(verb) => commands::retention::run(&verb),
         Command::Quota(verb) => commands::quota::run(&verb),
@@ -210,9 +206,9 @@ fn main() -> ExitCode {
         Command::Completions(args) => commands::manual::completions(&args, Cli::command()),
         Command::ManPages(args) => commands::manual::man_pages(&args, Cli::command()),
         Command::CreateTenant(args) => with_plain_exit(commands::tenant::run(commands::tenant::Verb::Create(args))),
-        Command::CreateApiKey(args) => with_plain_exit(commands::key::run(commands::key::Verb::Create(args))),
-        Command::ListApiKeys(args) => with_plain_exit(commands::key::run(commands::key::Verb::List(args))),
-        Command::RevokeApiKey(args) => with_plain_exit(commands::key::run(commands::key::Verb::Revoke(args))),
+        Command::CreateApiKey(args) => with_plain_exit(client::key::run(client::key::Verb::Create(args))),
+        Command::ListApiKeys(args) => with_plain_exit(client::key::run(client::key::Verb::List(args))),
+        Command::RevokeApiKey(args) => with_plain_exit(client::key::run(client::key::Verb::Revoke(args))),
         Command::RetentionStatus(args) => with_plain_exit(run_as_json(&commands::retention::Verb::Status(args))),
         Command::SetRetention(args) => with_plain_exit(run_as_json(&commands::retention::Verb::Set(args))),
         Command::PruneRetention(args) => with_plain_exit(run_as_json(&commands::retention::Verb::Prune(args))),

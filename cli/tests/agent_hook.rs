@@ -9,6 +9,7 @@ mod machine;
 mod notes;
 mod people;
 mod privacy;
+mod proxy;
 mod rules;
 mod team;
 

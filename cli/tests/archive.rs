@@ -311,3 +311,21 @@ fn a_directory_that_goes_away_is_reported_and_then_gets_every_write() -> Result<
     assert!(machine.list("periods")?.is_empty());
     Ok(())
 }
+
+#[test]
+fn a_new_team_masks_credentials_and_a_restart_keeps_its_choice() -> Result<()> {
+    let machine = Machine(tempfile::tempdir()?);
+    let token = format!("ghp_{}", "a1B2".repeat(9));
+    let team = machine.start("data")?;
+    team.agent(&format!("memory add first:{token}"))?;
+    fs::write(machine.path("policy.toml"), "")?;
+    team.operator("policy apply policy.toml --tenant team")?;
+    team.stop()?;
+    let team = machine.start("data")?;
+    team.agent(&format!("memory add second:{token} --project other"))?;
+    assert_eq!(
+        team.memories()?,
+        ["first:[REDACTED:credentials]".to_owned(), format!("second:{token}")]
+    );
+    team.stop()
+}

@@ -6,6 +6,7 @@ mod http;
 mod me;
 mod network;
 mod pages;
+pub(crate) mod proxy;
 pub(crate) mod recall;
 mod refusal;
 pub(crate) mod sign_in;
@@ -31,6 +32,7 @@ pub use http::http_for_third_party;
 pub(crate) use http::{http, tls_advice, unreachable};
 pub(crate) use network::Network;
 pub use pages::percent;
+use proxy::Head;
 use refusal::refused;
 pub(crate) use sign_in::SignIn;
 pub(crate) use url::check_scheme;
@@ -76,13 +78,11 @@ impl Client {
         block_on(self.send(self.http.delete(self.address(path))))
     }
 
-    /// Posts, and gives status and body of whatever the gateway answers.
+    /// Posts, and gives status and body of whatever the gateway answers. A proxy's response is an error.
     pub(crate) fn exchange(&self, path: &str, body: &Value) -> Result<(u16, Value)> {
         block_on(async {
-            let response = self.authorized(self.http.post(self.address(path)).json(body)).await?;
-            let status = response.status().as_u16();
-            let text = response.text().await.map_err(|error| self.unreachable(&error))?;
-            Ok((status, serde_json::from_str(&text).unwrap_or(Value::Null)))
+            let (head, response) = self.authorized(self.http.post(self.address(path)).json(body)).await?;
+            Ok((head.status, self.body(&head, response).await?))
         })
     }
 
@@ -130,13 +130,11 @@ impl Client {
     pub fn download(&self, path: &str, query: &[(&str, String)], out: &mut dyn Write) -> Result<()> {
         block_on(async {
             let request = self.http.get(self.address_with(path, query)).timeout(TRANSFER_TIME_MAX);
-            let mut response = self.authorized(request).await?;
-            let status = response.status().as_u16();
-            if !(200..300).contains(&status) {
-                let text = response.text().await.map_err(|error| self.unreachable(&error))?;
-                let body: Value = serde_json::from_str(&text).unwrap_or(Value::Null);
-                return Err(self.refusal(&body, status).into());
+            let (head, mut response) = self.authorized(request).await?;
+            if !(200..300).contains(&head.status) {
+                return Err(self.refusal(&self.body(&head, response).await?, head.status).into());
             }
+            head.check(&Value::Null)?;
             loop {
                 match response.chunk().await {
                     Ok(Some(chunk)) => out.write_all(&chunk).context("write the export")?,
@@ -191,15 +189,16 @@ impl Client {
 
     /// A call without a key: the status and the time that the server says it is.
     pub fn probe(&self, path: &str) -> Result<(u16, Option<String>)> {
+        self.probe_head(path).map(|(head, date)| (head.status, date))
+    }
+
+    pub(crate) fn probe_head(&self, path: &str) -> Result<(Head, Option<String>)> {
         block_on(async {
-            let response = self
-                .http
-                .get(self.address(path))
-                .send()
-                .await
-                .map_err(|error| self.unreachable(&error))?;
+            let address = self.address(path);
+            let response = self.http.get(&address).send().await;
+            let response = response.map_err(|error| self.unreachable(&error))?;
             let date = response.headers().get("date").and_then(|date| date.to_str().ok());
-            Ok((response.status().as_u16(), date.map(str::to_owned)))
+            Ok((Head::of(&response, &address), date.map(str::to_owned)))
         })
     }
 
@@ -211,23 +210,33 @@ impl Client {
         format!("{}{path}", self.base)
     }
 
-    async fn authorized(&self, request: reqwest::RequestBuilder) -> Result<reqwest::Response> {
-        Ok(self
+    async fn authorized(&self, request: reqwest::RequestBuilder) -> Result<(Head, reqwest::Response)> {
+        let (http, request) = request.build_split();
+        let request = request.map_err(|error| self.unreachable(&error))?;
+        let address = request.url().to_string();
+        let response = self
             .credential
-            .send(request)
-            .await?
-            .map_err(|error| self.unreachable(&error))?)
+            .send(reqwest::RequestBuilder::from_parts(http, request))
+            .await?;
+        let response = response.map_err(|error| self.unreachable(&error))?;
+        Ok((Head::of(&response, &address), response))
+    }
+
+    /// Null if it is not JSON.
+    async fn body(&self, head: &Head, response: reqwest::Response) -> Result<Value> {
+        let text = response.text().await.map_err(|error| self.unreachable(&error))?;
+        let body = serde_json::from_str(&text).unwrap_or(Value::Null);
+        head.check(&body)?;
+        Ok(body)
     }
 
     async fn send(&self, request: reqwest::RequestBuilder) -> Result<Value> {
-        let response = self.authorized(request).await?;
-        let status = response.status().as_u16();
-        let text = response.text().await.map_err(|error| self.unreachable(&error))?;
-        let body: Value = serde_json::from_str(&text).unwrap_or(Value::Null);
-        if (200..300).contains(&status) {
+        let (head, response) = self.authorized(request).await?;
+        let body = self.body(&head, response).await?;
+        if (200..300).contains(&head.status) {
             return Ok(body);
         }
-        Err(self.refusal(&body, status).into())
+        Err(self.refusal(&body, head.status).into())
     }
 
     fn unreachable(&self, error: &reqwest::Error) -> Failure {

@@ -10,7 +10,7 @@ pub const SERVER_SOURCE: &str =
     "ask your administrator to run it, or build the server for Linux with `make install` in Waggle Cluster's source";
 /// The commands that only the server program has.
 pub const SERVER_COMMANDS: &str = "abhi approval audit backup cert cluster completions config debug demo dev explain \
-    features gateway hooks key model node nodes policy pull push quota redaction replay retention shard share site \
+    features gateway hooks model node nodes policy pull push quota redaction replay retention shard share site \
     standalone status tenant transcript";
 
 /// The commands of a tenant's administrator.
@@ -25,6 +25,12 @@ pub enum TeamCommand {
     Repository(repository::Verb),
     /// Erase a memory, session, author or pattern from every node's files.
     Erase(erase::Args),
+    /// Review the notes that an application's end users can read.
+    #[command(subcommand)]
+    Audience(audience::Verb),
+    /// Create, list, rotate and revoke API keys.
+    #[command(subcommand)]
+    Key(key::Verb),
 }
 
 impl TeamCommand {
@@ -33,6 +39,8 @@ impl TeamCommand {
             Self::Person(verb) => person::run(&verb),
             Self::Repository(verb) => repository::run(&verb),
             Self::Erase(args) => erase::run(&args),
+            Self::Audience(verb) => audience::run(&verb),
+            Self::Key(verb) => key::run(verb),
         };
         outcome.map_or_else(|error| failure::report(&error), |()| ExitCode::SUCCESS)
     }

@@ -74,6 +74,9 @@ impl Failure {
         if let Some(failure) = error.downcast_ref::<Self>() {
             return failure.clone();
         }
+        if let Some(response) = crate::client::proxy::ProxyResponse::of(error) {
+            return response.failure();
+        }
         let what = chain_text(error);
         let misconfigured = error.chain().any(|cause| {
             cause.is::<problem::Problems>()

@@ -1,4 +1,4 @@
-//! The project of a working directory: what `.waggle.toml` names, else the repository's remote, else its main worktree.
+//! The project of a working directory: what `.waggle.toml` names, else the repository's remote. Any other is personal.
 
 mod remotes;
 
@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
 use waggle_config::limits::SCOPE_PART_BYTES_MAX;
 use waggle_domain::base::encoding::{LineEndings, decode};
 use waggle_domain::base::owner::is_end_user;
@@ -22,9 +23,12 @@ pub(crate) struct Project {
     pub(crate) name: String,
     /// The folder's name, under which hooks of format 2 and earlier recorded, if it is another.
     pub(crate) former_name: Option<String>,
-    /// The folder is in no repository, and no setting names a project. `name` then serves only without personal memory.
+    /// Neither a remote nor a setting names a project. `name` is then a folder's, and is shared only without personal memory.
     #[serde(default)]
     pub(crate) is_personal: bool,
+    /// The folder is in a repository, so if it is personal, it has a project of its own.
+    #[serde(default)]
+    pub(crate) is_work_tree: bool,
 }
 
 impl Project {
@@ -59,9 +63,18 @@ impl Project {
                 .filter(|_| root.is_none_or(|root| folder.starts_with(root))));
         }
         let folder = folder_name(root.unwrap_or(dir));
-        let is_personal = named.is_none() && root.is_none();
+        let named = named.or_else(|| Some(unreserved(Remotes::read(common.as_ref()?)?.project)));
+        let (is_personal, is_work_tree) = (named.is_none(), root.is_some());
+        if let Some(link) = root.and_then(broken_link).filter(|_| is_personal) {
+            // Containers mount every worktree at the same path.
+            return Ok(Some(Self {
+                name: bounded(&format!("{folder}-{}", hex::encode(&Sha256::digest(link)[..4]))),
+                former_name: None,
+                is_personal,
+                is_work_tree,
+            }));
+        }
         let name = named
-            .or_else(|| Some(unreserved(Remotes::read(common.as_ref()?)?.project)))
             .or_else(|| common.as_deref().map(repository_name))
             .unwrap_or_else(|| folder.clone());
         // In a linked worktree, the former name with most of the memories is that of the main one.
@@ -70,11 +83,23 @@ impl Project {
             .filter(|common| common.ends_with(".git"))
             .map(repository_name);
         let former = former.filter(|former| *former != name).unwrap_or(folder);
+        let former_name = match is_personal && is_work_tree {
+            // Before release 0.4, it was shared under this name.
+            true => Some(name.clone()),
+            false => Some(former).filter(|former| former.to_lowercase() != name.to_lowercase() && !former.is_empty()),
+        };
         Ok(Some(Self {
-            former_name: (former.to_lowercase() != name.to_lowercase() && !former.is_empty()).then(|| bounded(&former)),
+            former_name: former_name.map(|name| bounded(&name)),
             name: bounded(&name),
             is_personal,
+            is_work_tree,
         }))
+    }
+
+    /// The repository of the current directory, if it has a name that colleagues know it by.
+    pub(crate) fn here() -> Option<Self> {
+        let project = Self::of(&std::env::current_dir().ok()?).ok()??;
+        (!project.is_personal).then_some(project)
     }
 
     /// Whether a repository or a settings file around a directory decides its project.
@@ -171,6 +196,14 @@ pub(crate) fn earlier_project(root: &Path) -> Option<String> {
 fn follow(base: &Path, file: &str, prefix: &str) -> Option<PathBuf> {
     let text = read(&base.join(file)).ok()?;
     fs::canonicalize(base.join(text.strip_prefix(prefix)?.trim())).ok()
+}
+
+/// The `.git` file of a worktree whose repository is out of reach.
+fn broken_link(root: &Path) -> Option<String> {
+    let link = read(&root.join(".git")).ok()?;
+    let is_whole = follow(root, ".git", "gitdir:")
+        .is_some_and(|own| !own.join("commondir").exists() || follow(&own, "commondir", "").is_some());
+    (!is_whole).then(|| link.trim().to_owned())
 }
 
 fn git_dir(root: &Path) -> PathBuf {

@@ -1,7 +1,7 @@
 //! The parts of the gateway's responses that commands read. The gateway omits empty fields, and older gateways lack newer
 //! ones, so every field has a default. `--json` prints the response itself.
 
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Default, Deserialize)]
 #[serde(default)]
@@ -24,6 +24,8 @@ pub(crate) struct Memory {
     /// Of a write.
     pub(crate) superseded: Vec<String>,
     pub(crate) nearest: Vec<RelatedLine>,
+    pub(crate) readers: String,
+    pub(crate) warnings: Vec<String>,
 }
 
 #[derive(Clone, Default, Deserialize)]
@@ -66,6 +68,7 @@ pub(crate) struct Turn {
     pub(crate) origin_site: String,
     pub(crate) written_by: String,
     pub(crate) context: bool,
+    pub(crate) project: String,
 }
 
 #[derive(Default, Deserialize)]
@@ -185,8 +188,53 @@ pub(crate) struct Me {
     pub(crate) warnings: Vec<String>,
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Debug, Default, Deserialize, Serialize)]
 pub(crate) struct PersonName {
     pub(crate) id: String,
     pub(crate) name: String,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Key {
+    pub(crate) key_id: String,
+    pub(crate) tenant_id: String,
+    pub(crate) name: String,
+    pub(crate) scopes: Vec<String>,
+    pub(crate) created_by: String,
+    pub(crate) created_at: String,
+    pub(crate) expires_at: Option<String>,
+    pub(crate) revoked_at: Option<String>,
+    pub(crate) unlimited: bool,
+    pub(crate) permissions: Vec<String>,
+    pub(crate) person: Option<PersonName>,
+    pub(crate) last_used_at: Option<String>,
+}
+
+#[derive(Deserialize)]
+pub(crate) struct KeyPage {
+    pub(crate) keys: Vec<Key>,
+    pub(crate) truncated: bool,
+}
+
+#[derive(Deserialize)]
+pub(crate) struct CreatedKey {
+    #[serde(flatten)]
+    pub(crate) info: Key,
+    pub(crate) raw_api_key: String,
+    pub(crate) prefix: String,
+}
+
+#[derive(Deserialize)]
+pub(crate) struct RotatedKey {
+    #[serde(flatten)]
+    pub(crate) successor: CreatedKey,
+    pub(crate) replaces: Key,
+}
+
+#[derive(Deserialize)]
+pub(crate) struct RevokedKey {
+    #[serde(flatten)]
+    pub(crate) info: Key,
+    pub(crate) revoked: bool,
 }

@@ -38,7 +38,7 @@ pub use message_id::{MessageIds, fingerprint};
 pub use messages::{Conversation, convert_conversations, convert_episodes, convert_episodes_by};
 pub use opencode::{opencode_activity, opencode_answers};
 pub use private::PrivateWords;
-pub use prompt::{typed_text, without_private};
+pub use prompt::{has_private, typed_text, without_private};
 pub use shell::without_secrets;
 pub use skipped::Skipped;
 

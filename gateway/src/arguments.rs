@@ -14,7 +14,7 @@ use xxhash_rust::xxh3::Xxh3;
 
 pub(crate) use field::{Field, FieldKind, Surface, Visibility, fields_of};
 pub(crate) use node_type::NodeType;
-pub(crate) use normalize::normalize;
+pub(crate) use normalize::{drop_placeholders, normalize};
 pub(crate) use types::*;
 pub(crate) use validate::{unknown_field, validate};
 

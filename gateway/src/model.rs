@@ -6,6 +6,7 @@ mod line;
 mod node;
 pub(crate) mod outline;
 pub(crate) mod person;
+mod readers;
 
 use uuid::Uuid;
 use waggle_domain::base::kind::{Confidence, Kind, Origin, Relationship, Role};
@@ -16,6 +17,7 @@ pub(crate) use hit::*;
 pub(crate) use line::*;
 pub(crate) use node::*;
 pub(crate) use person::*;
+pub(crate) use readers::*;
 
 /// Declares response structs. A field written `name?: Type` is omitted while it has its default value: empty, 0, false
 /// or `None`. Fields are serialised in declaration order.

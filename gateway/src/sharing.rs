@@ -31,6 +31,7 @@ const ABSENCE_KEPT: i64 = 3_650 * Millis::DAY;
 pub(crate) struct Sharing {
     pub(crate) repositories: Repositories,
     pub(crate) refuses_other_case: bool,
+    pub(crate) has_redaction: bool,
     /// In lower case, the names that more than one person has.
     pub(crate) common_names: BTreeSet<String>,
     /// The IDs of the people who were promoted.
@@ -129,6 +130,7 @@ async fn fetch(app: &App, tenant: &TenantId) -> Result<Arc<Sharing>, Fault> {
     Ok(Arc::new(Sharing {
         repositories: Repositories::new(found.has_list.then_some(found.repositories), found.aliases),
         refuses_other_case: found.refuses_other_case,
+        has_redaction: found.has_redaction,
         common_names: found.common_names.into_iter().collect(),
         administrators: found.administrators,
         absences,

@@ -205,6 +205,25 @@ async fn a_transcript_handed_over_before_a_backup_is_known_after_the_restore() -
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_export_goes_through_a_link_or_into_a_pipe() -> Result<()> {
+    let world = World::start()?;
+    fill(&Client::of(&world.dev)?).await?;
+    let folder = tempfile::tempdir()?;
+    let link = folder.path().join("latest.json");
+    std::os::unix::fs::symlink("monday.json", &link)?;
+    let (code, said) = waggle(
+        &world,
+        &world.dev.api_key,
+        &["export", "--output", link.to_str().context("a path")?],
+    )?;
+    ensure!(code == Some(0) && link.is_symlink(), "{said}");
+    ensure!(std::fs::read_to_string(folder.path().join("monday.json"))?.contains("90 days"));
+    let (code, said) = waggle(&world, &world.dev.api_key, &["export", "--output", "/dev/stdout"])?;
+    ensure!(code == Some(0) && said.contains("90 days"), "{said}");
+    world.stop()
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_vault_comes_back_from_a_folder_and_from_a_zip() -> Result<()> {
     let world = World::start()?;
     fill(&Client::of(&world.dev)?).await?;

@@ -11,7 +11,6 @@ pub(crate) mod debug;
 pub(crate) mod demo;
 pub(crate) mod features;
 pub(crate) mod hooks;
-pub(crate) mod key;
 mod load;
 pub(crate) mod manual;
 pub(crate) mod model;

@@ -14,7 +14,8 @@ use waggle_gateway::keys::{ApiKeyText, hash_matches};
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
 use waggle_proto::wire::team_change::Change;
 use waggle_proto::wire::{
-    CreateKeyRequest, CreateTenantRequest, FindKeyRequest, KeyInfo, ListKeysRequest, PolicyRequest, TeamChange,
+    CreateKeyRequest, CreateTenantRequest, FindKeyRequest, FindTenantRequest, KeyInfo, ListKeysRequest, PolicyRequest,
+    TeamChange,
 };
 
 const PRINCIPAL: &str = "system";
@@ -62,9 +63,35 @@ impl Bootstrap<'_> {
         .await
     }
 
-    /// A team's tenant, and its first administrator. Returns the ID of that person's key, which has no secret.
-    pub(super) async fn first_administrator(&mut self, tenant: &str, environment: &str) -> Result<String> {
+    /// Creates a team's tenant, which masks credentials. One that exists stays as it is.
+    pub(super) async fn team(&mut self, tenant: &str) -> Result<()> {
+        let request = FindTenantRequest {
+            tenant_id: tenant.to_owned(),
+        };
+        let found = self
+            .meta
+            .find_tenant(request)
+            .await
+            .context("look for the team's tenant")?;
+        if found.into_inner().tenant.is_some() {
+            return Ok(());
+        }
         self.tenant(tenant, tenant).await?;
+        let request = PolicyRequest {
+            principal: PRINCIPAL.to_owned(),
+            tenant: tenant.to_owned(),
+            file: Some("[redaction]\nmask = [\"credentials\"]\n".to_owned()),
+            ..PolicyRequest::default()
+        };
+        self.meta
+            .administer_policy(request)
+            .await
+            .context("turn on the masking of credentials")?;
+        Ok(())
+    }
+
+    /// A team's first administrator. Returns the ID of that person's key, which has no secret.
+    pub(super) async fn first_administrator(&mut self, tenant: &str, environment: &str) -> Result<String> {
         let name = self.free_name(tenant, "Administrator").await?;
         let key_id = ApiKeyText::make(environment)?.kid().to_owned();
         let request = CreateKeyRequest {

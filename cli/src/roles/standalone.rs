@@ -222,8 +222,9 @@ async fn first_link(
     if invited_file(&home.claimed.dir).exists() {
         return Ok(None);
     }
+    bootstrap.team(tenant).await?;
     if config.oidc().is_some() || config.sign_in().is_none() {
-        return bootstrap.tenant(tenant, tenant).await.map(|()| None);
+        return Ok(None);
     }
     let key_id = bootstrap.first_administrator(tenant, config.environment()).await?;
     let path = gateway

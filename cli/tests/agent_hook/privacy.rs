@@ -53,8 +53,14 @@ fn folder(machine: &Machine<'_>, place: &str, name: &str) -> PathBuf {
     } else if place.contains("home directory") {
         machine.git(machine.home, "init");
     }
+    if place.contains("without a remote") {
+        machine.git(&dir, "init");
+    }
     if place.contains("worktree") {
         machine.git(&dir, &format!("worktree add ../{name}-linked"));
+        if place.contains("out of reach") {
+            fs::remove_dir_all(&dir).expect("remove the main worktree");
+        }
         return machine.home.join(format!("{name}-linked"));
     }
     if place.contains("submodule") {
@@ -256,4 +262,42 @@ fn a_new_credential_has_its_persons_permissions_and_approves_none_of_their_write
     let held = run(&team, "approval list --status pending")["approvals"][0]["id"].take();
     let refusal = output(&desk, &["approval", "decide", held.as_str().unwrap(), "approve"]);
     assert!(refusal.contains("under any credential"), "{refusal}");
+}
+
+#[test]
+fn a_note_without_a_project_says_how_to_store_it_for_the_repository() {
+    let team = Team::start("");
+    let ana = colleague(&team, "ana");
+    let in_repository = |arguments: &[&str]| {
+        let mut command = command(team.home(), arguments);
+        command
+            .envs(ana.key.iter().map(|key| ("WAGGLE_KEY", key)))
+            .current_dir(&team.dir);
+        command
+    };
+    let added = in_repository(&["memory", "add", "Moor to port"]).output().unwrap();
+    assert!(stdout(&added).contains("every end user"), "{}", stdout(&added));
+    assert!(
+        stderr(&added).contains("--project h.org/sea/port"),
+        "{}",
+        stderr(&added)
+    );
+    for (project, is_told) in [("", true), ("port", true), ("h.org/sea/port", false)] {
+        let arguments = json!({"label": "Reef", "content": "Reef early", "node_type": "rule", "project": project});
+        let call = json!({"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": {"name": "store_node", "arguments": arguments}});
+        let reply = feed(&mut in_repository(&["mcp", "--profile", "agent"]), &format!("{call}\n")).to_string();
+        assert_eq!(reply.contains("This directory is the repository"), is_told, "{reply}");
+    }
+}
+
+#[test]
+fn doctor_says_how_to_name_a_worktree_that_is_out_of_reach() {
+    let team = Team::start("");
+    let dir = folder(
+        &team.machine(),
+        "A worktree of a listed repository that is out of reach",
+        "mounted",
+    );
+    let told = stdout(&command(team.home(), &["doctor"]).current_dir(dir).output().unwrap());
+    assert!(told.contains("out of reach") && told.contains(".waggle.toml"), "{told}");
 }

@@ -12,7 +12,9 @@ use tokio::sync::mpsc::Sender;
 use super::MESSAGE_BYTES_MAX;
 use super::message::{Message, REFUSED};
 use crate::client::Credential;
+use crate::client::proxy::Head;
 use crate::failure::Failure;
+use crate::project::Project;
 
 /// Where messages go.
 pub(crate) struct Gateway {
@@ -21,6 +23,7 @@ pub(crate) struct Gateway {
     credential: Credential,
     /// What `initialize` agreed on; later messages name it.
     version: OnceLock<String>,
+    repository: Option<Project>,
 }
 
 /// Why there is no answer of the gateway.
@@ -33,6 +36,7 @@ impl Gateway {
             url,
             credential,
             version: OnceLock::new(),
+            repository: Project::here(),
         }
     }
 
@@ -62,21 +66,24 @@ impl Gateway {
         for (name, value) in message.headers(self.version.get().map(String::as_str)) {
             request = request.header(name, value);
         }
-        let sent = self.credential.send(request).await.map_err(|error| {
-            let failure = Failure::from_error(&error);
-            failure
-                .next
-                .map_or(failure.what.clone(), |next| format!("{}; {next}", failure.what))
-        })?;
+        let sent = self
+            .credential
+            .send(request)
+            .await
+            .map_err(|error| advised(Failure::from_error(&error)))?;
         let response = sent.map_err(|error| self.unreachable(&error))?;
-        let status = response.status().as_u16();
+        let head = Head::of(&response, &self.url);
+        let status = head.status;
         let kind = response.headers().get("content-type");
         let streams = kind.is_some_and(|kind| kind.as_bytes().starts_with(b"text/event-stream"));
         if streams {
             return self.stream(message, response, answers).await;
         }
         let body = self.body(response).await?;
-        match serde_json::from_slice::<Value>(&body) {
+        let body = serde_json::from_slice::<Value>(&body);
+        head.check(body.as_ref().unwrap_or(&Value::Null))
+            .map_err(|proxy| advised(proxy.failure()))?;
+        match body {
             Ok(batch) if batch.is_array() => Ok(answers.send(batch).await.is_ok()),
             Ok(problem) if message.body.is_array() => Err(refused(status, &problem["error"])),
             Ok(answer) if is_answer(&answer) => self.hand_on(message, answer, answers).await,
@@ -147,6 +154,9 @@ impl Gateway {
             // A second initialize of one client agrees on the same version.
             drop(self.version.set(version.to_owned()));
         }
+        if let Some(project) = self.repository.as_ref().filter(|_| ends) {
+            super::repository::annotate(project, &message.body, &mut answer);
+        }
         answers
             .send(answer)
             .await
@@ -165,6 +175,12 @@ impl Gateway {
         let advice = crate::client::tls_advice(&why.to_string()).unwrap_or("is the gateway running?");
         format!("cannot reach {}: {why}; {advice}", self.url)
     }
+}
+
+fn advised(failure: Failure) -> Refusal {
+    failure
+        .next
+        .map_or(failure.what.clone(), |next| format!("{}; {next}", failure.what))
 }
 
 fn is_answer(value: &Value) -> bool {

@@ -9,6 +9,7 @@ mod forward;
 mod id_scanner;
 mod lines;
 mod message;
+mod repository;
 
 use std::collections::BTreeMap;
 

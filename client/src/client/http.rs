@@ -36,7 +36,7 @@ fn http_builder(base: &str) -> reqwest::ClientBuilder {
 }
 
 pub(super) fn http_trusting(base: &str, ca_file: Option<&Path>) -> Result<reqwest::Client> {
-    let mut builder = http_builder(base);
+    let mut builder = Network::load(base).identify(http_builder(base));
     if let Some(path) = ca_file {
         builder = builder.tls_certs_only(certificates(path)?);
     } else if base.starts_with("http://") && is_loopback(base) {

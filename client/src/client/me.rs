@@ -1,6 +1,9 @@
 //! Whose credential a client has.
 
 use anyhow::{Result, ensure};
+use waggle_domain::base::owner::{PersonId, person_of};
+use waggle_domain::base::scope::name_key;
+use waggle_domain::governance::repositories::personal_project;
 
 use super::Client;
 use crate::failure::{self, Failure};
@@ -22,8 +25,21 @@ impl Client {
         Ok(me)
     }
 
-    /// Where a conversation outside a repository belongs. Without personal memory that is still the folder's name.
-    pub(crate) fn personal_project_or(&self, folder: &str) -> Result<String> {
-        Ok(self.me()?.personal_project.unwrap_or_else(|| folder.to_owned()))
+    /// Where a conversation belongs that has only a folder's name. Without personal memory, that is still the project. So it is for
+    /// a work tree whose name the tenant has listed.
+    pub(crate) fn personal_project_or(&self, folder: &str, is_work_tree: bool) -> Result<String> {
+        let me = self.me()?;
+        let aliased = me.repository_aliases.iter().flat_map(|alias| alias.split('='));
+        let mut listed = me.repositories.iter().flatten().map(String::as_str).chain(aliased);
+        let person = me
+            .personal_project
+            .as_deref()
+            .and_then(person_of)
+            .and_then(|id| id.parse::<PersonId>().ok());
+        Ok(match person {
+            Some(person) if !is_work_tree => person.project(),
+            Some(person) if !listed.any(|name| name_key(name) == name_key(folder)) => personal_project(&person, folder),
+            _ => folder.to_owned(),
+        })
     }
 }

@@ -1,11 +1,13 @@
 //! How this machine reached a gateway when it was connected. Coding clients start the bridge and hooks without the shell's variables.
 
+use std::collections::BTreeMap;
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
+use reqwest::header::{HeaderName, HeaderValue};
 use reqwest::{Certificate, ClientBuilder, NoProxy, Proxy, Url};
 use serde::{Deserialize, Serialize};
 use waggle_config::certificates::https::read_authorities;
@@ -13,7 +15,10 @@ use waggle_config::identity::{self, Access};
 
 use super::{is_loopback, variable_text};
 use crate::context;
+use crate::failure::{self, Failure};
 
+const HEADER_BYTES_MAX: usize = 16 * 1024;
+const OWN_HEADERS: [&str; 5] = ["authorization", "x-api-key", "host", "accept", "transfer-encoding"];
 const PROBE_TIME_MAX: Duration = Duration::from_millis(500);
 const PROBE_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -26,6 +31,9 @@ pub(crate) struct Network {
     system_ca_file: Option<PathBuf>,
     proxy: Option<String>,
     no_proxy: Option<String>,
+    /// What an access proxy wants with every request to the gateway, by names in lower case.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    headers: BTreeMap<String, String>,
 }
 
 fn either_case(name: &str) -> Option<String> {
@@ -73,12 +81,71 @@ impl Network {
                 earlier.no_proxy
             },
             proxy: proxy.or(earlier.proxy),
+            headers: earlier.headers,
         };
-        if let Some(file) = context::saved_network(gateway).filter(|_| network != Self::default()) {
-            // A proxy's URL may hold a password.
-            identity::write(&file, &serde_json::to_vec(&network)?, Access::Owner)?;
+        network.write(gateway)
+    }
+
+    /// Adds lines of the form `NAME: VALUE`. One without a value removes its header. No error quotes a value.
+    pub(crate) fn save_headers(gateway: &str, lines: &[String]) -> Result<()> {
+        let mut network = Self::load(gateway);
+        let refused = |what: String| Failure::new(failure::USAGE, format!("--header: {what}"));
+        for line in lines {
+            let parts = line
+                .split_once(':')
+                .map(|(name, value)| (HeaderName::try_from(name.trim()), value.trim()));
+            let Some((Ok(name), value)) = parts else {
+                return Err(refused("write 'NAME: VALUE'".to_owned()).into());
+            };
+            if OWN_HEADERS.contains(&name.as_str()) || name.as_str().starts_with("content-") {
+                return Err(refused(format!(
+                    "the gateway needs {name} itself; let the proxy read another header"
+                ))
+                .into());
+            }
+            HeaderValue::try_from(value)
+                .map_err(|_| refused(format!("the value of {name} has a control character")))?;
+            match value {
+                "" => network.headers.remove(name.as_str()),
+                _ => network.headers.insert(name.to_string(), value.to_owned()),
+            };
+        }
+        if network
+            .headers
+            .iter()
+            .map(|(name, value)| name.len() + value.len())
+            .sum::<usize>()
+            > HEADER_BYTES_MAX
+        {
+            return Err(refused(format!("the headers have more than {HEADER_BYTES_MAX} bytes")).into());
+        }
+        network.write(gateway)
+    }
+
+    /// A proxy's URL may hold a password, and a header a token.
+    fn write(&self, gateway: &str) -> Result<()> {
+        if let Some(file) = context::saved_network(gateway).filter(|file| *self != Self::default() || file.exists()) {
+            identity::write(&file, &serde_json::to_vec(self)?, Access::Owner)?;
         }
         Ok(())
+    }
+
+    pub(crate) fn has_headers(&self) -> bool {
+        !self.headers.is_empty()
+    }
+
+    /// For requests to the gateway. No redirect is followed then, because it would carry the headers along.
+    pub(super) fn identify(&self, builder: ClientBuilder) -> ClientBuilder {
+        if !self.has_headers() {
+            return builder;
+        }
+        let header = |(name, value): (&String, &String)| {
+            let mut value = HeaderValue::try_from(value).ok()?;
+            value.set_sensitive(true);
+            Some((HeaderName::try_from(name).ok()?, value))
+        };
+        let builder = builder.default_headers(self.headers.iter().filter_map(header).collect());
+        builder.redirect(reqwest::redirect::Policy::none())
     }
 
     pub(crate) fn ca_file(self) -> Option<PathBuf> {

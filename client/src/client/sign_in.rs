@@ -91,6 +91,9 @@ impl SignIn {
             .redirect(reqwest::redirect::Policy::none());
         let network = Network::load(&self.gateway);
         builder = network.trust(builder);
+        if reqwest::Url::parse(&self.gateway).is_ok_and(|gateway| gateway.origin() == url.origin()) {
+            builder = network.identify(builder);
+        }
         builder = network.route(builder, url.as_str());
         if let Some(path) = &self.ca_file {
             builder = builder.tls_certs_merge(certificates(path)?);

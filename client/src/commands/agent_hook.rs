@@ -225,6 +225,7 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
         name,
         former_name: None,
         is_personal: false,
+        is_work_tree: false,
     });
 
     if (args.only_listed || sharing::sends_only_listed()) && !is_listed(args, &spool, &project, event)? {
@@ -243,6 +244,9 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
     let mut scope = json!({"project": project.name, "agent_id": hooks.client, "session_id": session});
     if project.is_personal {
         (scope["project"], scope[spool::FOLDER]) = (json!(PERSONAL), json!(project.name));
+        if project.is_work_tree {
+            scope[spool::IS_WORK_TREE] = json!(true);
+        }
     }
     // The logs of these two can restore a count that was lost.
     let shares_ids =
@@ -253,6 +257,7 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
         .and_then(crate::project::earlier_project);
     let is_here = here == conversation.project;
     let fallback = earlier.filter(|_| is_here).or_else(|| project.former_name.clone());
+    let fallback = fallback.filter(|_| !project.is_personal);
     // A full disk or spool must not prevent recall or delivery.
     match Recorder::new(&spool, scope, fallback.as_deref(), shares_ids, &conversation).record(
         event,
@@ -276,6 +281,7 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
             preset,
             project: project.name.clone(),
             is_personal: project.is_personal,
+            is_work_tree: project.is_work_tree,
             session_id: session.to_owned(),
             directory: is_here.then(|| dir.clone()),
             provider: Some(prompt_author::log_header(payload).provider)
@@ -341,6 +347,7 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
         let wanted = Wanted {
             projects: names,
             is_personal: project.is_personal,
+            is_work_tree: project.is_work_tree,
             page: wants_page,
             folder: folder_of(&dir),
             prompt: query,
@@ -355,7 +362,9 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
                 let recalled = if pages.is_empty() { &matches } else { &pages };
                 conversation.lacks_page &=
                     pages.is_empty() || pages.iter().any(|page| context::warns(page, "index_warming"));
-                introduced = name.filter(|name| *name == project.name).unwrap_or(introduced);
+                introduced = name
+                    .filter(|name| *name == project.name || project.is_work_tree)
+                    .unwrap_or(introduced);
                 let warnings = recalled.iter().take(1).flat_map(|page| &page.warnings);
                 notice = warnings
                     .clone()
@@ -438,6 +447,7 @@ fn brief_subagent(args: &Args, spool: Spool, project: &Project, dir: &Path) -> R
             .cloned()
             .collect(),
         is_personal: project.is_personal,
+        is_work_tree: project.is_work_tree,
         page: true,
         folder: folder_of(dir),
         prompt: None,

@@ -143,6 +143,8 @@ pub(super) struct Conversation {
     pub(super) preset: Preset,
     pub(super) project: String,
     pub(super) is_personal: bool,
+    #[serde(default)]
+    pub(super) is_work_tree: bool,
     pub(super) session_id: String,
     pub(super) directory: Option<PathBuf>,
     /// The provider and the model that it ran with, where the client names them.
@@ -182,7 +184,7 @@ fn curate_conversation(
     let session = Session {
         project: match conversation.is_personal {
             true => client
-                .personal_project_or(&conversation.project)
+                .personal_project_or(&conversation.project, conversation.is_work_tree)
                 .map_err(Stop::Unreachable)?,
             false => conversation.project.clone(),
         },

@@ -194,7 +194,9 @@ async fn get(sign_in: &SignIn, url: &str) -> Result<Value> {
     match send(sign_in.http(&target)?.get(target)).await {
         Ok((status, body)) if status.is_success() => Ok(body),
         Ok((status, _)) => {
-            let next = if status.is_server_error() {
+            let next = if status.is_redirection() || [401, 403].contains(&status.as_u16()) {
+                "if an access proxy guards the gateway, save its token with `waggle connect URL --header 'NAME: VALUE'`"
+            } else if status.is_server_error() {
                 "try again in a few seconds"
             } else {
                 "check the address; the gateway's root page shows the command to run"

@@ -8,9 +8,13 @@ use std::io::IsTerminal as _;
 
 use anyhow::Result;
 use serde_json::{Map, Value, json};
+use waggle_config::limits::TOKEN_BUDGET_MAX;
+use waggle_domain::base::owner::person_of;
 
-use crate::client::ClientArgs;
-use crate::output::{Format, OutputArgs, decode, print, print_error, table};
+use crate::client::{ClientArgs, percent};
+use crate::failure::{self, Failure};
+use crate::output::{OutputArgs, decode, print_error, table};
+use crate::project::Project;
 use crate::responses::{Memory, Recall, RelatedLine};
 
 /// A label of ours is a line of the content; the gateway's bound is in bytes.
@@ -40,7 +44,7 @@ pub enum Verb {
     Search(Search),
     /// List memories, oldest first.
     List(list::Args),
-    /// Show one memory.
+    /// Show every text of a memory, with its versions and its evidence.
     Show(Show),
     /// Change a memory or retire it. Earlier versions are kept.
     Edit(change::Edit),
@@ -150,11 +154,15 @@ pub fn run(verb: Verb) -> Result<()> {
             }
             args.scope.put_into(&mut arguments);
             let (data, text) = args.client.public()?.tool("store_node", &Value::Object(arguments))?;
-            let memory = decode(&data)?;
+            let memory: Memory = decode(&data)?;
             // Scripts read the tool's text from a pipe.
             let is_terminal = std::io::stdout().is_terminal();
-            if is_terminal && data["project"].as_str().is_none_or(str::is_empty) {
-                print_error("note: without --project, this memory is recalled in every project");
+            let given = args.scope.project.as_deref().unwrap_or_default();
+            if let Some(here) = Project::here().filter(|here| given.is_empty() || here.is_mistaken_as(given)) {
+                print_error(&format!(
+                    "note: to store a memory for this repository, pass --project {}",
+                    here.name
+                ));
             }
             args.output.show(&data, || {
                 if is_terminal {
@@ -173,23 +181,51 @@ pub fn run(verb: Verb) -> Result<()> {
             let recall = decode(&data)?;
             args.output.show(&data, || found(&recall))
         }
-        Verb::Show(args) => {
-            let mut arguments = Map::new();
-            arguments.insert("node_id".into(), json!(args.id));
-            arguments.insert("max_depth".into(), json!(0));
-            arguments.insert("include_invalidated".into(), json!(true));
-            call(&args.client, args.output, "get_related", arguments)
-        }
+        Verb::Show(args) => show(&args),
     }
 }
 
-/// The tool's own text is written for readers; programs take the structured form.
-fn call(client: &ClientArgs, output: OutputArgs, tool: &str, arguments: Map<String, Value>) -> Result<()> {
-    let (data, text) = client.public()?.tool(tool, &Value::Object(arguments))?;
-    match output.format() {
-        Format::Json => print(&format!("{data:#}\n")),
-        Format::Table => print(&format!("{}\n", text.trim_end())),
+/// Prints every text of a memory, with its versions and its evidence. The JSON form has those under `history`, page by page.
+fn show(args: &Show) -> Result<()> {
+    let client = args.client.public()?;
+    let asked = json!({"node_id": args.id, "max_depth": 0, "include_invalidated": true});
+    let (mut data, _) = client
+        .tool("get_related", &asked)
+        .map_err(|error| match Failure::from_error(&error) {
+            failure if failure.exit == failure::NOT_FOUND => failure
+                .next("if it was deleted, `waggle trash list` may still have it")
+                .into(),
+            _ => error,
+        })?;
+    let mut asked = json!({"node_id": args.id, "max_depth": 0, "token_budget": TOKEN_BUDGET_MAX});
+    let (mut pages, mut text) = (Vec::new(), String::new());
+    loop {
+        let (page, shown) = client.tool("get_node_history", &asked)?;
+        let is_paging = |line: &&str| {
+            ["truncated: ", "next_cursor: ", "token_estimate: "]
+                .iter()
+                .any(|start| line.starts_with(start))
+        };
+        text.extend(
+            shown
+                .lines()
+                .filter(|line| !is_paging(line))
+                .flat_map(|line| [line, "\n"]),
+        );
+        asked["cursor"] = page["next_cursor"].clone();
+        pages.push(page);
+        if asked["cursor"].is_null() {
+            break;
+        }
     }
+    // The history shortens what exceeds one page, such as many long aliases.
+    if pages.iter().any(|page| page["content_truncated"] == true) {
+        let whole = client.get(&format!("/api/graph/nodes/{}", percent(&args.id)))?;
+        text += &format!("in full: {whole:#}\n");
+        data["node"] = whole;
+    }
+    data["history"] = json!(pages);
+    args.output.show(&data, || text)
 }
 
 /// One line for a stored memory, then what it replaced and what it may replace.
@@ -200,6 +236,10 @@ fn stored(memory: &Memory) -> String {
         .map(|conflict| format!("; conflicts with {}", conflict.with))
         .collect();
     let mut text = format!("{verb} {}{notes}\n", memory.id);
+    if !memory.readers.is_empty() {
+        text += &format!("{}.\n", memory.readers);
+    }
+    text.extend(memory.warnings.iter().map(|warning| format!("warning: {warning}\n")));
     for id in &memory.superseded {
         text += &format!("replaces {id}; `waggle page restore {id}` brings that back\n");
     }
@@ -238,6 +278,7 @@ fn found(recall: &Recall) -> String {
                 updated_at: turn.observed_at.clone(),
                 origin_site: turn.origin_site.clone(),
                 written_by: turn.written_by.clone(),
+                project: turn.project.clone(),
                 ..Memory::default()
             };
             other_sides += side;
@@ -263,7 +304,7 @@ fn found(recall: &Recall) -> String {
         vec![
             node.node_type.clone(),
             day,
-            one_line(&node.content),
+            person_of(&node.project).map_or("", |_| "[personal] ").to_owned() + &one_line(&node.content),
             node.id.clone(),
             node.origin_site.clone(),
             node.written_by.clone(),

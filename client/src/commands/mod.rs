@@ -1,11 +1,13 @@
 //! One module for each command.
 
 pub mod agent_hook;
+pub mod audience;
 pub mod connect;
 pub mod curate;
 pub mod doctor;
 pub mod erase;
 pub mod handoff;
+pub mod key;
 pub mod login;
 pub mod mcp;
 pub mod memory;

@@ -100,7 +100,10 @@ fn fetch(source: &Source) -> Result<(String, Value)> {
             let here =
                 Project::of(&std::env::current_dir()?)?.context("this directory has opted out; pass --project")?;
             if here.is_personal {
-                source.client.public()?.personal_project_or(&here.name)?
+                source
+                    .client
+                    .public()?
+                    .personal_project_or(&here.name, here.is_work_tree)?
             } else {
                 here.name
             }

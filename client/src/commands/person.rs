@@ -197,7 +197,14 @@ fn invite(client: &Client, tenant: &str, args: &Invite) -> Result<()> {
             .as_str()
             .map(|link| format!("As a link: {link}\n"))
             .unwrap_or_default();
-        format!("{invitation}\nSend it privately. It works once, on the gateway's sign-in page, until {end}.\n{link}")
+        let ended = if response["ended_key_ids"].is_null() {
+            ""
+        } else {
+            "Their earlier, unused invitation no longer works.\n"
+        };
+        format!(
+            "{invitation}\nSend it privately. It works once, on the gateway's sign-in page, until {end}.\n{link}{ended}"
+        )
     })
 }
 

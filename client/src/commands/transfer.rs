@@ -21,12 +21,15 @@ use crate::client::ClientArgs;
 use crate::output::print;
 pub use import::{Import, import};
 
+/// As on Linux.
+const LINKS_MAX: usize = 40;
+
 #[derive(clap::Args)]
 pub struct Export {
     /// Output format. Only json contains all data.
     #[arg(long, default_value = "json", value_parser = ["json", "abhi", "graphml", "html", "bundle", "vault"])]
     format: String,
-    /// Output file. Default: standard output. An existing file is replaced once the export is complete.
+    /// Output file. Default: standard output. An existing file, also behind a link, is replaced once the export is complete.
     #[arg(long, value_name = "FILE")]
     output: Option<PathBuf>,
     /// Only this project.
@@ -109,7 +112,13 @@ pub fn export(args: Export) -> Result<()> {
             print(&String::from_utf8_lossy(&bytes))
         }
         None => client.download("/api/graph/export", &query, &mut io::stdout().lock()),
+        Some(path) if is_stream(&path) => {
+            let opened = File::options().append(true).open(&path);
+            let mut stream = opened.with_context(|| format!("write {}", path.display()))?;
+            client.download("/api/graph/export", &query, &mut stream)
+        }
         Some(path) => {
+            let path = behind_links(path)?;
             // Under another name until it is complete: an export that breaks off leaves no file that looks like one.
             let part = part_of(&path);
             let mut file = create_private(&part).with_context(|| format!("write {}", part.display()))?;
@@ -132,6 +141,27 @@ pub fn export(args: Export) -> Result<()> {
             Ok(())
         }
     }
+}
+
+/// Whether a path names a pipe, a device or an open file of this process, which cannot be replaced.
+fn is_stream(path: &Path) -> bool {
+    ["/dev/fd", "/dev/stdout", "/dev/stderr", "/proc"]
+        .iter()
+        .any(|start| path.starts_with(start))
+        || path.metadata().is_ok_and(|found| !found.is_file() && !found.is_dir())
+}
+
+/// The file that a path leads to, which need not exist yet.
+fn behind_links(mut path: PathBuf) -> Result<PathBuf> {
+    for _ in 0..LINKS_MAX {
+        let Ok(target) = path.read_link() else { return Ok(path) };
+        path.pop();
+        path.push(target);
+    }
+    anyhow::bail!(
+        "write {}: more than {LINKS_MAX} symbolic links follow each other",
+        path.display()
+    )
 }
 
 /// An export has what agents know, with `--secrets include` credentials too: it is for its user only.

@@ -121,6 +121,16 @@ fn judge(client: &str, files: &[Settings]) -> Vec<Conflict> {
             .find_map(|file| Some((file, file.flag(path)?)))
     };
     let mut found = Vec::new();
+    for file in files {
+        let missing = Hooks::find(client).and_then(|hooks| hooks.missing_program(&file.text));
+        found.extend(missing.map(|program| Conflict {
+            what: format!(
+                "its hooks run {}, which is missing here, so nothing is recorded",
+                program.display()
+            ),
+            next: "install it at that path, or connect again with --hooks",
+        }));
+    }
     for switch in SWITCHES.iter().filter(|switch| switch.client == client) {
         let matters = if switch.spares_managed {
             has_hooks(false) && !has_hooks(true)

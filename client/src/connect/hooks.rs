@@ -249,6 +249,15 @@ impl Hooks {
         Ok(commands)
     }
 
+    /// The program that our hooks in a file run, if this machine does not have it.
+    pub(crate) fn missing_program(&self, text: &str) -> Option<PathBuf> {
+        let commands = self.installed(text).ok()?;
+        let mut programs = commands
+            .iter()
+            .filter_map(|command| program_of(command).map(PathBuf::from));
+        programs.find(|program| program.is_absolute() && !program.exists())
+    }
+
     pub(crate) fn is_installed(&self, text: &str, command: &str) -> Result<bool, Malformed> {
         match self.dialect {
             Dialect::Extension(source) => {
@@ -353,6 +362,22 @@ fn command_of(handler: &Value) -> Option<String> {
     Some(handler["args"].as_array().map_or_else(|| command.to_owned(), with))
 }
 
+/// The first word of a command that [`Hooks::command`] made.
+fn program_of(command: &str) -> Option<String> {
+    if let Some(words) = powershell::words(command) {
+        return words.into_iter().next();
+    }
+    let (start, _) = command.split_once(" agent-hook ")?;
+    let word = start
+        .strip_prefix("WAGGLE_KEY=")
+        .and_then(|rest| rest.split_once(' '))
+        .map_or(start, |(_, word)| word);
+    Some(match word.strip_prefix('\'').and_then(|rest| rest.strip_suffix('\'')) {
+        Some(inside) => inside.replace(r"'\''", "'"),
+        None => Some(word).filter(|word| !word.contains([' ', '$', '"']))?.to_owned(),
+    })
+}
+
 fn items(text: &str, event: &str) -> Result<Vec<Value>, Malformed> {
     Ok(match jsonc::get(text, &["hooks", event])? {
         Some(Value::Array(items)) => items,
@@ -361,7 +386,7 @@ fn items(text: &str, event: &str) -> Result<Vec<Value>, Malformed> {
 }
 
 /// One word for a POSIX shell.
-fn quoted(word: &str) -> String {
+pub(crate) fn quoted(word: &str) -> String {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/._-:".contains(&byte);
     if !word.is_empty() && word.bytes().all(is_plain) {
         word.to_owned()
@@ -403,6 +428,18 @@ mod tests {
 
             let made = hooks.install("", &command("a")).expect("JSON");
             assert_eq!(hooks.uninstall(&made, &[]).expect("JSON"), None);
+        }
+    }
+
+    #[test]
+    fn the_program_of_a_command_is_found_in_each_form() {
+        let program = "/it's here/waggle";
+        for command in [
+            format!("{} agent-hook pi || true", quoted(program)),
+            format!("WAGGLE_KEY=\"$KEY\" {} agent-hook pi || true", quoted(program)),
+            powershell::line([program, "agent-hook", "pi"]),
+        ] {
+            assert_eq!(program_of(&command).as_deref(), Some(program), "{command}");
         }
     }
 

@@ -39,6 +39,7 @@ pub struct Permissions {
     /// False if only the viewer limits the caller.
     has_rules: bool,
     viewer: Option<Arc<Viewer>>,
+    hides_end_users: bool,
 }
 
 impl Permissions {
@@ -79,6 +80,7 @@ impl Permissions {
             rules: sorted.into_iter().collect(),
             has_rules: true,
             viewer: None,
+            hides_end_users: false,
         }
     }
 
@@ -88,7 +90,20 @@ impl Permissions {
             rules: rules.map_or_else(Arc::default, |given| Arc::clone(&given.rules)),
             has_rules: rules.is_some(),
             viewer: Some(Arc::clone(viewer)),
+            hides_end_users: false,
         }
+    }
+
+    /// The same for a coding agent that has named no end user, if `is_hiding`.
+    #[must_use]
+    pub fn hiding_end_users(mut self, is_hiding: bool) -> Self {
+        self.hides_end_users = is_hiding;
+        self
+    }
+
+    /// Whether the project of every end user is hidden.
+    pub fn hides_end_users(&self) -> bool {
+        self.hides_end_users
     }
 
     /// Adds every right in a person's own projects.
@@ -120,9 +135,8 @@ impl Permissions {
                 && !self.allows(Right::Read, "*")
                 && namespace_of(project_key) == "default"
         };
-        self.viewer
-            .as_ref()
-            .is_some_and(|viewer| !viewer.reads(project_key) || (viewer.end_user.is_none() && is_stray_user()))
+        let is_hidden = |viewer: &Viewer| !viewer.reads(project_key) || (viewer.end_user.is_none() && is_stray_user());
+        self.viewer.as_deref().is_some_and(is_hidden) || (self.hides_end_users && is_end_user(project_key))
     }
 
     /// The rules as text, sorted.

@@ -3,10 +3,12 @@
 use crate::base::owner::{PersonId, is_end_user, person_of};
 use crate::base::scope::{Scope, name_key};
 use crate::governance::policy::Policies;
+use crate::state::tables::typed::TenantRows;
 
 /// The section of a policy file.
 pub const SECTION: &str = "repositories";
-/// In a call, stands for no project: what is stored there applies to every repository.
+/// In a call, stands for no project: what is stored there applies to every repository, and reaches no end user. A turn has no
+/// attribute to say so, which is why conversations are stored under this name itself.
 pub const ALL: &str = ".all";
 
 /// A tenant's list. The default is no list, with which every project is shared.
@@ -36,6 +38,15 @@ impl Repositories {
         let mut aliases = self.aliases.iter().filter_map(|alias| alias.split_once('='));
         let found = aliases.find(|(name, _)| name_key(name) == name_key(project));
         found.map_or(project, |(_, target)| target.trim())
+    }
+
+    /// The keys of all names of a repository. The first is the one under which new work is stored.
+    pub fn names_of(&self, project: &str) -> Vec<String> {
+        let key = name_key(self.resolve(project));
+        let aliases = self.aliases.iter().filter_map(|alias| alias.split_once('='));
+        let others = aliases.filter(|(name, target)| name_key(target) == key && name_key(name) != key);
+        let others: Vec<String> = others.map(|(name, _)| name_key(name)).collect();
+        [vec![key], others].concat()
     }
 
     /// Whether a person's write may go to a project as it is named. Personal and end users' projects have their own readers.
@@ -71,6 +82,25 @@ impl Repositories {
         };
         let is_listed = |shared: &Vec<String>| !key.is_empty() && shared.iter().any(matches);
         self.shared.as_ref().is_none_or(is_listed)
+    }
+}
+
+impl TenantRows<'_> {
+    /// The keys under which a repository has work from before their aliases were recorded.
+    pub fn other_names(&self, project_key: &str) -> Vec<String> {
+        let mut names = Repositories::of(&self.policies()).names_of(project_key);
+        names.retain(|name| name != project_key && self.project(name).is_some());
+        names
+    }
+
+    /// The keys of the projects that a search of one also covers, apart from what has no project.
+    pub fn searched_with(&self, project_key: &str) -> Vec<String> {
+        if project_key.is_empty() || is_end_user(project_key) {
+            return Vec::new();
+        }
+        let mut keys = self.other_names(project_key);
+        keys.extend((project_key != ALL && self.project(ALL).is_some()).then(|| ALL.to_owned()));
+        keys
     }
 }
 
@@ -129,6 +159,9 @@ mod tests {
             );
         }
         assert_eq!(list.resolve("git.example/acme/Atlas"), "old.example/charts");
+        for name in ["git.example/acme/Atlas", "old.example/charts"] {
+            assert_eq!(list.names_of(name), ["old.example/charts", "git.example/acme/atlas"]);
+        }
     }
 
     #[test]

@@ -6,6 +6,7 @@ pub mod tags;
 
 use crate::base::kind::Kind;
 use crate::base::owner::{is_end_user, person_of};
+use crate::governance::repositories::ALL;
 
 const FOLDER: &str = "folder";
 const BRANCH: &str = "branch";
@@ -151,6 +152,7 @@ impl MemoryAttributes {
     /// Who can read a memory of this project. An audience that this release does not know keeps end users out too.
     pub fn audience(&self, project_key: &str) -> Audience {
         match project_key {
+            ALL => Audience::Team,
             "" if self.values(AUDIENCE).next().is_some() => Audience::Team,
             key if key.is_empty() || is_end_user(key) => Audience::EndUsers,
             key if person_of(key).is_some() => Audience::Author,

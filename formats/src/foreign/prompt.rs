@@ -66,6 +66,11 @@ pub fn without_private(text: &str) -> String {
     without_element(text, "private", true)
 }
 
+/// Whether [`without_private`] would leave anything out.
+pub fn has_private(text: &str) -> bool {
+    !elements(text, "private", true).is_empty()
+}
+
 /// The user's own words in a prompt, without what is private. Empty if there are none.
 pub fn typed_text(prompt: &str) -> String {
     let before_files = prompt.split(ATTACHED_FILES).next().unwrap_or_default();

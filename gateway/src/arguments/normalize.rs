@@ -25,6 +25,33 @@ pub(crate) fn normalize(fields: &[Field], arguments: &mut Arguments) {
     });
 }
 
+/// Some clients fill every optional argument with a zero or an empty value. One that the field would refuse counts as absent.
+pub(crate) fn drop_placeholders(fields: &[Field], arguments: &mut Arguments) {
+    arguments.retain(|name, value| {
+        let Some(field) = fields.iter().find(|field| field.name == *name && !field.required) else {
+            return true;
+        };
+        let is_zero = value.as_f64() == Some(0.0);
+        let is_empty =
+            value.as_array().is_some_and(Vec::is_empty) || value.as_object().is_some_and(|all| all.is_empty());
+        let is_blank = is_empty || value.as_str().is_some_and(|text| text.trim().is_empty());
+        match &field.kind {
+            FieldKind::Integer { min, .. } => !(is_blank || (is_zero && *min > 0)),
+            FieldKind::Number { min, .. } => !(is_blank || (is_zero && *min > 0.0)),
+            FieldKind::Depth | FieldKind::Flag => !is_blank,
+            FieldKind::Word { .. } | FieldKind::Id | FieldKind::Time => !(is_blank || is_zero),
+            FieldKind::Text { .. } => !is_empty,
+            FieldKind::List { item, .. } => {
+                if let (FieldKind::Id, Value::Array(ids)) = (&**item, &mut *value) {
+                    ids.retain(|id| *id != "");
+                }
+                true
+            }
+            FieldKind::Metadata { .. } | FieldKind::Object => true,
+        }
+    });
+}
+
 fn repair(kind: &FieldKind, value: &mut Value) {
     if let Some(repaired) = value.as_str().and_then(|text| from_text(kind, text.trim())) {
         *value = repaired;

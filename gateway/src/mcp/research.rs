@@ -6,6 +6,7 @@ use std::sync::Arc;
 use rmcp::ErrorData;
 use rmcp::model::{CallToolRequestParams, CallToolResult, Tool, ToolAnnotations};
 use serde_json::{Value, json};
+use waggle_domain::base::owner::person_of;
 
 use crate::arguments::Surface;
 use crate::auth::Caller;
@@ -67,6 +68,11 @@ fn title(text: &str) -> String {
     crate::response::shorten(text, TITLE_BYTES).0
 }
 
+fn marked(project: &str, title: &str) -> String {
+    let mark = person_of(project).map_or("", |_| "[personal] ");
+    format!("{mark}{title}")
+}
+
 impl Research<'_> {
     pub(super) async fn call(&self, request: CallToolRequestParams) -> Result<CallToolResult, ErrorData> {
         let arguments = Value::Object(request.arguments.unwrap_or_default());
@@ -111,7 +117,7 @@ impl Research<'_> {
     }
 
     fn memory(&self, node: &Value) -> Value {
-        json!({"id": node["id"], "title": node["label"], "url": self.link(&[("memory", text(node, "id"))]), "text": node["content"]})
+        json!({"id": node["id"], "title": marked(text(node, "project"), text(node, "label")), "url": self.link(&[("memory", text(node, "id"))]), "text": node["content"]})
     }
 
     fn conversation(&self, project: &str, session: &str) -> String {
@@ -131,7 +137,7 @@ impl Research<'_> {
             let [id, project, session, said] =
                 ["turn_id", "project", "session_id", "text"].map(|name| text(turn, name));
             Some(
-                json!({"id": format!("{TURN}{id}:{project}"), "title": title(said), "url": self.conversation(project, session), "text": said}),
+                json!({"id": format!("{TURN}{id}:{project}"), "title": marked(project, &title(said)), "url": self.conversation(project, session), "text": said}),
             )
         };
         Ok(json!({"results": list(&found, "fusion_hits").filter_map(result).collect::<Vec<_>>()}))

@@ -13,6 +13,10 @@ use crate::ops::{Entry, ToolSet, registry};
 /// The MCP App that draws a result as a graph. It is not listed as a resource: hosts find it through the tool.
 pub(crate) const GRAPH_APP_URI: &str = "ui://waggle/graph.html";
 
+const PROJECT: &str = "Repository, as host/owner/name";
+const PROJECT_OF_WRITE: &str =
+    "Decides who can read it: a repository as host/owner/name, .all for the whole team, or .personal";
+
 static DEFINITIONS: LazyLock<Vec<Tool>> = LazyLock::new(|| registry::tools().map(|tool| define(tool, None)).collect());
 
 fn define(tool: &Entry, for_agent: Option<&AgentTool>) -> Tool {
@@ -38,12 +42,22 @@ fn define(tool: &Entry, for_agent: Option<&AgentTool>) -> Tool {
         .filter(|field| field.required)
         .map(|field| field.name.as_str())
         .collect();
+    // For the other tools, the instructions describe it once.
+    let described = |field: &Field| {
+        let mut schema = property(field);
+        if field.name == "project" && field.description.is_empty() && (for_agent.is_some() || tool.is_core) {
+            schema["description"] = if for_agent.is_some() && !tool.is_read_only() {
+                PROJECT_OF_WRITE
+            } else {
+                PROJECT
+            }
+            .into();
+        }
+        (field.name.clone(), schema)
+    };
     let mut schema = JsonObject::new();
     schema.insert("type".into(), "object".into());
-    schema.insert(
-        "properties".into(),
-        listed().map(|field| (field.name.clone(), property(field))).collect(),
-    );
+    schema.insert("properties".into(), listed().map(described).collect());
     if !required.is_empty() {
         schema.insert("required".into(), required.into());
     }

@@ -3,6 +3,7 @@
 use waggle_domain::base::handle::Handle;
 use waggle_domain::base::id::TurnId;
 use waggle_domain::base::kind::{Confidence, Kind, Role};
+use waggle_domain::base::owner::person_of;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::{Placement, Provenance};
 use waggle_domain::state::curation::{PINNED, TAG};
@@ -33,6 +34,7 @@ impl Lines<'_> {
         let was_said = memory.confidence != u32::from(Confidence::Explicit.number());
         let wording = Wording::of_memory(memory);
         let mut marks = self.origin(&memory.origin_site, &wording);
+        marks.extend(personal_mark(memory.scope.as_ref()));
         let quotes_assistant = wording.written_as == TAG && attributes.is_only_assistants();
         marks.extend(quotes_assistant.then(|| "assistant".to_owned()));
         // A curator writes "the user" for whoever it quotes.
@@ -87,6 +89,7 @@ impl Lines<'_> {
     pub(crate) fn turn_as(&self, id: &[u8], hit: &wire::TurnHit) -> String {
         let by_user = hit.role == u32::from(Role::User.number());
         let mut marks = self.origin(&hit.origin_site, &Wording::of_turn(hit));
+        marks.extend(personal_mark(hit.scope.as_ref()));
         let flags = [
             (!by_user, role(hit.role)),
             (hit.superseded, "outdated"),
@@ -155,6 +158,11 @@ impl Lines<'_> {
             .chain(submitter.map(|name| format!("submitted by {}", as_mark(&name))))
             .collect()
     }
+}
+
+/// Keeps an agent from repeating a line where colleagues read.
+fn personal_mark(scope: Option<&wire::Scope>) -> Option<String> {
+    person_of(&scope?.project).map(|_| "personal".to_owned())
 }
 
 pub(crate) fn said_at(memory: &wire::Memory) -> i64 {

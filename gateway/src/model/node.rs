@@ -56,6 +56,9 @@ output! {
         content?: String,
         node_type?: &'static str,
         tags?: Vec<String>,
+        /// The parts of the repository that it concerns, if not all.
+        folders?: Vec<String>,
+        branch?: String,
         aliases?: Vec<Alias>,
         source_prompt?: String,
         metadata?: Map<String, Value>,
@@ -184,6 +187,7 @@ impl Node {
             return identity;
         }
         let (updated_by, wording) = (updated_by(&memory), Wording::of_memory(&memory));
+        let attributes = attributes(&memory);
         let scope = memory.scope.unwrap_or_default();
         let alias = |alias: wire::Alias| Alias {
             text: alias.text,
@@ -199,6 +203,8 @@ impl Node {
             content: memory.content,
             node_type: node_type(memory.kind),
             tags: memory.tags,
+            folders: attributes.folders().map(str::to_owned).collect(),
+            branch: attributes.branch().unwrap_or_default().to_owned(),
             aliases: memory.aliases.into_iter().map(alias).collect(),
             source_prompt: memory.source_prompt,
             metadata: serde_json::from_str(&memory.metadata).unwrap_or_default(),

@@ -140,7 +140,12 @@ pub(super) async fn identify(exchange: &Exchange<'_>, browser: &str) -> Result<S
     if !secret.starts_with(PREFIX) {
         return Ok(Subject::Key(Box::pin(app.auth.caller_of_key(secret)).await?.key_id));
     }
-    let spent = || refused("this invitation is unknown, used or expired; ask your administrator for a new one");
+    let spent = || {
+        refused(
+            "this invitation is unknown, used or expired; if you used it on another computer, run `waggle connect URL --device` \
+             here and enter its code there, or else ask your administrator for a new one",
+        )
+    };
     let load = async || {
         Stored::<Invitation>::get(app, &tokens::digest(secret))
             .await?
@@ -148,6 +153,9 @@ pub(super) async fn identify(exchange: &Exchange<'_>, browser: &str) -> Result<S
     };
     let mut invitation = load().await?;
     if !invitation.value.is_used {
+        // A later invitation has revoked its key.
+        let key = app.cluster.find_key(&invitation.value.key_id).await?.key;
+        key.filter(|key| key.revoked_at.is_none()).ok_or_else(spent)?;
         take(exchange, invitation, browser).await?;
         invitation = load().await?;
     }

@@ -144,7 +144,11 @@ pub(super) fn consent(
     };
     let proof = match proof {
         Proof::Provider => "<p>You will sign in with your work account next.</p>".to_owned(),
-        Proof::Secret(None) => field("Your invitation or API key", " required autofocus"),
+        Proof::Secret(None) => {
+            field("Your invitation or API key", " required autofocus")
+                + "<p>Did you use your invitation on another computer? Then run <code>waggle connect</code> with <code>--device</code> \
+                   on the new one, and enter its code in the browser of the first. Or ask your administrator for a new invitation.</p>"
+        }
         Proof::Secret(Some(name)) => field(
             &format!(
                 "You are <bdi>{}</bdi>. To be somebody else, enter an invitation or API key",

@@ -3,6 +3,7 @@
 pub(crate) mod audit;
 pub(crate) mod create_key;
 pub(crate) mod delete_tenant;
+pub(crate) mod end_user_notes;
 pub(crate) mod erase;
 pub(crate) mod finalize_upgrade;
 pub(crate) mod get_cluster;
@@ -15,6 +16,7 @@ pub(crate) mod quotas;
 pub(crate) mod restore_tenant;
 pub(crate) mod retention;
 pub(crate) mod rotate_key;
+pub(crate) mod service_key;
 pub(crate) mod shards;
 pub(crate) mod sites;
 pub(crate) mod team;

@@ -14,6 +14,8 @@ output! {
         edges_repointed: u32,
         edges_dropped: u32,
         aliases_added: u32,
+        #[serde(flatten)]
+        readers: Readers,
         canonical_node?: Option<Node>,
     }
 }
@@ -40,6 +42,7 @@ impl Operation for CanonicalizeNode {
             edges_repointed: reply.links_moved,
             edges_dropped: reply.links_dropped,
             aliases_added: reply.aliases_added,
+            readers: reply.memory.as_ref().map(Readers::of_memory).unwrap_or_default(),
             canonical_node: reply.memory.map(|memory| Node::new(memory, cx.tenant())),
         }))
     }

@@ -17,6 +17,9 @@ output! {
         reused_count: usize,
         context_node_id?: String,
         redactions?: u32,
+        project?: String,
+        #[serde(flatten)]
+        readers: Readers,
         scope_note?: String,
         warnings?: Vec<&'static str>,
         nodes: Vec<StoredNode>,
@@ -32,16 +35,23 @@ impl Operation for DecomposeAndStore {
     const EFFECT: Effect = Effect::Write;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
+        let scope = self.scope.into_wire();
+        let project = scope.project.clone();
         let request = wire::DecomposeRequest {
             context: None,
-            scope: Some(self.scope.into_wire()),
+            scope: Some(scope),
             content: self.content.0,
             about: self.context.0,
         };
         let request = crate::hooks::pre_store(cx.app, cx.caller, &cx.call, request).await?;
         let stored = cx.send(request).await?;
         let created_count = stored.stored.iter().filter(|stored| stored.created).count();
+        // A piece may have merged into a memory that has more readers than the others.
+        let all = stored.stored.iter().flat_map(|one| &one.memory).map(Readers::of_memory);
+        let readers = all.max_by_key(|readers| readers.audience == "end_users");
         let mut reply = Reply::from(Decomposed {
+            readers: readers.unwrap_or_else(|| Readers::of_project(&project)),
+            project,
             created_count,
             reused_count: stored.stored.len() - created_count,
             context_node_id: id(&stored.about_id),

@@ -12,13 +12,14 @@ use serde_json::Value;
 use tokio::time::Instant;
 use uuid::Uuid;
 use waggle_domain::base::scope::name_key;
+use waggle_domain::cluster::people::PersonKind;
 use waggle_domain::governance::repositories::ALL;
 use waggle_formats::handoff::utc_offset_minutes;
 
 use super::context::{Context, Request, select_tenant};
 use super::operation::{Access, Entry, ProjectUse};
-use super::{agent, attribution, audited, handles, placement, registry};
-use crate::arguments::{Arguments, FieldKind, Surface, fingerprint, normalize, validate};
+use super::{agent, attribution, audited, handles, placement, registry, screening};
+use crate::arguments::{Arguments, FieldKind, Surface, drop_placeholders, fingerprint, normalize, validate};
 use crate::auth::Caller;
 use crate::cursor::{Left, Walk};
 use crate::fault::Fault;
@@ -94,11 +95,22 @@ async fn run(
         .try_fold(None, |selected, named| select_tenant(caller, selected, named))?;
 
     normalize(&entry.fields, &mut arguments);
-    let project = arguments.get("project").and_then(Value::as_str);
-    let is_for_team = project.is_some_and(|project| name_key(project) == ALL);
-    let (caller, warning) = Box::pin(scoped(app, caller, entry, bounded, &mut arguments)).await?;
-    let is_agents_write = surface == Surface::Agent && entry.project_use == ProjectUse::Stores;
-    let private = is_agents_write.then(|| agent::remove_private(&mut arguments)).flatten();
+    if entry.is_tool {
+        drop_placeholders(&entry.fields, &mut arguments);
+    }
+    let private = screening::screen(entry, surface, caller, &mut arguments)?;
+    let project = entry.field("project").and(arguments.get("project"));
+    let is_for_team = project
+        .and_then(Value::as_str)
+        .is_some_and(|project| name_key(project) == ALL);
+    let (mut caller, warning) = Box::pin(scoped(app, caller, entry, bounded, &mut arguments)).await?;
+    if is_for_team && (entry.has_turns || arguments.contains_key("transcript")) {
+        arguments.insert("project".to_owned(), ALL.into());
+    }
+    let is_coding = surface == Surface::Agent || (entry.is_briefing && caller.kind() != Some(PersonKind::Service));
+    if is_coding && caller.identity.end_user.is_none() {
+        caller.to_mut().identity.hides_end_users = true;
+    }
     let caller = &*caller;
     if surface == Surface::Agent {
         agent::add_defaults(entry, &mut arguments);

@@ -1,5 +1,8 @@
 //! The clients that a person has signed in, and invitations.
 
+use waggle_domain::base::id::TenantId;
+use waggle_domain::cluster::meta::ApiKey;
+
 use super::admin::create_key::CreateKey;
 use super::prelude::*;
 use crate::oauth::{grants, invitations};
@@ -53,6 +56,8 @@ output! {
         expires_at: String,
         /// Revoking this key ends the invitation and every sign-in that came from it.
         key_id: String,
+        /// The keys of the person's unused invitations, which no longer work.
+        ended_key_ids?: Vec<String>,
     }
 }
 
@@ -131,7 +136,7 @@ impl Operation for EndGrant {
 impl Operation for Invite {
     type Output = Invitation;
     const TITLE: &str = "Invite a person";
-    const DESCRIPTION: &str = "Create a key whose secret nobody gets, and a single-use invitation to sign in with it.";
+    const DESCRIPTION: &str = "Create a key whose secret nobody gets, and a single-use invitation to sign in with it. The person's unused invitations end.";
     const EFFECT: Effect = Effect::Write;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
@@ -143,10 +148,16 @@ impl Operation for Invite {
         }
         cx.require_format(waggle_domain::base::format::FormatVersion::FOURTH)
             .await?;
+        let person = self.key.person.clone();
         let key = self.key.create(cx, false).await?.answer.complete().structured;
         let [tenant_id, key_id] = ["tenant_id", "key_id"].map(|name| key[name].as_str().unwrap_or_default().to_owned());
         let (invitation, until) = invitations::create(cx.app, key_id.clone()).await?;
+        let ended_key_ids = match person {
+            Some(person) => Box::pin(end_unused(cx, &cx.admin_tenant(&tenant_id)?, &person, &key_id)).await?,
+            None => Vec::new(),
+        };
         Ok(Invitation {
+            ended_key_ids,
             tenant_id,
             link: cx
                 .app
@@ -160,4 +171,31 @@ impl Operation for Invite {
         }
         .into())
     }
+}
+
+/// Revokes a person's other keys that have neither a secret nor a sign-in. Only an unused invitation could still open them.
+async fn end_unused(cx: &Context<'_>, tenant: &TenantId, person: &str, kept: &str) -> Result<Vec<String>, Fault> {
+    let mut ended = Vec::new();
+    for credential in super::people::find(cx, tenant, person).await?.credentials {
+        let Some(key_id) = credential.author.strip_prefix("key:").filter(|id| *id != kept) else {
+            continue;
+        };
+        let found = cx.app.cluster.find_key(key_id).await?;
+        if found.secret_hash == ApiKey::NO_SECRET
+            && found.key.is_some_and(|key| key.revoked_at.is_none())
+            && grants::of(cx.app, tenant, std::slice::from_ref(&credential.author))
+                .await?
+                .is_empty()
+        {
+            let request = wire::RevokeKeyRequest {
+                principal: cx.principal(),
+                key_id: key_id.to_owned(),
+                of_tenant: tenant.to_string(),
+            };
+            cx.send_meta(request).await?;
+            cx.app.auth.forget(key_id);
+            ended.push(key_id.to_owned());
+        }
+    }
+    Ok(ended)
 }

@@ -1,5 +1,9 @@
 use std::time::Duration;
 
+use waggle_domain::base::scope::name_key;
+use waggle_domain::governance::repositories::ALL;
+use waggle_formats::foreign::has_private;
+
 use super::operation::ProjectUse;
 use super::placement::place;
 use super::prelude::*;
@@ -27,6 +31,8 @@ output! {
     /// The report of `waggle ingest-transcript-handoff`, without its files.
     pub(super) struct HandoffReport {
         scope: HandoffScope,
+        #[serde(flatten)]
+        readers: Readers,
         input_message_count: usize,
         transcript_records_written: u32,
         transcript_records_skipped: u32,
@@ -65,8 +71,14 @@ impl Operation for Handoff {
         if ignored.names_tenant() {
             return Err(crate::auth::tenant_given());
         }
+        let is_for_team = name_key(&scope.project) == ALL;
+        let has_private = messages.iter().any(|message| has_private(&message.content));
         let placed = Box::pin(place(cx.app, cx.caller, ProjectUse::Stores, Some(scope.project))).await?;
-        scope.project = placed.project.unwrap_or_default();
+        scope.project = if is_for_team {
+            ALL.to_owned()
+        } else {
+            placed.project.unwrap_or_default()
+        };
         let given = messages.len();
         if let Some(person) = cx.caller.person() {
             let sharing = cx.app.sharing.of(cx.app, &cx.caller.tenant).await?;
@@ -101,6 +113,7 @@ impl Operation for Handoff {
         let reply = cx.app.cluster.call_with(cx.caller, &call, attempt).await?;
         let mut warnings = ignored.warnings();
         warnings.extend(scope.session_id.is_empty().then(|| NO_SESSION.to_owned()));
+        warnings.extend(has_private.then(|| PRIVATE_TEXT_KEPT.to_owned()));
         warnings.extend(node_warnings(&reply).into_iter().chain(placed.warning));
         warnings.extend(
             (while_absent > 0)
@@ -114,6 +127,7 @@ impl Operation for Handoff {
             ));
         }
         let report = HandoffReport {
+            readers: Readers::of_project(&scope.project),
             scope: HandoffScope {
                 project: scope.project,
                 agent_id: scope.agent_id,

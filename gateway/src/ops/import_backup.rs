@@ -66,6 +66,7 @@ output! {
         hash_verified: bool,
         dry_run: bool,
         commands: u32,
+        warnings?: Vec<String>,
         loss_count?: u64,
         losses?: Vec<Loss>,
         renamed?: Vec<Renamed>,
@@ -152,6 +153,7 @@ impl ImportOptions {
         };
         Ok(BackupImported {
             format: done.format,
+            warnings: import_warnings(reply.for_end_users, reply.with_private_text),
             nodes_created: nodes.created,
             nodes_updated: nodes.updated,
             nodes_unchanged: nodes.unchanged,

@@ -204,6 +204,7 @@ async fn read_page(
             include_invalidated,
             order: (*order).into(),
             authors: authors.clone(),
+            for_end_users: false,
         };
         let found = cx.send(request).await?;
         limit = limit.saturating_sub((found.memories.len() + found.links.len()) as u32);

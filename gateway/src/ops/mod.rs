@@ -10,6 +10,7 @@ mod execute;
 mod operation;
 mod placement;
 pub(crate) mod registry;
+mod screening;
 
 pub(crate) mod admin;
 pub(crate) mod agent;

@@ -29,6 +29,9 @@ output! {
         created_count: usize,
         reused_count: usize,
         redactions: u32,
+        project?: String,
+        #[serde(flatten)]
+        readers: Readers,
         warnings?: Vec<String>,
         extraction_errors?: Vec<String>,
         scope_note?: String,
@@ -67,9 +70,11 @@ impl Operation for ObserveConversation {
             let what = format!("field 'observed_at' is {at}, more than 5 minutes ahead; leave it out for now");
             return Err(Fault::validation("observed_at", what));
         }
+        let scope = self.scope.into_wire();
+        let project = scope.project.clone();
         let request = wire::ObserveRequest {
             context: None,
-            scope: Some(self.scope.into_wire()),
+            scope: Some(scope),
             user_message: self.user_message.0,
             assistant_response: self.assistant_response.0,
             observed_at: self.observed_at.map(|at| at.0),
@@ -94,6 +99,8 @@ impl Operation for ObserveConversation {
             extraction_errors: stored.extraction_errors,
             possibly_outdated: stored.possibly_outdated.into_iter().map(Into::into).collect(),
             scope_note: stored.scope_note,
+            readers: Readers::of_project(&project),
+            project,
             ..Observed::default()
         });
         let lists = (

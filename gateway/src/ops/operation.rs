@@ -160,6 +160,10 @@ pub(crate) struct Entry {
     pub(crate) has_searching_dry_run: bool,
     /// An agent takes its result as context.
     pub(crate) is_context: bool,
+    /// Its result briefs a coding agent, so it has an end user's text only if the call names that user.
+    pub(crate) is_briefing: bool,
+    /// Its project holds turns.
+    pub(crate) has_turns: bool,
     /// Its result goes to a model, so over REST too its token budget keeps its default.
     pub(crate) is_for_model: bool,
     /// How it appears at `/mcp/agent`.
@@ -192,6 +196,8 @@ impl Entry {
             },
             has_searching_dry_run: false,
             is_context: false,
+            is_briefing: false,
+            has_turns: false,
             is_for_model: false,
             agent: None,
             run: |cx, arguments| {

@@ -3,6 +3,8 @@
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::kind::{Confidence, Kind};
 use waggle_domain::base::owner::person_of;
+use waggle_domain::governance::permissions::Right;
+use waggle_domain::governance::repositories::ALL;
 use waggle_domain::graph::attributes::{Category, Placement, Provenance};
 use waggle_domain::state::curation::TAG;
 use waggle_language::passage::PassageFinder;
@@ -154,7 +156,10 @@ fn memory_line(
         suggested: memory.is_suggestion,
         age: age(said_at(memory), cx.now),
         folders: attributes.folders().map(str::to_owned).collect(),
-        everywhere: memory.scope.as_ref().is_none_or(|scope| scope.project.is_empty()),
+        everywhere: memory
+            .scope
+            .as_ref()
+            .is_none_or(|scope| ["", ALL].contains(&scope.project.as_str())),
         evidence_count: memory.evidence_count,
         branch: Some(git.branch)
             .filter(|branch| !branch.is_empty())
@@ -222,6 +227,16 @@ fn reply(cx: &Context<'_>, mut context: AgentContext, lines: impl Iterator<Item 
 async fn readers(cx: &Context<'_>, project: &str) -> &'static str {
     match Box::pin(place(cx.app, cx.caller, ProjectUse::Stores, Some(project.to_owned()))).await {
         Ok(placed) if placed.project.as_deref().and_then(person_of).is_some() => "you",
+        // The hooks may fall back to another name, so nothing can be promised.
+        Ok(_)
+            if cx
+                .caller
+                .permissions
+                .as_ref()
+                .is_some_and(|own| !own.allows_project(Right::Write, project)) =>
+        {
+            ""
+        }
         Ok(_) => "team",
         Err(fault) if fault.code == "repository_not_listed" => "nobody",
         Err(_) => "",

@@ -5,7 +5,7 @@ use std::time::Duration;
 use waggle_config::limits::SCOPE_PART_BYTES_MAX;
 use waggle_domain::base::owner::is_end_user;
 use waggle_domain::base::scope::name_key;
-use waggle_domain::governance::repositories::{ALL, personal_project};
+use waggle_domain::governance::repositories::{ALL, Repositories, personal_project};
 use waggle_proto::wire;
 
 use super::operation::ProjectUse;
@@ -86,11 +86,17 @@ pub(super) async fn place(
             Some(own) if is_stored(&own).await? => {
                 Some(format!("this was the shared project; your personal one is {own}"))
             }
-            _ => None,
+            _ => other_name(app, caller, list, &project).await?,
         };
         return Ok(Placed {
             project: Some(project),
             warning,
+        });
+    }
+    if removes && own.is_none() {
+        return Ok(Placed {
+            warning: other_name(app, caller, list, &resolved).await?,
+            project: Some(resolved),
         });
     }
     let stores = matches!(purpose, ProjectUse::Stores | ProjectUse::Imports);
@@ -103,6 +109,22 @@ pub(super) async fn place(
         None if stores && caller.is_unclaimed() && !list.admits(&resolved) => Err(not_listed()),
         None => Ok(unchanged(resolved)),
     }
+}
+
+/// A warning if a removal leaves what a repository has under another of its names.
+async fn other_name(app: &App, caller: &Caller, list: &Repositories, project: &str) -> Result<Option<String>, Fault> {
+    for name in list
+        .names_of(project)
+        .into_iter()
+        .filter(|name| *name != name_key(project))
+    {
+        if let Some(other) = stored_name(app, caller, ProjectUse::Removes, &name).await? {
+            return Ok(Some(format!(
+                "this repository also has the name {other}, whose memory this does not cover"
+            )));
+        }
+    }
+    Ok(None)
 }
 
 /// The spelling under which a project is stored.

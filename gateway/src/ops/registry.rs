@@ -23,6 +23,8 @@ const ADMIN_READ: Access = Access::Admin(KeyScopes::ADMIN_READ);
 const ADMIN_WRITE: Access = Access::Admin(KeyScopes::ADMIN_WRITE);
 /// Nobody gives a scope that they lack.
 const PROMOTE: Access = Access::Admin(KeyScopes::ADMIN_READ.with(KeyScopes::ADMIN_WRITE));
+const NOTES_READ: Access = Access::Admin(KeyScopes::ADMIN_READ.with(KeyScopes::GRAPH_READ));
+const NOTES_WRITE: Access = Access::Admin(KeyScopes::ADMIN_WRITE.with(KeyScopes::GRAPH_WRITE));
 const OPERATOR_READ: Access = Access::Operator(KeyScopes::ADMIN_READ);
 const OPERATOR_WRITE: Access = Access::Operator(KeyScopes::ADMIN_WRITE);
 
@@ -65,8 +67,8 @@ static REGISTRY: LazyLock<Vec<Entry>> = LazyLock::new(|| {
         tool::<list_context_scopes::ListContextScopes>("list_context_scopes", READ).reach(Namespaces),
         tool::<memory_capabilities::MemoryCapabilities>("memory_capabilities", ANY_KEY).reach(Namespaces).core(),
         tool::<memory_replay::MemoryReplay>("memory_replay", READ).reach(Namespaces).audited(TRANSCRIPT_READ).context().agent(&agent::MEMORY_REPLAY).at("POST /api/memory_replay"),
-        tool::<observe_conversation::ObserveConversation>("observe_conversation", WRITE).reach(Namespaces).project(Stores).agent(&agent::OBSERVE_CONVERSATION).core(),
-        tool::<prime_context::PrimeContext>("prime_context", READ).reach(Namespaces).audited(QUERIED).context().agent(&agent::PRIME_CONTEXT).core()
+        tool::<observe_conversation::ObserveConversation>("observe_conversation", WRITE).turns().reach(Namespaces).project(Stores).agent(&agent::OBSERVE_CONVERSATION).core(),
+        tool::<prime_context::PrimeContext>("prime_context", READ).briefing().reach(Namespaces).audited(QUERIED).context().agent(&agent::PRIME_CONTEXT).core()
             .aliases(&["assemble_context", "build_context", "recursive_context", "rlm_context"]),
         tool::<query_graph::QueryGraph>("query_graph", READ).reach(Namespaces).audited(QUERIED).context().agent(&agent::QUERY_GRAPH).core().aliases(&["aggregate_graph", "debug_retrieval"])
             .at("POST /api/graph/query").at("POST /api/graph/retrieval-debug").called("debug_retrieval"),
@@ -97,20 +99,20 @@ static REGISTRY: LazyLock<Vec<Entry>> = LazyLock::new(|| {
         op::<convert_file::ConvertFile>("convert_file", WRITE).reach(Namespaces).at("POST /api/conversions"),
         op::<authors::NameAuthors>("name_authors", READ).reach(Team).at("GET /api/authors"),
         op::<handoff::Handoff>("handoff", WRITE).reach(Namespaces).at("POST /api/transcripts/handoff"),
-        op::<transcripts::PutTranscript>("put_transcript", WRITE).reach(Namespaces).project(Stores).at("POST /api/transcripts").status(StatusCode::CREATED),
-        op::<transcripts::PutTranscripts>("put_transcripts", WRITE).reach(Namespaces).project(Stores).at("POST /api/transcripts/batch").status(StatusCode::CREATED),
+        op::<transcripts::PutTranscript>("put_transcript", WRITE).turns().reach(Namespaces).project(Stores).at("POST /api/transcripts").status(StatusCode::CREATED),
+        op::<transcripts::PutTranscripts>("put_transcripts", WRITE).turns().reach(Namespaces).project(Stores).at("POST /api/transcripts/batch").status(StatusCode::CREATED),
         op::<transcripts::ListTranscripts>("list_transcripts", READ).reach(Namespaces).audited(TRANSCRIPT_READ).at("GET /api/transcripts"),
         op::<transcripts::GetTranscriptStats>("get_transcript_stats", READ).reach(Namespaces).at("GET /api/transcripts/stats"),
         op::<transcripts::SweepTranscripts>("sweep_transcripts", WRITE).at("POST /api/transcripts/sweep"),
         op::<transcripts::DeleteTranscript>("delete_transcript", WRITE).reach(Namespaces).at("DELETE /api/transcripts/{transcript_id}"),
         op::<application::GetContext>("get_context", READ).reach(Namespaces).audited(QUERIED).for_model().at("POST /api/context"),
         op::<application::Search>("search", READ).reach(Namespaces).audited(QUERIED).at("POST /api/search"),
-        op::<page::GetPage>("get_page", READ).reach(Namespaces).audited(QUERIED).at("GET /api/page"),
-        op::<page::RecallForPrompt>("recall_for_prompt", READ).reach(Namespaces).audited(QUERIED).at("POST /api/prompt-context"),
-        op::<page::ShowRecalled>("show_recalled", READ).reach(Namespaces).at("POST /api/recalled"),
+        op::<page::GetPage>("get_page", READ).briefing().reach(Namespaces).audited(QUERIED).at("GET /api/page"),
+        op::<page::RecallForPrompt>("recall_for_prompt", READ).briefing().reach(Namespaces).audited(QUERIED).at("POST /api/prompt-context"),
+        op::<page::ShowRecalled>("show_recalled", READ).briefing().reach(Namespaces).at("POST /api/recalled"),
         op::<curation::ListUncurated>("list_uncurated", READ).reach(Namespaces).at("GET /api/curation/sessions"),
-        op::<curation::ReadUncurated>("read_uncurated", READ).reach(Namespaces).at("POST /api/curation/turns"),
-        op::<curation::Curate>("curate", WRITE).reach(Namespaces).at("POST /api/curation"),
+        op::<curation::ReadUncurated>("read_uncurated", READ).turns().reach(Namespaces).at("POST /api/curation/turns"),
+        op::<curation::Curate>("curate", WRITE).turns().reach(Namespaces).at("POST /api/curation"),
         op::<curation::UndoCuration>("undo_curation", WRITE).at("POST /api/curation/undo"),
         op::<approvals::ListApprovals>("list_approvals", READ).audited(APPROVALS_READ).at("GET /api/approvals"),
         op::<approvals::StreamApprovals>("stream_approvals", READ).audited(APPROVALS_READ).at("GET /api/approvals/stream"),
@@ -141,6 +143,8 @@ static REGISTRY: LazyLock<Vec<Entry>> = LazyLock::new(|| {
         op::<people::RemovePerson>("admin_remove_person", ADMIN_WRITE).for_laptops().at("DELETE /api/admin/people/{id}"),
         op::<team::GetTeam>("get_team", ADMIN_READ).for_laptops().at("GET /api/admin/team"),
         op::<team::SetRepositories>("set_repositories", ADMIN_WRITE).for_laptops().at("PUT /api/admin/team/repositories"),
+        op::<end_user_notes::List>("list_end_user_notes", NOTES_READ).for_laptops().at("GET /api/admin/team/end-user-notes"),
+        op::<end_user_notes::Withdraw>("withdraw_end_user_note", NOTES_WRITE).for_laptops().at("DELETE /api/admin/team/end-user-notes/{id}"),
         op::<team::Promote>("promote", PROMOTE).for_laptops().at("PUT /api/admin/team/administrators/{id}"),
         op::<team::Demote>("demote", ADMIN_WRITE).for_laptops().at("DELETE /api/admin/team/administrators/{id}"),
         op::<tenants::ListTenants>("list_tenants", ADMIN_READ).at("GET /api/admin/tenants"),
@@ -152,6 +156,7 @@ static REGISTRY: LazyLock<Vec<Entry>> = LazyLock::new(|| {
         op::<restore_tenant::SendPage>("send_restore_page", OPERATOR_WRITE).at("POST /api/admin/tenants/{id}/restore/pages"),
         op::<keys::ListKeys>("list_keys", ADMIN_READ).for_laptops().reach(Team).at("GET /api/admin/keys"),
         op::<create_key::CreateKey>("create_key", ADMIN_WRITE).reach(Team).at("POST /api/admin/keys").status(StatusCode::CREATED),
+        op::<service_key::CreateServiceKey>("create_service_key", ADMIN_WRITE).for_laptops().at("POST /api/admin/service-keys").status(StatusCode::CREATED),
         op::<grants::Invite>("invite", ADMIN_WRITE).for_laptops().at("POST /api/admin/invitations").status(StatusCode::CREATED),
         op::<keys::RevokeKey>("revoke_key", ADMIN_WRITE).for_laptops().reach(Team).at("DELETE /api/admin/keys/{id}"),
         op::<erase::Erase>("erase", ADMIN_WRITE).for_laptops().searching_dry_run().at("POST /api/admin/erasures"),
@@ -292,6 +297,20 @@ impl Entry {
     fn context(self) -> Self {
         Self {
             is_context: true,
+            ..self
+        }
+    }
+
+    fn briefing(self) -> Self {
+        Self {
+            is_briefing: true,
+            ..self
+        }
+    }
+
+    fn turns(self) -> Self {
+        Self {
+            has_turns: true,
             ..self
         }
     }

@@ -7,8 +7,17 @@ pub(super) struct SplitAlias {
     alias: Text<CONTENT_BYTES_MAX>,
 }
 
+output! {
+    pub(super) struct SplitNode {
+        #[serde(flatten)]
+        node: Node,
+        #[serde(flatten)]
+        readers: Readers,
+    }
+}
+
 impl Operation for SplitAlias {
-    type Output = Node;
+    type Output = SplitNode;
     const TITLE: &str = "Undo a merge";
     const DESCRIPTION: &str = "Turn one alias of a node into a node of its own, with its evidence.";
     const EFFECT: Effect = Effect::Write;
@@ -19,6 +28,10 @@ impl Operation for SplitAlias {
             id: self.node_id.to_vec(),
             alias: self.alias.0,
         };
-        Ok(Node::new(cx.send(request).await?.memory.unwrap_or_default(), cx.tenant()).into())
+        let memory = cx.send(request).await?.memory.unwrap_or_default();
+        Ok(Reply::from(SplitNode {
+            readers: Readers::of_memory(&memory),
+            node: Node::new(memory, cx.tenant()),
+        }))
     }
 }

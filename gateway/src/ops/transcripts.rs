@@ -105,6 +105,20 @@ output! {
         next_after?: String,
     }
 
+    pub(super) struct StoredTranscript {
+        #[serde(flatten)]
+        transcript: Transcript,
+        #[serde(flatten)]
+        readers: Readers,
+    }
+
+    pub(super) struct StoredTranscripts {
+        #[serde(flatten)]
+        readers: Readers,
+        #[serde(flatten)]
+        transcripts: Transcripts,
+    }
+
     pub(super) struct TranscriptStats {
         namespaces: Vec<NamespaceTotals>,
         unindexed: u64,
@@ -225,7 +239,7 @@ fn new_turn(cx: &Context<'_>, place: &str, turn: GivenTurn) -> Result<request::N
 }
 
 impl Operation for PutTranscript {
-    type Output = Transcript;
+    type Output = StoredTranscript;
     const TITLE: &str = "Store a turn";
     const DESCRIPTION: &str = "Store one turn verbatim, with links to existing memories. Nothing is extracted from it.";
     const EFFECT: Effect = Effect::Write;
@@ -256,12 +270,14 @@ impl Operation for PutTranscript {
         };
         let stored = manage(cx, Action::Put(put)).await?.transcripts.pop();
         let stored = stored.ok_or_else(|| Fault::new("not_found", "the turn was stored and has since been deleted"))?;
-        Ok(Reply::from(Transcript::from(stored)))
+        let transcript = Transcript::from(stored);
+        let readers = Readers::of_project(&transcript.project);
+        Ok(Reply::from(StoredTranscript { transcript, readers }))
     }
 }
 
 impl Operation for PutTranscripts {
-    type Output = Transcripts;
+    type Output = StoredTranscripts;
     const TITLE: &str = "Store turns";
     const DESCRIPTION: &str = "Back-fill turns of one session with their links. One invalid turn refuses them all.";
     const EFFECT: Effect = Effect::Write;
@@ -271,9 +287,10 @@ impl Operation for PutTranscripts {
         for (position, turn) in self.turns.0.into_iter().enumerate() {
             turns.push(new_turn(cx, &format!("turns[{position}]."), turn)?);
         }
-        let scope = Some(self.scope.into_wire());
-        let reply = manage(cx, Action::Put(request::Put { scope, turns })).await?;
-        Ok(Reply::from(Transcripts::from(reply)))
+        let scope = self.scope.into_wire();
+        let (readers, scope) = (Readers::of_project(&scope.project), Some(scope));
+        let transcripts = manage(cx, Action::Put(request::Put { scope, turns })).await?.into();
+        Ok(Reply::from(StoredTranscripts { readers, transcripts }))
     }
 }
 

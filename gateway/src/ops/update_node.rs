@@ -37,6 +37,8 @@ output! {
         #[serde(flatten)]
         node: Node,
         previous_version: u32,
+        #[serde(flatten)]
+        readers: Readers,
         /// For an agent: the text that it replaced, if that was somebody else's edit.
         overwritten?: Option<RelatedLine>,
         possible_duplicates?: Vec<PossibleDuplicate>,
@@ -84,11 +86,13 @@ impl Operation for UpdateNode {
         };
         let request = crate::hooks::pre_store(cx.app, cx.caller, &cx.call, request).await?;
         let reply = cx.send(request).await?;
+        let memory = reply.memory.unwrap_or_default();
         Ok(Reply::from(Updated {
+            readers: Readers::of_memory(&memory),
             overwritten: Box::pin(related_lines::of(cx, reply.overwritten.as_slice()))
                 .await
                 .pop(),
-            node: Node::new(reply.memory.unwrap_or_default(), cx.tenant()).with_new_conflicts(&reply.conflicts),
+            node: Node::new(memory, cx.tenant()).with_new_conflicts(&reply.conflicts),
             previous_version: reply.previous_version,
             possible_duplicates: reply.possible_duplicates.into_iter().map(Into::into).collect(),
         }))

@@ -4,7 +4,7 @@
 use serde_json::{Map, Value};
 
 /// Values under these keys were written by somebody; they are always quoted.
-const DATA: [&str; 19] = [
+const DATA: [&str; 21] = [
     "name",
     "written_by",
     "submitted_by",
@@ -19,6 +19,8 @@ const DATA: [&str; 19] = [
     "query",
     "hint",
     "scope_note",
+    "readers",
+    "branch",
     "project",
     "agent_id",
     "session_id",

@@ -6,8 +6,10 @@ use std::sync::Arc;
 
 use waggle_domain::base::id::{MemoryId, Principal, TenantId};
 use waggle_domain::base::kind::Kind;
+use waggle_domain::graph::attributes::Audience;
 use waggle_domain::graph::attributes::{MemoryAttributes, extension, tags};
 use waggle_domain::graph::link::Resolution;
+use waggle_formats::foreign::has_private;
 use waggle_formats::vault::{
     ArchiveLimits, Change, Importer, MemoryRef, NoteOptions, Plan, StoreLink, StoreMemory, UpdateMemory,
     is_zip_of_notes, read_json, read_zip,
@@ -46,6 +48,7 @@ pub(crate) async fn run(
     Box::pin(refuse_if_held(app, caller, call, projects)).await?;
     let mut done = VaultImported {
         nodes_unchanged: plan.unchanged,
+        warnings: warnings(&plan, call.is_for_team),
         ..VaultImported::default()
     };
     if dry_run {
@@ -114,6 +117,27 @@ async fn plan(
         Ok((plan, projects))
     })
     .await
+}
+
+fn warnings(plan: &Plan, is_for_team: bool) -> Vec<String> {
+    let (mut for_end_users, mut with_private_text) = (0, 0);
+    for change in &plan.changes {
+        let (audience, text) = match change {
+            Change::StoreMemory(store) => (
+                store
+                    .scope
+                    .project_key()
+                    .is_empty()
+                    .then(|| MemoryAttributes::from_tags(&store.tags).audience("")),
+                Some(&store.content),
+            ),
+            Change::UpdateMemory(update) => (None, update.content.as_ref()),
+            _ => continue,
+        };
+        for_end_users += u64::from(!is_for_team && audience == Some(Audience::EndUsers));
+        with_private_text += u64::from(text.is_some_and(|text| has_private(text)));
+    }
+    crate::model::import_warnings(for_end_users, with_private_text)
 }
 
 fn count(done: &mut VaultImported, change: &Change) {

@@ -20,6 +20,7 @@ output! {
         conflicts: Vec<VaultConflict>,
         conflict_count: usize,
         dry_run: bool,
+        warnings?: Vec<String>,
         /// Notes, and parts of notes, that could not be stored. Attachments do not count.
         unstored_count?: usize,
         skipped_count?: usize,

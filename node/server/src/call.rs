@@ -46,6 +46,7 @@ pub(crate) struct Call {
     pub(crate) is_agent: bool,
     /// What it stores without a project is for no end user.
     pub(crate) is_for_team: bool,
+    hides_end_users: bool,
     request: Option<Request>,
 }
 
@@ -81,6 +82,7 @@ impl Call {
         }
         engine.load.count(owner, &tenant, engine.clock.monotonic());
         let permissions = context.permissions.as_ref().map(|rules| rules.read()).transpose()?;
+        let hides_end_users = context.viewer.as_ref().is_some_and(|viewer| viewer.hides_end_users);
         let viewer = Arc::new(crate::guards::viewer::read(context.viewer.unwrap_or_default()));
         let permissions = permissions.map(|rules| {
             viewer
@@ -107,6 +109,7 @@ impl Call {
             any_replica: context.any_replica,
             is_agent: context.is_agent,
             is_for_team: context.is_for_team,
+            hides_end_users,
             request,
         })
     }
@@ -122,7 +125,7 @@ impl Call {
         if self.viewer.is_privileged {
             return self.permissions.clone();
         }
-        Some(Permissions::of_viewer(self.permissions.as_ref(), &self.viewer))
+        Some(Permissions::of_viewer(self.permissions.as_ref(), &self.viewer).hiding_end_users(self.hides_end_users))
     }
 
     /// For a guard that must know what the caller cannot read.

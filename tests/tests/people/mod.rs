@@ -2,6 +2,7 @@
 
 mod applications;
 mod attributes;
+mod audiences;
 mod connect;
 mod directory;
 mod end_users;
@@ -9,6 +10,7 @@ mod large;
 mod origin;
 mod ownership;
 mod privacy;
+mod readers;
 mod restores;
 mod reviews;
 mod team;

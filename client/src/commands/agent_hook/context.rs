@@ -153,9 +153,14 @@ fn age_of(line: &ContextLine) -> &str {
 /// The page as plain lines, each with its age. Those with the same section and marks share a heading. It leaves out what the conversation
 /// already contains.
 pub(super) fn page(recalled: &[AgentContext], conversation: &mut Conversation, marks: Marks<'_>) -> Vec<String> {
+    let mut warnings = recalled.iter().take(1).flat_map(|context| &context.warnings);
+    let earlier_work = warnings.find_map(|warning| warning.strip_prefix("earlier_work: "));
+    let earlier_work = earlier_work
+        .filter(|text| conversation.read(text))
+        .map(|text| format!("({text})"));
     let (mut groups, mut room) = (
         Vec::<(Option<(usize, bool)>, String, Vec<String>)>::new(),
-        PAGE_BYTES_MAX,
+        PAGE_BYTES_MAX.saturating_sub(earlier_work.as_ref().map_or(0, String::len)),
     );
     let mut omitted: usize = recalled.iter().map(|context| context.lines_omitted).sum();
     for line in recalled.iter().flat_map(|context| &context.lines) {
@@ -194,6 +199,7 @@ pub(super) fn page(recalled: &[AgentContext], conversation: &mut Conversation, m
         lines.insert(0, PRECEDENCE.to_owned());
         lines.extend((omitted > 0).then(|| format!("(Lines that did not fit: {omitted}. query_graph finds them.)")));
     }
+    lines.extend(earlier_work);
     if recalled.iter().any(|context| warns(context, "index_warming")) {
         lines.push("(index_warming: this briefing is incomplete)".to_owned());
     }
@@ -266,7 +272,7 @@ pub(super) fn introduction(project: &str, readers: &str) -> String {
     format!(
         "Waggle records this conversation in the project {}.{readers} Pass that project to Waggle's tools; observe_conversation is not \
          needed. Before you change behaviour that somebody may have chosen, search with query_graph. When the user corrects you, \
-         save the lasting rule with store_node.",
+         save a new lasting rule with store_node.",
         json!(project)
     )
 }

@@ -33,7 +33,7 @@ pub(super) fn is_listed(args: &Args, spool: &Spool, project: &Project, event: Ev
     Ok(sharing::is_listed(
         &serde_json::from_slice(&saved)?,
         &project.name,
-        !project.is_personal,
+        !project.is_personal || project.is_work_tree,
     ))
 }
 
@@ -42,6 +42,7 @@ pub(super) struct Wanted {
     pub(super) projects: Vec<String>,
     /// The first project stands for personal memory.
     pub(super) is_personal: bool,
+    pub(super) is_work_tree: bool,
     pub(super) page: bool,
     /// Where the agent works, from the root of its work tree.
     pub(super) folder: String,
@@ -76,8 +77,9 @@ pub(super) fn call_gateway(
         }
         let mut recall = || {
             if let Some(folder) = wanted.projects.first_mut().filter(|_| wanted.is_personal) {
-                *folder = client.personal_project_or(folder)?;
+                *folder = client.personal_project_or(folder, wanted.is_work_tree)?;
             }
+            wanted.projects.dedup();
             let ask = |is_wanted: bool, prompt: Option<&Prompt>| {
                 let projects = wanted.projects.iter().filter(|_| is_wanted);
                 projects

@@ -12,6 +12,7 @@ use sha2::{Digest as _, Sha256};
 use uuid::Uuid;
 use waggle_config::identity::{self, Access};
 
+use crate::client::proxy::{Cause, ProxyResponse};
 use crate::client::{Client, Credential, Known, SignIn};
 
 const HANDOFF_PATH: &str = "/api/transcripts/handoff";
@@ -25,6 +26,10 @@ const RETENTION: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 pub(super) const FALLBACK_PROJECT: &str = "fallback_project";
 /// In a hand-off for the personal project, the project to use if the credential has no personal memory.
 pub(super) const FOLDER: &str = "folder_project";
+/// Beside [`FOLDER`], if the folder is a repository's.
+pub(super) const IS_WORK_TREE: &str = "is_work_tree";
+/// A proxy may refuse a larger request by closing its connection.
+const SURELY_ACCEPTED_BYTES: usize = 64 * 1024;
 /// How much of a held conversation is sent for one approval.
 const HELD_BYTES_MAX: usize = 1024 * 1024;
 /// The file with the cause of the last failure. It goes when nothing is pending, except for an approval.
@@ -316,19 +321,51 @@ enum Sent {
 /// An error is one that every other hand-off would meet too.
 fn send(client: &Client, mut handoff: Map<String, Value>) -> Result<Sent> {
     let fallback = handoff.shift_remove(FALLBACK_PROJECT);
+    let is_work_tree = handoff.shift_remove(IS_WORK_TREE).is_some();
     if let Some(Value::String(folder)) = handoff.shift_remove(FOLDER) {
-        handoff.insert("project".to_owned(), client.personal_project_or(&folder)?.into());
+        handoff.insert(
+            "project".to_owned(),
+            client.personal_project_or(&folder, is_work_tree)?.into(),
+        );
     }
-    let mut handoff = Value::Object(handoff);
-    let mut response = client.hand_off(HANDOFF_PATH, &handoff, true)?;
-    if let Some(project) = fallback.filter(|_| response.0 == 403) {
-        handoff["project"] = project;
-        response = client.hand_off(HANDOFF_PATH, &handoff, true)?;
+    send_in_parts(client, Value::Object(handoff), fallback.as_ref())
+}
+
+/// Halves what is too large for a proxy, down to single messages.
+fn send_in_parts(client: &Client, mut handoff: Value, fallback: Option<&Value>) -> Result<Sent> {
+    let mut response = client.hand_off(HANDOFF_PATH, &handoff, true);
+    if let Some(project) = fallback.filter(|_| matches!(response, Ok((403, _)))) {
+        handoff["project"] = project.clone();
+        response = client.hand_off(HANDOFF_PATH, &handoff, true);
     }
-    let (status, body) = response;
+    let error = match response {
+        Ok((status, body)) => return outcome(status, &body),
+        Err(error) => error,
+    };
+    let (proxy, bytes) = (ProxyResponse::of(&error), handoff.to_string().len());
+    let messages = handoff["messages"].as_array().cloned().unwrap_or_default();
+    if proxy.is_some_and(|proxy| proxy.cause == Cause::SizeLimit) && messages.len() > 1 {
+        for half in messages.chunks(messages.len().div_ceil(2)) {
+            handoff["messages"] = json!(half);
+            match send_in_parts(client, handoff.clone(), fallback)? {
+                Sent::Stored => {}
+                other => return Ok(other),
+            }
+        }
+        return Ok(Sent::Stored);
+    }
+    if proxy.map_or(bytes > SURELY_ACCEPTED_BYTES, ProxyResponse::concerns_one_request) {
+        return Ok(Sent::Failed(format!(
+            "{error:#}; its {bytes} bytes hold up only their conversation"
+        )));
+    }
+    Err(error)
+}
+
+fn outcome(status: u16, body: &Value) -> Result<Sent> {
     Ok(match (status, body["error"].as_str()) {
-        // A proxy's login page is a 200 too.
-        (200, None) if body.is_object() => Sent::Stored,
+        // Only the gateway's own report lets the messages go.
+        (200, None) if body["transcript_records_written"].is_u64() => Sent::Stored,
         (403, Some(why)) if body["error_code"] == "authorization_failed" => Sent::Rejected(why.to_owned()),
         (_, Some(why)) if body["error_code"] == "pending_approval" => Sent::Held(why.to_owned()),
         // A hook's messages are within every size limit, so this is one that passes, such as that of waiting approvals.

@@ -13,6 +13,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, Result};
 
+use crate::client::Network;
 use crate::client::{ClientArgs, Credential};
 use crate::connect::clients::{ALL, Client};
 use crate::connect::places::Places;
@@ -48,6 +49,10 @@ pub struct Connect {
     /// Let hooks send nothing from folders that are not among your organisation's listed repositories. Default: as before.
     #[arg(long, value_name = "true|false", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     only_listed: Option<bool>,
+    /// Save a header that an access proxy wants, as 'NAME: VALUE', or as @FILE with one on each line. 'NAME:' removes it.
+    /// Clients then use the bridge.
+    #[arg(long, conflicts_with_all = ["check", "dry_run", "key_in_file"])]
+    header: Vec<String>,
     #[command(flatten)]
     curator: curator::Choice,
     #[command(flatten)]
@@ -122,7 +127,12 @@ pub fn connect(mut args: Connect) -> Result<()> {
         [] if args.curator.curator.is_some() && !args.which.hooks => {
             Err(Failure::new(failure::USAGE, "--curator needs --hooks").into())
         }
-        [] => run::connect(&args),
+        [] => {
+            let gateway = args.client.known()?.base;
+            args.save_headers(&gateway)?;
+            args.bridge |= !args.key_in_file && Network::load(&gateway).has_headers();
+            run::connect(&args)
+        }
         [url] => onboard::run(args, url),
         _ => Err(Failure::new(failure::USAGE, "more than one gateway URL is given").into()),
     }
@@ -148,6 +158,26 @@ fn places() -> Result<Places> {
 }
 
 impl Connect {
+    fn save_headers(&self, gateway: &str) -> Result<()> {
+        let mut lines = Vec::new();
+        for given in &self.header {
+            let text = match given.strip_prefix('@') {
+                Some(file) => crate::project::read(file.as_ref()).with_context(|| format!("read {file}"))?,
+                None => given.clone(),
+            };
+            let own = text
+                .trim_start_matches('\u{feff}')
+                .lines()
+                .filter(|line| !line.trim().is_empty());
+            lines.extend(own.map(str::to_owned));
+        }
+        if lines.is_empty() {
+            Ok(())
+        } else {
+            Network::save_headers(gateway, &lines)
+        }
+    }
+
     fn way(&self) -> Way {
         match (self.key_in_file, self.bridge) {
             (true, _) => Way::KeyInFile,

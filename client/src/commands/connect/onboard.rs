@@ -26,7 +26,7 @@ fn say_what_is_shared(me: &Me) {
             None => "shared too; `waggle whoami` says why",
         };
         print_error(&format!(
-            "Outside a repository, conversations are {elsewhere}. Notes that an agent saves with a tool are shared from anywhere."
+            "Outside a repository, and in one without a remote, conversations are {elsewhere}. Notes that an agent saves with a tool are shared from anywhere."
         ));
     }
     print_error(
@@ -42,6 +42,7 @@ pub(super) fn run(mut args: Connect, url: &str) -> Result<()> {
         .strip_suffix("/mcp")
         .filter(|base| !base.ends_with("/k"))
         .unwrap_or(&endpoint);
+    args.save_headers(url)?;
     args.client = args.client.at(url, None);
     (args.which.all, args.which.hooks, args.bridge) = (args.which.clients.is_empty(), true, !args.key_in_file);
     let names: Vec<&str> = args.which.clients(&places).iter().map(|client| client.name).collect();

@@ -121,6 +121,7 @@ fn run(args: Setup) -> Result<()> {
         print_error("warning: --model is ignored; the server computes the embeddings");
     }
     connect(Connect {
+        header: Vec::new(),
         which: Which {
             clients: clients.into_iter().map(super::Named::Client).collect(),
             all: false,

@@ -5,6 +5,7 @@ mod language;
 mod local;
 mod quorum;
 mod remote;
+mod team;
 
 use anyhow::Result;
 use serde_json::{Value, json};
@@ -92,11 +93,13 @@ pub fn run(args: Args) -> Result<()> {
         checks.extend(remote::checks(&args.client, args.write));
         if checks.iter().all(|check| check.status != Status::Fail) {
             checks.extend(peers(&args.client));
+            checks.extend(team::checks(&args.client));
         }
         checks.extend(local::data_dir(&args.client));
         checks.extend(local::clients(&args.client));
     }
     checks.extend(hooks());
+    checks.extend(work_tree());
     checks.extend(unknown_records());
     checks.extend(Spool::all().iter().flat_map(curator));
     let count = |status| checks.iter().filter(|check| check.status == status).count();
@@ -141,12 +144,28 @@ fn hooks() -> Option<Check> {
         .flatten()
         .map_or("has opted out".to_owned(), |project| match project.is_personal {
             true => format!(
-                "is in no repository, so it uses personal memory, or without that the project {}",
+                "is in no repository that has a name, so it uses personal memory, or without that the project {}",
                 project.name
             ),
             false => format!("is the project {}", project.name),
         });
     (!spools.is_empty()).then(|| Check::ok("hooks", format!("nothing is stuck; this directory {here}")))
+}
+
+/// `None` unless the current directory is in a repository whose name is unknown.
+fn work_tree() -> Option<Check> {
+    let dir = std::env::current_dir().ok()?;
+    let project = crate::project::Project::of(&dir).ok()??;
+    let why = match project.former_name {
+        _ if !(project.is_personal && project.is_work_tree) => return None,
+        Some(_) => "this repository has no remote",
+        None => "the Git directory of this worktree is out of reach",
+    };
+    Some(Check::warn(
+        "project",
+        format!("{why}, so its conversations are personal if your key has personal memory"),
+        "to share them, write `project = \"github.com/acme/api\"` into .waggle.toml at its root, or set WAGGLE_PROJECT",
+    ))
 }
 
 fn unknown_records() -> Option<Check> {

@@ -8,6 +8,7 @@ use waggle_config::runtime::clock::{Clock as _, System};
 use waggle_formats::mcp::ToolSet;
 
 use super::{Check, Status, quorum};
+use crate::client::proxy::Cause;
 use crate::client::{Client, ClientArgs, is_loopback};
 use crate::output::decode;
 use crate::program;
@@ -35,10 +36,17 @@ pub(super) fn checks(client: &ClientArgs, write: bool) -> Vec<Check> {
         Ok(client) => client,
         Err(error) => return vec![Check::fail("reachable", &error, "correct the address or the key")],
     };
-    let date = match client.probe("/readyz") {
+    let date = match client.probe_head("/readyz") {
         Err(error) => return vec![Check::fail("reachable", &error, "is the server running?")],
-        Ok((status, date)) => {
-            let reachable = match status {
+        Ok((head, date)) => {
+            // A proxy may keep /readyz to itself with another status, and still pass calls.
+            if let Err(response) = head.check(&Value::Null)
+                && response.cause == Cause::LoginPage
+                && client.me().is_err()
+            {
+                return vec![Check::fail("reachable", &response.into(), "")];
+            }
+            let reachable = match head.status {
                 200 => Check::ok("reachable", format!("{} is ready", client.base())),
                 404 => Check::warn(
                     "reachable",

@@ -6,6 +6,7 @@ use serde_json::{Map, Value, json};
 use waggle_formats::error::ReadError;
 use waggle_formats::handoff::Problem;
 
+use crate::client::proxy::ProxyResponse;
 use crate::failure::{self, Failure};
 use crate::output::print_error;
 
@@ -149,6 +150,16 @@ impl Failed {
     /// The cluster could not be reached.
     pub(super) fn unreachable(failure: &Failure) -> Self {
         Self::of("backend_unavailable", failure)
+    }
+
+    /// The code and the exit code are those of its status.
+    pub(super) fn by_proxy(response: &ProxyResponse) -> Self {
+        let message = Self::unreachable(&response.failure()).message;
+        Self::refused(response.status, &json!({"error": message})).with("proxy", true)
+    }
+
+    pub(super) fn is_too_large_for_proxy(&self) -> bool {
+        self.code == "payload_too_large" && self.details.contains_key("proxy")
     }
 
     fn of(code: &'static str, failure: &Failure) -> Self {

@@ -49,7 +49,7 @@ pub(super) struct Input {
     /// SHA-256 and length of the raw input.
     checksum: Option<(String, u64)>,
     /// The positions of the conversations that took place outside a repository.
-    personal: Vec<usize>,
+    personal: Vec<(usize, bool)>,
     /// The remote that a log names, or empty.
     repository_url: String,
 }
@@ -355,7 +355,8 @@ impl Input {
             let remote = one.directories.first().filter(is_gone);
             let remote = remote.and_then(|_| Project::name_of_remote(&self.repository_url));
             if named.is_none() && remote.is_none() && projects.first().is_none_or(|first| first.is_personal) {
-                self.personal.push(kept.len());
+                self.personal
+                    .push((kept.len(), projects.first().is_some_and(|first| first.is_work_tree)));
             }
             match named.or(remote.as_deref()).or_else(|| Some(&projects.first()?.name)) {
                 Some(name) => name.clone_into(&mut one.project),
@@ -376,20 +377,22 @@ impl Input {
     pub(super) fn use_personal_project(&mut self, client: &Client) -> anyhow::Result<()> {
         if self.format.is_client_log() && sharing::sends_only_listed() {
             let (me, personal, mut positions) = (client.me()?, std::mem::take(&mut self.personal), 0..);
+            let mut kept = 0;
             let mut is_listed = |one: &mut Conversation| {
-                sharing::is_listed(
-                    &me,
-                    &one.project,
-                    positions.next().is_some_and(|at| !personal.contains(&at)),
-                )
+                let at = positions.next().unwrap_or_default();
+                let is_listed = sharing::is_listed(&me, &one.project, !personal.contains(&(at, false)));
+                self.personal
+                    .extend((is_listed && personal.contains(&(at, true))).then_some((kept, true)));
+                kept += usize::from(is_listed);
+                is_listed
             };
             for _ in self.conversations.extract_if(.., |one| !is_listed(one)) {
                 self.skipped.leave_out("unlisted_conversations");
             }
         }
-        for at in std::mem::take(&mut self.personal) {
+        for (at, is_work_tree) in std::mem::take(&mut self.personal) {
             let project = &mut self.conversations[at].project;
-            *project = client.personal_project_or(project)?;
+            *project = client.personal_project_or(project, is_work_tree)?;
             if at == 0 {
                 self.scope.project.clone_from(project);
             }

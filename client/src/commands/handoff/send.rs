@@ -12,6 +12,7 @@ use super::failure::Failed;
 use super::input::Input;
 use super::report::Report;
 use crate::client::Client;
+use crate::client::proxy::{Cause, ProxyResponse};
 use crate::commands::transfer::progress::Progress;
 use crate::failure::Failure;
 use crate::output::decode;
@@ -248,7 +249,7 @@ fn in_parts(
             message.content = crate::sharing::masked(message.role, &message.content, &secrets);
         }
         if part.ends_before(&message, size) {
-            send(&part)?;
+            send_or_halve(&part, &mut send)?;
             part = part.next();
         }
         part.push(message);
@@ -257,7 +258,26 @@ fn in_parts(
     if part.messages.is_empty() {
         return Ok(());
     }
-    send(&part)
+    send_or_halve(&part, &mut send)
+}
+
+/// Halves what is too large for a proxy, down to single messages.
+fn send_or_halve(part: &Part, send: &mut dyn FnMut(&Part) -> Result<(), Failed>) -> Result<(), Failed> {
+    match send(part) {
+        Err(failed) if failed.is_too_large_for_proxy() && part.messages.len() > 1 => {
+            let mut half = Part {
+                first_position: part.first_position,
+                ..Part::default()
+            };
+            for messages in part.messages.chunks(part.messages.len().div_ceil(2)) {
+                messages.iter().for_each(|message| half.push(message.clone()));
+                send_or_halve(&half, send)?;
+                half = half.next();
+            }
+            Ok(())
+        }
+        other => other,
+    }
 }
 
 /// Asks what storing one part would do.
@@ -330,12 +350,19 @@ fn call(sender: &Sender<'_>, scope: &Conversation, part: &Part, dry_run: bool) -
     let (status, body) = sender
         .client
         .hand_off(&path, &part.body(scope), sender.episodes)
-        .map_err(|error| Failed::unreachable(&Failure::from_error(&error)))?;
-    Ok(if (200..300).contains(&status) {
-        Ok(body)
-    } else {
-        Err((status, body))
-    })
+        .or_else(|error| match ProxyResponse::of(&error) {
+            // It is worth waiting for, like the gateway's own.
+            Some(proxy) if proxy.cause == Cause::Outage => Ok((proxy.status, json!({"error": proxy.to_string()}))),
+            Some(proxy) => Err(Failed::by_proxy(proxy)),
+            None => Err(Failed::unreachable(&Failure::from_error(&error))),
+        })?;
+    Ok(
+        if (200..300).contains(&status) && body["transcript_records_written"].is_u64() {
+            Ok(body)
+        } else {
+            Err((status, body))
+        },
+    )
 }
 
 /// As long as the cluster asks for.

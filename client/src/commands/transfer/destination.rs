@@ -5,6 +5,7 @@ use std::path::Path;
 use anyhow::Result;
 use serde_json::Value;
 use waggle_domain::base::owner::{PERSONAL, is_end_user, person_of};
+use waggle_domain::governance::repositories::ALL;
 use waggle_formats::foreign::Format;
 use waggle_formats::vault::is_rule_file;
 
@@ -58,7 +59,7 @@ impl Destination {
             _ if upload.is_some_and(|upload| upload.format == "vault")
                 && (is_rules || !vault::names_projects(path)) =>
             {
-                repository(path)?
+                repository(path, client)?
             }
             _ if upload.is_some_and(|upload| upload.format == "vault") => {
                 print_error(
@@ -101,6 +102,10 @@ impl Destination {
             Some(project) if self.per_user => format!("each user their own, and the keys that read {project}/users"),
             Some(project) if project == PERSONAL || person_of(project).is_some() => "only you".to_owned(),
             Some(project) if is_end_user(project) => format!("that end user, and the keys that read {project}"),
+            Some(ALL) if report["warnings"].to_string().contains("reaches_end_users") => {
+                "everybody in the tenant, and their end users for what the warning names".to_owned()
+            }
+            Some(ALL) => "everybody in the tenant, and no end user".to_owned(),
             None | Some("") => {
                 "everybody in the tenant and their end users, unless a record names its project".to_owned()
             }
@@ -135,7 +140,7 @@ fn known(report: &Value) -> u64 {
     met.iter().sum::<u64>().saturating_sub(count("conflict_count"))
 }
 
-fn repository(path: &Path) -> Result<Option<String>> {
+fn repository(path: &Path, client: &Client) -> Result<Option<String>> {
     let inside = if path.is_dir() {
         path.join("note.md")
     } else {
@@ -145,9 +150,9 @@ fn repository(path: &Path) -> Result<Option<String>> {
         return Ok(None);
     };
     let what = "this repository has opted out in .waggle.toml; pass --project to import the file anyway";
-    Ok(Some(
-        Project::of(&folder)?
-            .ok_or_else(|| Failure::new(failure::USAGE, what))?
-            .name,
-    ))
+    let project = Project::of(&folder)?.ok_or_else(|| Failure::new(failure::USAGE, what))?;
+    Ok(Some(match project.is_personal {
+        true => client.personal_project_or(&project.name, project.is_work_tree)?,
+        false => project.name,
+    }))
 }

@@ -17,11 +17,11 @@ const LIFETIME_DAYS_DEFAULT: u32 = 90;
 #[derive(Deserialize, JsonSchema)]
 pub(crate) struct CreateKey {
     /// Default: the caller's tenant
-    tenant_id: Name<NAME_BYTES_MAX>,
+    pub(super) tenant_id: Name<NAME_BYTES_MAX>,
     /// What the key is for; required
     name: Name<NAME_BYTES_MAX>,
     #[schemars(extend("default" = ["graph:read", "graph:write"], "items" = {"type": "string", "enum": KeyScopes::ALL.words()}))]
-    scopes: Vec<String>,
+    pub(super) scopes: Vec<String>,
     /// Rules such as read=team/*, write=team/pay or transcripts=team/pay. Default: those of `person`, or else of the caller
     #[schemars(extend("x-keep-empty" = true))]
     permissions: Option<Vec<String>>,
@@ -33,9 +33,9 @@ pub(crate) struct CreateKey {
     /// Exempt from rate limits; operators only
     unlimited: bool,
     /// The ID of its owner. Default: a new person with the key's name
-    person: Option<String>,
+    pub(in crate::ops) person: Option<String>,
     /// The new owner is a program or a team, and has no personal memory
-    service: bool,
+    pub(super) service: bool,
     /// For restoring the tenant: reaches every personal project and waits for no approval; operators only
     restore: bool,
 }

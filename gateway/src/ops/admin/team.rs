@@ -49,6 +49,8 @@ output! {
         aliases: Vec<String>,
         /// The IDs of the people who were promoted. A key can have admin scopes without that.
         administrators: Vec<String>,
+        /// Whether the server redacts what is stored.
+        has_redaction: bool,
     }
 }
 
@@ -60,6 +62,7 @@ async fn describe(cx: &Context<'_>, tenant: &TenantId) -> Result<Team, Fault> {
         repositories: sharing.repositories.shared.clone(),
         aliases: sharing.repositories.aliases.clone(),
         administrators: sharing.administrators.clone(),
+        has_redaction: sharing.has_redaction,
     })
 }
 

@@ -198,10 +198,11 @@ fn open_conflicts(source: Source<'_>, request: &Request, memories: &[Memory]) ->
             .collect()
     };
     let project_key = request.scope.project_key();
+    let others = rows.searched_with(&project_key);
     let side = |id: MemoryId| {
         rows.memory(id).filter(|memory| {
             let key = memory.scope.project_key();
-            let in_scope = project_key.is_empty() || key.is_empty() || key == project_key;
+            let in_scope = project_key.is_empty() || key.is_empty() || key == project_key || others.contains(&key);
             in_scope && memory.state_at(request.now) == State::Current
         })
     };

@@ -1,11 +1,13 @@
 //! Suggestions for a misspelt project, agent or session.
 
-use waggle_domain::base::owner::end_user_prefix;
+use waggle_domain::base::owner::{end_user_prefix, person_of};
 use waggle_domain::base::scope::name_key;
 
 /// Up to three known names that are near to a given one. An end user's is never suggested.
 pub fn similar_names(given: &str, known: impl Iterator<Item = String>) -> Vec<String> {
     let given_key = name_key(given);
+    // An unlisted name has become a personal project below its owner's.
+    let folder = person_of(&given_key).and(given_key.splitn(3, '/').nth(2));
     let mut near: Vec<(usize, String)> = known
         .filter(|name| !name.is_empty() && !name_key(name).contains(&end_user_prefix("")))
         .filter_map(|name| {
@@ -14,6 +16,9 @@ pub fn similar_names(given: &str, known: impl Iterator<Item = String>) -> Vec<St
             let contained =
                 key.len() >= 3 && given_key.len() >= 3 && (key.contains(&given_key) || given_key.contains(&key));
             let most = (given_key.chars().count().max(key.chars().count()) / 3).max(1);
+            if key != given_key && key.rsplit('/').next() == Some(folder.unwrap_or(&given_key)) {
+                return Some((0, name));
+            }
             (distance > 0 && (distance <= most || contained)).then_some((distance, name))
         })
         .collect();

@@ -90,7 +90,9 @@ impl Compiled {
             Some(user) => names
                 .projects
                 .table_of(["", user].into_iter().filter(|key| !permissions.hides(key))),
-            None if permissions.has_rules() => names.projects.table(|key| !permissions.hides(key)),
+            None if permissions.has_rules() || permissions.hides_end_users() => {
+                names.projects.table(|key| !permissions.hides(key))
+            }
             None => names.projects.table_of_personal(|key| !permissions.hides(key)),
         });
         if let Some(visible) = &self.visible {

@@ -203,7 +203,14 @@ impl<'a> Context<'a> {
     pub(super) fn new(source: Source<'a>, request: &'a Request) -> Self {
         let (scope, nowhere) = (&request.scope, Scope::default());
         let keys = match (scope.project_key(), scope.session_id.as_str()) {
-            (project, _) if !project.is_empty() => Some(vec![project]),
+            (project, _) if !project.is_empty() => {
+                let others = if request.strict_scope {
+                    source.rows.other_names(&project)
+                } else {
+                    source.rows.searched_with(&project)
+                };
+                Some([vec![project], others].concat())
+            }
             (_, "") => None,
             // A session that nobody knows touched nothing: tenant-wide memory only, never everything.
             (_, session) => Some(touched_by(source.rows, session)),

@@ -53,13 +53,16 @@ pub(super) async fn handle(engine: &Arc<Engine>, message: PrimeRequest) -> Resul
         }
         if message.page {
             let source = fetched.source(engine, rows, &index);
-            return Ok(page(source, &request, &message.folder, message.omits_others));
+            let mut page = page(source, &request, &message.folder, message.omits_others);
+            page.warnings.extend(fetched.earlier_work.clone());
+            return Ok(page);
         }
         let mut briefing = briefing::compose(fetched.source(engine, rows, &index), &request, &quotes);
         let mut warnings = fetched.warnings(&request, &briefing.recall, &index);
         // Without a query nothing is sought by meaning, and texts without vectors are found like any other.
         if request.query.trim().is_empty() {
             warnings.retain(|warning| [query::INDEX_WARMING, query::INDEX_INCOMPLETE].contains(&warning.as_str()));
+            warnings.extend(fetched.earlier_work.clone());
         }
         briefing.recall.entries.retain(|_| message.include_evidence);
         Ok(PrimeReply {
@@ -108,7 +111,7 @@ fn profile(source: Source<'_>, request: &Request) -> PrimeReply {
             }
         };
         section.items.push(item(&line));
-        reply.quotes.extend(quote(&line));
+        reply.quotes.extend(quote(source.rows, &line));
     }
     reply.sections.push(section);
     reply
@@ -192,7 +195,7 @@ fn reply(rows: TenantRows<'_>, request: &Request, briefing: Briefing, warnings: 
             .sections
             .iter()
             .flat_map(|(_, lines)| lines)
-            .filter_map(quote)
+            .filter_map(|line| quote(rows, line))
             .collect(),
         links: views::links_among(rows, &briefing.memories),
         conflicts: briefing.conflicts.iter().map(wire::link).collect(),
@@ -231,12 +234,13 @@ fn item(line: &Line) -> PrimeItem {
     PrimeItem { memory_id, text }
 }
 
-fn quote(line: &Line) -> Option<wire::TurnHit> {
+fn quote(rows: TenantRows<'_>, line: &Line) -> Option<wire::TurnHit> {
     let Subject::Quote(quote) = &line.subject else {
         return None;
     };
     Some(wire::TurnHit {
         turn_id: quote.turn.bytes().to_vec(),
+        scope: rows.turn_row(quote.turn).map(|turn| wire::scope(&turn.scope)),
         role: u32::from(Role::User.number()),
         text: line.text.clone(),
         observed_at: quote.at.0,

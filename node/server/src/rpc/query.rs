@@ -6,8 +6,10 @@ use std::sync::Arc;
 use parking_lot::RwLock;
 use waggle_config::limits::{DEPTH_MAX, EXPAND_DEPTH_MAX, NODES_MAX, QUERY_BYTES_MAX};
 use waggle_domain::base::id::{Item, TurnId};
+use waggle_domain::base::owner::{PersonId, is_end_user, person_of};
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::governance::repositories::{Repositories, personal_project};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::query_request::Mode;
 use waggle_proto::wire::{self, QueryReply, QueryRequest};
@@ -103,6 +105,8 @@ pub(super) struct Fetched {
     /// Replaces the node's, for a model with its own floor.
     tuning: Option<Tuning>,
     warnings: Vec<String>,
+    /// Says where the caller's own earlier work is.
+    pub(super) earlier_work: Option<String>,
 }
 
 /// Checks a request, waits for its read point and the index, embeds the query and asks Qdrant.
@@ -156,7 +160,15 @@ pub(super) async fn fetch(call: &Call, message: QueryRequest) -> Result<(Request
         Some(_) => Box::pin(engine.embedder.calibrated(&engine.tuning)).await,
         None => None,
     };
+    let earlier_work = match &call.viewer.person {
+        Some(person) if message.shows_warnings && request.first_prompt.is_none() => {
+            let (person, key) = (person.clone(), request.scope.project_key());
+            Box::pin(call.read_few(move |_, rows| Ok(earlier_work(rows, &person, &key)))).await?
+        }
+        _ => None,
+    };
     let fetched = Fetched {
+        earlier_work,
         tuning,
         shard,
         cover,
@@ -165,6 +177,23 @@ pub(super) async fn fetch(call: &Call, message: QueryRequest) -> Result<(Request
         warnings: fallback.into_iter().chain(warnings).collect(),
     };
     Ok((request, Arc::new(fetched)))
+}
+
+/// A repository's work is personal until it is listed or has a remote, and is not moved then.
+fn earlier_work(rows: TenantRows<'_>, person: &PersonId, key: &str) -> Option<String> {
+    if key.is_empty() || person_of(key).is_some() || is_end_user(key) {
+        return None;
+    }
+    let names = [vec![key.to_owned()], Repositories::of(&rows.policies()).names_of(key)].concat();
+    let spellings = names
+        .iter()
+        .flat_map(|name| [name, name.rsplit('/').next().unwrap_or(name)]);
+    let mut stored = spellings.filter_map(|name| rows.project(&personal_project(person, name)));
+    let own = stored.find(|project| project.counters.memories() + project.counters.turns > 0)?;
+    Some(format!(
+        "earlier_work: the user's work here from before it was shared is in their personal project {:?}; search that for it",
+        own.name
+    ))
 }
 
 impl Fetched {
@@ -203,7 +232,7 @@ impl Fetched {
             ));
         }
         warnings.extend(recall.period_only.then(|| PERIOD_ONLY.to_owned()));
-        warnings.extend(self.warnings.iter().cloned());
+        warnings.extend(self.warnings.iter().chain(&self.earlier_work).cloned());
         warnings
     }
 }

@@ -11,7 +11,8 @@ const PAGE: usize = 256;
 /// Fields that were given, in their comparison form.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Scoped {
-    project: Option<String>,
+    /// The keys of one project's names.
+    projects: Option<Vec<String>>,
     agent: Option<String>,
     session: Option<String>,
 }
@@ -28,19 +29,31 @@ impl Scoped {
     pub(super) fn of(scope: &Scope) -> Self {
         let given = |key: String| (!key.is_empty()).then_some(key);
         Self {
-            project: given(scope.project_key()),
+            projects: given(scope.project_key()).map(|key| vec![key]),
             agent: given(scope.agent_key()),
             session: given(scope.session_id.clone()),
         }
     }
 
+    /// The same with what is stored under the project's other names.
+    pub(super) fn with_other_names(mut self, rows: TenantRows<'_>) -> Self {
+        if let Some(keys) = &mut self.projects {
+            keys.extend(rows.other_names(&keys[0]));
+        }
+        self
+    }
+
+    pub(super) fn projects(&self) -> Option<&[String]> {
+        self.projects.as_deref()
+    }
+
+    fn is_in_project(&self, scope: &Scope) -> bool {
+        self.projects().is_none_or(|keys| keys.contains(&scope.project_key()))
+    }
+
     /// A memory belongs to its project, and to every session and agent in its evidence.
     pub(super) fn holds(&self, rows: TenantRows<'_>, memory: &Memory) -> bool {
-        if self
-            .project
-            .as_ref()
-            .is_some_and(|project| *project != memory.scope.project_key())
-        {
+        if !self.is_in_project(&memory.scope) {
             return false;
         }
         if self.fits(&memory.scope) {
@@ -67,10 +80,7 @@ impl Scoped {
 
     /// A turn belongs to the one scope in which it was said.
     pub(super) fn is_of(&self, scope: &Scope) -> bool {
-        self.project
-            .as_ref()
-            .is_none_or(|project| *project == scope.project_key())
-            && self.fits(scope)
+        self.is_in_project(scope) && self.fits(scope)
     }
 
     fn fits(&self, scope: &Scope) -> bool {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::time::Millis;
+use waggle_domain::graph::attributes::MemoryAttributes;
 use waggle_domain::graph::memory::Memory;
 use waggle_domain::state::command::{Command, ResolveConflict, UpdateMemory};
 use waggle_domain::state::outcome::Outcome;
@@ -173,10 +174,20 @@ async fn planned(
         (near, _) = near_to(call, &current.scope.project_key(), content, compared).await?;
         vector = Some(draft);
     }
-    let tags = request
+    let mut tags = request
         .tags
         .map(|list| super::tags::replacing(call, &current.tags, list.tags, request.attributes))
         .transpose()?;
+    if call.is_for_team {
+        if !current.scope.project_key().is_empty() {
+            return Err(CallError::invalid(
+                "id",
+                "this memory has a project, so it does not reach every end user",
+            ));
+        }
+        let audience = MemoryAttributes::default().for_team().to_tags();
+        tags.get_or_insert_with(|| current.tags.clone()).extend(audience);
+    }
     let command = UpdateMemory {
         tenant: call.tenant.clone(),
         id: current.id,

@@ -169,6 +169,28 @@ async fn an_invited_persons_browser_lasts_while_their_client_is_in_use() -> Resu
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_new_invitation_ends_the_unused_one_and_no_sign_in() -> Result<()> {
+    let site = Site::start(&Arc::default(), &[]).await?;
+    let tokens = site.sign_in(&mut Browser::new(), &site.invite("Ana").await?).await?;
+    let (_, me) = site
+        .get("/api/me", tokens["access_token"].as_str().context("a token")?)
+        .await?;
+    let again = json!({"tenant_id": "dev", "name": "Ana", "person": me["person"]["id"]});
+    let lost = site.admin("POST", "/api/admin/invitations", &again).await?;
+    let last = site.admin("POST", "/api/admin/invitations", &again).await?;
+    assert_eq!(
+        (&lost["ended_key_ids"], &last["ended_key_ids"]),
+        (&json!(null), &json!([lost["key_id"]]))
+    );
+    let [lost, last] = [&lost, &last].map(|one| one["invitation"].as_str().unwrap_or_default());
+    let page = site.allow(&mut Browser::new(), "waggle", lost).await?;
+    ensure!(page.is_err_and(|page| page.contains("--device")));
+    site.sign_in(&mut Browser::new(), last).await?;
+    ensure!(site.renew(&tokens).await?["error"].is_null());
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn codes_invitations_registrations_and_grants_have_their_limits() -> Result<()> {
     let clock = Arc::<Ahead>::default();
     let site = Site::start(&clock, &[]).await?;

@@ -43,7 +43,10 @@ impl<'a> TenantRows<'a> {
     /// Runs `read` on the rows that `permissions` allow; without any, on all rows.
     pub fn permitted<T>(self, permissions: Option<&Permissions>, read: impl FnOnce(TenantRows<'_>) -> T) -> T {
         let hides_something = |permissions: &&Permissions| {
-            permissions.has_rules() || permissions.end_user().is_some() || !self.personal_projects(1).is_empty()
+            permissions.has_rules()
+                || permissions.end_user().is_some()
+                || permissions.hides_end_users()
+                || !self.personal_projects(1).is_empty()
         };
         let Some(permissions) = permissions.filter(hides_something) else {
             return read(self);

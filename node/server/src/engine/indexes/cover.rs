@@ -14,7 +14,7 @@ use crate::engine::{Engine, qdrant};
 #[derive(Clone)]
 pub(crate) enum Reach {
     Tenant,
-    /// A project, and the items without one. The empty key means only those.
+    /// A project under all its names, and the items without one. The empty key means only those.
     Project(String),
     /// All memories, without their words and vectors.
     Listing,
@@ -96,7 +96,8 @@ impl Engine {
                 let shared = rows.project("").map(|project| project.counters);
                 let has_shared = !key.is_empty() && shared.is_some_and(|count| count.memories() + count.turns > 0);
                 let keys = [key.as_str()].into_iter().chain(has_shared.then_some(""));
-                keys.map(|key| (Part::Project(key.to_owned()), 0)).collect()
+                let keys = keys.map(str::to_owned).chain(rows.searched_with(key));
+                keys.map(|key| (Part::Project(key), 0)).collect()
             }
             Reach::Tenant => match occupied_projects(rows) {
                 None => vec![(Part::Whole, 0)],

@@ -92,6 +92,7 @@ fn sharing(tables: &dyn ReadTables, tenant: &TenantId) -> wire::Sharing {
         common_names: repeated.collect::<BTreeSet<_>>().into_iter().collect(),
         has_readmitted: !tables.scan(&absence(""), &absence("~"), 1).is_empty(),
         has_list: list.shared.is_some(),
+        has_redaction: waggle_formats::redaction::covers(&policies, "default"),
         repositories: list.shared.unwrap_or_default(),
         aliases: list.aliases,
         administrators: crate::federation::team::administrators(&policies.tenant),

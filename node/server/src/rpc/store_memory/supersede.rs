@@ -61,7 +61,7 @@ pub(super) async fn checked(
                 (None, None) => {
                     return Err(CallError::invalid(
                         "supersedes",
-                        format!("{id} is not a memory of this project"),
+                        format!("{id} is not a memory of this project; retire one of another with update_node"),
                     ));
                 }
                 (None, Some(turn)) => stated_in(rows, &turn, meaning.as_ref()).filter(is_here),

@@ -10,10 +10,13 @@ use std::time::Duration;
 use tonic::Streaming;
 use waggle_domain::apply::apply;
 use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::graph::attributes::Audience;
+use waggle_domain::graph::record::Record;
 use waggle_domain::state::command::{Command, Entry};
 use waggle_domain::state::import::{ConflictReason, ImportRecords, Imported, RecordKind};
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::typed;
+use waggle_formats::foreign::has_private;
 use waggle_proto::wire::{self, ImportCount, ImportHead, ImportPart, ImportReply, RenamedMemory};
 
 use crate::call::{Call, Written};
@@ -84,6 +87,8 @@ struct Import {
     erased: Imported,
     commands: u32,
     renamed: Vec<RenamedMemory>,
+    for_end_users: u64,
+    with_private_text: u64,
 }
 
 impl Import {
@@ -105,6 +110,8 @@ impl Import {
             erased: Imported::default(),
             commands: 0,
             renamed: Vec::new(),
+            for_end_users: 0,
+            with_private_text: 0,
             reader: Arc::new(reader),
             head,
             call,
@@ -128,12 +135,28 @@ impl Import {
                 .conflict(RecordKind::Memory, id.bytes(), ConflictReason::Erased, "");
         }
         for (record, bytes) in read.records {
+            self.note_readers(&record);
             if self.batch.is_full_with(bytes) {
                 self.flush(false).await?;
             }
             self.batch.push(record, bytes);
         }
         Ok(())
+    }
+
+    /// Counts what the importer is to be warned of.
+    fn note_readers(&mut self, record: &Record) {
+        let (scope, text, is_the_teams) = match record {
+            Record::Memory(record) => {
+                let is_the_teams = record.memory.attributes().audience("") == Audience::Team
+                    || (self.call.is_for_team && crate::rpc::tags::has_extension(&self.call));
+                (&record.memory.scope, &record.memory.content, is_the_teams)
+            }
+            Record::Turn(turn, _) => (&turn.scope, &turn.text, false),
+            _ => return,
+        };
+        self.for_end_users += u64::from(scope.project_key().is_empty() && !is_the_teams);
+        self.with_private_text += u64::from(has_private(text));
     }
 
     async fn finish(&mut self) -> Result<ImportReply, CallError> {
@@ -298,6 +321,8 @@ impl Import {
             conflict_count: report.conflict_count,
             commands: self.commands,
             renamed: std::mem::take(&mut self.renamed),
+            for_end_users: self.for_end_users,
+            with_private_text: self.with_private_text,
         }
     }
 }

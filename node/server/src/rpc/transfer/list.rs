@@ -5,8 +5,10 @@ use std::sync::Arc;
 
 use parking_lot::RwLock;
 use waggle_domain::base::id::{LinkId, MemoryId, TurnId};
+use waggle_domain::base::owner::is_end_user;
 use waggle_domain::base::scope::name_key;
 use waggle_domain::base::time::Millis;
+use waggle_domain::graph::attributes::Audience;
 use waggle_domain::graph::link::Link;
 use waggle_domain::graph::memory::Memory;
 use waggle_domain::graph::transcript::Turn;
@@ -32,6 +34,8 @@ const ROWS_AT_ONCE: usize = 200;
 const TURNS_AT_ONCE: usize = 20;
 /// A longer session is found by walking over all turns.
 const SESSION_TURNS_MAX: usize = 20_000;
+/// Projects that are looked through for an end user.
+const PROJECTS_MAX: usize = 100_000;
 /// About as many bytes are enough for one page.
 const PAGE_BYTES: usize = 1024 * 1024;
 
@@ -56,7 +60,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ListRequest) -> Result
     let shard = call.shard;
     let is_by_time = what == What::Memories && request.order() != Order::Id;
     let reach = match project_key.as_str() {
-        "" => Reach::Listing,
+        "" if !request.for_end_users => Reach::Listing,
         _ => Reach::Project(project_key),
     };
     if is_by_time {
@@ -64,9 +68,12 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ListRequest) -> Result
     }
     call.read(move |engine, rows| {
         let now = engine.now(rows);
+        if request.for_end_users && !rows.project_keys("", PROJECTS_MAX).iter().any(|key| is_end_user(key)) {
+            return Ok(ListReply::default());
+        }
         let page = Page {
             rows,
-            scoped: &scoped,
+            scoped: &scoped.with_other_names(rows),
             request: &request,
             now,
         };
@@ -125,11 +132,11 @@ impl Page<'_> {
     fn memories_by_time(&self, index: &RwLock<TenantIndex>, mut after: Option<u128>) -> ListReply {
         let scope = self.request.scope.clone().unwrap_or_default();
         let given = |name: String| (!name.is_empty()).then_some(name);
-        let project = given(name_key(&scope.project));
+        let project = self.scoped.projects().map(<[String]>::to_vec);
         let filter = Filter {
             items: Items::Memories,
             tenant_wide: project.is_none(),
-            projects: project.map(|key| vec![key]),
+            projects: project.or_else(|| self.request.for_end_users.then(Vec::new)),
             session: given(scope.session_id),
             kinds: self
                 .request
@@ -234,6 +241,7 @@ impl Page<'_> {
             .as_ref()
             .filter(|scope| !scope.session_id.is_empty())?;
         let mut projects = BTreeSet::from([name_key(&scope.project)]);
+        projects.extend(self.scoped.projects().unwrap_or_default().iter().cloned());
         if projects.contains("") {
             let all = Some(self.rows.projects(LOOKED_AT_MAX)).filter(|all| all.len() < LOOKED_AT_MAX)?;
             projects.extend(all.iter().map(|project| name_key(&project.name)));
@@ -260,7 +268,12 @@ impl Page<'_> {
 
     fn has(&self, memory: &Memory) -> bool {
         let holds = self.request.include_invalidated || memory.valid_to.is_none_or(|to| to > self.now);
-        holds && self.is_by(&memory.author.0) && self.scoped.holds(self.rows, memory)
+        let reaches_end_users =
+            || memory.scope.project_key().is_empty() && memory.attributes().audience("") == Audience::EndUsers;
+        holds
+            && (!self.request.for_end_users || reaches_end_users())
+            && self.is_by(&memory.author.0)
+            && self.scoped.holds(self.rows, memory)
     }
 
     /// Both ends are in the listing.

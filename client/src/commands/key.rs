@@ -1,15 +1,18 @@
 //! `waggle key`: API keys. A key is shown once, by the command that makes it.
 
+use crate::client::ClientArgs;
+use crate::commands::person::{self, Restriction};
+use crate::output::{JsonArgs, OutputArgs, decode, row, table};
 use anyhow::{Result, bail};
 use serde_json::{Value, json};
-use waggle_client::client::ClientArgs;
-use waggle_client::commands::person::{self, Restriction};
-use waggle_client::output::{JsonArgs, OutputArgs, decode, row, table};
 use waggle_config::runtime::clock::{Clock as _, System};
-use waggle_gateway::api::{CreatedKey, Key, KeyPage, RevokedKey, RotatedKey};
+
+use crate::failure::Failure;
+use crate::responses::{CreatedKey, Key, KeyPage, RevokedKey, RotatedKey};
 
 #[derive(clap::Subcommand)]
-pub(crate) enum Verb {
+#[non_exhaustive]
+pub enum Verb {
     /// Create a key. JSON on stdout; `raw_api_key` is shown only now.
     Create(Create),
     /// List keys, without their secrets.
@@ -21,7 +24,7 @@ pub(crate) enum Verb {
 }
 
 #[derive(clap::Args)]
-pub(crate) struct Create {
+pub struct Create {
     /// The key's tenant. Default: that of the credential.
     #[arg(long)]
     tenant_id: Option<String>,
@@ -52,7 +55,7 @@ pub(crate) struct Create {
 }
 
 #[derive(clap::Args)]
-pub(crate) struct List {
+pub struct List {
     /// Only keys of this tenant.
     #[arg(long)]
     tenant_id: Option<String>,
@@ -63,7 +66,7 @@ pub(crate) struct List {
 }
 
 #[derive(clap::Args)]
-pub(crate) struct Revoke {
+pub struct Revoke {
     /// The id of the key: the third part of its text.
     #[arg(long, alias = "key-id")]
     api_key_id: String,
@@ -74,7 +77,7 @@ pub(crate) struct Revoke {
 }
 
 #[derive(clap::Args)]
-pub(crate) struct Rotate {
+pub struct Rotate {
     /// The id of the key to replace: the third part of its text.
     #[arg(long, alias = "key-id")]
     api_key_id: String,
@@ -90,7 +93,7 @@ pub(crate) struct Rotate {
     output: JsonArgs,
 }
 
-pub(crate) fn run(verb: Verb) -> Result<()> {
+pub fn run(verb: Verb) -> Result<()> {
     match verb {
         Verb::Create(args) => create(&args),
         Verb::List(args) => list(&args),
@@ -126,13 +129,29 @@ fn create(args: &Create) -> Result<()> {
     }
     let admin = args.client.admin()?;
     if let Some(person) = &args.person {
-        let tenant = waggle_client::client::percent(args.tenant_id.as_deref().unwrap_or_default());
+        let tenant = crate::client::percent(args.tenant_id.as_deref().unwrap_or_default());
         body["person"] = json!(person::find(&admin, &tenant, person)?);
     }
     if args.service {
         body["service"] = json!(true);
     }
-    let created: CreatedKey = decode(&admin.post("/api/admin/keys", &body)?)?;
+    let created = match admin.post("/api/admin/keys", &body) {
+        // The public listener creates only applications' keys.
+        Err(error) if Failure::from_error(&error).code.as_deref() == Some("method_not_allowed") => {
+            if !args.service && args.person.is_none() {
+                let failure = Failure::new(
+                    crate::failure::PERMISSION,
+                    "a person's key is created on the admin listener",
+                );
+                return Err(failure
+                    .next("pass --service for an application, or use `waggle person invite`")
+                    .into());
+            }
+            admin.post("/api/admin/service-keys", &body)
+        }
+        other => other,
+    };
+    let created: CreatedKey = decode(&created?)?;
     if !rules.is_empty() && created.info.permissions.is_empty() {
         admin.delete(&format!("/api/admin/keys/{}", created.info.key_id))?;
         bail!(
@@ -146,7 +165,13 @@ fn rotate(args: &Rotate) -> Result<()> {
     check_id("api-key-id", &args.api_key_id)?;
     let path = format!("/api/admin/keys/{}/rotate", args.api_key_id);
     let body = json!({"overlap_seconds": args.overlap_hours * 3600, "expires_in_days": args.expires_in_days});
-    let rotated: RotatedKey = decode(&args.client.admin()?.post(&path, &body)?)?;
+    let rotated = args.client.admin()?.post(&path, &body).map_err(|error| match Failure::from_error(&error) {
+        failure if failure.exit == crate::failure::NOT_FOUND => failure
+            .next("see `waggle key list`; from a laptop, run `waggle key create --person SERVICE`, and revoke the old key")
+            .into(),
+        _ => error,
+    });
+    let rotated: RotatedKey = decode(&rotated?)?;
     let mut shown = shape_new(&rotated.successor, &now());
     shown["replaces"] = shape(&rotated.replaces, &now());
     args.output.show(&shown)
@@ -255,8 +280,8 @@ fn check_id(flag: &str, id: &str) -> Result<()> {
     if !id.is_empty() && id.len() <= 64 && id.bytes().all(plain) {
         return Ok(());
     }
-    Err(waggle_client::failure::Failure::new(
-        waggle_client::failure::USAGE,
+    Err(Failure::new(
+        crate::failure::USAGE,
         format!("--{flag}: '{}' is no id", id.escape_debug()),
     )
     .next("`waggle key list` shows ids")

@@ -1,0 +1,141 @@
+//! What the texts of a write's arguments must not carry into memory: private text, and the markup of a broken tool call.
+
+use serde_json::Value;
+use waggle_formats::foreign::{has_private, without_private};
+
+use super::operation::{Entry, ProjectUse};
+use crate::arguments::{Arguments, Surface};
+use crate::auth::Caller;
+use crate::fault::Fault;
+use crate::model::PRIVATE_TEXT_KEPT;
+
+const PRIVATE_TEXT_REMOVED: &str = "the text between <private> tags was left out";
+/// The element in which a model writes an argument, if it does not use the argument's name.
+const PARAMETER: &str = "parameter";
+
+/// Returns a warning if there was private text. A model may have copied it from its user. A program sends what it means.
+pub(super) fn screen(
+    entry: &Entry,
+    surface: Surface,
+    caller: &Caller,
+    arguments: &mut Arguments,
+) -> Result<Option<String>, Fault> {
+    if entry.is_read_only() || entry.is_admin() || entry.project_use == ProjectUse::Imports {
+        return Ok(None);
+    }
+    let is_persons = caller.person().is_some() && caller.identity.end_user.is_none();
+    let removes = surface == Surface::Agent || (surface == Surface::Mcp && is_persons);
+    let mut has_any = false;
+    for (name, value) in arguments.iter_mut() {
+        let is_argument = |name: &str| entry.field(name).is_some();
+        if surface != Surface::Rest
+            && value
+                .as_str()
+                .is_some_and(|text| ends_in_markup(name, text, &is_argument))
+        {
+            let what = format!(
+                "field '{name}' ends in the markup of other arguments, so nothing was stored; repeat the call with each \
+                 argument by itself"
+            );
+            return Err(Fault::validation(name, what));
+        }
+        if visit_private(value, removes) {
+            has_any = true;
+            if ["label", "content"].contains(&name.as_str())
+                && value.as_str().is_some_and(|text| text.trim().is_empty())
+            {
+                let what = format!("field '{name}' has only <private> text, so nothing was stored");
+                return Err(Fault::validation(name, what));
+            }
+        }
+    }
+    let warning = if removes {
+        PRIVATE_TEXT_REMOVED
+    } else {
+        PRIVATE_TEXT_KEPT
+    };
+    Ok(has_any.then(|| warning.to_owned()))
+}
+
+/// Whether a value has private text.
+fn visit_private(value: &mut Value, removes: bool) -> bool {
+    let visit = |found: bool, value: &mut Value| visit_private(value, removes) || found;
+    match value {
+        Value::String(text) if has_private(text) => {
+            if removes {
+                *text = without_private(text);
+            }
+            true
+        }
+        Value::Array(items) => items.iter_mut().fold(false, visit),
+        Value::Object(fields) => fields.values_mut().fold(false, visit),
+        _ => false,
+    }
+}
+
+/// The name of the tag at the start of a text, without a namespace, and what follows the name.
+fn tag(text: &str) -> Option<(&str, &str)> {
+    let inside = text.strip_prefix('<')?;
+    let inside = inside.strip_prefix('/').unwrap_or(inside);
+    let (name, rest) = inside.split_at(inside.find(|c: char| !c.is_ascii_alphanumeric() && !"_:".contains(c))?);
+    Some((name.rsplit(':').next()?, rest))
+}
+
+/// Whether a text closes an argument that it never opened, and then ends or goes on with the call's own markup.
+fn ends_in_markup(field: &str, text: &str, is_argument: &dyn Fn(&str) -> bool) -> bool {
+    let continues_call = |text: &str| match tag(text) {
+        Some((PARAMETER, rest)) => rest.starts_with('>') || rest.split('"').nth(1).is_some_and(is_argument),
+        Some((name, _)) => name == "invoke" || is_argument(name),
+        None => false,
+    };
+    let mut open = 0_usize;
+    for (at, _) in text.match_indices('<') {
+        let Some((name, rest)) = tag(&text[at..]).filter(|(name, _)| [field, PARAMETER].contains(name)) else {
+            continue;
+        };
+        if !text[at..].starts_with("</") {
+            // The model forgot to close this argument before the next.
+            if open == 0 && text[..at].ends_with('\n') && name == PARAMETER && continues_call(&text[at..]) {
+                return true;
+            }
+            open += 1;
+        } else if open > 0 {
+            open -= 1;
+        } else if let Some(after) = rest.strip_prefix('>').map(str::trim_start)
+            && (after.is_empty() || continues_call(after))
+        {
+            return true;
+        }
+    }
+    false
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_broken_call_is_told_from_a_note_about_markup() {
+        let is_broken = |text: &str| ends_in_markup("content", text, &|name| ["content", "project"].contains(&name));
+        for (closing, more) in [
+            ("content", ""),
+            ("content", "\n<project>shop</project>"),
+            (PARAMETER, "\n</invoke>"),
+            ("x:parameter", &format!("<x:{PARAMETER} name=\"project\">shop")),
+        ] {
+            assert!(
+                is_broken(&format!("Moor to port.</{closing}>{more}")),
+                "{closing} {more}"
+            );
+        }
+        assert!(is_broken(&format!("Moor to port.\n<{PARAMETER} name=\"project\">shop")));
+        for note in [
+            "Each entry needs <content>…</content>",
+            "The closing tag is `</content>`.",
+            "a < b, and </content> ends an entry",
+            &format!("Set this:\n<{PARAMETER} name=\"depth\">3</{PARAMETER}>"),
+        ] {
+            assert!(!is_broken(note), "{note}");
+        }
+    }
+}

@@ -1,0 +1,164 @@
+//! What a writer and an administrator are told about readers, and what keeps text from the wrong ones.
+
+use anyhow::Result;
+use serde_json::{Value, json};
+use waggle_tests::operator::Operator;
+use waggle_tests::world::World;
+
+use super::team::Team;
+use super::{ALL, GRAPH, Member, text};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn private_text_is_removed_where_a_model_writes_and_reported_where_a_program_does() -> Result<()> {
+    let world = World::start()?;
+    let operator = Member::operator(&world.dev)?;
+    let ana = operator.hire("Ana", &GRAPH).await?;
+    let program = operator.issue(json!({"name": "bot", "service": true})).await?;
+    let ways = [
+        (&ana, "/mcp", true),
+        (&ana, "/mcp/core", true),
+        (&ana, "/mcp/agent", true),
+        (&program, "/mcp/agent", true),
+        (&program, "/mcp", false),
+        (&ana, "POST /api/graph/nodes", false),
+    ];
+    for (number, (member, route, is_removed)) in ways.into_iter().enumerate() {
+        let content = format!("The safe is in the cabin <private>code{number}x</private>");
+        let note = json!({"label": "Safe", "content": content, "node_type": "fact", "project": format!("p{number}")});
+        let (is_stored, reply) = member.at(&world, "store_node", route, &note).await?;
+        let warning = if is_removed {
+            "was left out"
+        } else {
+            "private_text_kept"
+        };
+        assert!(is_stored && reply.contains(warning), "{route}: {reply}");
+        assert_eq!(
+            ana.export().await?.contains(&format!("code{number}x")),
+            !is_removed,
+            "{route}"
+        );
+    }
+    let (_, report) = world.import(&ana.key, "dry_run=true", ana.export().await?).await?;
+    assert!(report["warnings"].to_string().contains("private_text_kept"), "{report}");
+    world.stop()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_placeholder_is_an_absent_argument_and_a_broken_call_is_refused() -> Result<()> {
+    let world = World::start()?;
+    let client = world.client(&world.dev.api_key)?;
+    let note =
+        json!({"label": "Keel", "content": "The keel is oak", "node_type": "fact", "supersedes": [""], "valid_to": ""});
+    client.call("store_node", note).await?.ok()?;
+    let search = json!({"query": "keel", "max_nodes": 0, "token_budget": 0, "as_of": ""});
+    assert!(client.call("query_graph", search).await?.ok()?.text.contains("oak"));
+    let broken =
+        json!({"label": "Mast", "content": "The mast is pine</content>\n<project>port</project>", "node_type": "fact"});
+    let refused = client.call("store_node", broken).await?;
+    assert!(refused.is_error && refused.text.contains("markup"), "{}", refused.text);
+    world.stop()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_administrator_keeps_a_note_from_end_users() -> Result<()> {
+    let team = Team::start().await?;
+    let (commands, customer) = (Operator::of(&team.dev)?, team.lead.for_user("shop/users/alice"));
+    let listed = async || anyhow::Ok(commands.run("audience list").await?["notes"].take());
+    let note = team.stayer.store("", "rule", "Never deploy on Fridays").await?;
+    team.stayer.store(".all", "rule", "Review every migration").await?;
+    assert_eq!(listed().await?, json!([]), "nobody reads it yet");
+
+    customer.store("shop/users/alice", "fact", "Alice has a cat").await?;
+    let notes = listed().await?;
+    assert_eq!((&notes[0]["id"], &notes[1]), (&note["id"], &Value::Null));
+    let route = format!("DELETE /api/admin/team/end-user-notes/{}", text(&note, "/id"));
+    assert_eq!(team.stayer.status(&route, json!({})).await?, 403);
+    assert!(customer.export().await?.contains("Fridays"));
+
+    commands.run(&format!("audience team {}", text(&note, "/id"))).await?;
+    assert_eq!(listed().await?, json!([]));
+    assert!(!customer.export().await?.contains("Fridays"));
+    assert!(
+        team.leaver
+            .briefings("port")
+            .await?
+            .iter()
+            .all(|one| one.contains("Fridays"))
+    );
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn work_under_both_names_of_a_repository_is_found_and_erased_together() -> Result<()> {
+    let team = Team::start().await?;
+    let (ana, names) = (&team.stayer, ["h.org/sea/old", "h.org/sea/new"]);
+    ana.store(names[0], "rule", "Moor to port").await?;
+    ana.store(names[1], "rule", "Reef the sails early").await?;
+    team.policy("[repositories]\naliases = ['h.org/sea/new=h.org/sea/old']\n")
+        .await?;
+    for name in names {
+        let [page, primed] = ana.briefings(name).await?;
+        let listed = ana.get(&format!("/api/graph/nodes?project={name}")).await?.to_string();
+        for told in [page, primed, listed] {
+            assert!(told.contains("Moor") && told.contains("Reef"), "{name}: {told}");
+        }
+    }
+    assert_eq!(team.erase("--project h.org/sea/new", "").await?["memories"], 2);
+    ana.assert_has(&[], &["Moor", "Reef"]).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_late_listing_tells_each_person_where_their_earlier_work_is() -> Result<()> {
+    let team = Team::start().await?;
+    team.policy("[repositories]\nshared = ['h.org/sea/dock']\n").await?;
+    let early = team.stayer.store("h.org/sea/port", "rule", "Moor to port").await?;
+    assert_eq!(early["audience"], "author");
+    let found = team
+        .stayer
+        .tool("query_graph", json!({"query": "moor", "format": "text"}))
+        .await?;
+    assert!(text(&found, "/text").contains("personal]"), "{found}");
+
+    team.policy("[repositories]\nshared = ['h.org/sea/*']\n").await?;
+    for (member, is_told) in [(&team.stayer, true), (&team.leaver, false)] {
+        let page = member.get("/api/page?project=h.org/sea/port").await?;
+        assert_eq!(
+            page["warnings"].to_string().contains(text(&early, "/project")),
+            is_told,
+            "{page}"
+        );
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_laptop_creates_an_applications_key_with_no_more_rights_than_the_tenants() -> Result<()> {
+    let team = Team::start().await?;
+    let mut laptop = team.operator.hire("Admin", &ALL).await?;
+    laptop.urls[1] = laptop.urls[0].clone();
+    let route = "POST /api/admin/service-keys";
+    let shop = laptop.with_key(laptop.call(route, json!({"name": "shop"})).await?);
+    shop.store("shop/users/alice", "fact", "Alice has a cat").await?;
+    assert_eq!(shop.get("/api/me").await?["personal_project"], Value::Null);
+    laptop
+        .call(route, json!({"name": "second", "person": shop.id()}))
+        .await?;
+    for refused in [
+        json!({"name": "x", "scopes": ALL}),
+        json!({"name": "x", "person": team.stayer.id()}),
+        json!({"name": "x", "tenant_id": "system"}),
+        json!({"name": "x", "unlimited": true}),
+        json!({"name": "x", "restore": true}),
+    ] {
+        let status = laptop.status(route, refused.clone()).await?;
+        assert!((400..500).contains(&status), "{refused}: {status}");
+    }
+    laptop
+        .call(
+            &format!("DELETE /api/admin/keys/{}", text(&shop.created, "/key_id")),
+            json!({}),
+        )
+        .await?;
+    assert_eq!(shop.status("GET /api/me", json!({})).await?, 401);
+    Ok(())
+}
