@@ -5,7 +5,8 @@ mod scan;
 use std::io::Read;
 use std::time::{Duration, Instant};
 
-use crate::client::{Client, ClientArgs, block_on};
+use crate::client::{Client, ClientArgs, block_on, percent};
+use crate::connect::hooks::quoted;
 use crate::failure::{self, Failure};
 use crate::output::{OutputArgs, cell, print_error};
 use anyhow::{Context as _, Result};
@@ -16,7 +17,7 @@ use waggle_domain::base::id::{MemoryId, TenantId};
 use waggle_domain::base::owner::PERSONAL;
 
 use super::person::Person;
-use scan::{findings, own, scan};
+use scan::{add_lists, findings, left_to_do, own, scan};
 
 const PATH: &str = "/api/admin/erasures";
 const STDIN_BYTES_MAX: u64 = 4_096;
@@ -40,7 +41,7 @@ pub struct Args {
     /// Everything that contains the text on standard input, in any case or escaping, and what was derived from it.
     #[arg(long, group = "what")]
     stdin: bool,
-    /// Erase nothing new; report on earlier erasures and wait for them.
+    /// Erase nothing new; list what earlier erasures left to review, and wait for them.
     #[arg(long, group = "what", conflicts_with = "dry_run")]
     status: bool,
     /// A whole project or end user, with its name. With --session: only that session of it.
@@ -69,11 +70,14 @@ pub fn run(args: &Args) -> Result<()> {
     }
     let client = args.client.admin()?;
     let (mut report, tenant) = (json!({}), args.tenant_id.as_ref().map_or("", TenantId::as_str));
-    if !args.status {
+    if args.status {
+        add_review(&client, tenant, &mut report)?;
+    } else {
         scan(&client, PATH, selector(args)?, &mut report)?;
     }
     if !args.dry_run {
         add_status(&client, tenant, args.wait, &mut report)?;
+        add_peer_commands(&mut report, args.author.as_slice(), &[]);
     }
     args.output.show(&report, || summary(&report))?;
     check(&report)
@@ -103,8 +107,10 @@ pub(super) fn person(client: &Client, tenant: &str, person: &Person) -> Result<V
     // Other gateways accept the credentials for this long.
     pause(KEY_CACHE_AGE_MAX)?;
     let mut report = json!({});
-    let projects = ["", "/*"]
-        .map(|below| json!({"tenant_id": tenant, "whole_project": format!("{PERSONAL}/{}{below}", person.id)}));
+    let personal = ["", "/*"].map(|below| format!("{PERSONAL}/{}{below}", person.id));
+    let projects = personal
+        .each_ref()
+        .map(|name| json!({"tenant_id": tenant, "whole_project": name}));
     let written = person
         .credentials
         .first()
@@ -113,7 +119,46 @@ pub(super) fn person(client: &Client, tenant: &str, person: &Person) -> Result<V
         scan(client, PATH, body, &mut report)?;
     }
     add_status(client, tenant, WAIT_SECONDS, &mut report)?;
+    let authors = Vec::from_iter(person.credentials.iter().map(|one| one.author.clone()));
+    add_peer_commands(&mut report, &authors, &personal);
     Ok(report)
+}
+
+/// A gateway of an earlier release has no such list.
+fn add_review(client: &Client, tenant: &str, report: &mut Value) -> Result<()> {
+    let mut after = String::new();
+    loop {
+        let page = match client.get(&format!("{PATH}/review?tenant_id={tenant}&after={}", percent(&after))) {
+            Err(error) if Failure::from_error(&error).exit == failure::NOT_FOUND => return Ok(()),
+            page => page?,
+        };
+        add_lists(report, &page);
+        let Some(next) = page["next"].as_str() else {
+            return Ok(());
+        };
+        next.clone_into(&mut after);
+        print_error(&format!(
+            "scanning: {} memories to review so far",
+            report["review"].as_array().map_or(0, Vec::len)
+        ));
+    }
+}
+
+/// A peer knows this site's authors under other names, and only its own erasure reaches its trash and its history.
+fn add_peer_commands(report: &mut Value, authors: &[String], projects: &[String]) {
+    let Some(site) = report["site"].as_str().filter(|_| report["peers"].is_array()) else {
+        return;
+    };
+    let own = authors.iter().filter(|author| !author.starts_with("site:"));
+    let selectors = own.map(|author| ("author", format!("site:{site}/{author}")));
+    let selectors = selectors.chain(projects.iter().map(|name| ("project", name.clone())));
+    let tenant = cell(&report["tenant_id"]);
+    let command =
+        |(flag, name): (&str, String)| format!("waggle erase --tenant-id {tenant} --{flag} {}", quoted(&name));
+    let commands: Vec<String> = selectors.map(command).collect();
+    if !commands.is_empty() {
+        report["peer_commands"] = json!(commands);
+    }
 }
 
 fn add_status(client: &Client, tenant: &str, seconds: u32, report: &mut Value) -> Result<()> {
@@ -222,11 +267,32 @@ pub(super) fn summary(report: &Value) -> String {
     } else if report["erased_at"].is_null() {
         lines.push("This tenant has had no erasure.".to_owned());
     } else if report["complete"] == true && report["residue"].is_null() {
-        lines.push("The erased data has left the tables, logs and snapshots of every node.".to_owned());
+        let subject = if report["needs_review"] == true {
+            "What was erased so far"
+        } else {
+            "The erased data"
+        };
+        lines.push(format!(
+            "{subject} has left the tables, logs and snapshots of every node."
+        ));
     }
     lines.extend(pending_nodes(report));
     for peer in report["unconfirmed_peers"].as_array().into_iter().flatten() {
         lines.push(format!("Peer {} has not confirmed the deletions yet.", cell(peer)));
     }
-    format!("{}\n", lines.join("\n"))
+    if let Some(commands) = report["peer_commands"].as_array() {
+        for peer in report["peers"].as_array().into_iter().flatten() {
+            lines.push(format!(
+                "If this tenant is shared with {}, have its operator run:",
+                cell(peer)
+            ));
+            lines.extend(commands.iter().map(|command| format!("  {}", cell(command))));
+        }
+    }
+    let again = if report["needs_review"] == true && report["dry_run"] == false {
+        "`waggle erase --status` lists them again.\n"
+    } else {
+        ""
+    };
+    format!("{}\n{}{again}", lines.join("\n"), left_to_do(report))
 }

@@ -9,6 +9,7 @@ mod notes;
 pub mod records;
 pub mod residue;
 pub mod retention;
+pub mod review;
 pub mod search;
 pub mod select;
 mod until_format_4;

@@ -207,16 +207,6 @@ impl Sources {
             && !self.all.iter().any(is_own_statement)
     }
 
-    /// Whether it is a note, and no evidence is left that says whose words it was made from.
-    pub(crate) fn has_unknown_speaker(&self) -> bool {
-        let is_edit = || {
-            self.all
-                .iter()
-                .any(|source| source.act == Act::Edit && source.quotes(self.first_wording()))
-        };
-        (is_curated(&self.memory) || (self.is_peers_edited_note() && !is_edit())) && self.quotation().is_none()
-    }
-
     /// Whether its words are still a model's, which nobody has edited or said themselves.
     pub(crate) fn is_rewording(&self) -> bool {
         let is_typed = |source: &Source| source.supports() && source.evidence.turn.is_none();

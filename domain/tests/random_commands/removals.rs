@@ -5,6 +5,7 @@ mod authors;
 mod histories;
 mod late_copies;
 mod leader;
+mod lists;
 mod lost_history;
 mod restores;
 mod search;

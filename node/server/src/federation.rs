@@ -90,6 +90,10 @@ impl Site {
         directory.sites.peers.iter().map(|peer| peer.name.clone()).collect()
     }
 
+    pub(crate) fn own_name(&self) -> String {
+        self.directory().sites.name.clone()
+    }
+
     /// Whether this node leads a shard and is in contact with its quorum.
     fn leads(&self, shard: ShardId) -> bool {
         self.engine

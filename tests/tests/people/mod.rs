@@ -12,6 +12,7 @@ mod ownership;
 mod privacy;
 mod readers;
 mod restores;
+mod review_lists;
 mod reviews;
 mod team;
 mod trash;

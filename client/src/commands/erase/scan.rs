@@ -1,5 +1,7 @@
 //! Erases the caller's own conversation, and runs the scan of any erasure.
 
+use std::collections::BTreeSet;
+
 use anyhow::Result;
 use serde_json::{Value, json};
 
@@ -7,6 +9,8 @@ use crate::client::Client;
 use crate::failure::{self, Failure};
 use crate::output::{OutputArgs, cell, table};
 
+/// Of each list. A list that cannot be fetched again is worth its length.
+const SHOWN_MAX: usize = 1_000;
 const COUNTS: [&str; 5] = ["memories", "evidence", "turns", "links", "sessions"];
 
 pub(super) fn own(
@@ -29,7 +33,7 @@ pub(super) fn own(
         } else {
             "What you wrote there is erased. The nodes remove it from their files in the background."
         };
-        format!("{}{verdict}\n", findings(&report))
+        format!("{}{verdict}\n{}", findings(&report), left_to_do(&report))
     })?;
     if report["residue"].is_object() {
         return Err(
@@ -54,14 +58,9 @@ pub(super) fn scan(client: &Client, path: &str, mut body: Value, report: &mut Va
             let sum = report["residue"][kind].as_u64().unwrap_or(0) + count.as_u64().unwrap_or(0);
             report["residue"][kind] = json!(sum);
         }
-        if page["review"].is_array() {
-            let listed = [&report["review"], &page["review"]]
-                .into_iter()
-                .filter_map(Value::as_array)
-                .flatten();
-            report["review"] = json!(listed.map(cell).collect::<std::collections::BTreeSet<_>>());
-        }
+        add_lists(report, &page);
         if page["next"].is_null() {
+            report["nothing_matched"] = json!(COUNTS.iter().all(|name| report[name] == 0));
             return Ok(());
         }
         eprintln!(
@@ -72,13 +71,69 @@ pub(super) fn scan(client: &Client, path: &str, mut body: Value, report: &mut Va
     }
 }
 
-/// The counts of a scan, and the memories to review.
+/// Adds the memories that a page lists. One that goes is no longer to be reviewed.
+pub(super) fn add_lists(report: &mut Value, page: &Value) {
+    let [mut review, removed] = ["review", "removed"].map(|name| {
+        let listed = [&report[name], &page[name]]
+            .into_iter()
+            .filter_map(Value::as_array)
+            .flatten();
+        listed.map(cell).collect::<BTreeSet<_>>()
+    });
+    review.retain(|id| !removed.contains(id));
+    report["needs_review"] = json!(!review.is_empty());
+    for (name, ids) in [("review", review), ("removed", removed)] {
+        if !ids.is_empty() {
+            report[name] = json!(ids);
+        } else if let Some(fields) = report.as_object_mut() {
+            fields.shift_remove(name);
+        }
+    }
+}
+
+/// The counts of a scan, and the memories that it takes from others.
 pub(super) fn findings(report: &Value) -> String {
     let head = ["MEMORIES", "EVIDENCE", "TURNS", "LINKS", "SESSIONS"];
     let mut text = table(&head, &[COUNTS.map(|name| cell(&report[name])).to_vec()]);
-    if let Some(review) = report["review"].as_array() {
-        text += "These memories stay as later text, which may repeat erased words. Review each with `waggle memory show`:\n";
-        text.extend(review.iter().map(|id| format!("  {}\n", cell(id))));
+    if report["nothing_matched"] == true {
+        text += "Nothing matched. Check the spelling; an author of another site is site:SITE/key:ID here.\n";
+    }
+    if let Some(removed) = report["removed"].as_array() {
+        let verb = if report["dry_run"] == true { "would go" } else { "went" };
+        text += &format!(
+            "These memories {verb} whole, with whatever others gave to them:\n{}",
+            listed(removed)
+        );
+    }
+    text
+}
+
+/// The last lines of a report that leaves work to do.
+pub(super) fn left_to_do(report: &Value) -> String {
+    let Some(review) = report["review"].as_array() else {
+        return String::new();
+    };
+    let state = if report["dry_run"] == true {
+        "These memories would stay"
+    } else {
+        "Not finished: these memories stay"
+    };
+    format!(
+        "{state}, and may have erased words:\n{}Read each with `waggle memory show ID`. If it has any, store its clean text with \
+         `waggle memory add`, and have the old one erased with `waggle erase --stdin` and those words. An edit would keep them in \
+         its history.\n",
+        listed(review)
+    )
+}
+
+fn listed(ids: &[Value]) -> String {
+    let mut text: String = ids
+        .iter()
+        .take(SHOWN_MAX)
+        .map(|id| format!("  {}\n", cell(id)))
+        .collect();
+    if ids.len() > SHOWN_MAX {
+        text += &format!("  and {} more, which --json lists\n", ids.len() - SHOWN_MAX);
     }
     text
 }

@@ -1,5 +1,5 @@
 //! A memory as it would be without what an author or a session gave to it. Only who wrote a text decides, never its words.
-//! Apply uses this, so a change needs a new format.
+//! Apply uses this, and it is frozen: where it guesses wrong, the lists of [`super::review`] name the memory.
 
 pub(super) mod inherited;
 mod split;
@@ -27,8 +27,6 @@ pub(crate) struct Remainder {
     pub(crate) versions: Vec<Version>,
     /// The contribution's own evidence, and other people's that only quotes its words.
     pub(crate) evidence: BTreeSet<EvidenceId>,
-    /// Somebody else's text followed the erased one, and may repeat some of it.
-    pub(crate) needs_review: bool,
     /// It came from a peer after the erased edit, so this site has no earlier text to go back to.
     pub(crate) lacks_wording: bool,
 }
@@ -147,7 +145,7 @@ fn remainder(
         .zip(states.iter().skip(1))
         .map(|(version, after)| split.is_erased_change(version, after))
         .collect();
-    let (mut clean, mut needs_review) = split.replay(&states, &is_erased);
+    let mut clean = split.replay(&states, &is_erased);
 
     // An earlier erasure may have made a label of a text that goes now.
     let erased_labels: BTreeSet<String> = states
@@ -206,12 +204,9 @@ fn remainder(
             (version.replaced_by, version.note) = (Principal(NOBODY.to_owned()), String::new());
         }
     }
-    match split.is_metadata_erased(rows, &is_erased) {
-        Some(true) => memory.metadata.clear(),
-        Some(false) => {}
-        None => needs_review |= !memory.metadata.is_empty(),
+    if split.is_metadata_erased(rows, &is_erased) == Some(true) {
+        memory.metadata.clear();
     }
-    needs_review |= sources.versions.iter().any(|version| split.takes_in_erased(version));
     if let Some(heir) = heir.filter(|_| erased.is_origin).map(|heir| &heir.evidence) {
         (memory.author, memory.source_prompt) = (heir.author.clone(), String::new());
         (memory.scope.session_id, memory.scope.agent_id) = (heir.scope.session_id.clone(), heir.scope.agent_id.clone());
@@ -231,11 +226,6 @@ fn remainder(
         .iter()
         .filter(|source| split.goes(source) || only_quotes(source));
     let evidence = evidence.map(|source| source.evidence.id).collect();
-    let first_writer = sources
-        .all
-        .iter()
-        .find(|source| source.act != Act::Annotation && source.quotes(&memory.content));
-    needs_review |= first_writer.is_some_and(|source| split.goes(source));
     memory
         .aliases
         .retain(|alias| !split.is_erased_alias(alias) && !gone.contains(&&alias.text) && alias.text != memory.content);
@@ -243,7 +233,6 @@ fn remainder(
         memory,
         versions,
         evidence,
-        needs_review,
         lacks_wording,
     }
 }

@@ -44,8 +44,10 @@ pub enum Search<'a> {
 #[non_exhaustive]
 pub struct Found {
     pub targets: Vec<Target>,
-    /// Memories that stay as somebody else's text, which may repeat some of what is erased.
+    /// Memories that stay, and may have some of what is erased.
     pub review: BTreeSet<MemoryId>,
+    /// Memories that go, and may have somebody else's work.
+    pub removed: BTreeSet<MemoryId>,
 }
 
 impl Found {
@@ -87,7 +89,15 @@ impl Found {
 impl Search<'_> {
     /// Adds what the page after `cursor` has. Returns where to continue, or `None` at the end.
     pub fn scan_page(&self, rows: TenantRows<'_>, cursor: Cursor, found: &mut Found) -> Option<Cursor> {
+        let first = found.targets.len();
+        let next = self.select_page(rows, cursor, found);
+        self.list_targets(rows, first, found);
+        next
+    }
+
+    fn select_page(&self, rows: TenantRows<'_>, cursor: Cursor, found: &mut Found) -> Option<Cursor> {
         if cursor == Cursor::Links(None) && !self.is_textual() {
+            self.list_merges(rows, found);
             for name in self.names() {
                 if let Name::Memory(id) = name {
                     found.add(episode::targets(rows, *id).unwrap_or_default());
@@ -229,7 +239,7 @@ impl Search<'_> {
         }
     }
 
-    fn names(&self) -> impl Iterator<Item = &Name> {
+    pub(super) fn names(&self) -> impl Iterator<Item = &Name> {
         let names = match self {
             Self::Names(names) => Some(names),
             Self::Pattern(_) | Self::Literal(_) => None,

@@ -18,7 +18,7 @@ use crate::state::tables::typed::TenantRows;
 pub(crate) const DELETED_COPIES: MemoryId = MemoryId::from_bytes([0; 16]);
 
 /// A copy's ID is a UUIDv7 with the time of its edit, which follows the making of its original. `None` for most other memories.
-fn edited_at(copy: &Sources) -> Option<Millis> {
+pub(crate) fn edited_at(copy: &Sources) -> Option<Millis> {
     let id = u128::from_be_bytes(copy.memory.id.bytes());
     let time = i64::try_from(id >> 80).ok().map(Millis);
     time.filter(|at| (id >> 76) & 0xf == 7 && *at > copy.memory.recorded_at)

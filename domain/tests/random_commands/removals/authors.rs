@@ -19,7 +19,7 @@ use super::{Op, Run, ids, leader, memories};
 pub(super) const CURATOR: usize = 3;
 
 /// An author as a site knows them.
-fn principal(author: usize, site: usize) -> Principal {
+pub(super) fn principal(author: usize, site: usize) -> Principal {
     let home = usize::from(author == 2);
     Principal(if home == site {
         format!("key:{author}")

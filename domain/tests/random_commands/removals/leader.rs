@@ -1,9 +1,12 @@
 //! The parts of an erasure and a restore that a leader and the command line do outside apply.
 
+use std::collections::BTreeSet;
+
 use waggle_domain::apply::restore::{erase_page, erased_names};
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::governance::erasure::Target;
+use waggle_domain::query::erasure::review::earlier_page;
 use waggle_domain::query::erasure::search::{Found, Search};
 use waggle_domain::query::erasure::select::{Cursor, Selector};
 use waggle_domain::query::tenant_restore::{Screened, screen_since};
@@ -24,13 +27,26 @@ pub(super) fn select(rows: TenantRows<'_>, selector: Selector<'_>) -> Vec<Target
     [targets, Search::from(selector).records(rows, [7; 16])].concat()
 }
 
-/// What the erasure's report lists for review.
-pub(super) fn review(rows: TenantRows<'_>, selector: Selector<'_>) -> Vec<MemoryId> {
+/// What the erasure's report lists.
+pub(super) fn report(rows: TenantRows<'_>, selector: Selector<'_>) -> Found {
     let (mut found, mut next) = (Found::default(), Cursor::parse(""));
     while let Some(cursor) = next {
         next = Search::from(selector).scan_page(rows, cursor, &mut found);
     }
-    found.review.into_iter().collect()
+    found
+}
+
+pub(super) fn review(rows: TenantRows<'_>, selector: Selector<'_>) -> Vec<MemoryId> {
+    report(rows, selector).review.into_iter().collect()
+}
+
+/// What `erase --status` lists.
+pub(super) fn left_to_review(rows: TenantRows<'_>) -> BTreeSet<MemoryId> {
+    let (mut found, mut next) = (BTreeSet::new(), Cursor::parse(""));
+    while let Some(cursor) = next {
+        next = earlier_page(rows, cursor, &mut found);
+    }
+    found
 }
 
 pub(super) fn repeat_erasures(live: TenantRows<'_>, backup: &mut Model) {

@@ -6,6 +6,18 @@ use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use super::{Fault, Op, Run};
 
 /// `PROPTEST_CASES` raises the number of histories, and `WAGGLE_SEED` chooses others.
+pub(super) fn runner(shrinks: bool) -> TestRunner {
+    #[expect(clippy::disallowed_methods, reason = "a test, and not the domain, reads it")]
+    let seed = std::env::var("WAGGLE_SEED").map_or(0, |seed| seed.parse::<u64>().expect("a number") as u8);
+    let config = Config {
+        cases: Config::default().cases.max(600),
+        failure_persistence: None,
+        max_shrink_iters: if shrinks { 4_000 } else { 0 },
+        ..Config::default()
+    };
+    TestRunner::new_with_rng(config, TestRng::from_seed(RngAlgorithm::ChaCha, &[seed; 32]))
+}
+
 fn search(fault: Fault) -> Result<(), String> {
     use Op::*;
     let ops = vec![
@@ -41,15 +53,7 @@ fn search(fault: Fault) -> Result<(), String> {
         Evict,
     ];
     let history = proptest::collection::vec((proptest::sample::select(ops), 0..2usize, any::<u8>()), 1..70);
-    #[expect(clippy::disallowed_methods, reason = "a test, and not the domain, reads it")]
-    let seed = std::env::var("WAGGLE_SEED").map_or(0, |seed| seed.parse::<u64>().expect("a number") as u8);
-    let config = Config {
-        cases: Config::default().cases.max(600),
-        failure_persistence: None,
-        max_shrink_iters: if fault == Fault::None { 4_000 } else { 0 },
-        ..Config::default()
-    };
-    let found = TestRunner::new_with_rng(config, TestRng::from_seed(RngAlgorithm::ChaCha, &[seed; 32])).run(
+    let found = runner(fault == Fault::None).run(
         &(any::<[bool; 2]>(), history, any::<[bool; 2]>()),
         |(has_trash, history, [shares_turns, erases_at_peer_first])| {
             let mut run = Run::new(fault, has_trash);

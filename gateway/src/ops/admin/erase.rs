@@ -51,6 +51,14 @@ pub(crate) struct GetErasure {
     tenant_id: Name<NAME_BYTES_MAX>,
 }
 
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct ListToReview {
+    /// Required for an operator. Default: the caller's tenant
+    tenant_id: Name<NAME_BYTES_MAX>,
+    /// The `next` of the previous response
+    after: Option<String>,
+}
+
 output! {
     /// What one call selected.
     pub(crate) struct ErasedPage {
@@ -63,8 +71,10 @@ output! {
         sessions: u64,
         /// The rows that the search after the removal still found, by kind.
         residue?: Option<BTreeMap<String, u64>>,
-        /// Memories that stay as somebody else's text, which may repeat some of what was erased.
+        /// Memories that stay, and may have some of what was erased.
         review?: Vec<String>,
+        /// Memories that go, and may have somebody else's work. An earlier page may have listed one under `review`.
+        removed?: Vec<String>,
         /// Null at the end of the scan.
         next: Option<String>,
     }
@@ -76,6 +86,17 @@ output! {
         erased_at: Option<String>,
         pending_nodes: Vec<UnscrubbedNode>,
         unconfirmed_peers: Vec<String>,
+        /// The peers of this site, where an author of it is `site:SITE/AUTHOR`.
+        peers?: Vec<String>,
+        site?: String,
+    }
+
+    pub(crate) struct ReviewPage {
+        tenant_id: String,
+        /// Memories that an erasure has rewritten, or whose contributors are not all recorded.
+        review: Vec<String>,
+        /// Null at the end. A page may be empty and still have one.
+        next: Option<String>,
     }
 
     pub(crate) struct UnscrubbedNode {
@@ -191,11 +212,8 @@ pub(crate) async fn erase(cx: &Context<'_>, tenant: &TenantId, mut request: wire
         links: reply.links,
         sessions: reply.sessions,
         residue: (!reply.residue.is_empty()).then(|| reply.residue.into_iter().collect()),
-        review: reply
-            .review
-            .iter()
-            .filter_map(|id| Some(uuid::Uuid::from_slice(id).ok()?.to_string()))
-            .collect(),
+        review: ids(&reply.review),
+        removed: ids(&reply.removed),
         next: Some(reply.next_cursor).filter(|next| !next.is_empty()),
     }))
 }
@@ -212,8 +230,35 @@ impl Operation for GetErasure {
     }
 }
 
+impl Operation for ListToReview {
+    type Output = ReviewPage;
+    const TITLE: &str = "List what erasures left to review";
+    const DESCRIPTION: &str = "The memories that may still have an erased author's or session's words. Repeat with `after` until `next` is null.";
+    const EFFECT: Effect = Effect::Read;
+
+    async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
+        let tenant = target(cx, &self.tenant_id.0).await?;
+        let request = wire::ErasureStatusRequest {
+            context: None,
+            review_after: Some(self.after.unwrap_or_default()),
+        };
+        let reply = send_to(cx, &tenant, request).await?;
+        let earlier = || {
+            Fault::new(
+                "not_found",
+                "the tenant's node is of an earlier release, which has no such list",
+            )
+        };
+        Ok(Reply::from(ReviewPage {
+            tenant_id: tenant.to_string(),
+            review: ids(&reply.review),
+            next: Some(reply.review_next.ok_or_else(earlier)?).filter(|next| !next.is_empty()),
+        }))
+    }
+}
+
 pub(super) async fn status(cx: &Context<'_>, tenant: &TenantId) -> Result<Reply<ErasureStatus>, Fault> {
-    let reply = send_to(cx, tenant, wire::ErasureStatusRequest { context: None }).await?;
+    let reply = send_to(cx, tenant, wire::ErasureStatusRequest::default()).await?;
     let pending = |node: wire::erasure_status_reply::PendingNode| UnscrubbedNode {
         node: node.node,
         reason: node.reason,
@@ -224,6 +269,8 @@ pub(super) async fn status(cx: &Context<'_>, tenant: &TenantId) -> Result<Reply<
         erased_at: reply.erased_at.map(time),
         pending_nodes: reply.pending_nodes.into_iter().map(pending).collect(),
         unconfirmed_peers: reply.unconfirmed_peers,
+        peers: reply.peers,
+        site: reply.site,
     }))
 }
 

@@ -73,10 +73,16 @@ impl ErasureService for ErasureCalls {
         &self,
         request: Request<ErasureStatusRequest>,
     ) -> Result<Response<ErasureStatusReply>, Status> {
-        let call = self.begin(request.into_inner().context).await?;
-        Ok(Response::new(
-            status(&call, &self.scrubs, self.site.peer_names()).await?,
-        ))
+        let request = request.into_inner();
+        let call = self.begin(request.context).await?;
+        Ok(Response::new(match request.review_after {
+            Some(after) => erase::left_to_review(&call, &after).await?,
+            None => ErasureStatusReply {
+                site: self.site.own_name(),
+                peers: self.site.peer_names(),
+                ..status(&call, &self.scrubs, self.site.peer_names()).await?
+            },
+        }))
     }
 
     async fn retention(&self, request: Request<RetentionRequest>) -> Result<Response<RetentionReply>, Status> {
@@ -105,5 +111,6 @@ async fn status(call: &Call, scrubs: &Scrubs, mut peers: Vec<String>) -> Result<
         pending_nodes: scrubs.collect(&call.engine, call.shard, &call.tenant, &row).await?,
         unconfirmed_peers,
         erased_at: row.erased_at.map(|at| at.0),
+        ..ErasureStatusReply::default()
     })
 }

@@ -155,7 +155,7 @@ impl Split<'_> {
     }
 
     /// Whether somebody who stays merged an erased memory into this one by hand.
-    pub(super) fn takes_in_erased(&self, version: &Version) -> bool {
+    fn takes_in_erased(&self, version: &Version) -> bool {
         let came_with_it =
             |alias: &&Alias| alias.added_at == version.replaced_at && alias.author != version.replaced_by;
         version.reason == ChangeReason::Merge
@@ -210,12 +210,12 @@ impl Split<'_> {
         }
     }
 
-    /// Replays the changes of those who stay. Returns a state for each of `states`, and whether a review is needed.
-    pub(super) fn replay(&self, states: &[Fields], is_erased: &[bool]) -> (Vec<Fields>, bool) {
+    /// Replays the changes of those who stay. Returns a state for each of `states`.
+    pub(super) fn replay(&self, states: &[Fields], is_erased: &[bool]) -> Vec<Fields> {
         let Some((first, later)) = states.split_first() else {
-            return (Vec::new(), false);
+            return Vec::new();
         };
-        let (mut clean, mut needs_review) = (first.clone(), self.erased.is_origin);
+        let mut clean = first.clone();
         if self.erased.is_origin {
             clean.label.clear();
             // A conflict copy begins with the words of an edit, and so does a memory that came here after one.
@@ -255,14 +255,12 @@ impl Split<'_> {
                     ..restored.clone()
                 };
             } else if !is_erased {
-                let follows_erased = clean.content != before.content || clean.label != before.label;
                 for (kept, before, after) in [
                     (&mut clean.label, &before.label, &after.label),
                     (&mut clean.content, &before.content, &after.content),
                 ] {
                     if before != after {
                         kept.clone_from(after);
-                        needs_review |= follows_erased;
                     }
                 }
                 clean.tags = &(&clean.tags - &(&before.tags - &after.tags)) | &(&after.tags - &before.tags);
@@ -275,7 +273,7 @@ impl Split<'_> {
                         .filter(|source| source.supports())
                     && stored_at(&source.evidence).max(source.evidence.observed_at) >= version.recorded_at
                 {
-                    (clean.content, needs_review) = (self.wording(source, &after.content), true);
+                    clean.content = self.wording(source, &after.content);
                 }
             }
             // Nor does a peer's restore make an earlier text that site's, whatever else has changed.
@@ -301,7 +299,7 @@ impl Split<'_> {
             }
             all.push(clean.clone());
         }
-        (all, needs_review)
+        all
     }
 
     /// Whether a text was merged into the present content before this time, so that it already stands for it.

@@ -23,11 +23,8 @@ impl Search<'_> {
     pub(in crate::query::erasure) fn memory(&self, rows: TenantRows<'_>, id: MemoryId, found: &mut Found) {
         let Some(sources) = Sources::read(rows, id) else { return };
         let own = self.own_targets(rows, &sources);
-        if !own.contains(&Target::Memory(id))
-            && self.names().any(|name| matches!(name, Name::Author(_)))
-            && (sources.has_unknown_speaker() || conflict_copy::has_unknown_writer(rows, &sources))
-        {
-            found.review.insert(id);
+        if own.is_empty() {
+            self.list(rows, &sources, false, found);
         }
         let kept = match own.last().filter(|_| rows.format() >= FormatVersion::FIFTH) {
             Some(Target::Memory(_)) => {
@@ -39,9 +36,6 @@ impl Search<'_> {
             }
             Some(Target::Contribution(erased)) => {
                 let left = without(rows, &sources, erased);
-                found
-                    .review
-                    .extend((left.needs_review && !left.lacks_wording).then_some(id));
                 self.lost_edits(
                     rows,
                     &sources,

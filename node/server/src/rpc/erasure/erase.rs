@@ -12,10 +12,13 @@ use waggle_domain::base::owner::person_of;
 use waggle_domain::cluster::unit::Unit;
 use waggle_domain::governance::erasure::record::Name;
 use waggle_domain::governance::erasure::{Step, Target};
+use waggle_domain::governance::permissions::Right;
+use waggle_domain::governance::repositories::Repositories;
+use waggle_domain::query::erasure::review::earlier_page;
 use waggle_domain::query::erasure::search::Found;
 use waggle_domain::query::erasure::select::{Cursor, memory_with_turns};
 use waggle_domain::state::tables::typed::TenantRows;
-use waggle_proto::wire::{EraseReply, EraseRequest};
+use waggle_proto::wire::{EraseReply, EraseRequest, ErasureStatusReply};
 
 use super::command;
 use super::project_names::{self, ProjectNames};
@@ -27,13 +30,19 @@ use crate::error::CallError;
 const SCAN_TIME: Duration = Duration::from_secs(2);
 /// A scan pauses to propose once it has this many targets.
 const TARGETS_PER_COMMAND: usize = 256;
+/// A call that has listed this many memories returns its cursor.
+const LISTED_ENOUGH: usize = 1_000;
 /// Starts the cursor of the search for residue.
 const RESIDUE: &str = "residue:";
 /// Bytes of rows that the search reads at once.
 const PAGE_BYTES: usize = 256 * 1024;
 
 pub(super) async fn handle(caller: &Call, request: EraseRequest) -> Result<EraseReply, CallError> {
-    let selection = Arc::new(Selection::parse(caller, &request)?);
+    let list = caller
+        .unfiltered()
+        .read_few(|_, rows| Ok(Repositories::of(&rows.policies())))
+        .await?;
+    let selection = Arc::new(Selection::parse(caller, &request, &list)?);
     if selection.project().is_some() {
         caller.engine.require_format(FormatVersion::FOURTH)?;
     }
@@ -68,13 +77,32 @@ pub(super) async fn handle(caller: &Call, request: EraseRequest) -> Result<Erase
     let mut cursor = Cursor::parse(&request.cursor).ok_or_else(bad_cursor)?;
     let (mut reply, mut has_removed) = (EraseReply::default(), false);
     loop {
-        let scanning = Arc::clone(&selection);
+        let (scanning, permissions) = (Arc::clone(&selection), caller.permissions.clone());
         let (found, next) = call
-            .read(move |_, rows| scan(&scanning, rows, cursor, keyed, deadline))
+            .read(move |_, rows| {
+                let (mut found, next) = scan(&scanning, rows, cursor, keyed, deadline)?;
+                if let Some(permissions) = &permissions {
+                    let project_of = |id: &MemoryId| {
+                        rows.memory(*id)
+                            .or_else(|| rows.in_trash(|trash| trash.memory(*id)))
+                            .map(|one| one.scope.project)
+                    };
+                    let is_readable = |id: &MemoryId| {
+                        project_of(id).is_some_and(|name| permissions.allows_project(Right::Read, &name))
+                    };
+                    found.review.retain(is_readable);
+                    found.removed.retain(is_readable);
+                }
+                Ok((found, next))
+            })
             .await?;
         let mut targets = found.targets;
         count(&mut reply, &targets);
         reply.review.extend(found.review.iter().map(|id| id.bytes().to_vec()));
+        reply.removed.extend(found.removed.iter().map(|id| id.bytes().to_vec()));
+        reply
+            .review
+            .retain(|id| !found.removed.iter().any(|gone| gone.bytes() == id.as_slice()));
         if call.engine.require_format(FormatVersion::THIRD).is_err() {
             // Their evidence stays too, so that they count as residue and are found again after the upgrade.
             let merged: Vec<MemoryId> = targets.iter().filter_map(merged_memory).collect();
@@ -100,7 +128,9 @@ pub(super) async fn handle(caller: &Call, request: EraseRequest) -> Result<Erase
             has_removed = true;
         }
         match next {
-            Some(next) if Instant::now() < deadline => cursor = next,
+            Some(next) if Instant::now() < deadline && reply.review.len() + reply.removed.len() < LISTED_ENOUGH => {
+                cursor = next
+            }
             Some(next) => {
                 reply.next_cursor = next.to_string();
                 return Ok(reply);
@@ -112,6 +142,27 @@ pub(super) async fn handle(caller: &Call, request: EraseRequest) -> Result<Erase
             }
         }
     }
+}
+
+/// One page of the memories that earlier erasures left to review.
+pub(super) async fn left_to_review(call: &Call, after: &str) -> Result<ErasureStatusReply, CallError> {
+    let start = Cursor::parse(after).ok_or_else(|| CallError::invalid("after", "is not the `next` of this list"))?;
+    let deadline = Instant::now() + SCAN_TIME;
+    call.read(move |_, rows| {
+        let (mut found, mut next) = (BTreeSet::new(), rows.retention().erased_at.and(Some(start)));
+        while let Some(cursor) = next {
+            next = earlier_page(rows, cursor, &mut found);
+            if found.len() >= LISTED_ENOUGH || Instant::now() >= deadline {
+                break;
+            }
+        }
+        Ok(ErasureStatusReply {
+            review: found.iter().map(|id| id.bytes().to_vec()).collect(),
+            review_next: Some(next.map(|cursor| cursor.to_string()).unwrap_or_default()),
+            ..ErasureStatusReply::default()
+        })
+    })
+    .await
 }
 
 /// Scans until there are enough targets for a command or the deadline has passed. Blocks.
@@ -129,7 +180,12 @@ fn scan(
         let mut found = Found::default();
         let next = loop {
             match search.scan_page(rows, cursor, &mut found) {
-                Some(next) if found.targets.len() < TARGETS_PER_COMMAND && Instant::now() < deadline => cursor = next,
+                Some(next)
+                    if found.targets.len().max(found.review.len()) < TARGETS_PER_COMMAND
+                        && Instant::now() < deadline =>
+                {
+                    cursor = next
+                }
                 next => break next,
             }
         };

@@ -6,6 +6,7 @@ use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::owner::person_of;
 use waggle_domain::governance::erasure::record::Name;
 use waggle_domain::governance::erasure::{ProjectName, Target};
+use waggle_domain::governance::repositories::Repositories;
 use waggle_domain::query::erasure::search::Search;
 use waggle_domain::state::moving::MovedRow;
 use waggle_domain::state::tables::typed::TenantRows;
@@ -22,28 +23,34 @@ fn start_of<'a>(rows: TenantRows<'_>, selected: &'a str) -> Option<&'a str> {
     start.filter(|_| person_of(selected).is_some() && rows.format() >= FormatVersion::FIFTH)
 }
 
-/// The keys of the stored projects that a selector names.
+/// The keys of the projects that a selector names. A repository goes under all its names.
 pub(super) fn keys(rows: TenantRows<'_>, selected: &str) -> BTreeSet<String> {
     let below = start_of(rows, selected).into_iter().flat_map(|start| {
         rows.project_keys(start, PERSONAL_MAX)
             .into_iter()
             .take_while(move |key| key.starts_with(start))
     });
-    below.chain([selected.to_owned()]).collect()
+    let names = Repositories::of(&rows.policies()).names_of(selected);
+    below.chain(names).chain([selected.to_owned()]).collect()
 }
 
 pub(super) struct ProjectNames<'a> {
     rows: TenantRows<'a>,
     selected: Option<&'a str>,
+    /// Those of the selected repository.
+    names: Vec<String>,
     found: BTreeMap<String, ProjectName>,
     mentions: usize,
 }
 
 impl<'a> ProjectNames<'a> {
-    pub(super) const fn of(rows: TenantRows<'a>, selected: Option<&'a str>) -> Self {
+    pub(super) fn of(rows: TenantRows<'a>, selected: Option<&'a str>) -> Self {
         Self {
             rows,
             selected,
+            names: selected
+                .map(|key| Repositories::of(&rows.policies()).names_of(key))
+                .unwrap_or_default(),
             found: BTreeMap::new(),
             mentions: 0,
         }
@@ -54,7 +61,7 @@ impl<'a> ProjectNames<'a> {
         self.selected
             .is_some_and(|selected| match start_of(self.rows, selected) {
                 Some(start) => key.starts_with(start),
-                None if person_of(selected).is_none() => key == selected,
+                None if person_of(selected).is_none() => key == selected || self.names.iter().any(|name| name == key),
                 None => key == selected && key.matches('/').count() > 1 && self.rows.format() >= FormatVersion::FIFTH,
             })
     }

@@ -5,11 +5,12 @@ use std::collections::BTreeSet;
 use regex::Regex;
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{ErasedId, MemoryId};
-use waggle_domain::base::owner::is_end_user;
+use waggle_domain::base::owner::{is_end_user, person_of};
 use waggle_domain::base::scope::name_key;
 use waggle_domain::governance::erasure::literal::{Literal, composed, matches_any_form};
 use waggle_domain::governance::erasure::record::Name;
 use waggle_domain::governance::permissions::Right;
+use waggle_domain::governance::repositories::{Repositories, personal_project};
 use waggle_domain::query::erasure::search::Search;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::EraseRequest;
@@ -29,7 +30,7 @@ pub(crate) enum Selection {
 }
 
 impl Selection {
-    pub(super) fn parse(call: &Call, request: &EraseRequest) -> Result<Self, CallError> {
+    pub(super) fn parse(call: &Call, request: &EraseRequest, list: &Repositories) -> Result<Self, CallError> {
         if (request.own || !request.project.is_empty()) && !matches!(request.selector, Some(Requested::SessionId(_))) {
             return Err(CallError::invalid("project", "applies only together with session_id"));
         }
@@ -40,18 +41,28 @@ impl Selection {
             )]
             .into(),
             Some(Requested::SessionId(id)) => {
-                let (id, project) = (
-                    bounded("session_id", id)?,
-                    (!request.project.trim().is_empty()).then(|| name_key(&request.project)),
+                let (id, given) = (bounded("session_id", id)?, name_key(&request.project));
+                let mut projects = list.names_of(&given);
+                // It may be from before the repository was listed.
+                let person = call
+                    .viewer
+                    .person
+                    .as_ref()
+                    .filter(|_| request.own && person_of(&given).is_none());
+                projects.extend(
+                    person
+                        .filter(|_| !given.is_empty())
+                        .map(|person| personal_project(person, &projects[0])),
                 );
-                let authors = call.viewer.authors.iter().chain([&call.principal]);
-                authors
-                    .map(|author| Name::Session {
+                let mut names = BTreeSet::new();
+                for author in call.viewer.authors.iter().chain([&call.principal]) {
+                    names.extend(projects.iter().map(|key| Name::Session {
                         id: id.clone(),
-                        project: project.clone(),
+                        project: (!key.is_empty()).then(|| key.clone()),
                         author: request.own.then(|| author.0.clone()),
-                    })
-                    .collect()
+                    }));
+                }
+                names
             }
             Some(Requested::Author(author)) => request
                 .other_authors
@@ -91,6 +102,19 @@ impl Selection {
         names.first()
     }
 
+    /// The projects in which a session is sought. Empty for all.
+    fn projects_of_session(&self) -> Vec<String> {
+        let Self::Names(names) = self else { return Vec::new() };
+        let project_of = |name: &Name| {
+            if let Name::Session { project, .. } = name {
+                project.clone()
+            } else {
+                None
+            }
+        };
+        names.iter().filter_map(project_of).collect()
+    }
+
     pub(super) fn memory(&self) -> Option<MemoryId> {
         let Name::Memory(id) = self.name()? else { return None };
         Some(*id)
@@ -115,7 +139,8 @@ impl Selection {
 /// Returns the call that erases, which sees every row. People may erase their own words wherever they wrote them.
 pub(super) async fn authorize(caller: &Call, selection: &Selection, request: &EraseRequest) -> Result<Call, CallError> {
     let call = caller.unfiltered();
-    if let (true, Some(Name::Session { id, project, .. })) = (request.own, selection.name().cloned()) {
+    if let (true, Some(Name::Session { id, .. })) = (request.own, selection.name().cloned()) {
+        let named = selection.projects_of_session();
         call.engine.require_format(FormatVersion::FIFTH)?;
         // Every erasure makes the nodes scrub their files, so a mistyped ID must not start one.
         let (author, missing) = (
@@ -123,7 +148,11 @@ pub(super) async fn authorize(caller: &Call, selection: &Selection, request: &Er
             format!("you have no conversation {id:?}; erasing somebody else's takes an administrator"),
         );
         let is_theirs = call.read(move |_, rows| {
-            let projects = project.map_or_else(|| rows.project_keys("", usize::MAX), |key| vec![key]);
+            let projects = if named.is_empty() {
+                rows.project_keys("", usize::MAX)
+            } else {
+                named
+            };
             Ok(is_held(&author, rows, &id)
                 || projects
                     .iter()

@@ -1,0 +1,220 @@
+//! The memories that an erasure's report names: every one that is not wholly the erased party's and that the erasure may concern.
+//! This asks who appears in a memory, and never who wrote which text. Apply does not use it.
+
+use std::collections::BTreeSet;
+
+use super::contribution::NOBODY;
+use super::search::{Found, Search};
+use super::select::Cursor;
+use crate::base::id::{MemoryId, Principal};
+use crate::base::kind::Confidence;
+use crate::base::owner::person_of;
+use crate::federation::site_of;
+use crate::governance::erasure::Target;
+use crate::governance::erasure::record::Name;
+use crate::graph::attributes::Provenance;
+use crate::graph::memory::{ChangeReason, Memory};
+use crate::graph::removal::RemovalKey;
+use crate::query::erasure::records::stored_at;
+use crate::query::ownership::{Sources, conflict_copy};
+use crate::query::trash::{FIRST_ID, LAST_ID};
+use crate::state::curation::is_curated;
+use crate::state::tables::TenantKey;
+use crate::state::tables::typed::TenantRows;
+
+const PAGE: usize = 64;
+
+/// Whether a memory has the evidence that was made together with this ID, if it is a UUIDv7. A conflict copy and a memory that was
+/// split off begin with somebody else's text, and have none. An imported ID is a hash.
+fn has_first_evidence(sources: &Sources, id: MemoryId) -> bool {
+    let id = u128::from_be_bytes(id.bytes());
+    let made_at = i64::try_from(id >> 80).unwrap_or_default();
+    // The clock may tick between the two IDs.
+    let mut own = sources.all.iter().filter(|source| source.number > 0);
+    (id >> 76) & 0xf != 7 || own.any(|source| (made_at..=made_at + 1).contains(&stored_at(&source.evidence).0))
+}
+
+/// Whether somebody may have given it text without appearing in it.
+fn is_incomplete(rows: TenantRows<'_>, sources: &Sources) -> bool {
+    let memory = &sources.memory;
+    // A peer that shares no turns keeps their evidence, and its own report covers it.
+    let is_peers_sentence = memory.attributes().has(Provenance::Extracted)
+        && site_of(&memory.author).is_some()
+        && conflict_copy::edited_at(sources).is_none();
+    memory.evidence_count > Memory::EVIDENCE_KEPT_MAX
+        || !(is_peers_sentence || has_first_evidence(sources, memory.id))
+        || (is_curated(memory) && sources.quotation().is_none())
+        || conflict_copy::has_unknown_writer(rows, sources)
+}
+
+/// The memories into which an incomplete one was merged.
+fn incomplete_by_merge(rows: TenantRows<'_>) -> Vec<Memory> {
+    let (mut found, mut after) = (Vec::new(), None);
+    loop {
+        let page = rows.redirects_after(after, PAGE);
+        for (merged, into) in &page {
+            let sources = Sources::read(rows, rows.follow(*into));
+            found.extend(
+                sources
+                    .filter(|all| !has_first_evidence(all, *merged))
+                    .map(|all| all.memory),
+            );
+        }
+        let Some((last, _)) = page.last() else { return found };
+        after = Some(*last);
+    }
+}
+
+/// Who has changed a memory or given it a wording, apart from its evidence.
+fn editors(sources: &Sources) -> impl Iterator<Item = &Principal> {
+    let of_aliases = sources.memory.aliases.iter().map(|alias| &alias.author);
+    of_aliases.chain(sources.versions.iter().map(|version| &version.replaced_by))
+}
+
+/// Who has drawn or settled a link of a memory by hand.
+fn linkers(rows: TenantRows<'_>, id: MemoryId) -> impl Iterator<Item = Principal> {
+    let links = rows.links_at(id, usize::MAX).into_iter().chain(rows.trashed_links(id));
+    links.flat_map(|link| {
+        let author = Some(link.author).filter(|_| link.confidence == Confidence::Explicit);
+        author
+            .into_iter()
+            .chain(link.resolution.and_then(|resolution| resolution.by))
+    })
+}
+
+impl Search<'_> {
+    /// Lists a memory if that is due. `is_changed` says that the erasure has found something of its own there.
+    pub(super) fn list(&self, rows: TenantRows<'_>, sources: &Sources, is_changed: bool, found: &mut Found) {
+        let memory = &sources.memory;
+        let goes = is_changed && found.targets.contains(&Target::Memory(memory.id));
+        let is_listed = if self.names().all(|name| matches!(name, Name::Memory(_))) {
+            // A text or an ID takes a memory whoever has written it.
+            goes
+        } else if self.names().all(|name| matches!(name, Name::Project(_))) {
+            false
+        } else {
+            let is_concerned = is_changed || self.appears_in(sources);
+            (is_concerned && self.has_others(rows, sources))
+                || ((is_concerned || self.may_reach(memory)) && is_incomplete(rows, sources))
+        };
+        if is_listed && goes {
+            found.review.remove(&memory.id);
+            found.removed.insert(memory.id);
+        } else if is_listed && !found.removed.contains(&memory.id) {
+            found.review.insert(memory.id);
+        }
+    }
+
+    /// Lists the memories that targets from this position on change.
+    pub(super) fn list_targets(&self, rows: TenantRows<'_>, first: usize, found: &mut Found) {
+        let id_of = |target: &Target| match target {
+            Target::Memory(id) | Target::Evidence(id, _) | Target::Merges(id, _) => Some(*id),
+            Target::Contribution(erased) => Some(erased.edits.memory),
+            Target::Edits(edits) => Some(edits.memory),
+            _ => None,
+        };
+        let ids: BTreeSet<MemoryId> = found.targets.iter().skip(first).filter_map(id_of).collect();
+        for sources in ids.into_iter().filter_map(|id| Sources::read(rows, id)) {
+            self.list(rows, &sources, true, found);
+        }
+    }
+
+    pub(super) fn list_merges(&self, rows: TenantRows<'_>, found: &mut Found) {
+        if self
+            .names()
+            .any(|name| matches!(name, Name::Author(_) | Name::Session { .. }))
+        {
+            let reached = incomplete_by_merge(rows)
+                .into_iter()
+                .filter(|memory| self.may_reach(memory));
+            found.review.extend(reached.map(|memory| memory.id));
+        }
+    }
+
+    fn appears_in(&self, sources: &Sources) -> bool {
+        self.origin(&sources.memory.scope, &sources.memory.author)
+            || sources
+                .all
+                .iter()
+                .any(|source| self.origin(&source.evidence.scope, &source.evidence.author))
+            || editors(sources).any(|author| self.is_author(author))
+    }
+
+    /// A change or a link has no session, so it counts for a session if its author has spoken there.
+    fn has_others(&self, rows: TenantRows<'_>, sources: &Sources) -> bool {
+        let memory = &sources.memory;
+        let evidence = sources
+            .all
+            .iter()
+            .map(|source| (&source.evidence.scope, &source.evidence.author));
+        let (erased, others): (Vec<_>, Vec<_>) = evidence
+            .chain([(&memory.scope, &memory.author)])
+            .partition(|(scope, author)| self.origin(scope, author));
+        let is_other = |author: &Principal| !self.is_author(author) && erased.iter().all(|(_, own)| *own != author);
+        !others.is_empty() || editors(sources).any(is_other) || linkers(rows, memory.id).any(|author| is_other(&author))
+    }
+
+    /// Whether the erased party could have written to a memory's project. A leaver's personal projects are erased whole.
+    fn may_reach(&self, memory: &Memory) -> bool {
+        let key = memory.scope.project_key();
+        self.names().any(|name| match name {
+            Name::Session {
+                project: Some(project), ..
+            } => *project == key,
+            Name::Session { .. } | Name::Author(_) => person_of(&key).is_none(),
+            _ => false,
+        })
+    }
+}
+
+/// Adds the memories after `cursor` that an erasure has rewritten, or whose contributors are incomplete. Returns where to continue.
+pub fn earlier_page(rows: TenantRows<'_>, cursor: Cursor, found: &mut BTreeSet<MemoryId>) -> Option<Cursor> {
+    let is_shared = |memory: &Memory| person_of(&memory.scope.project_key()).is_none();
+    let (ids, next): (Vec<MemoryId>, _) = match cursor {
+        Cursor::Memories(after) => {
+            let ids: Vec<MemoryId> = rows
+                .memories_after(after, PAGE)
+                .iter()
+                .map(|memory| memory.id)
+                .collect();
+            let next = ids
+                .last()
+                .map_or(Cursor::Trash(None), |last| Cursor::Memories(Some(*last)));
+            (ids, Some(next))
+        }
+        Cursor::Trash(after) => {
+            let mut page = rows.indexed(
+                RemovalKey::Entry(after.unwrap_or(FIRST_ID)),
+                RemovalKey::Entry(LAST_ID),
+                PAGE,
+            );
+            page.retain(|id| Some(*id) != after);
+            let memory_of = |key| {
+                if let TenantKey::Memory(id) = key {
+                    Some(id)
+                } else {
+                    None
+                }
+            };
+            let ids = page.iter().filter_map(|id| memory_of(rows.trash_entry(*id)?.key));
+            (ids.collect(), page.last().map(|last| Cursor::Trash(Some(*last))))
+        }
+        _ => {
+            found.extend(
+                incomplete_by_merge(rows)
+                    .into_iter()
+                    .filter(is_shared)
+                    .map(|memory| memory.id),
+            );
+            return Some(Cursor::Memories(None));
+        }
+    };
+    for sources in ids.into_iter().filter_map(|id| Sources::read(rows, id)) {
+        let mut versions = sources.versions.iter();
+        let was_rewritten = versions.any(|one| one.reason == ChangeReason::Import && one.replaced_by.0 == NOBODY);
+        if was_rewritten || (is_shared(&sources.memory) && is_incomplete(rows, &sources)) {
+            found.insert(sources.memory.id);
+        }
+    }
+    next
+}

@@ -1,0 +1,54 @@
+//! An erasure's report names the memories in doubt.
+
+use anyhow::Result;
+use serde_json::json;
+
+use super::team::Team;
+use super::text;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_merged_edit_is_listed_by_a_dry_run_by_the_erasure_and_afterwards() -> Result<()> {
+    let team = Team::start().await?;
+    let (leaver, stayer) = (&team.leaver, &team.stayer);
+    let kept = stayer.store("p", "fact", "The ferry leaves at noon").await?;
+    let merged = stayer.store("p", "fact", "Barges wait in the basin").await?;
+    stayer.store("p", "fact", "Nobody else touched the lighthouse").await?;
+    leaver.store("p", "fact", "Her own kayak is red").await?;
+    let edit = json!({"node_id": merged["id"], "content": "Barges wait beside her quokka"});
+    leaver.tool("update_node", edit).await?;
+    let merge = json!({"node_ids": [merged["id"]], "canonical_id": kept["id"]});
+    stayer.tool("canonicalize_node", merge).await?;
+
+    let selector = format!("--author key:{}", text(&leaver.created, "/key_id"));
+    for flags in [&format!("{selector} --dry-run"), &selector, "--status"] {
+        let report = team.erase(flags, "").await?;
+        assert_eq!(
+            (&report["review"], &report["needs_review"]),
+            (&json!([kept["id"]]), &json!(true)),
+            "{flags}: {report}"
+        );
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_erasure_by_text_names_what_it_takes_or_says_that_nothing_matched() -> Result<()> {
+    let team = Team::start().await?;
+    let note = team.stayer.store("p", "fact", "The password is quokka").await?;
+    let edit = json!({"node_id": note["id"], "content": "The password is in the vault"});
+    team.lead.tool("update_node", edit).await?;
+    for (flags, words, removed, is_unmatched) in [
+        ("--stdin", "wombat", json!(null), true),
+        ("--stdin --dry-run", "quokka", json!([note["id"]]), false),
+        ("--stdin", "quokka", json!([note["id"]]), false),
+    ] {
+        let report = team.erase(flags, words).await?;
+        assert_eq!(
+            (&report["removed"], &report["nothing_matched"]),
+            (&removed, &json!(is_unmatched)),
+            "{report}"
+        );
+        assert_eq!(report["needs_review"], false);
+    }
+    Ok(())
+}
