@@ -1,10 +1,12 @@
 #!/usr/bin/env bash
-# usage: scripts/package.sh BINARY [DIRECTORY]
+# usage: [CLIENT_ARCHIVES=DIRECTORY] scripts/package.sh BINARY [DIRECTORY]
 # Writes a tarball, a .deb (if dpkg-deb is installed) and SHA256SUMS to DIRECTORY, by default beside the binary.
+# Both carry the client's archives, by default those that scripts/dist-client.sh has built.
 set -euo pipefail
 binary=$(realpath "${1:?usage: package.sh BINARY [DIRECTORY]}")
 mkdir -p "${2:-.}"
 out=$(realpath "${2:-$(dirname "$binary")}")
+archives=${CLIENT_ARCHIVES:+$(realpath "$CLIENT_ARCHIVES")}
 cd "$(dirname "$0")/.."
 source scripts/env.sh
 umask 022
@@ -25,6 +27,13 @@ cp deploy/systemd/*.service "$tree/lib/systemd/system"
 cp -R README.md CHANGELOG.md LICENSE docs deploy "$tree/share/doc/waggle"
 rm -rf "$tree/share/doc/waggle/deploy/"{tests,debian}
 cat node/recall/model/NOTICE language/src/standing/NOTICE >"$tree/share/doc/waggle/NOTICE"
+clients=("${archives:-$CARGO_TARGET_DIR/client-archives}/waggle-client-"*)
+if [ -e "${clients[0]}" ]; then
+    install -D -m 0644 -t "$tree/share/waggle/downloads" "${clients[@]}"
+    (cd "$tree/share/waggle/downloads" && sha256sum waggle-client-* > SHA256SUMS)
+else
+    echo "warning: these packages have no client to hand out; run make dist-client first" >&2
+fi
 chmod -R u=rwX,go=rX "$tree"
 tar -C "$stage" --owner=0 --group=0 -czf "$out/$name.tar.gz" "$name"
 files=("$name.tar.gz")

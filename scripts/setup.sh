@@ -56,6 +56,7 @@ if [ "${1:-}" = --deploy ]; then
     if apt-cache show promtool > /dev/null 2>&1; then need promtool promtool; fi
     need nginx nginx-light
     need openssl openssl
+    need pebble pebble
     need systemd-analyze systemd
 fi
 if [ "${1:-}" = --only ]; then

@@ -23,7 +23,7 @@ jobs:
       - run: make semver
 
   build:
-    needs: test
+    needs: client
     strategy:
       matrix:
         include:
@@ -34,14 +34,19 @@ jobs:
     steps:
       - uses: actions/checkout@v7
         with: { persist-credentials: false }
+      - uses: actions/download-artifact@v8
+        with: { path: client-archives, pattern: "*-*-*", merge-multiple: true }
+      - run: cd client-archives && sha256sum waggle-client-* > SHA256SUMS
       - name: Build the packages in Debian, whose glibc is the oldest that they support
         run: |
           docker build -f deploy/Containerfile --build-arg WAGGLE_COMMIT="$GITHUB_SHA" --target build -t build .
-          docker run --rm -v "$RUNNER_TEMP/packages:/packages" build /src/scripts/package.sh /waggle /packages
+          docker run --rm -e CLIENT_ARCHIVES=/src/client-archives -v "$RUNNER_TEMP/packages:/packages" \
+            build /src/scripts/package.sh /waggle /packages
       - name: Build and start the image
         run: |
           docker build -f deploy/Containerfile --build-arg WAGGLE_COMMIT="$GITHUB_SHA" -t waggle .
           docker run --rm waggle --version
+          docker run --rm --entrypoint test waggle -s /usr/local/share/waggle/downloads/SHA256SUMS
       - name: Push the image
         if: github.event_name == 'push'
         env:

@@ -163,8 +163,9 @@ fn settings(words: &[String]) -> Result<Settings> {
     if options.kinds.contains(&Kind::PartialPartition) && options.nodes.min(options.replication) < 5 {
         bail!("the fault partial-partition needs five replicas: add --nodes 5 --replication 5");
     }
-    if options.kinds.iter().any(|kind| kind.needs_repair()) && options.nodes < options.replication + 2 {
-        bail!("the faults that need repair need two spare nodes: add --nodes 5");
+    let needs_spare = |kind: &Kind| matches!(kind, Kind::ReturnDuringRepair | Kind::PermanentDeath);
+    if options.kinds.iter().any(needs_spare) && options.nodes < options.replication + 2 {
+        bail!("the faults return-during-repair and permanent-death need two spare nodes: add --nodes 5");
     }
     options.binary = binary.context("--waggle BINARY is missing: --help")?;
     Ok(Settings {

@@ -46,10 +46,11 @@ pub enum Kind {
     ReturnDuringRepair,
     PermanentDeath,
     DiskDamage,
+    DiskRollback,
 }
 
 impl Kind {
-    pub const ALL: [Self; 31] = [
+    pub const ALL: [Self; 32] = [
         Self::KillOne,
         Self::KillLeader,
         Self::KillMajority,
@@ -81,6 +82,7 @@ impl Kind {
         Self::ReturnDuringRepair,
         Self::PermanentDeath,
         Self::DiskDamage,
+        Self::DiskRollback,
     ];
 
     pub const fn word(self) -> &'static str {
@@ -116,12 +118,16 @@ impl Kind {
             Self::ReturnDuringRepair => "return during repair",
             Self::PermanentDeath => "permanent death",
             Self::DiskDamage => "disk damage",
+            Self::DiskRollback => "disk rollback",
         }
     }
 
     /// Whether the cluster must repair it. These use up spare nodes, so each happens once, and only if it is asked for.
     pub const fn needs_repair(self) -> bool {
-        matches!(self, Self::ReturnDuringRepair | Self::PermanentDeath | Self::DiskDamage)
+        matches!(
+            self,
+            Self::ReturnDuringRepair | Self::PermanentDeath | Self::DiskDamage | Self::DiskRollback
+        )
     }
 
     /// Whether it is planned on its own, and long enough for the availability check.
@@ -275,5 +281,9 @@ pub enum Fault {
     DiskDamage {
         node: u64,
         percent: u64,
+    },
+    /// The node is killed, and starts on a copy of its disk that is some seconds old.
+    DiskRollback {
+        node: u64,
     },
 }

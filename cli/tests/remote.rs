@@ -116,6 +116,10 @@ fn a_graph_travels_through_drive_despite_faults() {
     let pulled = report(&signing_in(command(two, &mock, "pull ann's.abhi"), &mock, &code));
     assert_eq!(pulled["nodes_created"], 1, "{pulled}");
     assert_recalls(two);
+    mock.google().metadata["name"] = json!("a-name-that-could-be-an-id");
+    for reference in ["a-name-that-could-be-an-id", FILE_ID] {
+        report(&finished(&mut command(two, &mock, &format!("pull {reference}"))));
+    }
     assert_fails(&finished(&mut command(two, &mock, "pull other.abhi")), 3, "other.abhi");
     mock.google().faults = vec![Some(429); 7];
     assert_fails(&finished(&mut command(two, &mock, "pull ann's.abhi")), 6, "gave up");

@@ -94,7 +94,7 @@ pub const SECTIONS: &[Section] = &[
     },
     Section {
         name: "repair",
-        keys: &[Key::new("paused", Kind::Flag)],
+        keys: &[Key::new("paused", Kind::Flag), Key::new("in_place", Kind::Flag)],
     },
     Section {
         name: "qdrant",

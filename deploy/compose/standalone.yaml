@@ -6,12 +6,15 @@ services:
     image: waggle
     pull_policy: build
     build: { context: ../.., dockerfile: deploy/Containerfile }
+    # The shell reads BACKUP_TO and BACKUP_RECIPIENT from backup.env.
+    entrypoint: [sh, -ec]
     command:
-      - standalone
-      - --url=${WAGGLE_PUBLIC_URL:?set WAGGLE_PUBLIC_URL to the address that people use}
-      - --listen=0.0.0.0:7700
-      - --data=/var/lib/waggle/standalone
-      - --backup-to=${BACKUP_TO:-/var/lib/waggle-backups}
+      - >-
+        exec waggle standalone --url "$$PUBLIC_URL" --listen 0.0.0.0:7700 --data /var/lib/waggle/standalone
+        --backup-to "$${BACKUP_TO:-$$DEFAULT_BACKUP_TO}" $${BACKUP_RECIPIENT:+--backup-recipient "$$BACKUP_RECIPIENT"}
+    environment:
+      PUBLIC_URL: ${WAGGLE_PUBLIC_URL:?set WAGGLE_PUBLIC_URL to the address that people use}
+      DEFAULT_BACKUP_TO: ${BACKUP_TO:-/var/lib/waggle-backups}
     env_file: [{ path: backup.env, required: false }]
     ports: ["127.0.0.1:7700:7700"]
     volumes: [data:/var/lib/waggle, backups:/var/lib/waggle-backups]

@@ -476,3 +476,15 @@ tests:
             exp_annotations:
               summary: "Continuous backup is more than five minutes behind"
               runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglearchivebehind
+  - interval: 1m
+    input_series:
+      - { series: 'up{job="waggle-node",instance="one"}', values: 1+0x30 }
+      - { series: 'waggle_condition{job="waggle-node",instance="one",name="backup_old",severity="warning"}', values: 0+0x30 }
+    alert_rule_test:
+      - { alertname: WaggleTargetsMissing, eval_time: 20m }
+  - interval: 1m
+    input_series:
+      - { series: 'up{job="waggle-gateway",instance="one"}', values: 1+0x30 }
+      - { series: 'waggle_replication_factor{job="waggle-gateway",instance="one"}', values: 1+0x30 }
+    alert_rule_test:
+      - { alertname: WaggleTargetsMissing, eval_time: 20m }

@@ -25,8 +25,10 @@ groups:
           summary: "No {{ $labels.job }} responds"
           runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#waggleoutage
       - alert: WaggleTargetsMissing
+        # A standalone server has the metrics of both roles, under either job.
         expr: |
-          absent(up{job="waggle-node"}) or absent(up{job="waggle-gateway"})
+          (absent(up{job="waggle-node"}) unless on () waggle_replication_factor{job="waggle-gateway"})
+          or (absent(up{job="waggle-gateway"}) unless on () waggle_condition{job="waggle-node"})
           or (
             0 * count by (site, job) (max_over_time(up{job=~"waggle-(node|gateway)"}[1d]))
             unless count by (site, job) (up{job=~"waggle-(node|gateway)"})

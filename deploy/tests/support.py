@@ -1,6 +1,7 @@
 """Helpers for the tests of scripts/test-deploy.sh."""
 
 import os
+import socket
 import subprocess
 import sys
 import tempfile
@@ -38,6 +39,11 @@ def until(what: str, holds: Callable[[], object], seconds: float = 120) -> None:
             problem = str(error)
         time.sleep(0.5)
     raise AssertionError(f"timed out waiting for {what}. {problem}")
+
+
+def free_address() -> str:
+    with socket.create_server(("127.0.0.1", 0)) as probe:
+        return f"127.0.0.1:{probe.getsockname()[1]}"
 
 
 def render_chart(*settings: str) -> list[Any]:

@@ -1,15 +1,11 @@
 """The .deb runs `waggle standalone` outside the checkout, and its data grows to three nodes as the manual says."""
 
 import json
-import socket
+import os
+import urllib.request
 from datetime import UTC, datetime
 
-from support import ROOT, WAGGLE, Case, clean_environment, run, until
-
-
-def free_address():
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        return f"127.0.0.1:{probe.getsockname()[1]}"
+from support import ROOT, WAGGLE, Case, clean_environment, free_address, run, until
 
 
 class Standalone(Case):
@@ -22,7 +18,10 @@ class Standalone(Case):
         return run(self.waggle, *arguments, cwd=self.dir, env=self.env | ({"WAGGLE_KEY": key} if key else {}))
 
     def test_its_data_grows_to_three_nodes(self):
-        run("dpkg-deb", "--extract", run(ROOT / "scripts/package.sh", WAGGLE, self.dir).splitlines()[1], self.dir / "deb")
+        client = self.dir / "waggle-client-x86_64-unknown-linux-musl.tar.gz"
+        client.write_text("a client")
+        packages = run(ROOT / "scripts/package.sh", WAGGLE, self.dir, env=os.environ | {"CLIENT_ARCHIVES": str(self.dir)})
+        run("dpkg-deb", "--extract", packages.splitlines()[1], self.dir / "deb")
         self.assertTrue((self.dir / "deb/lib/systemd/system/waggle-standalone.service").exists())
         self.waggle, data = self.dir / "deb/usr/bin/waggle", self.dir / "data"
         public, admin, *nodes = (free_address() for _ in range(5))
@@ -36,6 +35,8 @@ class Standalone(Case):
         for is_first in (True, False):
             server = self.start(*options, "--backup-to", self.dir / "backups", ready_seconds=120)
             self.assertEqual(bool(server.ready["setup_link"]), is_first)
+            with urllib.request.urlopen(f"http://{public}/downloads/{client.name}") as offered:
+                self.assertEqual(offered.read(), b"a client")
             operator = (data / "secrets/operator-key").read_text().strip()
             if is_first:
                 key = json.loads(self.call("key", "create", "--tenant-id", "team", "--name", "Ana", key=operator))["raw_api_key"]

@@ -62,10 +62,12 @@ kinds! {
     NO_SPARE_NODE = "no_spare_node" Critical,
     CERTIFICATE_EXPIRED = "certificate_expired" Critical,
     REDUNDANCY_LOST = "redundancy_lost" Warning,
+    REPLICA_STALLED = "replica_stalled" Warning,
     UNDER_REPLICATED = "under_replicated" Warning,
     NODE_UNREACHABLE = "node_unreachable" Warning,
     NODE_DAMAGED = "node_damaged" Warning,
     NODE_DEGRADED = "node_degraded" Warning,
+    PEER_DISCONNECTED = "peer_disconnected" Warning,
     REPAIR_PAUSED = "repair_paused" Warning,
     ZONE_MAJORITY = "zone_majority" Warning,
     CERTIFICATE_EXPIRING = "certificate_expiring" Warning,
@@ -173,7 +175,7 @@ fn of_cluster(cluster: &Cluster<'_>, now: Millis) -> Vec<Condition> {
             all.push(NODE_UNREACHABLE.with(
                 format!("{node} does not answer, and no erasure completes without it"),
                 format!(
-                    "start it, and check its log and certificate; if it is lost, have a spare node join, and run \
+                    "start it, and check its log, its certificate and its address in gateway.nodes; if it is lost, have a spare node join, and run \
                      `waggle nodes decommission {id}`"
                 ),
             ));
@@ -187,6 +189,17 @@ fn of_cluster(cluster: &Cluster<'_>, now: Millis) -> Vec<Condition> {
     }
     for (node, findings) in cluster.findings() {
         all.extend(certificates(&node.to_string(), &findings.certificates, now));
+        for (peer, cause) in &findings.lost_peers {
+            let cause = if cause.is_empty() {
+                String::new()
+            } else {
+                format!(": {cause}")
+            };
+            all.push(PEER_DISCONNECTED.with(
+                format!("the peer {peer} is disconnected, so nothing is exchanged with it{cause}"),
+                format!("see `waggle site show {peer}`; if it stays away on purpose, run `waggle site pause {peer}`"),
+            ));
+        }
         if findings.insufficient_index_bytes > 0 {
             let mebibytes = findings.insufficient_index_bytes >> 20;
             all.push(INDEX_BUDGET_LOW.with(
@@ -214,7 +227,10 @@ fn certificates(owner: &str, expiries: &BTreeMap<String, i64>, now: Millis) -> i
                 "CA certificate",
                 "replace the CA, as `waggle explain certificates` describes",
             ),
-            "https" => ("HTTPS certificate", "renew it with its issuer, and replace the files"),
+            "https" => (
+                "HTTPS certificate",
+                "renew it with its issuer, and replace the files; with --acme, the log says why that fails",
+            ),
             _ => (
                 "certificate",
                 "run `waggle cert renew --all`, and copy the files to their machines",

@@ -55,6 +55,7 @@ mod restore_tenant;
 mod round_trips;
 mod scopes;
 mod several_nodes;
+mod standalone;
 mod tenant_delete;
 mod tidy;
 mod transcripts;

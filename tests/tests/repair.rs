@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use waggle_tests::busy::{Writers, nothing_is_lost};
 use waggle_tests::cluster::Cluster;
 use waggle_tests::metrics;
+use waggle_tests::operator::Operator;
 
 const WAIT_MAX: Duration = Duration::from_secs(120);
 
@@ -135,4 +136,120 @@ async fn a_damaged_replica_is_found_reported_across_a_restart_and_replaced_once_
     ids.dedup();
     cluster.replicas_are_equal().await?;
     nothing_is_lost(&cluster, &ids).await
+}
+
+/// Waits until a node has new replicas of both shards, and has deleted its damaged files.
+async fn until_rejoined(cluster: &mut Cluster, node: u64, before: &Value) -> Result<()> {
+    let newest = replicas(before).filter_map(|it| it["replica"].as_u64()).max();
+    let kept = cluster.node(node)?.data_dir.join("store/damaged");
+    let is_new = |it: &&Value| it["node"] == node && it["state"] == "voting" && it["replica"].as_u64() > newest;
+    until(cluster, "/api/admin/cluster", |shown| {
+        replicas(shown).filter(is_new).count() == 2 && !kept.exists()
+    })
+    .await?;
+    cluster.replicas_are_equal().await
+}
+
+async fn status_check(cluster: &Cluster) -> Result<Option<i32>> {
+    Ok(Operator::of_cluster(&cluster.dev)?
+        .attempt("status --check", "")
+        .await?
+        .0)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_whose_disk_went_back_is_reported_and_repaired_in_place_once_that_is_allowed() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let mut cluster = Cluster::start(&folder.path().join("data"), 1)?;
+    cluster.whole().await?;
+    cluster
+        .post("/api/admin/policy", &json!({"policy": "[repair]\nin_place = false"}))
+        .await?;
+    // The leader must stay, because the next one would know of no acknowledgement.
+    let operator = Operator::of_cluster(&cluster.dev)?;
+    let leader = cluster.admin("/api/admin/cluster").await?["shards"][1]["leader"].as_u64();
+    let victim = if leader == Some(3) { 2 } else { 3 };
+    operator.run(&format!("nodes drain {victim}")).await?;
+    let (data, older) = (cluster.node(victim)?.data_dir.clone(), folder.path().join("older"));
+    cluster.kill_nine(victim)?;
+    ensure!(
+        std::process::Command::new("cp")
+            .arg("-a")
+            .args([&data, &older])
+            .status()?
+            .success()
+    );
+    cluster.start_node(victim)?;
+    let writers = Writers::start(&cluster, 2)?;
+    writers.progress(Instant::now(), 20).await?;
+    let ids = writers.end().await?;
+    cluster.replicas_are_equal().await?;
+    let before = cluster.admin("/api/admin/cluster").await?;
+    assert_eq!(status_check(&cluster).await?, Some(0));
+
+    cluster.kill_nine(victim)?;
+    fs::remove_dir_all(&data)?;
+    fs::rename(older, &data)?;
+    cluster.start_node(victim)?;
+    let shown = until_condition(&mut cluster, "replica_damaged").await?;
+    assert!(shown.to_string().contains("went back"), "{shown}");
+    assert_eq!(status_check(&cluster).await?, Some(9));
+
+    operator.run(&format!("nodes resume {victim}")).await?;
+    until(&mut cluster, "/api/admin/cluster/conditions", |shown| {
+        shown.to_string().contains("in_place = true")
+    })
+    .await?;
+    cluster.post("/api/admin/policy", &json!({"policy": ""})).await?;
+    until_rejoined(&mut cluster, victim, &before).await?;
+    cluster.kill_nine(1)?;
+    cluster.start_node(1)?;
+    nothing_is_lost(&cluster, &ids).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_whose_database_does_not_open_is_repaired_in_place_but_not_twice() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let mut cluster = Cluster::start(&folder.path().join("data"), 1)?;
+    cluster.whole().await?;
+    cluster
+        .post("/api/admin/policy", &json!({"policy": "[repair]\npaused = true"}))
+        .await?;
+    let writers = Writers::start(&cluster, 2)?;
+    writers.progress(Instant::now(), 20).await?;
+    let (before, store) = (
+        cluster.admin("/api/admin/cluster").await?,
+        cluster.node(3)?.data_dir.join("store"),
+    );
+    until(&mut cluster, "/api/admin/cluster", |_| {
+        store.join("../cluster/in-place").exists()
+    })
+    .await?;
+    let spoil = || {
+        let manifest = store
+            .join("db")
+            .join(fs::read_to_string(store.join("db/CURRENT"))?.trim());
+        let mut bytes = fs::read(&manifest)?;
+        bytes[20] ^= 4;
+        fs::write(manifest, bytes)
+    };
+    cluster.kill_nine(3)?;
+    spoil()?;
+    cluster.start_node(3)?;
+    let shown = until_condition(&mut cluster, "replica_damaged").await?;
+    assert!(shown.to_string().contains("does not open"), "{shown}");
+    assert!(!store.join("damaged").exists(), "repair is paused");
+
+    cluster.post("/api/admin/policy", &json!({"policy": ""})).await?;
+    until_rejoined(&mut cluster, 3, &before).await?;
+    nothing_is_lost(&cluster, &writers.end().await?).await?;
+
+    cluster.kill_nine(3)?;
+    spoil()?;
+    let (status, said) = cluster.start_refused(3, &[])?;
+    ensure!(
+        status.code() == Some(78) && said.contains("data_database"),
+        "{status}: {said}"
+    );
+    Ok(())
 }

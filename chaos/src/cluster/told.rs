@@ -27,7 +27,9 @@ impl Cluster {
         let deadline = Instant::now() + longest;
         loop {
             let shards = self.admin(&["shard", "list", "--json"]).await;
-            if shards.as_ref().is_ok_and(|shards| self.is_replicated(shards)) {
+            if shards.as_ref().is_ok_and(|shards| self.is_replicated(shards))
+                && (!self.repairs_in_place() || self.admin(&["status", "--check"]).await.is_ok())
+            {
                 return Ok(());
             }
             if Instant::now() > deadline {
@@ -36,6 +38,10 @@ impl Cluster {
             }
             tokio::time::sleep(PAUSE * 5).await;
         }
+    }
+
+    pub(crate) const fn repairs_in_place(&self) -> bool {
+        self.shape.repairs_soon && self.shape.nodes == self.replicas
     }
 
     fn is_replicated(&self, listed: &Value) -> bool {

@@ -232,6 +232,7 @@ impl<'a> Nemesis<'a> {
             Fault::ReturnDuringRepair { node } => return self.return_during_repair(*node).await,
             Fault::PermanentDeath { node } => self.cluster.node(*node)?.process.kill_for_good()?,
             Fault::DiskDamage { node, percent } => return self.damage(*node, *percent).await,
+            Fault::DiskRollback { node } => return self.roll_back(*node).await,
             // On the wires, or step by step.
             _ => {}
         }

@@ -185,6 +185,7 @@ fn fault(kind: Kind, wishes: &Wishes, dice: &mut Dice) -> Fault {
         Kind::ShardMoves => Fault::ShardMoves,
         Kind::ReturnDuringRepair => Fault::ReturnDuringRepair { node },
         Kind::PermanentDeath => Fault::PermanentDeath { node: lost(0) },
+        Kind::DiskRollback => Fault::DiskRollback { node: lost(0) },
         Kind::DiskDamage => Fault::DiskDamage {
             node: lost(1),
             percent: dice.between(5, 60),

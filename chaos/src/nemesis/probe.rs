@@ -83,8 +83,13 @@ pub async fn probe(binary: &Path, folder: &Path) -> Vec<Capability> {
         ),
         covered(
             "repair",
-            "only if named, with two spare nodes: a node that returns, dies for good, or has a bit flipped",
-            &[Kind::ReturnDuringRepair, Kind::PermanentDeath, Kind::DiskDamage],
+            "only if named: a node that returns, dies for good, has a bit flipped, or goes back to an older disk",
+            &[
+                Kind::ReturnDuringRepair,
+                Kind::PermanentDeath,
+                Kind::DiskDamage,
+                Kind::DiskRollback,
+            ],
         ),
         missing("EIO on sync, slow disk", "no layer below our files yet"),
     ];

@@ -180,8 +180,10 @@ fn expected_answers(history: &[Operation]) -> Verdict {
     Verdict::of(violations)
 }
 
-/// A leader logs each set of voters that it changes to.
+/// A leader logs each set of voters that it changes to. A repair in place removes one first.
 fn kept_voters(options: &Options, evidence: &Evidence) -> Result<Verdict> {
+    let is_in_place = options.nodes == options.replicas() && options.kinds.iter().any(|kind| kind.needs_repair());
+    let fewest = options.replicas().min(3) - u64::from(is_in_place);
     let mut violations = Vec::new();
     for (log, _) in &evidence.logs {
         let text = fs::read_to_string(log).with_context(|| format!("read {}", log.display()))?;
@@ -189,7 +191,7 @@ fn kept_voters(options: &Options, evidence: &Evidence) -> Result<Verdict> {
             let voters = line
                 .split_once("SetVoters([")
                 .and_then(|(_, rest)| rest.split_once(']'));
-            voters.is_some_and(|(voters, _)| (voters.split(',').count() as u64) < options.replicas().min(3))
+            voters.is_some_and(|(voters, _)| (voters.split(',').count() as u64) < fewest)
         };
         violations.extend(text.lines().filter(has_too_few).map(str::to_owned));
     }

@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use anyhow::Result;
 use serde::Deserialize;
 use waggle_client::client::ClientArgs;
+use waggle_client::failure::{self, Failure};
 use waggle_client::output::{OutputArgs, decode, table};
 use waggle_client::peers as health;
 use waggle_config::release::describe;
@@ -14,6 +15,10 @@ use super::load::bytes;
 
 #[derive(clap::Args)]
 pub(crate) struct Args {
+    /// Exit with 9 if a condition is critical. With =warning, exit with 9 for any condition.
+    #[arg(long, value_name = "SEVERITY", num_args = 0..=1, require_equals = true, default_missing_value = "critical")]
+    #[arg(value_parser = ["critical", "warning"])]
+    check: Option<String>,
     #[command(flatten)]
     client: ClientArgs,
     #[command(flatten)]
@@ -80,7 +85,22 @@ pub(crate) fn run(args: Args) -> Result<()> {
         format!("\npeer {} {state}\n", peer.name)
     });
     args.output
-        .show(&status, || screen(&summary) + &lines.collect::<String>())
+        .show(&status, || screen(&summary) + &lines.collect::<String>())?;
+    match args.check.and_then(|least| failing(&summary, least == "warning")) {
+        Some(what) => Err(Failure::new(failure::CHECK_FAILED, what).into()),
+        None => Ok(()),
+    }
+}
+
+/// The first condition that fails the check. A gateway of an earlier release says only what is degraded.
+fn failing(status: &Status, has_warnings: bool) -> Option<String> {
+    let Some(conditions) = &status.conditions else {
+        return status.degraded.first().cloned();
+    };
+    let found = conditions
+        .iter()
+        .find(|condition| has_warnings || condition.severity == Severity::Critical);
+    found.map(|condition| format!("{}: {}", condition.name, condition.message))
 }
 
 fn screen(status: &Status) -> String {

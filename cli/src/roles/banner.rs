@@ -51,6 +51,7 @@ impl Ready<'_> {
   MCP URL    {mcp_url}
   Studio     {base}/studio   (keys and cluster: {admin_url}/studio)
   key        {api_key}
+  rights     the key also administers the tenant, so give other people their own: {program} key create --name NAME
   tenant     {tenant}
   admin      {admin_url}   (health, /status, /metrics, tenants and keys)
   data       {data}

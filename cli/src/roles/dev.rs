@@ -233,7 +233,8 @@ async fn serve(args: Args, settings: settings::Settings) -> Result<()> {
     }
     node.set_federation_verify_interval(settings.verify_interval);
     node.set_federation_listen(args.federation_listen.unwrap_or(args.listen));
-    let (running, channel) = home.serve(node, tasks.stopping(), &tasks).await?;
+    node.finalize_if_alone().await.context("upgrade the data format")?;
+    let (running, channel) = home.serve(node, tasks.stopping(), &tasks);
 
     let mut bootstrap = home.bootstrap(channel.clone(), &*clock);
     bootstrap.operator(&claimed.dir.operator_key(), "dev").await?;

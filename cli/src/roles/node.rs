@@ -1,5 +1,6 @@
 //! `waggle node`: stores memories, takes part in consensus, answers gateways and other nodes over mutual TLS.
 
+use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -125,12 +126,20 @@ async fn serve(args: &Args, config: NodeConfig, tls: PeerTls, clock: Arc<dyn Clo
     node.set_upkeep(config.repair_after(), config.verify_interval());
     node.set_configured_transcripts(config.transcripts());
     node.set_federation_listen(config.federation_listen());
-    let outgrown = node.outgrown();
+    let (outgrown, needs_restart) = (node.outgrown(), node.needs_restart());
     health.started(node.status_probe());
     let running = RunningNode::serve_tls(node, listener, &tls, claimed.identity.cluster, stop, &tasks);
     tracing::info!(%address, node = %claimed.identity.node, cluster = %claimed.identity.cluster, "ready");
     let unsupported = tokio::select! {
         () = tasks.stopping().cancelled_owned() => None,
+        () = needs_restart => {
+            tasks.stop_because(Reason::Asked);
+            // Its database is about to be discarded, so it need not close well.
+            if let Err(error) = running.end(&tasks).await {
+                tracing::warn!(%error, "the node did not stop in time");
+            }
+            return if shutdown::was_signalled() { Ok(()) } else { Err(restart()) };
+        }
         unsupported = outgrown => {
             tasks.stop_because(Reason::Asked);
             Some(unsupported)
@@ -141,6 +150,17 @@ async fn serve(args: &Args, config: NodeConfig, tls: PeerTls, clock: Arc<dyn Clo
         Some(unsupported) => Err(unsupported.into()),
         None => dev::ended_well(&tasks),
     }
+}
+
+/// Replaces this process with a new one that has the same ID, so that no supervisor is needed. Returns only if that fails.
+fn restart() -> anyhow::Error {
+    tracing::warn!("starting again, to discard the damaged replicas");
+    let mut arguments = std::env::args_os();
+    let name = arguments.next().unwrap_or_default();
+    // An upgrade may have replaced the file.
+    let program = std::env::current_exe().ok().filter(|path| path.exists());
+    let mut command = std::process::Command::new(program.unwrap_or_else(|| name.clone().into()));
+    anyhow::Error::new(command.arg0(name).args(arguments).exec()).context("start this node again")
 }
 
 /// Bounds of the store, from the configuration.

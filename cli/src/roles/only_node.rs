@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use anyhow::{Context as _, Result};
+use anyhow::Result;
 use tokio_util::sync::CancellationToken;
 use tonic::transport::Channel;
 use waggle_config::identity;
@@ -60,18 +60,12 @@ impl Home {
     }
 
     /// Serves a started node to this process and `until` then to `waggle backup create`.
-    pub(super) async fn serve(
-        &self,
-        node: Node,
-        until: CancellationToken,
-        tasks: &Tasks,
-    ) -> Result<(RunningNode, Channel)> {
-        node.finalize_if_alone().await.context("upgrade the data format")?;
+    pub(super) fn serve(&self, node: Node, until: CancellationToken, tasks: &Tasks) -> (RunningNode, Channel) {
         if let Err(error) = super::local_socket::serve(self.claimed.dir.root(), &node, until, tasks) {
             tracing::warn!("`waggle backup create` cannot reach this server: {error:#}");
         }
         let (channel, incoming) = channel::in_memory();
-        Ok((RunningNode::serve_in_memory(node, incoming, tasks), channel))
+        (RunningNode::serve_in_memory(node, incoming, tasks), channel)
     }
 
     pub(super) fn bootstrap<'a>(&'a self, channel: Channel, clock: &'a dyn Clock) -> Bootstrap<'a> {

@@ -12,6 +12,13 @@ const INTERRUPTED: i32 = 130;
 /// Whoever started this process with a pipe at its stdin has let go of it.
 static STDIN_ENDED: AtomicBool = AtomicBool::new(false);
 
+static WAS_SIGNALLED: AtomicBool = AtomicBool::new(false);
+
+/// Whether a signal has asked for the end.
+pub(crate) fn was_signalled() -> bool {
+    WAS_SIGNALLED.load(Ordering::SeqCst)
+}
+
 /// Begins the shutdown at the first signal, and ends the process at the second, whatever it is doing then: reading its log, or
 /// draining.
 pub(crate) fn on_signals(tasks: &Tasks) -> Result<()> {
@@ -27,6 +34,7 @@ pub(crate) fn on_signals(tasks: &Tasks) -> Result<()> {
         };
         if !name.is_empty() {
             tracing::info!(signal = name, "draining");
+            WAS_SIGNALLED.store(true, Ordering::SeqCst);
             owner.stop_because(Reason::Asked);
         }
         #[expect(

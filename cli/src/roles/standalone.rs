@@ -1,5 +1,6 @@
 //! `waggle standalone`: a team's production server in one process.
 
+mod acme;
 mod config;
 
 use std::net::SocketAddr;
@@ -12,16 +13,18 @@ use serde_json::json;
 use tokio_util::sync::CancellationToken;
 use tonic::transport::Channel;
 use waggle_client::context;
+use waggle_client::failure::{self, Failure};
 use waggle_client::output::print;
 use waggle_config::identity::{self, Access, DataDir};
 use waggle_config::limits::DRAIN_TIME_MAX;
 use waggle_config::runtime::clock::{Clock, System};
-use waggle_config::runtime::tasks::Tasks;
+use waggle_config::runtime::tasks::{Kind, Tasks};
 use waggle_config::{GatewayConfig, NodeConfig};
 use waggle_domain::base::id::TenantId;
 use waggle_gateway::{Connect, Gateway, GatewayOptions, Secret};
 use waggle_node::Node;
 
+use self::acme::Acme;
 use super::only_node::Home;
 use super::{dev, gateway, logging, metrics_listener, node, observe, shutdown};
 
@@ -39,6 +42,11 @@ pub(crate) struct Args {
     /// The certificate's private key.
     #[arg(long, value_name = "FILE", requires = "certificate_file")]
     certificate_key_file: Option<PathBuf>,
+    /// Obtain and renew the certificate by ACME, from Let's Encrypt or from the directory at this URL. This accepts the authority's
+    /// terms, and the authority must reach this server at port 443.
+    #[arg(long, value_name = "URL", num_args = 0..=1, default_missing_value = acme::LETS_ENCRYPT, value_parser = acme::directory)]
+    #[arg(conflicts_with = "certificate_file")]
+    acme: Option<String>,
     /// Listen address for people and agents. Default: the URL's port with a certificate, and 127.0.0.1:7700 behind a proxy.
     #[arg(long, value_name = "ADDR")]
     listen: Option<SocketAddr>,
@@ -54,7 +62,8 @@ pub(crate) struct Args {
     /// Encrypt backups to this public key of age. May be repeated.
     #[arg(long, value_name = "KEY", requires = "backup_to")]
     backup_recipient: Vec<String>,
-    /// Offer the client archives of this folder; `make dist-client` builds them.
+    /// Offer the client archives of this folder; `make dist-client` builds them. Default: those that were installed with
+    /// this program.
     #[arg(long, value_name = "DIR")]
     downloads: Option<PathBuf>,
     /// The team's tenant.
@@ -84,8 +93,19 @@ pub(crate) fn run(args: &Args, follower: &Backup<impl FnOnce() + Send + 'static>
         .data
         .clone()
         .unwrap_or_else(|| context::default_data_dir().with_file_name("waggle-standalone"));
+    refuse_cluster(&DataDir::new(&root))?;
     let home = Home::claim(&root, &*clock)?;
-    let (node, gateway) = config::load(args, &home.claimed.dir, home.claimed.identity.node)?;
+    let acme = args
+        .acme
+        .as_deref()
+        .map(|directory| Acme::prepare(directory, &args.url, &home.claimed.dir, &clock));
+    let acme = acme.transpose()?;
+    let (node, gateway) = config::load(
+        args,
+        &home.claimed.dir,
+        home.claimed.identity.node,
+        acme.as_ref().map(Acme::file),
+    )?;
     logging::start(gateway.log().filter(), gateway.log().format())?;
     let recipients = args.backup_recipient.iter().map(|key| format!("--recipient={key}"));
     let mut options: Vec<String> = recipients.chain([format!("--keep={}", args.backup_keep)]).collect();
@@ -98,27 +118,49 @@ pub(crate) fn run(args: &Args, follower: &Backup<impl FnOnce() + Send + 'static>
     dev::runtime()?.block_on(Box::pin(serve(
         args,
         &home,
-        (&node, &gateway),
+        (&node, &gateway, acme),
         clock,
         (backup, follower.finish),
     )))
 }
 
+/// This process reaches no other node, so it would never have a quorum.
+fn refuse_cluster(dir: &DataDir) -> Result<()> {
+    let Ok(identity::Identity { cluster, node }) = identity::Identity::load(dir) else {
+        return Ok(());
+    };
+    if !waggle_node::has_other_nodes(&dir.cluster(), waggle_node::Identity { cluster, node }) {
+        return Ok(());
+    }
+    let what = format!("{} belongs to a cluster of several nodes", dir.root().display());
+    let next =
+        "disable this service, and run `waggle node` and `waggle gateway` as `waggle explain single-node` describes";
+    Err(Failure::new(failure::CONFIGURATION, what).next(next).into())
+}
+
 async fn serve(
     args: &Args,
     home: &Home,
-    (node_config, config): (&NodeConfig, &GatewayConfig),
+    (node_config, config, acme): (&NodeConfig, &GatewayConfig, Option<Acme>),
     clock: Arc<dyn Clock>,
     (backup, finish_backup): (Option<impl FnOnce() + Send + 'static>, fn()),
 ) -> Result<()> {
     let (tasks, dir) = (Tasks::new(), &home.claimed.dir);
     shutdown::on_signals(&tasks)?;
+    super::tls::on_hangup(&tasks)?;
     let metrics = observe::start(&tasks)?;
-    let (public, admin) = gateway::listeners(config, &clock, &tasks)?;
+    let (mut public, admin) = gateway::listeners(config, &clock, &tasks)?;
+    if let Some(acme) = &acme {
+        public.tls = public.tls.map(|server| acme.answering_challenges(&server));
+    }
     let admin_scheme = if admin.tls.is_some() { "https" } else { "http" };
     let node = start_node(args, home, node_config, &clock).await?;
     let drained = CancellationToken::new();
-    let (running, channel) = home.serve(node, drained.clone(), &tasks).await?;
+    let (is_outdated, upgrade) = (
+        node.placement().format < waggle_config::format::supported().highest,
+        node.finalize_later(backup.is_some()),
+    );
+    let (running, channel) = home.serve(node, drained.clone(), &tasks);
     home.bootstrap(channel.clone(), &*clock)
         .operator(&dir.operator_key(), config.environment())
         .await?;
@@ -146,6 +188,34 @@ async fn serve(
     };
     let gateway = gateway::configure(Gateway::bind(options).await?, config, &tasks)?;
     metrics_listener::serve(config.metrics(), gateway.monitoring_routes(), drained.clone(), &tasks).await?;
+
+    // Nothing can refuse the start any more. An earlier release cannot open the data after the upgrade, so a backup comes first.
+    let awaits_backup = is_outdated && backup.is_some();
+    let start_backup = |backup| {
+        std::thread::Builder::new()
+            .name("backup".to_owned())
+            .spawn(backup)
+            .context("start the backup")
+    };
+    let (mut backup, stopping) = (backup, tasks.stopping());
+    if awaits_backup {
+        tracing::info!("the data format will be upgraded once the backup has all that is stored");
+    }
+    if awaits_backup && invited_file(dir).exists() {
+        tasks.spawn(Kind::Job, "format upgrade", async move {
+            if let Some(Err(error)) = stopping.run_until_cancelled(upgrade).await {
+                tracing::error!(%error, "the data format was not upgraded; the next start tries again");
+            }
+        });
+    } else {
+        // The first administrator needs the new format.
+        backup.take_if(|_| awaits_backup).map(start_backup).transpose()?;
+        stopping
+            .run_until_cancelled(upgrade)
+            .await
+            .transpose()
+            .context("upgrade the data format")?;
+    }
     let link = first_link(args, home, config, (&gateway, channel), &*clock).await?;
 
     let (address, mcp_url) = (gateway.public_address(), format!("{}/mcp", args.url));
@@ -170,11 +240,9 @@ async fn serve(
     })?;
     identity::write(&invited_file(dir), b"1\n", Access::Everyone)?;
     tracing::info!(mcp_url, admin_url, "ready");
-    if let Some(backup) = backup {
-        std::thread::Builder::new()
-            .name("backup".to_owned())
-            .spawn(backup)
-            .context("start the backup")?;
+    backup.map(start_backup).transpose()?;
+    if let Some(acme) = acme {
+        tasks.spawn(Kind::Job, "ACME", Box::pin(acme.keep_renewed(tasks.stopping())));
     }
 
     gateway.serve(tasks.stopping()).await?;
@@ -244,6 +312,8 @@ fn banner(
     let (dir, url, tenant) = (&home.claimed.dir, &args.url, &args.tenant_id);
     let proxy = if is_proxied {
         ", over plain HTTP: your proxy must serve the URL"
+    } else if args.acme.is_some() {
+        "; a first certificate takes a few seconds, and the log says when it has come"
     } else {
         ""
     };

@@ -27,8 +27,8 @@ pub(super) fn watch_https(certificate: Arc<HttpsCertificate>, tasks: &Tasks) -> 
     Ok(())
 }
 
-/// Notified at every SIGHUP.
-fn on_hangup(tasks: &Tasks) -> Result<Arc<Notify>> {
+/// Notified at every SIGHUP, which no longer ends the process.
+pub(super) fn on_hangup(tasks: &Tasks) -> Result<Arc<Notify>> {
     let mut hangup = signal(SignalKind::hangup()).context("listen for SIGHUP")?;
     let notified = Arc::new(Notify::new());
     let now = Arc::clone(&notified);

@@ -126,6 +126,11 @@ impl Google {
         let query = parameters(uri.query().unwrap_or_default());
         let file = json!({"id": FILE_ID, "webViewLink": format!("https://drive.google.com/file/d/{FILE_ID}/view")});
         match (method.as_str(), uri.path().replace(FILE_ID, "ID").as_str()) {
+            // As in a shared drive.
+            (_, path) if path.contains("/v3/") && !query.contains_key("supportsAllDrives") => error(404),
+            ("GET", "/drive/v3/files") if !query.contains_key("includeItemsFromAllDrives") => {
+                Json(json!({"files": []})).into_response()
+            }
             ("POST", "/upload/drive/v3/files") if query["uploadType"] == "resumable" => {
                 self.metadata = serde_json::from_slice(body).expect("JSON");
                 self.size = header("x-upload-content-length").parse().expect("a number");

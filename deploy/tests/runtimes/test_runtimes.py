@@ -15,6 +15,8 @@ DEPLOY = Path("/test/deploy")
 NEW_KEY = """waggle cluster operator-key --config /etc/waggle/gateway.toml --out /run/waggle/operator-key >&2
 waggle tenant create --key-file /run/waggle/operator-key --tenant-id team >&2
 waggle key create --key-file /run/waggle/operator-key --tenant-id team --name agents"""
+STANDALONE_KEY = """waggle key create --url http://127.0.0.1:7701 --tenant-id team --name agents --service \\
+    --key-file /var/lib/waggle/standalone/secrets/operator-key"""
 
 
 def sh(script, stdin=""):
@@ -66,9 +68,11 @@ def setUpModule():
     # The last stage of the Containerfile. The base has its packages, and the binary is that of the .deb.
     stage = "FROM " + (DEPLOY / "Containerfile").read_text().split("\nFROM ")[-1]
     stage = stage.replace("apt-get", "true")
-    stage = stage.replace("COPY --from=build", "COPY libraries /usr/local/lib\nRUN ldconfig\nCOPY")
+    stage = stage.replace("COPY --from=build /waggle", "COPY libraries /usr/local/lib\nRUN ldconfig\nCOPY /waggle")
+    stage = stage.replace(" --from=build", "")
     sh("docker import /test/base.tar debian:bookworm-slim")
-    sh("mkdir /image; cp -R /usr/bin/waggle /test/libraries /image; docker build -t waggle -t waggle:test -f - /image", stage)
+    sh("mkdir -p /image/src/client-archives; cp -R /usr/bin/waggle /test/libraries /image")
+    sh("docker build -t waggle -t waggle:test -f - /image", stage)
 
 
 class Systemd(unittest.TestCase):
@@ -90,8 +94,35 @@ class Systemd(unittest.TestCase):
         self.assertEqual(until(api.contents), {stored})
         self.assertEqual(sh("systemctl is-enabled waggle-curator || true").strip(), "disabled")
 
+    def test_the_standalone_unit_survives_a_reload_and_a_kill(self):
+        Path("/etc/waggle/standalone.env").write_text("OPTIONS=--url http://127.0.0.1:7700 --backup-to /var/lib/waggle-backups\n")
+        self.addCleanup(sh, "systemctl stop waggle-standalone")
+        sh("systemctl start waggle-standalone")
+        api = Api("127.0.0.1", json.loads(until(lambda: sh(STANDALONE_KEY)))["raw_api_key"])
+        stored, process = api.store(), sh("systemctl show --property MainPID waggle-standalone")
+        sh("systemctl reload waggle-standalone")
+        until(lambda: "SIGHUP" in sh("journalctl -u waggle-standalone"))
+        self.assertEqual(sh("systemctl show --property MainPID waggle-standalone"), process)
+        until(lambda: list(Path("/var/lib/waggle-backups").glob("*/manifest.json")))
+        sh("systemctl kill --signal KILL waggle-standalone")
+        self.assertEqual(until(api.contents), {stored})
+
 
 class Compose(unittest.TestCase):
+    def test_the_standalone_file_backs_up_as_backup_env_says(self):
+        public = sh("waggle backup keygen --out /test/standalone.key").strip()
+        (DEPLOY / "compose/backup.env").write_text(f"BACKUP_TO=/var/lib/waggle-backups/other\nBACKUP_RECIPIENT={public}\n")
+        compose = f"WAGGLE_PUBLIC_URL=https://localhost docker-compose -f {DEPLOY}/compose/standalone.yaml"
+        sh(f"sed -i '/ build: /d; s/pull_policy: build/pull_policy: never/' {DEPLOY}/compose/standalone.yaml")
+        self.addCleanup(sh, f"{compose} down --volumes --timeout 5")
+        sh(f"{compose} up -d")
+        inside = f"{compose} exec -T waggle sh -ec"
+        api = Api("127.0.0.1", json.loads(until(lambda: sh(f"{inside} {shlex.quote(STANDALONE_KEY)}")))["raw_api_key"])
+        stored = api.store()
+        self.assertIn(public, until(lambda: sh(f"{inside} 'cat /var/lib/waggle-backups/other/*/manifest.json'")))
+        sh(f"{compose} down; {compose} up -d")
+        self.assertEqual(until(api.contents), {stored})
+
     def test_a_lost_volume_forms_no_second_cluster_and_a_backup_restores(self):
         public = sh("waggle backup keygen --out /test/compose.key").strip()
         (DEPLOY / "compose/backup.env").write_text(f"BACKUP_RECIPIENT={public}\n")

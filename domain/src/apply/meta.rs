@@ -1,10 +1,12 @@
 //! Commands of the meta shard: the cluster's first entry, tenants, API keys. Each may be repeated: the same content
 //! again is a success, other content under the same id is refused.
 
+use crate::base::format::FormatVersion;
 use crate::base::id::TenantId;
 use crate::base::time::Millis;
 use crate::cluster::meta::{ApiKey, JoinToken, KeyId, NodeState, Placement, Tenant};
 use crate::cluster::placement;
+use crate::governance::policy::Pattern;
 use crate::state::command::JoinNode;
 use crate::state::outcome::{Outcome, Rejection};
 use crate::state::tables::{Key, Row, ShardKey, Tables, typed};
@@ -29,6 +31,11 @@ pub(super) fn init_cluster(tables: &mut dyn Tables, placement: &Placement) -> Re
         Some(_) => Ok(Outcome::Done),
         None => {
             tables.put(Key::Shard(ShardKey::Placement), Row::Placement(placement.clone()));
+            if placement.format >= FormatVersion::SIXTH {
+                let mut policy = typed::cluster_policy(&*tables);
+                policy.set(placement::repair::IN_PLACE_BY_DEFAULT, Pattern::document(), Some(1));
+                tables.put(Key::Shard(ShardKey::ClusterPolicy), Row::Policy(policy));
+            }
             Ok(Outcome::Done)
         }
     }

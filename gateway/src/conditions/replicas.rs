@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::time::Duration;
 
-use waggle_domain::cluster::meta::{NodeState, ReplicaState, ShardId};
+use waggle_domain::cluster::meta::{NodeId, NodeState, ReplicaState, ShardId};
 use waggle_proto::wire;
 
 use super::{
-    Cluster, Condition, NO_SPARE_NODE, NODE_DAMAGED, REDUNDANCY_LOST, REPAIR_PAUSED, REPLICA_DAMAGED,
+    Cluster, Condition, NO_SPARE_NODE, NODE_DAMAGED, REDUNDANCY_LOST, REPAIR_PAUSED, REPLICA_DAMAGED, REPLICA_STALLED,
     REPLICAS_DISAGREE, SHARD_UNAVAILABLE, Statuses, UNDER_REPLICATED, ZONE_MAJORITY, has_state, shard_names,
 };
 
@@ -63,7 +63,10 @@ pub(super) fn conditions(cluster: &Cluster<'_>) -> Vec<Condition> {
             continue;
         } else if 2 * answering <= all {
             without_quorum.push(shard.shard);
-        } else if has_spare(cluster, shard) || failed.iter().all(|node| is_drained(cluster, *node)) {
+        } else if has_spare(cluster, shard)
+            || failed.iter().all(|node| is_drained(cluster, *node))
+            || matches!(failed[..], [node] if !is_paused && all >= 3 && would_discard(cluster, node))
+        {
             waiting.push(shard.shard);
         } else {
             without_spare.push(shard.shard);
@@ -85,6 +88,7 @@ pub(super) fn conditions(cluster: &Cluster<'_>) -> Vec<Condition> {
         )
     }));
     all.extend(damage(cluster));
+    all.extend(stalls(cluster));
     let disputed: BTreeSet<u32> = cluster
         .findings()
         .flat_map(|(_, found)| found.disputed_shards.clone())
@@ -106,6 +110,49 @@ fn voters(shard: &wire::ShardReplicas) -> impl Iterator<Item = u64> {
 }
 
 fn is_sound(cluster: &Cluster<'_>, node: u64, shard: u32) -> bool {
+    is_undamaged(cluster, node, shard) && !is_stalled(cluster, node, shard)
+}
+
+fn is_stalled(cluster: &Cluster<'_>, node: u64, shard: u32) -> bool {
+    let mut reported = cluster
+        .findings()
+        .flat_map(|(_, found)| found.stalled_replicas.iter().chain(&found.reverted_replicas));
+    reported.any(|id| {
+        let placed = cluster.placement.shards.iter().filter(|placed| placed.shard == shard);
+        placed
+            .flat_map(|placed| &placed.replicas)
+            .any(|replica| (replica.id, replica.node) == (*id, node))
+    })
+}
+
+/// Silence and damage have conditions of their own.
+fn stalls(cluster: &Cluster<'_>) -> Vec<Condition> {
+    let of_node = |info: &wire::NodeInfo| {
+        let shards = cluster.placement.shards.iter().map(|placed| placed.shard);
+        let stalled = Vec::from_iter(
+            shards.filter(|shard| is_stalled(cluster, info.id, *shard) && is_undamaged(cluster, info.id, *shard)),
+        );
+        (!stalled.is_empty()).then(|| {
+            REPLICA_STALLED.with(
+                format!(
+                    "{} answers, but its replica of {} is behind and makes no progress",
+                    NodeId(info.id),
+                    shard_names(&stalled)
+                ),
+                "check its disk and its log, and the leader's; a large snapshot may still be on its way",
+            )
+        })
+    };
+    cluster.nodes().filter_map(of_node).collect()
+}
+
+fn would_discard(cluster: &Cluster<'_>, node: u64) -> bool {
+    cluster
+        .findings()
+        .any(|(one, found)| one.0 == node && !found.discardable_replicas.is_empty())
+}
+
+fn is_undamaged(cluster: &Cluster<'_>, node: u64, shard: u32) -> bool {
     let status = cluster.status(node);
     status.is_some_and(|status| {
         status
@@ -160,7 +207,15 @@ fn damage(cluster: &Cluster<'_>) -> Vec<Condition> {
                 continue;
             };
             let remedy = if voters(shard).any(|voter| is_sound(cluster, voter, shard.shard)) {
-                replace.clone()
+                match findings.repair_obstacle.as_str() {
+                    "" if would_discard(cluster, node.0) => {
+                        format!(
+                            "repair replaces it, in place if no node is spare and the others are sound; if it recurs, {replace}"
+                        )
+                    }
+                    "" => replace.clone(),
+                    why => format!("{replace}; it is not repaired in place, because {why}"),
+                }
             } else {
                 "no sound replica answers: start one, or restore a backup as `waggle explain backup` describes"
                     .to_owned()
@@ -205,8 +260,6 @@ fn zones(cluster: &Cluster<'_>) -> Vec<Condition> {
 
 #[cfg(test)]
 mod tests {
-    use waggle_domain::cluster::meta::NodeId;
-
     use super::*;
 
     fn placement(shards: u32) -> wire::Placement {

@@ -128,3 +128,26 @@ fn only_the_latest_report_on_a_location_counts_and_only_once() {
     );
     assert!(with([(2, &found), (3, &[]), (1, &found)]).is_empty());
 }
+
+#[test]
+fn a_stall_a_repair_in_place_and_a_lost_peer_are_conditions() {
+    let at = |at: u64, change: fn(&mut wire::NodeFindings)| {
+        names(&["", "", ""], |node, findings| {
+            findings.iter_mut().filter(|_| at == node).for_each(change)
+        })
+    };
+    assert_eq!(
+        at(1, |found| found.stalled_replicas.push(3)),
+        ["no_spare_node", "replica_stalled"]
+    );
+    let discards: fn(&mut wire::NodeFindings) = |found| {
+        found.damage.insert(1, "a checksum".to_owned());
+        found.discardable_replicas.push(3);
+    };
+    assert_eq!(at(3, discards), ["redundancy_lost", "replica_damaged"]);
+    assert_eq!(
+        at(1, |found| _ =
+            found.lost_peers.insert("tokyo".to_owned(), String::new())),
+        ["peer_disconnected"]
+    );
+}

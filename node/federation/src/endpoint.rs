@@ -252,6 +252,7 @@ impl Federation {
                 tenant: tenant.to_string(),
                 peer: peer.to_owned(),
                 kind: Some(Kind::NotReceiving(true)),
+                ..Call::default()
             };
             if let Err(error) = self.host.call(call).await {
                 tracing::debug!(peer, %tenant, %error, "could not note that a peer has removed this site");

@@ -140,6 +140,7 @@ impl Session {
             tenant: tenant.to_string(),
             peer: self.peer.name.clone(),
             kind: Some(kind),
+            ..Call::default()
         };
         self.federation.host.call(call).await
     }
@@ -224,6 +225,7 @@ impl Session {
             // Reading the checkpoint again also notices a quarantine that an operator has emptied.
             return Ok(Pull { from: None, ..next });
         }
+        self.review()?;
         let merge = Merge {
             expected: pull.from,
             batch: Some(batch),

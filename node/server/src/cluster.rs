@@ -5,6 +5,7 @@ mod change;
 mod disks;
 mod heir;
 mod hosted;
+pub(crate) mod in_place;
 mod join;
 mod keeper;
 mod leading;

@@ -4,6 +4,7 @@ mod corrupt;
 pub(crate) mod disks;
 pub(crate) mod embed;
 pub(crate) mod fitness;
+pub(crate) mod in_place;
 pub(crate) mod indexes;
 pub(crate) mod indexing;
 pub(crate) mod kept_files;
@@ -15,6 +16,7 @@ mod propose;
 pub(crate) mod qdrant;
 pub(crate) mod repair;
 pub(crate) mod reranker;
+pub(crate) mod stalls;
 pub(crate) mod verifier;
 
 use std::any::Any;
@@ -151,6 +153,7 @@ pub(crate) struct Engine {
     pub(crate) activated: Mutex<BTreeMap<ShardId, FormatVersion>>,
     /// The term in which this node, as each shard's leader, is known to have applied all earlier entries.
     pub(crate) caught_up_terms: Mutex<BTreeMap<ShardId, u64>>,
+    pub(crate) in_place: in_place::InPlace,
     /// The cluster uses a format that this release does not support.
     pub(crate) outgrown: CancellationToken,
     /// A call has met a tenant whose restore is half applied.

@@ -146,6 +146,7 @@ impl Site {
     /// Runs a call on this node. An error is this site's and may pass; a peer's fault travels inside the reply.
     pub(crate) fn handle(&self, call: Call) -> BoxFuture<'_, Result<Reply, CallError>> {
         Box::pin(async move {
+            self.learn_registry(call.registry_version).await?;
             let shard = self.shard_of(&call)?;
             let session = || self.network.session(&call.peer).ok_or(Code::Connection);
             match call.kind.ok_or_else(|| CallError::invalid("kind", "is missing"))? {
@@ -212,6 +213,7 @@ fn call(tenant: &TenantId, peer: &str, kind: Kind) -> Call {
         tenant: tenant.to_string(),
         peer: peer.to_owned(),
         kind: Some(kind),
+        ..Call::default()
     }
 }
 

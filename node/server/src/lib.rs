@@ -36,6 +36,7 @@ pub use jobs::JobStatus;
 pub use node::{Admit, ClusterOrigin, Node, NodeOptions, StartError};
 pub use relay::{Relay, RelayLayer};
 pub use serving::{RunningNode, StopError};
+pub use start::has_other_nodes;
 pub use status::{Check, NodeStatus, ShardSummary};
 pub use tls_dial::TlsDial;
 pub use waggle_shard::Settings;

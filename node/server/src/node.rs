@@ -61,6 +61,7 @@ use crate::status::{self, NodeStatus};
 const MESSAGE_BYTES_MAX: usize = waggle_config::limits::RPC_BYTES_MAX;
 /// How often a node that ends looks whether its last calls have let go of it.
 const LET_GO_POLL: Duration = Duration::from_millis(10);
+const BACKUP_POLL: Duration = Duration::from_millis(250);
 /// How long a node that ends waits for the outcome of proposals whose shard has another leader now.
 const IN_DOUBT_MAX: Duration = Duration::from_millis(500);
 
@@ -329,6 +330,23 @@ impl Node {
         Box::pin(async { Ok(self.engine.finalize_if_alone().await?) })
     }
 
+    /// Like [`Self::finalize_if_alone`], but it does not keep the node from stopping. With `awaits_backup`, it first waits until
+    /// continuous backup has archived all that is stored now.
+    pub fn finalize_later(&self, awaits_backup: bool) -> BoxFuture<'static, Result<(), Status>> {
+        let (engine, now) = (Arc::downgrade(&self.engine), self.engine.clock.wall());
+        Box::pin(async move {
+            while let Some(engine) = engine.upgrade() {
+                let is_due = engine.placement.load().format < engine.formats.highest;
+                if !(is_due && awaits_backup) || engine.last_backup.archived_until() >= Some(now) {
+                    return Ok(engine.finalize_if_alone().await?);
+                }
+                drop(engine);
+                tokio::time::sleep(BACKUP_POLL).await;
+            }
+            Ok(())
+        })
+    }
+
     async fn hand_all_over(&self) -> usize {
         let stayed = cluster::hand_over_all(&self.engine).await;
         // Only the new leaders know it, and nothing of theirs arrives once streams have ended: a call would hang until its
@@ -463,6 +481,11 @@ impl Node {
                 supported,
             }
         }
+    }
+
+    /// Ends when the process must start again, to go on with its repair in place.
+    pub fn needs_restart(&self) -> impl Future<Output = ()> + Send + 'static + use<> {
+        self.engine.in_place.restart.clone().cancelled_owned()
     }
 
     /// A way to ask for the status without holding the node.

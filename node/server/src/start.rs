@@ -24,8 +24,9 @@ use waggle_recall::rank::Tuning;
 use waggle_shard::{Config, Member, Origin, Ports, Proposal, ReplicaConfig, ShardHandle, Shards};
 use waggle_store::{Database, RaftStore};
 
-use crate::cluster::{GrpcWire, Hosted, HostedReplica, Incoming, Keeper, Known, Peers, origin_if_empty};
+use crate::cluster::{GrpcWire, Hosted, HostedReplica, Incoming, Keeper, Known, Peers, in_place, origin_if_empty};
 use crate::engine::embed::Embedder;
+use crate::engine::in_place::InPlace;
 use crate::engine::indexing::IndexObserver;
 use crate::engine::move_board::MoveBoard;
 use crate::engine::verifier::{self, Verifier};
@@ -50,6 +51,33 @@ pub(crate) struct Started {
 /// See [`crate::Node::start`].
 pub(crate) async fn start(options: NodeOptions, clock: Arc<dyn Clock>) -> Result<Started, StartError> {
     check_other_copies(&options)?;
+    let (own, store_dir) = (options.clone(), options.data_dir.clone());
+    let discarding = tokio::task::spawn_blocking(move || in_place::discard_if_due(&own));
+    discarding.await.map_err(|join| StartError::Init(join.to_string()))??;
+    let error = match Box::pin(open(options.clone(), Arc::clone(&clock), &store_dir, None)).await {
+        Err(error) => error,
+        started => return started,
+    };
+    let Some(waiting) = Box::pin(in_place::options_to_wait(&options, &error, clock.wall())).await else {
+        return Err(error);
+    };
+    tracing::error!(%error, "the database does not open; this node hosts nothing until it is repaired in place");
+    Box::pin(open(
+        waiting,
+        clock,
+        &store_dir,
+        Some(format!("its database does not open: {error}")),
+    ))
+    .await
+}
+
+/// With `unopened`, the options name an empty database, and no replica is started.
+async fn open(
+    options: NodeOptions,
+    clock: Arc<dyn Clock>,
+    store_dir: &Path,
+    unopened: Option<String>,
+) -> Result<Started, StartError> {
     let engine_options = options.engine.clone();
     let (data_dir, store) = (options.data_dir.clone(), options.store.clone());
     let opening = tokio::task::spawn_blocking(move || Database::open(&data_dir, &store));
@@ -91,8 +119,16 @@ pub(crate) async fn start(options: NodeOptions, clock: Arc<dyn Clock>) -> Result
         }) as _,
         clock: Arc::new(StampClock(Arc::clone(&clock))) as _,
     };
+    let mut replicas = replicas_at_start(&options, &hosted, &placement);
+    if let Some(cause) = &unopened {
+        replicas
+            .drain(..)
+            .for_each(|lost| database.damage().record(lost.shard, cause));
+    }
+    let mut in_place = InPlace::load(&options.cluster_dir);
+    (in_place.unopened, in_place.is_catching_up) = (unopened, Database::has_set_aside(store_dir).into());
     let config = Config {
-        replicas: replicas_at_start(&options, &hosted, &placement),
+        replicas,
         settings: options.raft.clone(),
     };
     let shards = Shards::start(config, ports.clone()).await?;
@@ -149,6 +185,7 @@ pub(crate) async fn start(options: NodeOptions, clock: Arc<dyn Clock>) -> Result
         switch_waited_for: tokio::sync::Notify::new(),
         caught_up_terms: Mutex::default(),
         compressing: Default::default(),
+        in_place,
         outgrown: CancellationToken::new(),
     });
     wire.engine.get_or_init(|| Arc::downgrade(&engine));
@@ -156,6 +193,7 @@ pub(crate) async fn start(options: NodeOptions, clock: Arc<dyn Clock>) -> Result
         engine: Arc::clone(&engine),
         ports,
         hosted,
+        store_dir: store_dir.to_owned(),
         incoming: Arc::new(Incoming::new(options.cluster_dir.join("incoming"))),
         led_since: Mutex::default(),
         not_before: Mutex::default(),
@@ -190,6 +228,13 @@ fn check_other_copies(options: &NodeOptions) -> Result<(), StartError> {
     };
     let node = options.identity.node.0;
     Err(StartError::OtherCopies { node, why })
+}
+
+/// Whether the data in this directory belongs to a cluster that has other nodes.
+pub fn has_other_nodes(cluster_dir: &Path, identity: waggle_store::Identity) -> bool {
+    let is_other = |node: &NodeInfo| node.id != identity.node && node.state != NodeState::Gone;
+    Known::read(&placement_file(cluster_dir), identity.cluster)
+        .is_some_and(|placement| placement.nodes.iter().any(is_other))
 }
 
 fn placement_file(cluster_dir: &Path) -> PathBuf {

@@ -311,12 +311,14 @@ fn listed(name: &'static str, all_well: &str, wrong: impl Iterator<Item = String
 
 /// Looks at everything once. Blocks on a system call for the disk.
 pub(crate) fn of(engine: &Engine, jobs: Vec<JobStatus>) -> NodeStatus {
+    let stalled = engine.repair.stalls.stalled();
     let shards = engine
         .shards
         .handles()
         .into_iter()
         .map(|handle| {
-            let status = handle.status();
+            let mut status = handle.status();
+            status.is_whole &= !stalled.contains(&status.replica);
             ShardSummary {
                 shard: status.shard,
                 is_leader: status.role == Role::Leader,
@@ -326,7 +328,7 @@ pub(crate) fn of(engine: &Engine, jobs: Vec<JobStatus>) -> NodeStatus {
                 committed_index: status.committed_index.unwrap_or(0),
                 applied_index: status.applied_index.unwrap_or(0),
                 halted: status.halted.clone(),
-                followers: followers(&handle),
+                followers: followers(&handle, &stalled),
                 consensus: status,
             }
         })
@@ -347,7 +349,8 @@ pub(crate) fn of(engine: &Engine, jobs: Vec<JobStatus>) -> NodeStatus {
             .database
             .fault()
             .or_else(|| engine.database.unreadable())
-            .map(ToString::to_string),
+            .map(ToString::to_string)
+            .or_else(|| engine.in_place.fault()),
         log_writing_for: engine.storage.log_writing_for(),
         writes_stopped: engine.database.are_writes_stopped().unwrap_or(false),
         clock_ahead_ms: engine.clock_ahead_ms.load(Ordering::Relaxed),
@@ -364,14 +367,18 @@ pub(crate) fn of(engine: &Engine, jobs: Vec<JobStatus>) -> NodeStatus {
     }
 }
 
-/// A dormant leader sends no heartbeats, so a follower that confirms the dormancy counts as just heard.
-fn followers(handle: &ShardHandle) -> BTreeMap<u64, Follower> {
+/// A dormant leader sends no heartbeats, so a follower that confirms the dormancy counts as just heard. One that makes no progress
+/// counts as silent.
+fn followers(handle: &ShardHandle, stalled: &[u64]) -> BTreeMap<u64, Follower> {
     let confirming = handle.dormant_followers();
     let mut followers = handle.followers();
     for replica in confirming {
         if let Some(follower) = followers.get_mut(&replica) {
             follower.heard_ago = Some(Duration::ZERO);
         }
+    }
+    for (_, follower) in followers.iter_mut().filter(|(replica, _)| stalled.contains(replica)) {
+        follower.heard_ago = None;
     }
     followers
 }
@@ -413,7 +420,13 @@ pub(crate) fn set_gauges(engine: &Engine) {
     let leaders = status.shards.iter().filter(|shard| shard.has_leader).count();
     metrics::gauge!("waggle_shard_unavailable").set(gauge(u64::try_from(status.shards.len() - leaders).unwrap_or(0)));
     for shard in status.shards.iter().filter(|shard| shard.is_leader) {
-        let healthy = 1 + shard.followers.len() - shard.missing().len();
+        let (missing, monitor) = (shard.missing(), engine.repair.monitor.read());
+        let is_healthy = |(replica, member): &(&u64, &waggle_shard::Member)| {
+            let is_damaged =
+                monitor.is_damaged(NodeId(member.node)) && !monitor.is_sound(NodeId(member.node), shard.shard);
+            !(missing.contains(replica) || monitor.is_stalled(**replica) || is_damaged)
+        };
+        let healthy = shard.consensus.members.iter().filter(is_healthy).count();
         metrics::gauge!("waggle_shard_replicas_healthy", "shard" => shard.shard.to_string())
             .set(gauge(u64::try_from(healthy).unwrap_or(0)));
         metrics::gauge!("waggle_shard_voters", "shard" => shard.shard.to_string())

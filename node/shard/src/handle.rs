@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
+use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::errors::RaftError;
 use openraft::impls::ProgressResponder;
 use openraft::raft::{
@@ -27,7 +28,7 @@ use crate::propose::{Admission, HybridClock, Proposal, read_error, stopped, writ
 use crate::snapshot_need::SnapshotNeed;
 use crate::state_files::SnapshotData;
 use crate::telemetry;
-use crate::types::{Command, ReplicaId, SnapshotMeta, Types};
+use crate::types::{Command, LogId, ReplicaId, SnapshotMeta, Types};
 
 /// For [`Inner::owed`].
 pub(crate) const NOTHING_HEARD: u64 = u64::MAX;
@@ -190,6 +191,9 @@ impl ShardHandle {
         Ok(match frame.kind {
             CallKind::Append => {
                 let request = AppendEntriesRequest::from_bytes(&frame.body)?;
+                if let Some(why) = self.objection_to(&request) {
+                    return Ok(reply::<AppendEntriesResponse<Types>, _>(Err(why)));
+                }
                 let _under_way = self.append_begins();
                 let answer: Result<AppendEntriesResponse<Types>, _> = raft.append_entries(request).await;
                 // One that leads no longer wakes nobody.
@@ -215,6 +219,25 @@ impl ShardHandle {
             CallKind::Snapshot => return Err(Malformed::Shape("a snapshot without files")),
             CallKind::Vouch => return Err(Malformed::Shape("a vouch to a replica")),
         })
+    }
+
+    /// Checks what openraft only asserts in debug builds. A leader can lack committed entries if a disk that elected it went back.
+    fn objection_to(&self, request: &AppendEntriesRequest<Types>) -> Option<&'static str> {
+        let committed = self.inner.raft.metrics().borrow_watched().local_committed;
+        let ids = || {
+            request
+                .prev_log_id
+                .into_iter()
+                .chain(request.entries.iter().map(|entry| entry.log_id))
+        };
+        let first = request.prev_log_id.map_or(0, |previous| previous.index);
+        if !ids().zip(first..).all(|(id, index)| id.index == index) {
+            return Some("the entries are not consecutive");
+        }
+        let replaces = |last: LogId| ids().any(|id| id.index <= last.index && id.leader_id.term > last.leader_id.term);
+        committed
+            .is_some_and(replaces)
+            .then_some("the leader lacks entries that are committed here")
     }
 
     async fn answer_candidate(&self, kind: CallKind, request: VoteRequest<Types>) -> Bytes {

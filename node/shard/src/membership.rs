@@ -68,14 +68,26 @@ impl ShardHandle {
             .into_iter()
             .filter(|(replica, _)| *replica != metrics.id)
             .map(|(replica, matched)| {
-                let heard = heard.get(&replica).copied().flatten();
+                let has_its_log = !self
+                    .rest()
+                    .signals
+                    .acknowledgements
+                    .is_reverted(replica, metrics.current_term);
+                let heard = heard.get(&replica).copied().flatten().filter(|_| has_its_log);
                 let follower = Follower {
-                    matched: matched.map(|log_id| log_id.index),
+                    matched: matched.filter(|_| has_its_log).map(|log_id| log_id.index),
                     heard_ago: heard.map(|at| at.into_inner().elapsed()),
                 };
                 (replica, follower)
             })
             .collect()
+    }
+
+    /// The members that have lost entries which they had acknowledged to this leader.
+    pub fn reverted_followers(&self) -> Vec<ReplicaId> {
+        let term = self.raft().metrics().borrow_watched().current_term;
+        let is_reverted = |replica: &ReplicaId| self.rest().signals.acknowledgements.is_reverted(*replica, term);
+        self.followers().into_keys().filter(is_reverted).collect()
     }
 
     /// Hands the office to another voter and waits until it leads. Gives the new leader and how long nobody led, as seen

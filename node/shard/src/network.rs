@@ -2,6 +2,7 @@
 //! asking, and its default for streamed appends waits for each answer before it sends the next.
 
 mod ack_gate;
+mod reversion;
 
 use std::future::Future;
 use std::io;
@@ -29,6 +30,7 @@ use crate::ports::{CallKind, Target, Wire, WireError};
 use crate::state_files::SnapshotData;
 use crate::types::{LogId, Member, ReplicaId, Types, Vote};
 use ack_gate::AckGate;
+use reversion::Acknowledgements;
 
 /// Appends in flight to one follower. Each holds up to 300 entries or the byte cap of a log read.
 const APPENDS_IN_FLIGHT_MAX: usize = 8;
@@ -55,6 +57,7 @@ pub(crate) struct LeaderSignals {
     /// No appends may be sent: see `check_quorum.rs`.
     pub(crate) suspended: AtomicBool,
     read_epoch: AtomicU64,
+    pub(crate) acknowledgements: Acknowledgements,
 }
 
 impl LeaderSignals {
@@ -138,6 +141,32 @@ impl Connection {
         let target = self.target.clone();
         async move { read_answer(&target, kind, answer.await) }
     }
+
+    /// A follower whose log went back counts as unreachable, so that its responses confirm nothing.
+    fn append(
+        &self,
+        request: &AppendEntriesRequest<Types>,
+        timeout: Duration,
+    ) -> impl Future<Output = Result<AppendEntriesResponse<Types>, RpcError>> + Send + use<> {
+        let (signals, shard, follower) = (Arc::clone(&self.signals), self.target.shard, self.target.to);
+        let (vote, last) = (request.vote, last_log_id(request));
+        let must_accept = signals.acknowledgements.covers(follower, vote, request.prev_log_id);
+        let answer = self.call(CallKind::Append, request, timeout);
+        async move {
+            let answer: AppendEntriesResponse<Types> = answer.await?;
+            match answer {
+                AppendEntriesResponse::Success => signals.acknowledgements.accepted(follower, vote, last),
+                AppendEntriesResponse::Conflict if must_accept => {
+                    if signals.acknowledgements.rejected(follower, vote) {
+                        tracing::warn!(%shard, follower, "a follower has lost entries that it had acknowledged");
+                    }
+                    return Err(unreachable_because("the follower's log went back".to_owned()));
+                }
+                _ => {}
+            }
+            Ok(answer)
+        }
+    }
 }
 
 impl RaftNetworkV2<Types> for Connection {
@@ -148,7 +177,7 @@ impl RaftNetworkV2<Types> for Connection {
         rpc: AppendEntriesRequest<Types>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<Types>, RpcError> {
-        self.call(CallKind::Append, &rpc, option.soft_ttl()).await
+        self.append(&rpc, option.soft_ttl()).await
     }
 
     fn stream_append<'s, S>(
@@ -178,7 +207,7 @@ impl RaftNetworkV2<Types> for Connection {
             .map(move |rpc| {
                 let (previous, last) = (rpc.prev_log_id, last_log_id(&rpc));
                 let epoch = connection.signals.read_epoch();
-                let answer = connection.call(CallKind::Append, &rpc, timeout);
+                let answer = connection.append(&rpc, timeout);
                 async move { (previous, last, epoch, answer.await) }
             })
             .buffered(APPENDS_IN_FLIGHT_MAX)

@@ -90,7 +90,7 @@ impl Settings {
             enable_pre_vote: Some(true),
             // Apply is not synced: a restarted leader that took its office back without a vote could serve old state.
             enable_leader_restore: Some(false),
-            // A follower whose log went back has lost data: stop it.
+            // A follower whose log went back has lost its votes too, so it is replaced: see network/reversion.rs.
             allow_log_reversion: Some(false),
             install_snapshot_timeout: millis(self.snapshot_timeout),
             // openraft counts entries; bytes are capped where the log is read.

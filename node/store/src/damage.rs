@@ -8,6 +8,9 @@ use parking_lot::RwLock;
 use waggle_config::identity::{self, Access};
 use waggle_domain::cluster::meta::ShardId;
 
+/// RocksDB begins its message with it.
+const CORRUPTION: &str = "Corruption";
+
 /// See [`crate::Database::damage`].
 #[derive(Debug)]
 pub struct Damage {
@@ -37,13 +40,20 @@ impl Damage {
         self.causes.read().clone()
     }
 
-    /// Records damage, unless that shard has some already. Blocks.
+    /// Whether RocksDB has found a corrupt file. A compaction that meets it stops all writes.
+    pub(crate) fn has_corruption(&self) -> bool {
+        self.causes.read().values().any(|cause| cause.contains(CORRUPTION))
+    }
+
+    /// Records damage, unless that shard has some already. Corruption is added to another cause. Blocks.
     pub fn record(&self, shard: ShardId, cause: &str) {
         let mut causes = self.causes.write();
-        if causes.contains_key(&shard) {
+        let known = causes.get(&shard);
+        if known.is_some_and(|known| known.contains(CORRUPTION) || !cause.contains(CORRUPTION)) {
             return;
         }
         tracing::error!(%shard, cause, "a replica is damaged; see `waggle status`");
+        let cause = known.map_or_else(|| cause.to_owned(), |known| format!("{known}; {cause}"));
         causes.insert(shard, cause.replace(char::is_control, " "));
         self.save(&causes);
     }

@@ -6,6 +6,7 @@
 //! identity    written last by a creation: format, cluster, node
 //! db/         RocksDB
 //! ballast     room that a start on a full disk gives back
+//! damaged/    the files of an earlier database, during a repair in place
 //! ```
 //!
 //! The identity stands in a file and in the database, so that a directory put together from two others, or one whose
@@ -17,8 +18,8 @@ use std::path::{Path, PathBuf};
 
 use waggle_domain::cluster::meta::{ClusterId, NodeId};
 
-use crate::ballast;
 use crate::options::{Identity, Start};
+use crate::{ballast, set_aside};
 
 /// The format of everything below the data directory. Raised with a migration, never without.
 pub const FORMAT: u32 = 1;
@@ -244,9 +245,16 @@ impl Directory {
         for entry in fs::read_dir(&self.path).map_err(&look)? {
             let name = entry.map_err(&look)?.file_name();
             // A mount point of its own comes with lost+found.
-            if ![LOCK, CREATING, IDENTITY_NEW, ballast::NAME, "lost+found"]
-                .iter()
-                .any(|ours| name == *ours)
+            if ![
+                LOCK,
+                CREATING,
+                IDENTITY_NEW,
+                ballast::NAME,
+                set_aside::FOLDER,
+                "lost+found",
+            ]
+            .iter()
+            .any(|ours| name == *ours)
             {
                 return Err(OpenError::NotEmpty {
                     path: self.path.clone(),

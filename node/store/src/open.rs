@@ -35,6 +35,7 @@ pub struct Database {
     halted: OnceLock<Fault>,
     unreadable: OnceLock<Fault>,
     damage: Damage,
+    are_compactions_off: parking_lot::Mutex<bool>,
     pub(crate) row_sums: RowSums,
     #[cfg(feature = "planted-bugs")]
     syncs: crate::planted::Syncs,
@@ -63,8 +64,7 @@ impl Database {
         };
         let cache = block_cache(options.block_cache_bytes);
         let damage = Damage::load(directory.path());
-        // A compaction that meets a corrupt block stops all writes, and would do so after every start.
-        let is_corrupt = damage.all().values().any(|cause| cause.contains("Corruption"));
+        let is_corrupt = damage.has_corruption();
         let families = Family::ALL.map(|family| {
             let mut options = family_options(family, options, &cache);
             options.set_disable_auto_compactions(is_corrupt);
@@ -81,6 +81,7 @@ impl Database {
             #[cfg(feature = "planted-bugs")]
             syncs: crate::planted::Syncs::open(directory.path()).expect("open the mark of syncs"),
             damage,
+            are_compactions_off: is_corrupt.into(),
             row_sums: RowSums::default(),
             directory,
             identity,
@@ -140,7 +141,7 @@ impl Database {
         self.identity
     }
 
-    /// The data directory. Names beside `lock`, `creating`, `identity`, `damage` and `db` are free for others.
+    /// The data directory. Names beside `lock`, `creating`, `identity`, `damage`, `damaged` and `db` are free for others.
     pub fn path(&self) -> &Path {
         self.directory.path()
     }
@@ -166,10 +167,24 @@ impl Database {
         &self.damage
     }
 
+    /// Turns automatic compactions off while corruption is recorded, and on again afterwards. Blocks.
+    pub fn adapt_compactions(&self) {
+        let (mut are_off, is_corrupt) = (self.are_compactions_off.lock(), self.damage.has_corruption());
+        if *are_off != is_corrupt {
+            let setting = [("disable_auto_compactions", if is_corrupt { "true" } else { "false" })];
+            let is_set = |family| {
+                self.family(family)
+                    .is_ok_and(|handle| self.rocks.set_options_cf(handle, &setting).is_ok())
+            };
+            *are_off ^= Family::ALL.into_iter().all(is_set);
+        }
+    }
+
     /// Records a checksum mismatch. Other read errors may pass, such as a lack of file descriptors, so a verification decides.
     pub(crate) fn note_corruption(&self, shard: ShardId, fault: &Fault) {
         if matches!(fault, Fault::Damaged { .. }) {
             self.damage.record(shard, &fault.to_string());
+            self.adapt_compactions();
         }
     }
 

@@ -55,6 +55,11 @@ impl Database {
     /// Advances a scrub. Returns what it waits for, or `None` once it is complete. Blocks during the compaction.
     pub fn scrub(&self, scrub: &mut Scrub, is_cancelled: &dyn Fn() -> bool) -> Result<Option<&'static str>, Fault> {
         if scrub.replaced.is_none() {
+            if self.damage().has_corruption() {
+                return Ok(Some(
+                    "a file is corrupt, and a compaction that meets it would stop the node; see `waggle status`",
+                ));
+            }
             // 0 if there is no RocksDB snapshot.
             let oldest = self.property("rocksdb.oldest-snapshot-sequence")?;
             if (1..scrub.sequence).contains(&oldest) {
@@ -82,6 +87,7 @@ impl Database {
                 return Ok(Some("an old snapshot is still in use"));
             }
         }
+        Self::remove_set_aside(self.path()).map_err(file_fault)?;
         Ok(None)
     }
 
@@ -102,7 +108,7 @@ impl Database {
         Ok(is_complete)
     }
 
-    fn without_file_deletions<T>(&self, work: impl FnOnce() -> Result<T, Fault>) -> Result<T, Fault> {
+    pub(crate) fn without_file_deletions<T>(&self, work: impl FnOnce() -> Result<T, Fault>) -> Result<T, Fault> {
         self.rocks().disable_file_deletions().map_err(rocks_fault)?;
         let result = work();
         self.rocks().enable_file_deletions().map_err(rocks_fault)?;

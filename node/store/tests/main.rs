@@ -1,5 +1,6 @@
 //! The integration tests of this crate, linked as one binary.
 
+mod damaged_files;
 mod damaged_log;
 #[path = "../../../proto/tests/generate/mod.rs"]
 mod generate;

@@ -130,9 +130,10 @@ impl Drive {
         }
     }
 
-    /// The ID of the file with this ID or link, or of the newest one with this name.
+    /// The ID of the file with this link, or of the newest one with this name. A name that no file has may be an ID.
     pub(super) async fn find(&mut self, reference: &str) -> Result<String> {
-        if let Some(id) = id_in(reference) {
+        let id = id_in(reference);
+        if let Some(id) = id.clone().filter(|id| id != reference) {
             return Ok(id);
         }
         let mut search = format!("name = {} and trashed = false", quoted(reference));
@@ -145,6 +146,7 @@ impl Drive {
             let mut query = vec![
                 ("q", search.as_str()),
                 ("orderBy", "modifiedTime desc"),
+                ("includeItemsFromAllDrives", "true"),
                 ("fields", "nextPageToken,files(id)"),
             ];
             if !token.is_empty() {
@@ -157,9 +159,9 @@ impl Drive {
             }
             let Some(next) = page["nextPageToken"].as_str() else {
                 let what = format!("Google Drive has no file '{reference}'");
-                return Err(Failure::new(failure::NOT_FOUND, what)
-                    .next("only files that were pushed with the same OAuth client are visible")
-                    .into());
+                let missing = Failure::new(failure::NOT_FOUND, what)
+                    .next("only files that were pushed with the same OAuth client are visible");
+                return Ok(id.ok_or(missing)?);
             };
             next.clone_into(&mut token);
         }
@@ -193,7 +195,9 @@ impl Drive {
     fn url(&self, path: &str, query: &[(&str, &str)]) -> Url {
         let mut url = self.base.clone();
         url.set_path(path);
-        url.query_pairs_mut().extend_pairs(query);
+        url.query_pairs_mut()
+            .extend_pairs(query)
+            .append_pair("supportsAllDrives", "true");
         url
     }
 

@@ -58,15 +58,34 @@ key_file = "../certificates/node-{id}.key"
     )
 }
 
-/// Writes the file at the first start.
-pub(super) fn load(args: &Args, dir: &DataDir, node: NodeId) -> Result<(NodeConfig, GatewayConfig)> {
+/// The client's archives that a package has installed beside this program.
+fn installed_downloads() -> Option<PathBuf> {
+    let program = std::env::current_exe().ok()?.canonicalize().ok()?;
+    Some(program.parent()?.parent()?.join("share/waggle/downloads"))
+        .filter(|folder| folder.join("SHA256SUMS").is_file())
+}
+
+/// Writes the file at the first start. `acme_file` has a certificate and its key.
+pub(super) fn load(
+    args: &Args,
+    dir: &DataDir,
+    node: NodeId,
+    acme_file: Option<PathBuf>,
+) -> Result<(NodeConfig, GatewayConfig)> {
     let path = file(dir);
     if !path.exists() {
         identity::write(&path, template(node, &args.url).as_bytes(), Access::Everyone)?;
     }
     let mut raw = crate::config_file::load(&path);
     let text = |path: &Option<PathBuf>| path.as_ref().map(|path| path.display().to_string());
+    let has_downloads = raw.given().any(|(key, _)| key == "gateway.downloads");
+    let downloads = args
+        .downloads
+        .clone()
+        .or_else(|| installed_downloads().filter(|_| !has_downloads));
     for (key, flag, value) in [
+        ("https.certificate_file", "--acme", text(&acme_file)),
+        ("https.key_file", "--acme", text(&acme_file)),
         ("gateway.public_url", "--url", Some(args.url.clone())),
         (
             "gateway.listen",
@@ -78,7 +97,7 @@ pub(super) fn load(args: &Args, dir: &DataDir, node: NodeId) -> Result<(NodeConf
             "--admin-listen",
             args.admin_listen.map(|address| address.to_string()),
         ),
-        ("gateway.downloads", "--downloads", text(&args.downloads)),
+        ("gateway.downloads", "--downloads", text(&downloads)),
         (
             "https.certificate_file",
             "--certificate-file",

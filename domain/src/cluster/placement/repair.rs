@@ -1,12 +1,15 @@
 //! Replaces the replicas of nodes that are damaged or have stopped answering: add, promote, and only then remove.
 //!
+//! Without a spare node, a damaged one may be repaired in place: its replicas are removed, and it is then given new ones.
+//!
 //! A failed node keeps its state in the placement, because it may return and erasures must still reach its disk.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::{Health, add_replica, best_node, may_hold, next_with, rebalance, set_state, wanted_replicas};
-use crate::cluster::meta::{NodeId, NodeState, Placement, Replica, ReplicaState, ShardId, ShardPlacement};
+use crate::cluster::meta::{NodeId, NodeInfo, NodeState, Placement, Replica, ReplicaState, ShardId, ShardPlacement};
+use crate::governance::policy::Policy;
 
 /// Repair starts no copy while this many are running in the cluster.
 const COPIES_MAX: usize = 8;
@@ -14,6 +17,17 @@ const COPIES_MAX: usize = 8;
 const COPIES_PER_NODE_MAX: usize = 2;
 /// A node that returns after a failure must answer for this many times `repair_after` before it is trusted with replicas again.
 const PROBATION_FACTOR: u32 = 3;
+
+/// A cluster that was created with format 6 or later has this setting, which no policy file removes.
+pub(crate) const IN_PLACE_BY_DEFAULT: &str = "defaults.repair_in_place";
+
+/// Whether the cluster's policy lets a damaged node discard its replicas.
+pub fn is_in_place(policy: &Policy) -> bool {
+    policy
+        .resolve("repair.in_place", "")
+        .or_else(|| policy.resolve(IN_PLACE_BY_DEFAULT, ""))
+        == Some(1)
+}
 
 /// What the probes of one node have shown.
 #[derive(Clone, Debug, Default)]
@@ -23,6 +37,8 @@ struct Observed {
     on_probation_until: Option<Duration>,
     damaged: BTreeSet<ShardId>,
     disputed: BTreeSet<ShardId>,
+    stalled: BTreeSet<u64>,
+    discardable: BTreeSet<u64>,
 }
 
 /// The failure detector. Its times are those of a monotonic clock.
@@ -51,6 +67,19 @@ impl Monitor {
             disputed,
             ..Observed::default()
         };
+    }
+
+    /// Adds to a node's answer: the replicas of any node that it sees make no progress, and its own that it would discard.
+    pub fn reported(&mut self, node: NodeId, stalled: BTreeSet<u64>, discardable: BTreeSet<u64>) {
+        let observed = self.nodes.entry(node).or_default();
+        (observed.stalled, observed.discardable) = (stalled, discardable);
+    }
+
+    /// Whether a node that answers sees this replica make no progress.
+    pub fn is_stalled(&self, replica: u64) -> bool {
+        self.nodes
+            .values()
+            .any(|seen| seen.silent_since.is_none() && seen.stalled.contains(&replica))
     }
 
     /// Whether a node answers and has reported no damage to this shard.
@@ -115,6 +144,14 @@ pub fn decide(
         receivers: running.flat_map(joining).map(|replica| replica.node).collect(),
         may_copy: !is_paused,
     };
+    if let Some(next) = now
+        .nodes
+        .iter()
+        .filter(|_| !is_paused)
+        .find_map(|node| round.in_place(now, node))
+    {
+        return Some(next);
+    }
     let repaired = next_with(
         now,
         &|node| monitor.health(node, health(node), false),
@@ -142,6 +179,38 @@ struct Round<'a> {
 }
 
 impl Round<'_> {
+    /// Removes all replicas of a damaged node in one change, because it discards its whole database.
+    fn in_place(&self, now: &Placement, node: &NodeInfo) -> Option<Placement> {
+        let monitor = self.monitor;
+        let seen = monitor.nodes.get(&node.id)?;
+        if node.state != NodeState::Active || seen.silent_since.is_some() || seen.damaged.is_empty() {
+            return None;
+        }
+        let (mut next, mut has_voter) = (now.clone(), false);
+        next.version += 1;
+        for (id, own) in now
+            .replicas_on(node.id)
+            .filter(|(_, own)| own.state != ReplicaState::Leaving)
+        {
+            let shard = now.shard(id)?;
+            let others = || shard.replicas.iter().filter(|other| other.id != own.id);
+            let is_sound = |other: &Replica| {
+                other.state == ReplicaState::Voting
+                    && may_hold(now, other.node)
+                    && monitor.is_sound(other.node, id)
+                    && !monitor.is_damaged(other.node)
+                    && !monitor.is_stalled(other.id)
+            };
+            let is_safe = others().all(is_sound) && others().count() >= 2 && !monitor.is_disputed(shard);
+            if !seen.discardable.contains(&own.id) || !is_safe || self.spare_node(now, shard, &[]).is_some() {
+                return None;
+            }
+            has_voter |= own.state == ReplicaState::Voting;
+            set_state(&mut next, id, own.id, ReplicaState::Leaving);
+        }
+        has_voter.then_some(next)
+    }
+
     fn repair(&mut self, next: &mut Placement, shard: &ShardPlacement) -> Option<bool> {
         let monitor = self.monitor;
         if voters(shard).any(|voter| !may_hold(next, voter.node)) {

@@ -27,7 +27,7 @@ impl Job for NodeProbes {
     const INTERVAL: Duration = DISKS_EVERY;
     const WAITS_AT_START: bool = true;
 
-    async fn run(&mut self, _: &mut Round) {
+    async fn run(&mut self, round: &mut Round) {
         let engine = &*self.0;
         let placement = engine.placement.load().clone();
         let others = placement
@@ -44,6 +44,28 @@ impl Job for NodeProbes {
             (node.id, status.await)
         });
         let heard = futures::future::join_all(asked).await;
+        engine.repair.stalls.observe(&engine.shards.handles());
+        let told = heard
+            .iter()
+            .filter_map(|(_, status)| status.as_ref()?.findings.as_ref());
+        let reverted: Vec<u64> = told.clone().flat_map(|found| found.reverted_replicas.clone()).collect();
+        let allowed = engine
+            .findings()
+            .repairs_in_place
+            .into_iter()
+            .chain(told.filter_map(|found| found.repairs_in_place));
+        let changed = allowed
+            .min()
+            .filter(|is_allowed| *is_allowed != engine.in_place.is_allowed());
+        if !reverted.is_empty() || changed.is_some() {
+            let noted = self.0.blocking(move |engine| {
+                engine.note_reverted(&reverted);
+                Ok(changed.map_or(Ok(()), |is_allowed| engine.in_place.allow(is_allowed)))
+            });
+            if let Some(Err(why)) = round.check(noted.await) {
+                round.fail(&why);
+            }
+        }
         observe(engine, &heard);
         let those = |is_one: fn(&wire::NodeStatusReply) -> bool| {
             let told = heard.iter().filter(|(_, status)| status.as_ref().is_some_and(is_one));
@@ -95,6 +117,9 @@ fn observe(engine: &Engine, heard: &[(NodeId, Option<wire::NodeStatusReply>)]) {
                     damaged,
                     found.disputed_shards.into_iter().map(ShardId).collect(),
                 );
+                let [stalled, discardable] =
+                    [found.stalled_replicas, found.discardable_replicas].map(FromIterator::from_iter);
+                monitor.reported(node, stalled, discardable);
             }
         }
     }

@@ -38,7 +38,7 @@ const MOVES_MAX: usize = 4;
 /// Pause after a replica could not be started.
 const BEGIN_AGAIN: Duration = Duration::from_secs(5);
 /// Longest time for a replica that left to stop.
-const STOP_TIME_MAX: Duration = Duration::from_secs(10);
+pub(super) const STOP_TIME_MAX: Duration = Duration::from_secs(10);
 /// Longest wait for the file with the placement.
 const KEEP_TIME_MAX: Duration = Duration::from_secs(1);
 /// How long a node is listened to that tells of no new placement.
@@ -49,6 +49,8 @@ pub(crate) struct Keeper {
     pub(crate) engine: Arc<Engine>,
     pub(crate) ports: Ports<RaftStore>,
     pub(crate) hosted: Hosted,
+    /// The directory of the node's own database, even if that does not open.
+    pub(crate) store_dir: std::path::PathBuf,
     pub(crate) incoming: Arc<Incoming>,
     /// Who led each shard, and since when.
     pub(crate) led_since: Mutex<HashMap<ShardId, (u64, Instant)>>,
@@ -146,6 +148,7 @@ impl Job for LocalPlacement {
             if let Ok(policy) = engine.database.read(ShardId::META, typed::cluster_policy) {
                 let is_paused = policy.resolve("repair.paused", "") == Some(1);
                 engine.repair.is_paused.store(is_paused, Ordering::Relaxed);
+                *engine.repair.is_in_place.lock() = Some(repair::is_in_place(&policy));
             }
             Ok(())
         });
@@ -235,6 +238,9 @@ impl Keeper {
         self.engine
             .database
             .retain_row_sums(|id| is_copying(id) || id.0 >= placement.next_move);
+        if self.repair_in_place(&placement).await {
+            return;
+        }
         let held = self.hosted.all();
         for (shard, replica) in placement.replicas_on(node) {
             // One that is in the list and does not run could not be started in an earlier round.
@@ -339,7 +345,7 @@ impl Keeper {
         .await;
     }
 
-    async fn on_disk(&self, work: impl FnOnce() -> Result<(), String> + Send + 'static) {
+    pub(super) async fn on_disk(&self, work: impl FnOnce() -> Result<(), String> + Send + 'static) {
         let done = tokio::task::spawn_blocking(work).await;
         match done {
             Ok(Ok(())) => {}

@@ -282,6 +282,11 @@ fn answered(link: &Link, answer: ReplicaAnswer) {
 
 impl Wire for GrpcWire {
     fn call(&self, target: &Target, frame: Frame, timeout: Duration) -> BoxFuture<'static, Result<Bytes, WireError>> {
+        let engine = self.engine.get().and_then(Weak::upgrade);
+        if engine.is_some_and(|engine| engine.abstains(target.shard, frame.kind)) {
+            let why = "this replica has lost entries, so it asks for no votes";
+            return Box::pin(async { Err(WireError::Unreachable(why.to_owned())) });
+        }
         let link = self.link(target.member.node());
         let handed_over = self.hand_over(&link, target, frame);
         Box::pin(async move {

@@ -1,17 +1,21 @@
 //! What a node contributes to repair: its findings, its view of the other nodes, and when a damaged replica stands aside.
 
+use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use waggle_domain::cluster::meta::{NodeId, ShardId};
 use waggle_domain::cluster::placement::repair::Monitor;
 use waggle_domain::state::tables::typed;
 use waggle_proto::wire::NodeFindings;
-use waggle_shard::ShardHandle;
+use waggle_shard::{CallKind, ShardHandle};
 
 use super::Engine;
+use super::stalls::Stalls;
+
+const WENT_BACK: &str = "its disk went back to an earlier state";
 
 /// A follower that lacks no more entries than this can take over at once.
 pub(crate) const LAG_MAX: u64 = 256;
@@ -29,6 +33,11 @@ pub(crate) struct Repair {
     pub(crate) monitor: RwLock<Monitor>,
     /// `repair.paused` in the cluster's policy, if this node has a replica of the meta shard.
     pub(crate) is_paused: AtomicBool,
+    /// `repair.in_place`, likewise.
+    pub(crate) is_in_place: Mutex<Option<bool>>,
+    pub(crate) stalls: Stalls,
+    /// The cause for each peer that is disconnected, if this node leads the meta shard.
+    pub(crate) lost_peers: Mutex<BTreeMap<String, String>>,
 }
 
 impl Repair {
@@ -45,7 +54,20 @@ impl Engine {
         let damage = self.database.damage().all().into_iter();
         let verified = self.verifier.history.all().into_iter();
         let disputed = verified.filter(|(shard, last)| last.is_disputed && self.shards.get(*shard).is_some());
+        let leads_meta = self.shards.get(ShardId::META).is_some_and(|meta| meta.leads());
+        let offer = self.in_place.offer.read().clone();
         NodeFindings {
+            reverted_replicas: self
+                .shards
+                .handles()
+                .iter()
+                .flat_map(ShardHandle::reverted_followers)
+                .collect(),
+            stalled_replicas: self.repair.stalls.stalled(),
+            repairs_in_place: self.repair.is_in_place.lock().filter(|_| leads_meta),
+            repair_obstacle: offer.clone().err().unwrap_or_default(),
+            discardable_replicas: offer.unwrap_or_default(),
+            lost_peers: self.repair.lost_peers.lock().clone().into_iter().collect(),
             damage: damage.map(|(shard, cause)| (shard.0, cause)).collect(),
             disputed_shards: disputed.map(|(shard, _)| shard.0).collect(),
             certificates: waggle_config::certificates::expiries(),
@@ -67,6 +89,32 @@ impl Engine {
             Some(read.ok()??.wall.0)
         });
         stamps.max().unwrap_or(0)
+    }
+
+    /// Records damage if one of these replicas is here. They share a disk, so the others may have forgotten a vote too. Blocks.
+    pub(crate) fn note_reverted(&self, replicas: &[u64]) {
+        let handles = self.shards.handles();
+        let Some(found) = handles.iter().find(|handle| replicas.contains(&handle.replica())) else {
+            return;
+        };
+        let cause = format!(
+            "{WENT_BACK}: it lacks entries of {} that it had acknowledged",
+            found.shard()
+        );
+        for handle in handles.iter().filter(|handle| handle.status().voters.len() > 1) {
+            self.database.damage().record(handle.shard(), &cause);
+        }
+    }
+
+    /// A replica that has lost entries takes no part in elections, because it could elect a leader that lacks them.
+    pub(crate) fn abstains(&self, shard: ShardId, kind: CallKind) -> bool {
+        matches!(kind, CallKind::Vote | CallKind::PreVote)
+            && self
+                .database
+                .damage()
+                .all()
+                .get(&shard)
+                .is_some_and(|cause| cause.starts_with(WENT_BACK))
     }
 
     /// Whether this replica is damaged and leaves its work to another. A damaged leader without a successor serves what it can.

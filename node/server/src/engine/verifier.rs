@@ -177,7 +177,7 @@ impl Shared {
         drop(taken);
         let mut turn = self.turn.lock();
         let mut resumed = Instant::now();
-        let digest = view.digest(&mut || {
+        let mut go_on = || {
             if run.is_running() {
                 #[expect(clippy::disallowed_methods, reason = "this thread is its own")]
                 std::thread::sleep((resumed.elapsed() * PAUSE_FACTOR).min(PAUSE_MAX));
@@ -185,6 +185,12 @@ impl Shared {
                 resumed = Instant::now();
             }
             run.is_running()
+        };
+        let digest = view.digest(&mut go_on);
+        drop(view);
+        let digest = digest.and_then(|digest| match digest {
+            Some(digest) => Ok(self.database.check_files(run.shard, &mut go_on)?.then_some(digest)),
+            None => Ok(None),
         });
         drop(turn);
         let finding = match digest {
@@ -192,6 +198,7 @@ impl Shared {
             Ok(None) | Err(Fault::Installing) => Finding::Cancelled("a snapshot replaced the rows"),
             Err(fault) => {
                 self.database.damage().record(run.shard, &fault.to_string());
+                self.database.adapt_compactions();
                 Finding::Unreadable(fault.to_string())
             }
         };

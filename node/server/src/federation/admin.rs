@@ -102,6 +102,7 @@ impl Site {
                     Ok(())
                 })
                 .await?;
+                self.announce_registry().await;
                 tracing::info!(peer, by, paused, "changed a peer's state");
                 Output::Overview(self.overview(peer).await)
             }
@@ -117,6 +118,7 @@ impl Site {
             }
             Action::Remove(_) => {
                 self.remove(peer).await?;
+                self.announce_registry().await;
                 tracing::info!(peer, by, "removed a peer");
                 Output::Overview(self.overview("").await)
             }

@@ -1,6 +1,6 @@
 //! The jobs that make a node do what the registry and the policies say.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,6 +21,9 @@ const ROUND_EVERY: Duration = Duration::from_millis(100);
 /// How often a node without a meta replica asks for the directory.
 const FETCH_EVERY: Duration = Duration::from_secs(1);
 
+/// A change of leader disconnects a peer for a shorter time.
+const LOST_AFTER_ROUNDS: u32 = 4;
+
 impl Site {
     pub(crate) fn start_jobs(self: &Arc<Self>, jobs: &Jobs) {
         let site = || Arc::clone(self);
@@ -31,7 +34,7 @@ impl Site {
         });
         jobs.start(TenantPolicies(site(), BTreeMap::new()));
         jobs.start(ClusterPolicy(site(), BTreeMap::new()));
-        jobs.start(PeerGauges(site(), BTreeSet::new()));
+        jobs.start(PeerGauges(site(), BTreeMap::new()));
         jobs.start(Verification::new(site()));
     }
 
@@ -100,8 +103,9 @@ impl Job for TenantPolicies {
     }
 }
 
-/// The meta leader reports for the whole site. Any other node resets what it reported before.
-struct PeerGauges(Arc<Site>, BTreeSet<String>);
+/// The meta leader reports for the whole site. Any other node resets what it reported before. Holds the rounds for which each peer has
+/// been disconnected.
+struct PeerGauges(Arc<Site>, BTreeMap<String, u32>);
 
 impl Job for PeerGauges {
     const NAME: &str = "peer_gauges";
@@ -116,10 +120,16 @@ impl Job for PeerGauges {
             Vec::new()
         };
         peers.iter().for_each(telemetry::set_gauges);
-        let current: BTreeSet<String> = peers.into_iter().map(|peer| peer.name).collect();
-        for name in &*reported - &current {
+        let rounds = |peer: &Peer| match peer.state.as_str() {
+            "disconnected" => reported.get(&peer.name).map_or(1, |rounds| rounds.saturating_add(1)),
+            _ => 0,
+        };
+        let current: BTreeMap<String, u32> = peers.iter().map(|peer| (peer.name.clone(), rounds(peer))).collect();
+        let lost = peers.iter().filter(|peer| rounds(peer) >= LOST_AFTER_ROUNDS);
+        *site.engine.repair.lost_peers.lock() = lost.map(|peer| (peer.name.clone(), peer.error().to_owned())).collect();
+        for name in reported.keys().filter(|name| !current.contains_key(*name)) {
             telemetry::set_gauges(&Peer {
-                name,
+                name: name.clone(),
                 ..Peer::default()
             });
         }

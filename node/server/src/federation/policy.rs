@@ -294,6 +294,7 @@ impl Site {
                     policy: encode_policy(policy),
                     preview,
                 })),
+                ..Call::default()
             };
             asked.push(Box::pin(async move {
                 let reply = timeout(SHARD_TIMEOUT, self.at_leader(request)).await;

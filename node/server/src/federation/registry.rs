@@ -21,6 +21,7 @@ use super::{Site, refusal, tenant_of};
 use crate::engine::SYSTEM;
 use crate::error::CallError;
 
+const ANNOUNCE_TIME_MAX: std::time::Duration = std::time::Duration::from_secs(3);
 const TTL_DEFAULT: u64 = 24 * 60 * 60;
 const TTL_MAX: u64 = 7 * TTL_DEFAULT;
 
@@ -35,14 +36,21 @@ impl Site {
                 })
                 .await?
         } else {
-            decode(
-                self.at_leader(Call {
-                    kind: Some(Kind::Directory(true)),
-                    ..Call::default()
-                })
-                .await?,
-            )?
+            self.fetch_directory().await?
         };
+        self.adopt(loaded);
+        Ok(self.directory())
+    }
+
+    async fn fetch_directory(&self) -> Result<Directory, CallError> {
+        let call = Call {
+            kind: Some(Kind::Directory(true)),
+            ..Call::default()
+        };
+        decode(self.at_leader(call).await?)
+    }
+
+    fn adopt(&self, loaded: Directory) {
         // Versions only grow, so their sum orders two loads that raced.
         let version = |directory: &Directory| {
             directory.sites.version + directory.policies.values().map(|policy| policy.version).sum::<u64>()
@@ -52,7 +60,26 @@ impl Site {
                 *current = Arc::new(loaded);
             }
         });
-        Ok(self.directory())
+    }
+
+    /// Waits until every node that answers acts on the present registry, because any of them may hold a peer's connection.
+    pub(super) async fn announce_registry(&self) {
+        let call = Call {
+            kind: Some(Kind::Links(true)),
+            registry_version: self.directory().sites.version,
+            ..Call::default()
+        };
+        let placement = self.engine.placement.load().clone();
+        let nodes = placement.nodes.iter().filter(|node| node.state != NodeState::Gone);
+        futures::future::join_all(nodes.map(|node| self.at_node(node.id, call.clone(), ANNOUNCE_TIME_MAX))).await;
+    }
+
+    /// Asks the leader, because this node's replica of the meta shard may be behind.
+    pub(super) async fn learn_registry(&self, version: u64) -> Result<(), CallError> {
+        if self.directory().sites.version < version {
+            self.adopt(self.fetch_directory().await?);
+        }
+        Ok(())
     }
 
     /// Commits the command that `change` makes of the newest directory, again if another change came between.

@@ -155,6 +155,9 @@ impl Progress {
         incoming: &Incoming,
         stop: &CancellationToken,
     ) -> Result<(), String> {
+        if engine.in_place.unopened.is_some() {
+            return Err("its database does not open, and has yet to be discarded; see `waggle status`".to_owned());
+        }
         let mut files = match self.files.take() {
             Some(files) => files,
             None => self.purge_logs(engine).await?,

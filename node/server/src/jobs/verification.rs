@@ -181,6 +181,7 @@ fn record(engine: &Engine, run: &Run, verdict: Verdict) {
         Verdict::Disputed => tracing::error!(%shard, log_index, "the replicas differ, and no majority agrees"),
         Verdict::Agrees | Verdict::Undecided => {}
     }
+    engine.database.adapt_compactions();
 }
 
 #[cfg(test)]

@@ -109,6 +109,9 @@ impl ClusterCalls {
             body: message.body.into(),
             alone: message.alone,
         };
+        if self.engine.abstains(shard, kind) {
+            return Err("this replica has lost entries, so it does not vote".to_owned());
+        }
         // The leader asked its own disk, not ours.
         if frame.has_entries() && !self.engine.database.has_room_for_entries().unwrap_or(false) {
             return Err("this node's disk is full: it accepts no log entries until space is freed".to_owned());

@@ -107,3 +107,52 @@ async fn a_response_that_cannot_confirm_a_later_read_is_not_delayed() {
     assert_eq!(reported(stream::iter([Read, Append(5), Notice(5)]), 1).await, [5]);
     assert_eq!(reported(stream::iter([Append(5), Read, Append(6)]), 1).await, [5]);
 }
+
+/// A follower with the entries up to an index, which a test can lower.
+struct Disk(AtomicU64);
+
+impl Wire for Disk {
+    fn call(&self, _: &Target, frame: Frame, _: Duration) -> BoxFuture<'static, Result<Bytes, WireError>> {
+        let request = AppendEntriesRequest::<Types>::from_bytes(&frame.body).unwrap();
+        let response = if request.prev_log_id.unwrap().index > self.0.load(Ordering::Relaxed) {
+            AppendEntriesResponse::<Types>::Conflict
+        } else {
+            self.0
+                .fetch_max(last_log_id(&request).unwrap().index, Ordering::Relaxed);
+            AppendEntriesResponse::Success
+        };
+        Box::pin(std::future::ready(Ok(Reply(Ok(response)).to_bytes())))
+    }
+
+    fn send_snapshot(
+        &self,
+        target: &Target,
+        frame: Frame,
+        files: SnapshotFiles,
+        timeout: Duration,
+    ) -> BoxFuture<'static, Result<Bytes, WireError>> {
+        NoRemote.send_snapshot(target, frame, files, timeout)
+    }
+}
+
+#[tokio::test]
+async fn only_a_conflict_with_what_was_acknowledged_to_this_leader_is_a_reversion() {
+    let (disk, signals) = (Arc::new(Disk(4.into())), Arc::new(LeaderSignals::default()));
+    let wire: Arc<dyn Wire> = Arc::clone(&disk) as _;
+    let connection = Network::new(ShardId(1), 1, &wire, Arc::clone(&signals))
+        .new_client(2, &Member::default())
+        .await;
+    let send = |request: AppendEntriesRequest<Types>| connection.append(&request, Duration::from_secs(1));
+    let overtaken = send(request(5, None));
+    send(request(4, Some(5))).await.unwrap();
+    assert!(overtaken.await.unwrap().is_conflict() && send(request(6, None)).await.unwrap().is_conflict());
+    disk.0.store(3, Ordering::Relaxed);
+    let later_leader = AppendEntriesRequest {
+        vote: Vote::new_committed(2, 1),
+        ..request(5, None)
+    };
+    assert!(send(later_leader).await.unwrap().is_conflict());
+    assert!(!signals.acknowledgements.is_reverted(2, 1));
+    assert!(send(request(5, None)).await.is_err());
+    assert!(signals.acknowledgements.is_reverted(2, 1) && !signals.acknowledgements.is_reverted(2, 2));
+}

@@ -222,3 +222,42 @@ fn flapping_nodes_and_a_lost_zone_among_100_nodes_cause_a_bounded_number_of_copi
         "only the nodes that have stopped flapping are filled"
     );
 }
+
+#[test]
+fn a_damaged_node_gives_up_all_its_replicas_only_if_the_others_are_sound_and_no_node_is_spare() {
+    let three = settle(cluster(4, 3, &[(2, "b"), (3, "c")]));
+    let own =
+        |placement: &Placement, node| BTreeSet::from_iter(placement.replicas_on(NodeId(node)).map(|(_, it)| it.id));
+    let damaged = |placement: &Placement, node| {
+        let mut monitor = Monitor::default();
+        monitor.answered(NodeId(node), TICK, [ShardId(1)].into(), BTreeSet::new());
+        monitor.reported(NodeId(node), BTreeSet::new(), own(placement, node));
+        monitor
+    };
+    let leaving = |placement: &Placement, monitor: &Monitor, is_paused| {
+        let next = decide(placement, &|_| Health::Able, monitor, is_paused).unwrap_or_else(|| placement.clone());
+        check(placement, &next).unwrap();
+        let all = next.shards.iter().flat_map(|shard| &shard.replicas);
+        BTreeSet::from_iter(all.filter(|it| it.state == ReplicaState::Leaving).map(|it| it.id))
+    };
+    assert_eq!(leaving(&three, &damaged(&three, 3), false), own(&three, 3));
+    assert!(leaving(&three, &damaged(&three, 3), true).is_empty());
+    let obstacles: [&dyn Fn(&mut Monitor); 6] = [
+        &|monitor| monitor.silent(NodeId(2), TICK, REPAIR_AFTER),
+        &|monitor| monitor.silent(NodeId(3), TICK, REPAIR_AFTER),
+        &|monitor| monitor.answered(NodeId(2), TICK, [ShardId(2)].into(), BTreeSet::new()),
+        &|monitor| monitor.answered(NodeId(2), TICK, BTreeSet::new(), [ShardId(2)].into()),
+        &|monitor| monitor.reported(NodeId(1), own(&three, 2).into_iter().take(1).collect(), BTreeSet::new()),
+        &|monitor| monitor.reported(NodeId(3), BTreeSet::new(), own(&three, 3).into_iter().skip(1).collect()),
+    ];
+    for (number, obstacle) in obstacles.into_iter().enumerate() {
+        let mut monitor = damaged(&three, 3);
+        obstacle(&mut monitor);
+        assert!(leaving(&three, &monitor, false).is_empty(), "{number}");
+    }
+    let only_copies = settle(cluster(4, 1, &[(2, "b")]));
+    let with_spare = settle(cluster(4, 3, &[(2, "b"), (3, "c"), (4, "a")]));
+    for placement in [only_copies, with_spare] {
+        assert!(leaving(&placement, &damaged(&placement, 1), false).is_empty());
+    }
+}

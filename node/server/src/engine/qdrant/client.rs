@@ -11,7 +11,7 @@ use qdrant_client::qdrant::{
     Condition, CountPointsBuilder, CreateCollectionBuilder, CreateFieldIndexCollectionBuilder, DeletePointsBuilder,
     Distance, FieldType, Filter, GetPointsBuilder, HnswConfigDiffBuilder, KeywordIndexParamsBuilder, PointId,
     PointStruct, PointsIdsList, QueryPointsBuilder, RetrievedPoint, ScrollPointsBuilder, UpsertPointsBuilder, Value,
-    VectorParamsBuilder,
+    VectorParamsBuilder, WriteOrdering, WriteOrderingType,
 };
 use qdrant_client::{Qdrant, QdrantError};
 use uuid::Uuid;
@@ -20,6 +20,10 @@ use waggle_domain::cluster::meta::ClusterId;
 use waggle_domain::graph::memory::Vector;
 use waggle_recall::index::Candidates;
 
+/// Without it, Qdrant's replicas may apply the writes of two leaders in different orders.
+const ORDERED: WriteOrdering = WriteOrdering {
+    r#type: WriteOrderingType::Strong as i32,
+};
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(2);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 /// Candidates of one search, before the filter.
@@ -155,6 +159,7 @@ impl Client {
             tenant: marker.tenant.to_string(),
         };
         let request = DeletePointsBuilder::new(tenant.collection)
+            .ordering(ORDERED)
             .points(tenant.filter())
             .wait(true);
         Box::pin(self.qdrant.delete_points(request)).await.map_err(describe)?;
@@ -270,7 +275,9 @@ impl TenantClient<'_> {
             ]);
             points.push(PointStruct::new(point_id(self.id(*item)), floats(vector), payload));
         }
-        let request = UpsertPointsBuilder::new(self.collection, points).wait(true);
+        let request = UpsertPointsBuilder::new(self.collection, points)
+            .ordering(ORDERED)
+            .wait(true);
         Box::pin(self.client.qdrant.upsert_points(request))
             .await
             .map_err(describe)?;
@@ -281,6 +288,7 @@ impl TenantClient<'_> {
         for batch in ids.chunks(BATCH) {
             let ids: Vec<PointId> = batch.iter().copied().map(point_id).collect();
             let request = DeletePointsBuilder::new(self.collection)
+                .ordering(ORDERED)
                 .points(PointsIdsList { ids })
                 .wait(true);
             Box::pin(self.client.qdrant.delete_points(request))
