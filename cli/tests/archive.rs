@@ -319,7 +319,7 @@ fn a_new_team_masks_credentials_and_a_restart_keeps_its_choice() -> Result<()> {
     let team = machine.start("data")?;
     team.agent(&format!("memory add first:{token}"))?;
     fs::write(machine.path("policy.toml"), "")?;
-    team.operator("policy apply policy.toml --tenant team")?;
+    team.operator("policy apply policy.toml")?;
     team.stop()?;
     let team = machine.start("data")?;
     team.agent(&format!("memory add second:{token} --project other"))?;

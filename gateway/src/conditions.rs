@@ -229,7 +229,7 @@ fn certificates(owner: &str, expiries: &BTreeMap<String, i64>, now: Millis) -> i
             ),
             "https" => (
                 "HTTPS certificate",
-                "renew it with its issuer, and replace the files; with --acme, the log says why that fails",
+                "renew it with its issuer, and replace the files; with --acme, the log says why that fails, and the server may still have its self-signed placeholder",
             ),
             _ => (
                 "certificate",

@@ -53,7 +53,7 @@ async fn released_data_is_upgraded_only_after_a_backup_and_survives_a_reload() -
         formats.extend(
             serde_json::from_slice::<Value>(&manifest)
                 .ok()
-                .and_then(|it| it["format"].as_u64()),
+                .and_then(|it| it["backup"]["format"].as_u64()),
         );
     }
     assert_eq!(formats.iter().min(), Some(&5));

@@ -63,8 +63,9 @@ impl Bootstrap<'_> {
         .await
     }
 
-    /// Creates a team's tenant, which masks credentials. One that exists stays as it is.
-    pub(super) async fn team(&mut self, tenant: &str) -> Result<()> {
+    /// Creates a team's tenant, which masks credentials. One that exists stays as it is. In a new cluster that is the cluster's
+    /// policy, because a tenant's own would override the rules that an operator adds there.
+    pub(super) async fn team(&mut self, tenant: &str, is_new_cluster: bool) -> Result<()> {
         let request = FindTenantRequest {
             tenant_id: tenant.to_owned(),
         };
@@ -79,7 +80,11 @@ impl Bootstrap<'_> {
         self.tenant(tenant, tenant).await?;
         let request = PolicyRequest {
             principal: PRINCIPAL.to_owned(),
-            tenant: tenant.to_owned(),
+            tenant: if is_new_cluster {
+                String::new()
+            } else {
+                tenant.to_owned()
+            },
             file: Some("[redaction]\nmask = [\"credentials\"]\n".to_owned()),
             ..PolicyRequest::default()
         };

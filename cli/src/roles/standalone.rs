@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::transport::Channel;
 use waggle_client::context;
 use waggle_client::failure::{self, Failure};
-use waggle_client::output::print;
+use waggle_client::output::{print, print_error};
 use waggle_config::identity::{self, Access, DataDir};
 use waggle_config::limits::DRAIN_TIME_MAX;
 use waggle_config::runtime::clock::{Clock, System};
@@ -107,6 +107,19 @@ pub(crate) fn run(args: &Args, follower: &Backup<impl FnOnce() + Send + 'static>
         acme.as_ref().map(Acme::file),
     )?;
     logging::start(gateway.log().filter(), gateway.log().format())?;
+    if let Some(folder) = args
+        .downloads
+        .as_ref()
+        .filter(|folder| !folder.join("SHA256SUMS").is_file())
+    {
+        print_error(&format!(
+            "warning: {} has no SHA256SUMS, so no client is offered; `make dist-client` fills it",
+            folder.display()
+        ));
+    }
+    if root.join("dev-key").exists() && args.tenant_id.as_str() != "dev" {
+        print_error("warning: what `waggle dev` stored here is in the tenant dev; pass --tenant-id dev to serve it");
+    }
     let recipients = args.backup_recipient.iter().map(|key| format!("--recipient={key}"));
     let mut options: Vec<String> = recipients.chain([format!("--keep={}", args.backup_keep)]).collect();
     options.extend(args.json.then(|| "--json".to_owned()));
@@ -134,7 +147,7 @@ fn refuse_cluster(dir: &DataDir) -> Result<()> {
     }
     let what = format!("{} belongs to a cluster of several nodes", dir.root().display());
     let next =
-        "disable this service, and run `waggle node` and `waggle gateway` as `waggle explain single-node` describes";
+        "disable this service, and run `waggle node` and `waggle gateway` as docs/operate/single-node.md describes";
     Err(Failure::new(failure::CONFIGURATION, what).next(next).into())
 }
 
@@ -290,7 +303,7 @@ async fn first_link(
     if invited_file(&home.claimed.dir).exists() {
         return Ok(None);
     }
-    bootstrap.team(tenant).await?;
+    bootstrap.team(tenant, home.claimed.is_new).await?;
     if config.oidc().is_some() || config.sign_in().is_none() {
         return Ok(None);
     }

@@ -79,7 +79,14 @@ pub(super) fn conditions(cluster: &Cluster<'_>) -> Vec<Condition> {
     );
     all.extend(about(&without_spare).map(|shards| {
         let message = format!("a replica of {shards} is down or damaged, and no spare node can replace it");
-        NO_SPARE_NODE.with(message, format!("bring its node back, or {JOIN}"))
+        NO_SPARE_NODE.with(
+            message,
+            if is_paused {
+                "end the pause of repair".to_owned()
+            } else {
+                format!("bring its node back, or {JOIN}; if the node answers, see the remedy of its own condition")
+            },
+        )
     }));
     all.extend(about(&waiting).map(|shards| {
         REDUNDANCY_LOST.with(
@@ -214,10 +221,10 @@ fn damage(cluster: &Cluster<'_>) -> Vec<Condition> {
                         )
                     }
                     "" => replace.clone(),
-                    why => format!("{replace}; it is not repaired in place, because {why}"),
+                    why => format!("it is not repaired in place, because {why}; or {JOIN}, then {replace}"),
                 }
             } else {
-                "no sound replica answers: start one, or restore a backup as `waggle explain backup` describes"
+                "no sound replica answers: start one, or restore a backup as `waggle explain backup` describes; an only copy may not open after a restart"
                     .to_owned()
             };
             let message = format!("the replica of {} on {node} is damaged: {cause}", ShardId(shard.shard));

@@ -57,7 +57,9 @@ impl Fault {
     pub fn malformed(what: impl std::fmt::Display, why: Malformed) -> Self {
         Self::new(
             "shard_malformed",
-            format!("read {what}: {why}; do not use this copy, replace the replica from a healthy one"),
+            format!(
+                "read {what}: {why}; do not use this copy, replace the replica from a healthy one, or restore a backup"
+            ),
         )
     }
 }

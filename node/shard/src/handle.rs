@@ -33,6 +33,8 @@ use crate::types::{Command, LogId, ReplicaId, SnapshotMeta, Types};
 /// For [`Inner::owed`].
 pub(crate) const NOTHING_HEARD: u64 = u64::MAX;
 
+const DIVERGED: &str = "the leader lacks entries that are committed here";
+
 pub(crate) type Consensus = Raft<Types, Machine>;
 
 /// What became of a proposal.
@@ -67,6 +69,8 @@ pub(crate) struct Inner {
     pub(crate) outbox: Arc<Outbox>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) closing: AtomicBool,
+    /// A leader has lacked entries that are committed here, so this may be their only copy.
+    pub(crate) has_diverged: AtomicBool,
     pub(crate) snapshot_need: Arc<SnapshotNeed>,
     pub(crate) rest: Rest,
     /// The last entry that an answer of this replica may rest on.
@@ -235,9 +239,10 @@ impl ShardHandle {
             return Some("the entries are not consecutive");
         }
         let replaces = |last: LogId| ids().any(|id| id.index <= last.index && id.leader_id.term > last.leader_id.term);
-        committed
-            .is_some_and(replaces)
-            .then_some("the leader lacks entries that are committed here")
+        if committed.is_some_and(replaces) && !self.inner.has_diverged.swap(true, Ordering::Relaxed) {
+            tracing::error!(shard = %self.shard(), "{DIVERGED}; stop this node, and copy its data directory");
+        }
+        self.inner.has_diverged.load(Ordering::Relaxed).then_some(DIVERGED)
     }
 
     async fn answer_candidate(&self, kind: CallKind, request: VoteRequest<Types>) -> Bytes {
@@ -263,6 +268,9 @@ impl ShardHandle {
     /// Installs a snapshot that has arrived completely; its hashes are checked again.
     pub async fn answer_snapshot(&self, frame: Frame, files: SnapshotFiles) -> Result<Bytes, Malformed> {
         let SnapshotHead { vote, meta } = SnapshotHead::from_bytes(&frame.body)?;
+        if self.inner.has_diverged.load(Ordering::Relaxed) {
+            return Ok(reply::<SnapshotResponse<Types>, _>(Err(DIVERGED)));
+        }
         let snapshot = openraft::type_config::alias::SnapshotOf::<Types, SnapshotData> {
             meta,
             snapshot: SnapshotData::Files(files),

@@ -322,6 +322,7 @@ async fn start_replica<S: Storage>(
         outbox: Arc::default(),
         clock: Arc::clone(&ports.clock),
         closing: AtomicBool::new(false),
+        has_diverged: AtomicBool::new(false),
         snapshot_need,
         rest,
         answered: AtomicU64::new(0),

@@ -10,6 +10,8 @@ use waggle_domain::cluster::meta::ShardId;
 
 /// RocksDB begins its message with it.
 const CORRUPTION: &str = "Corruption";
+/// A compaction does not tell whose file it was, so no shard's verification refutes it.
+pub(crate) const FOUND_BY_COMPACTION: &str = "a compaction found corrupt data";
 
 /// See [`crate::Database::damage`].
 #[derive(Debug)]
@@ -19,6 +21,9 @@ pub struct Damage {
 }
 
 impl Damage {
+    /// Part of the cause of a replica that has lost entries which it had acknowledged.
+    pub const WENT_BACK: &str = "its disk went back to an earlier state";
+
     pub(crate) fn load(directory: &Path) -> Self {
         let file = directory.join("damage");
         let bytes = std::fs::read(&file).unwrap_or_default();
@@ -45,11 +50,16 @@ impl Damage {
         self.causes.read().values().any(|cause| cause.contains(CORRUPTION))
     }
 
-    /// Records damage, unless that shard has some already. Corruption is added to another cause. Blocks.
+    /// Records damage, unless that shard has some already. Corruption and lost entries are added to another cause. Blocks.
     pub fn record(&self, shard: ShardId, cause: &str) {
         let mut causes = self.causes.write();
         let known = causes.get(&shard);
-        if known.is_some_and(|known| known.contains(CORRUPTION) || !cause.contains(CORRUPTION)) {
+        let is_news = |known: &String| {
+            [CORRUPTION, Self::WENT_BACK]
+                .iter()
+                .any(|kind| cause.contains(kind) && !known.contains(kind))
+        };
+        if !known.is_none_or(is_news) {
             return;
         }
         tracing::error!(%shard, cause, "a replica is damaged; see `waggle status`");
@@ -61,7 +71,11 @@ impl Damage {
     /// Forgets the damage of a shard that has passed a verification. Blocks.
     pub fn clear(&self, shard: ShardId) {
         let mut causes = self.causes.write();
-        if causes.remove(&shard).is_some() {
+        if causes
+            .get(&shard)
+            .is_some_and(|cause| !cause.contains(FOUND_BY_COMPACTION))
+        {
+            causes.remove(&shard);
             tracing::info!(%shard, "a replica has passed its verification and serves again");
             self.save(&causes);
         }
@@ -87,7 +101,13 @@ mod tests {
         damage.record(ShardId(3), "later");
         damage.record(ShardId(4), "outvoted");
         damage.clear(ShardId(4));
-        let expected = BTreeMap::from([(ShardId(3), "a checksum is wrong".to_owned())]);
+        damage.record(ShardId(5), FOUND_BY_COMPACTION);
+        damage.record(ShardId(5), Damage::WENT_BACK);
+        damage.clear(ShardId(5));
+        let expected = BTreeMap::from([
+            (ShardId(3), "a checksum is wrong".to_owned()),
+            (ShardId(5), format!("{FOUND_BY_COMPACTION}; {}", Damage::WENT_BACK)),
+        ]);
         assert_eq!(Damage::load(folder.path()).all(), expected);
     }
 }

@@ -15,7 +15,9 @@ pub enum Fault {
         detail: String,
     },
     /// A read failed.
-    #[error("{operation}: the read failed ({detail}); check the disk, then replace this replica from a healthy one")]
+    #[error(
+        "{operation}: the read failed ({detail}); check the disk, then replace this replica from a healthy one, or restore a backup"
+    )]
     ReadFailed {
         /// What was being done.
         operation: &'static str,

@@ -9,7 +9,7 @@ use std::sync::{Arc, OnceLock};
 use rocksdb::{ColumnFamily, ColumnFamilyDescriptor, DB, WriteBatch, WriteOptions};
 use waggle_domain::cluster::meta::{NodeId, ShardId};
 
-use crate::damage::Damage;
+use crate::damage::{Damage, FOUND_BY_COMPACTION};
 use crate::fault::Fault;
 use crate::free_space::FreeSpace;
 use crate::identity::{self, Directory, Found, OpenError};
@@ -284,9 +284,9 @@ impl Database {
         self.unless_halted()?;
         self.rocks.write_opt(batch, options).map_err(|error| {
             // A compaction has met a corrupt file, of whichever shard. The process will end, and its restarts are no silence.
-            if error.kind() == rocksdb::ErrorKind::Corruption && self.damage.all().is_empty() {
+            if error.kind() == rocksdb::ErrorKind::Corruption && !self.damage.has_corruption() {
                 self.damage
-                    .record(ShardId::META, &format!("a compaction found corrupt data ({error})"));
+                    .record(ShardId::META, &format!("{FOUND_BY_COMPACTION} ({error})"));
             }
             self.halt(Fault::write(operation, error))
         })

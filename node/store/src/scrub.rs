@@ -57,7 +57,7 @@ impl Database {
         if scrub.replaced.is_none() {
             if self.damage().has_corruption() {
                 return Ok(Some(
-                    "a file is corrupt, and a compaction that meets it would stop the node; see `waggle status`",
+                    "a corrupt file would stop its compaction; it must be repaired, decommissioned or restored",
                 ));
             }
             // 0 if there is no RocksDB snapshot.

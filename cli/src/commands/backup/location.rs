@@ -48,7 +48,10 @@ impl Location {
             .enable_all()
             .build()
             .context("start the runtime")?;
-        let (store, root, directory) = match text.split_once("://") {
+        let (store, root, directory) = match text
+            .split_once("://")
+            .or(text.starts_with("s3:/").then_some(("s3", "")))
+        {
             None => {
                 if create {
                     let created = std::fs::create_dir_all(text);

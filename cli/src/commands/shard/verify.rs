@@ -55,7 +55,7 @@ pub(super) fn run(args: &Args) -> Result<()> {
         ),
         (0, damaged) => (
             format!("{damaged} of {all} shards have a damaged replica"),
-            "repair replaces it if a node is spare; `waggle status` says what is left to do",
+            "repair replaces it, in place or on a spare node; `waggle status` says what is left to do",
         ),
         (disputed, _) => (
             format!("{disputed} of {all} shards have replicas with different rows, and no majority that agrees"),

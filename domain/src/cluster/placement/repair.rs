@@ -202,7 +202,9 @@ impl Round<'_> {
                     && !monitor.is_stalled(other.id)
             };
             let is_safe = others().all(is_sound) && others().count() >= 2 && !monitor.is_disputed(shard);
-            if !seen.discardable.contains(&own.id) || !is_safe || self.spare_node(now, shard, &[]).is_some() {
+            // A node whose database does not open starts no replica, so it does not know a new one.
+            let is_offered = own.state == ReplicaState::Joining || seen.discardable.contains(&own.id);
+            if !is_offered || !is_safe || self.spare_node(now, shard, &[]).is_some() {
                 return None;
             }
             has_voter |= own.state == ReplicaState::Voting;

@@ -119,7 +119,13 @@ fn observe(engine: &Engine, heard: &[(NodeId, Option<wire::NodeStatusReply>)]) {
                 );
                 let [stalled, discardable] =
                     [found.stalled_replicas, found.discardable_replicas].map(FromIterator::from_iter);
-                monitor.reported(node, stalled, discardable);
+                // A node that has just started may not know the present policy yet.
+                let is_allowed = *engine.repair.is_in_place.lock() == Some(true);
+                monitor.reported(
+                    node,
+                    stalled,
+                    Some(discardable).filter(|_| is_allowed).unwrap_or_default(),
+                );
             }
         }
     }

@@ -146,16 +146,15 @@ impl Keeper {
         let (gone, staying): (Vec<_>, Vec<_>) = held.iter().partition(|(_, entry)| state_of(entry.replica).is_none());
         // A shard that a spare node has made whole does not need this one.
         let is_needed = |shard: ShardId| other_voters(placement, shard, engine.node) < wanted_replicas(placement);
-        let has_begun = staying
+        let is_leaving = staying
             .iter()
-            .all(|(_, entry)| state_of(entry.replica) == Some(ReplicaState::Leaving))
-            && held
-                .keys()
-                .copied()
-                .chain(placement.replicas_on(engine.node).map(|(shard, _)| shard))
-                .any(is_needed);
-        if state.unopened.is_none() && !(is_willing && has_begun) {
-            return false;
+            .all(|(_, entry)| state_of(entry.replica) == Some(ReplicaState::Leaving));
+        // A repair that has begun is finished, whatever the policy says by then.
+        let has_begun = is_leaving && held.keys().copied().any(is_needed);
+        let is_asked =
+            is_willing && is_leaving && placement.replicas_on(engine.node).any(|(shard, _)| is_needed(shard));
+        if !has_begun && !is_asked {
+            return state.unopened.is_some();
         }
         for (&shard, entry) in gone {
             if engine.shards.remove(shard, STOP_TIME_MAX).await.is_ok() && !entry.joining {

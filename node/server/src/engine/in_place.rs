@@ -66,7 +66,7 @@ impl InPlace {
         let last = std::fs::read_to_string(self.dir.join("discarded")).ok()?;
         let last = Millis(last.trim().parse().unwrap_or(now.0));
         (now.0 - last.0 < RECURRENCE_DAYS * Millis::DAY)
-            .then(|| format!("it was repaired at {last}, and is damaged again"))
+            .then(|| format!("it was repaired at {last}, and is damaged again; if its disk is sound, remove its file cluster/discarded"))
     }
 
     /// Blocks.

@@ -11,11 +11,10 @@ use waggle_domain::cluster::placement::repair::Monitor;
 use waggle_domain::state::tables::typed;
 use waggle_proto::wire::NodeFindings;
 use waggle_shard::{CallKind, ShardHandle};
+use waggle_store::Damage;
 
 use super::Engine;
 use super::stalls::Stalls;
-
-const WENT_BACK: &str = "its disk went back to an earlier state";
 
 /// A follower that lacks no more entries than this can take over at once.
 pub(crate) const LAG_MAX: u64 = 256;
@@ -98,10 +97,14 @@ impl Engine {
             return;
         };
         let cause = format!(
-            "{WENT_BACK}: it lacks entries of {} that it had acknowledged",
+            "{}: it lacks entries of {} that it had acknowledged",
+            Damage::WENT_BACK,
             found.shard()
         );
-        for handle in handles.iter().filter(|handle| handle.status().voters.len() > 1) {
+        for handle in handles
+            .iter()
+            .filter(|handle| handle.status().voters != [handle.replica()])
+        {
             self.database.damage().record(handle.shard(), &cause);
         }
     }
@@ -114,7 +117,7 @@ impl Engine {
                 .damage()
                 .all()
                 .get(&shard)
-                .is_some_and(|cause| cause.starts_with(WENT_BACK))
+                .is_some_and(|cause| cause.contains(Damage::WENT_BACK))
     }
 
     /// Whether this replica is damaged and leaves its work to another. A damaged leader without a successor serves what it can.

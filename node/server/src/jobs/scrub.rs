@@ -156,7 +156,7 @@ impl Progress {
         stop: &CancellationToken,
     ) -> Result<(), String> {
         if engine.in_place.unopened.is_some() {
-            return Err("its database does not open, and has yet to be discarded; see `waggle status`".to_owned());
+            return Err("its database does not open; it must be repaired or decommissioned".to_owned());
         }
         let mut files = match self.files.take() {
             Some(files) => files,
@@ -195,8 +195,12 @@ impl Progress {
             }
         };
         for (shard, index) in shards.clone() {
-            let Some(handle) = engine.shards.get(shard).filter(|_| index != NOT_HOSTED) else {
+            if index == NOT_HOSTED {
                 continue;
+            }
+            let Some(handle) = engine.shards.get(shard) else {
+                self.shards = None;
+                return Err(format!("the replica of {shard} is being removed"));
             };
             if !engine.database.is_log_purged(shard, index).map_err(text)? {
                 if self.began.elapsed() < ARCHIVE_WAIT_MAX && engine.last_backup.is_awaited(shard, index) {
