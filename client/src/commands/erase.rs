@@ -2,6 +2,7 @@
 
 mod scan;
 
+use std::collections::BTreeSet;
 use std::io::Read;
 use std::time::{Duration, Instant};
 
@@ -17,7 +18,7 @@ use waggle_domain::base::id::{MemoryId, TenantId};
 use waggle_domain::base::owner::PERSONAL;
 
 use super::person::Person;
-use scan::{add_lists, findings, left_to_do, own, scan};
+use scan::{add_lists, findings, left_to_do, own, print_lists, scan};
 
 const PATH: &str = "/api/admin/erasures";
 const STDIN_BYTES_MAX: u64 = 4_096;
@@ -47,7 +48,7 @@ pub struct Args {
     /// A whole project or end user, with its name. With --session: only that session of it.
     #[arg(long, required_unless_present = "what", conflicts_with_all = ["memory", "author", "pattern", "stdin", "status"])]
     project: Option<String>,
-    /// Only count.
+    /// Only count and list.
     #[arg(long)]
     dry_run: bool,
     /// How long to wait for the nodes. The work continues afterwards.
@@ -77,7 +78,9 @@ pub fn run(args: &Args) -> Result<()> {
     }
     if !args.dry_run {
         add_status(&client, tenant, args.wait, &mut report)?;
-        add_peer_commands(&mut report, args.author.as_slice(), &[]);
+        let others = report["other_authors"].as_array().into_iter().flatten().map(cell);
+        let authors = BTreeSet::from_iter(others.chain(args.author.clone()));
+        add_peer_commands(&mut report, &Vec::from_iter(authors), &[]);
     }
     args.output.show(&report, || summary(&report))?;
     check(&report)
@@ -162,7 +165,8 @@ fn add_peer_commands(report: &mut Value, authors: &[String], projects: &[String]
 }
 
 fn add_status(client: &Client, tenant: &str, seconds: u32, report: &mut Value) -> Result<()> {
-    let status = wait(seconds, || client.get(&format!("{PATH}?tenant_id={tenant}")))?;
+    let status =
+        wait(seconds, || client.get(&format!("{PATH}?tenant_id={tenant}"))).inspect_err(|_| print_lists(report))?;
     for (name, value) in status.as_object().into_iter().flatten() {
         report[name] = value.clone();
     }
@@ -283,14 +287,14 @@ pub(super) fn summary(report: &Value) -> String {
     if let Some(commands) = report["peer_commands"].as_array() {
         for peer in report["peers"].as_array().into_iter().flatten() {
             lines.push(format!(
-                "If this tenant is shared with {}, have its operator run:",
+                "If this tenant is shared with {}, have its operator run these, which scrub its files even if nothing matches:",
                 cell(peer)
             ));
             lines.extend(commands.iter().map(|command| format!("  {}", cell(command))));
         }
     }
     let again = if report["needs_review"] == true && report["dry_run"] == false {
-        "`waggle erase --status` lists them again.\n"
+        "`waggle erase --status` lists those that an erasure has rewritten or cannot judge.\n"
     } else {
         ""
     };

@@ -52,3 +52,15 @@ async fn an_erasure_by_text_names_what_it_takes_or_says_that_nothing_matched() -
     }
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sessions_erasure_names_a_memory_that_a_colleague_has_titled() -> Result<()> {
+    let team = Team::start().await?;
+    let note = json!({"label": "Ferry", "content": "The ferry leaves at noon", "node_type": "fact", "project": "p", "session_id": "s"});
+    let note = team.leaver.tool("store_node", note).await?;
+    team.stayer
+        .tool("update_node", json!({"node_id": note["id"], "label": "Timetable"}))
+        .await?;
+    assert_eq!(team.erase("--session s", "").await?["removed"], json!([note["id"]]));
+    Ok(())
+}

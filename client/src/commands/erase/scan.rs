@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::client::Client;
 use crate::failure::{self, Failure};
-use crate::output::{OutputArgs, cell, table};
+use crate::output::{OutputArgs, cell, print_error, table};
 
 /// Of each list. A list that cannot be fetched again is worth its length.
 const SHOWN_MAX: usize = 1_000;
@@ -48,8 +48,11 @@ pub(super) fn own(
 /// Scans the tenant call by call, and adds up the counts.
 pub(super) fn scan(client: &Client, path: &str, mut body: Value, report: &mut Value) -> Result<()> {
     report["dry_run"] = json!(body["dry_run"] == true);
+    if body["author"].is_string() {
+        report["author"] = body["author"].clone();
+    }
     loop {
-        let mut page = client.post(path, &body)?;
+        let mut page = client.post(path, &body).inspect_err(|_| print_lists(report))?;
         report["tenant_id"] = page["tenant_id"].take();
         for name in COUNTS {
             report[name] = json!(report[name].as_u64().unwrap_or(0) + page[name].as_u64().unwrap_or(0));
@@ -59,6 +62,9 @@ pub(super) fn scan(client: &Client, path: &str, mut body: Value, report: &mut Va
             report["residue"][kind] = json!(sum);
         }
         add_lists(report, &page);
+        if page["other_authors"].is_array() {
+            report["other_authors"] = page["other_authors"].take();
+        }
         if page["next"].is_null() {
             report["nothing_matched"] = json!(COUNTS.iter().all(|name| report[name] == 0));
             return Ok(());
@@ -68,6 +74,13 @@ pub(super) fn scan(client: &Client, path: &str, mut body: Value, report: &mut Va
             report["memories"], report["turns"]
         );
         body["after"] = page["next"].take();
+    }
+}
+
+/// For a command that fails halfway, because a second run cannot list what is already gone.
+pub(super) fn print_lists(report: &Value) {
+    if report["removed"].is_array() || report["review"].is_array() {
+        print_error(&format!("So far:\n{}{}", findings(report), left_to_do(report)));
     }
 }
 
@@ -96,7 +109,13 @@ pub(super) fn findings(report: &Value) -> String {
     let head = ["MEMORIES", "EVIDENCE", "TURNS", "LINKS", "SESSIONS"];
     let mut text = table(&head, &[COUNTS.map(|name| cell(&report[name])).to_vec()]);
     if report["nothing_matched"] == true {
-        text += "Nothing matched. Check the spelling; an author of another site is site:SITE/key:ID here.\n";
+        text += match report["author"].as_str() {
+            Some(author) if author.starts_with("site:") => {
+                "Nothing matched, which is usual once that site's deletions have arrived.\n"
+            }
+            Some(_) => "Nothing matched. Check the spelling; an author of another site is site:SITE/key:ID here.\n",
+            None => "Nothing matched. Check the spelling.\n",
+        };
     }
     if let Some(removed) = report["removed"].as_array() {
         let verb = if report["dry_run"] == true { "would go" } else { "went" };
@@ -113,7 +132,9 @@ pub(super) fn left_to_do(report: &Value) -> String {
     let Some(review) = report["review"].as_array() else {
         return String::new();
     };
-    let state = if report["dry_run"] == true {
+    let state = if report["nothing_matched"] == true {
+        "These memories do not record all their contributors"
+    } else if report["dry_run"] == true {
         "These memories would stay"
     } else {
         "Not finished: these memories stay"

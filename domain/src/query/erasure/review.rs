@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use super::contribution::NOBODY;
+use super::contribution::{NOBODY, without};
 use super::search::{Found, Search};
 use super::select::Cursor;
 use crate::base::id::{MemoryId, Principal};
@@ -13,10 +13,10 @@ use crate::federation::site_of;
 use crate::governance::erasure::Target;
 use crate::governance::erasure::record::Name;
 use crate::graph::attributes::Provenance;
-use crate::graph::memory::{ChangeReason, Memory};
+use crate::graph::memory::{ChangeReason, Memory, Version};
 use crate::graph::removal::RemovalKey;
 use crate::query::erasure::records::stored_at;
-use crate::query::ownership::{Sources, conflict_copy};
+use crate::query::ownership::{Act, Sources, conflict_copy};
 use crate::query::trash::{FIRST_ID, LAST_ID};
 use crate::state::curation::is_curated;
 use crate::state::tables::TenantKey;
@@ -47,22 +47,37 @@ fn is_incomplete(rows: TenantRows<'_>, sources: &Sources) -> bool {
         || conflict_copy::has_unknown_writer(rows, sources)
 }
 
+/// The ID of each memory that was merged by hand, with the memory that it is now part of.
+fn merges(rows: TenantRows<'_>) -> impl Iterator<Item = (MemoryId, Sources)> {
+    let next = move |page: &Vec<(MemoryId, MemoryId)>| Some(rows.redirects_after(Some(page.last()?.0), PAGE));
+    let pages = std::iter::successors(Some(rows.redirects_after(None, PAGE)), next);
+    pages
+        .flatten()
+        .filter_map(move |(merged, into)| Some((merged, Sources::read(rows, rows.follow(into))?)))
+}
+
 /// The memories into which an incomplete one was merged.
 fn incomplete_by_merge(rows: TenantRows<'_>) -> Vec<Memory> {
-    let (mut found, mut after) = (Vec::new(), None);
-    loop {
-        let page = rows.redirects_after(after, PAGE);
-        for (merged, into) in &page {
-            let sources = Sources::read(rows, rows.follow(*into));
-            found.extend(
-                sources
-                    .filter(|all| !has_first_evidence(all, *merged))
-                    .map(|all| all.memory),
-            );
-        }
-        let Some((last, _)) = page.last() else { return found };
-        after = Some(*last);
-    }
+    merges(rows)
+        .filter(|(merged, all)| !has_first_evidence(all, *merged))
+        .map(|(_, all)| all.memory)
+        .collect()
+}
+
+/// A merge drops the versions that showed an erasure's rewriting.
+fn merged_after_an_erasure(rows: TenantRows<'_>) -> impl Iterator<Item = Memory> {
+    let first = rows
+        .erasure_records(None, usize::MAX)
+        .0
+        .iter()
+        .map(|record| record.at)
+        .min();
+    let is_later = move |version: &Version| {
+        version.reason == ChangeReason::Merge && first.is_some_and(|at| version.replaced_at > at)
+    };
+    merges(rows)
+        .filter(move |(_, all)| all.versions.iter().any(is_later))
+        .map(|(_, all)| all.memory)
 }
 
 /// Who has changed a memory or given it a wording, apart from its evidence.
@@ -86,7 +101,14 @@ impl Search<'_> {
     /// Lists a memory if that is due. `is_changed` says that the erasure has found something of its own there.
     pub(super) fn list(&self, rows: TenantRows<'_>, sources: &Sources, is_changed: bool, found: &mut Found) {
         let memory = &sources.memory;
-        let goes = is_changed && found.targets.contains(&Target::Memory(memory.id));
+        let takes = |target: &Target| match target {
+            Target::Memory(id) => *id == memory.id,
+            Target::Contribution(erased) => {
+                erased.edits.memory == memory.id && without(rows, sources, erased).lacks_wording
+            }
+            _ => false,
+        };
+        let goes = is_changed && found.targets.iter().any(takes);
         let is_listed = if self.names().all(|name| matches!(name, Name::Memory(_))) {
             // A text or an ID takes a memory whoever has written it.
             goes
@@ -97,8 +119,7 @@ impl Search<'_> {
             (is_concerned && self.has_others(rows, sources))
                 || ((is_concerned || self.may_reach(memory)) && is_incomplete(rows, sources))
         };
-        if is_listed && goes {
-            found.review.remove(&memory.id);
+        if goes && (found.review.remove(&memory.id) || is_listed) {
             found.removed.insert(memory.id);
         } else if is_listed && !found.removed.contains(&memory.id) {
             found.review.insert(memory.id);
@@ -143,15 +164,20 @@ impl Search<'_> {
     /// A change or a link has no session, so it counts for a session if its author has spoken there.
     fn has_others(&self, rows: TenantRows<'_>, sources: &Sources) -> bool {
         let memory = &sources.memory;
-        let evidence = sources
-            .all
+        // An annotation has the scope of its memory, whoever made it.
+        let (annotations, given): (Vec<_>, Vec<_>) =
+            sources.all.iter().partition(|source| source.act == Act::Annotation);
+        let evidence = given
             .iter()
             .map(|source| (&source.evidence.scope, &source.evidence.author));
         let (erased, others): (Vec<_>, Vec<_>) = evidence
             .chain([(&memory.scope, &memory.author)])
             .partition(|(scope, author)| self.origin(scope, author));
         let is_other = |author: &Principal| !self.is_author(author) && erased.iter().all(|(_, own)| *own != author);
-        !others.is_empty() || editors(sources).any(is_other) || linkers(rows, memory.id).any(|author| is_other(&author))
+        !others.is_empty()
+            || annotations.iter().any(|source| is_other(&source.evidence.author))
+            || editors(sources).any(is_other)
+            || linkers(rows, memory.id).any(|author| is_other(&author))
     }
 
     /// Whether the erased party could have written to a memory's project. A leaver's personal projects are erased whole.
@@ -206,13 +232,16 @@ pub fn earlier_page(rows: TenantRows<'_>, cursor: Cursor, found: &mut BTreeSet<M
                     .filter(is_shared)
                     .map(|memory| memory.id),
             );
+            found.extend(merged_after_an_erasure(rows).filter(is_shared).map(|memory| memory.id));
             return Some(Cursor::Memories(None));
         }
     };
     for sources in ids.into_iter().filter_map(|id| Sources::read(rows, id)) {
         let mut versions = sources.versions.iter();
         let was_rewritten = versions.any(|one| one.reason == ChangeReason::Import && one.replaced_by.0 == NOBODY);
-        if was_rewritten || (is_shared(&sources.memory) && is_incomplete(rows, &sources)) {
+        // A note that a person has edited may still have words of a source that is gone.
+        let is_edited_note = is_curated(&sources.memory) && !sources.is_rewording();
+        if was_rewritten || (is_shared(&sources.memory) && (is_edited_note || is_incomplete(rows, &sources))) {
             found.insert(sources.memory.id);
         }
     }

@@ -34,7 +34,7 @@ enum Change {
 
 struct History {
     run: Run,
-    /// Those that were stored, as against split off or copied in a conflict.
+    /// Those whose first contributor is recorded, which is not so after a split or a conflict.
     stored: BTreeSet<MemoryId>,
     merges: Vec<[MemoryId; 2]>,
 }
@@ -156,6 +156,17 @@ impl History {
     fn erase(mut self, author: usize, has_lists: bool) -> Result<(), TestCaseError> {
         self.run.settle();
         let before = [0, 1].map(|site| texts(self.run.sites.rows(site)));
+        // A peer never gets the evidence of a wording that was replaced before it pulled.
+        self.stored.retain(|id| {
+            let first = format!(
+                "{:?}",
+                EvidenceId::from_bytes((u128::from_be_bytes(id.bytes()) | 1).to_be_bytes())
+            );
+            before
+                .iter()
+                .filter_map(|site| site.get(id))
+                .all(|text| text.contains(&first))
+        });
         let (first, mut listed) = (usize::from(author == 2), BTreeSet::new());
         self.run.sites.author = Principal("key:operator".to_owned());
         for site in [first, 1 - first] {
@@ -185,7 +196,7 @@ impl History {
             }
         }
         let needless = listed.iter().find(|id| !self.may_be_listed(**id, author));
-        prop_assert!(needless.is_none(), "{needless:?} is listed needlessly");
+        prop_assert!(needless.is_none(), "{needless:?} is listed needlessly: {before:?}");
         Ok(())
     }
 }

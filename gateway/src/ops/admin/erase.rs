@@ -75,6 +75,8 @@ output! {
         review?: Vec<String>,
         /// Memories that go, and may have somebody else's work. An earlier page may have listed one under `review`.
         removed?: Vec<String>,
+        /// The other credentials of the author's person, which are erased too.
+        other_authors?: Vec<String>,
         /// Null at the end of the scan.
         next: Option<String>,
     }
@@ -93,7 +95,7 @@ output! {
 
     pub(crate) struct ReviewPage {
         tenant_id: String,
-        /// Memories that an erasure has rewritten, or whose contributors are not all recorded.
+        /// Memories that an erasure may have rewritten, or whose contributors are not all recorded.
         review: Vec<String>,
         /// Null at the end. A page may be empty and still have one.
         next: Option<String>,
@@ -201,7 +203,7 @@ pub(crate) async fn erase(cx: &Context<'_>, tenant: &TenantId, mut request: wire
         .as_ref()
         .map(|selector| keyed(cx, tenant, selector))
         .unwrap_or_default();
-    let dry_run = request.dry_run;
+    let (dry_run, other_authors) = (request.dry_run, request.other_authors.clone());
     let reply = send_to(cx, tenant, request).await?;
     Ok(Reply::from(ErasedPage {
         tenant_id: tenant.to_string(),
@@ -214,6 +216,7 @@ pub(crate) async fn erase(cx: &Context<'_>, tenant: &TenantId, mut request: wire
         residue: (!reply.residue.is_empty()).then(|| reply.residue.into_iter().collect()),
         review: ids(&reply.review),
         removed: ids(&reply.removed),
+        other_authors,
         next: Some(reply.next_cursor).filter(|next| !next.is_empty()),
     }))
 }

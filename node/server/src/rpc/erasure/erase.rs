@@ -78,20 +78,33 @@ pub(super) async fn handle(caller: &Call, request: EraseRequest) -> Result<Erase
     let (mut reply, mut has_removed) = (EraseReply::default(), false);
     loop {
         let (scanning, permissions) = (Arc::clone(&selection), caller.permissions.clone());
+        // Who erases their own conversation is told of nobody else's personal memory.
+        let author = request.own.then(|| {
+            caller
+                .viewer
+                .person
+                .as_ref()
+                .map(ToString::to_string)
+                .unwrap_or_default()
+        });
         let (found, next) = call
             .read(move |_, rows| {
                 let (mut found, next) = scan(&scanning, rows, cursor, keyed, deadline)?;
-                if let Some(permissions) = &permissions {
+                if permissions.is_some() || author.is_some() {
                     let project_of = |id: &MemoryId| {
-                        rows.memory(*id)
-                            .or_else(|| rows.in_trash(|trash| trash.memory(*id)))
-                            .map(|one| one.scope.project)
+                        let memory = rows.memory(*id).or_else(|| rows.in_trash(|trash| trash.memory(*id)));
+                        memory.map(|one| one.scope.project)
                     };
-                    let is_readable = |id: &MemoryId| {
-                        project_of(id).is_some_and(|name| permissions.allows_project(Right::Read, &name))
+                    let may_read = |name: String| {
+                        permissions
+                            .as_ref()
+                            .is_none_or(|own| own.allows_project(Right::Read, &name))
+                            && author
+                                .as_ref()
+                                .is_none_or(|own| person_of(&name).is_none_or(|owner| owner == own))
                     };
-                    found.review.retain(is_readable);
-                    found.removed.retain(is_readable);
+                    found.review.retain(|id| project_of(id).is_some_and(may_read));
+                    found.removed.retain(|id| project_of(id).is_some_and(may_read));
                 }
                 Ok((found, next))
             })
