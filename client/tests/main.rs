@@ -44,7 +44,7 @@ fn gateway_answering(status: u16) -> Result<String> {
             lines.find(String::is_empty);
             drop(write!(
                 &stream,
-                "HTTP/1.1 {status} Refused\r\nconnection: close\r\ncontent-length: 0\r\n\r\n"
+                "HTTP/1.1 {status} Refused\r\nx-request-id: 1\r\nconnection: close\r\ncontent-length: 0\r\n\r\n"
             ));
             // Closing before the request has been read would reset the connection.
             lines.for_each(drop);
@@ -122,7 +122,7 @@ fn after_a_key_is_signed_out_the_way_back_is_a_key() -> Result<()> {
 
 #[test]
 fn a_server_command_says_where_to_get_the_server() -> Result<()> {
-    for arguments in [&["status"][..], &["help", "key", "create"]] {
+    for arguments in [&["status"][..], &["help", "shard", "verify"]] {
         let (code, text) = run(tempfile::tempdir()?.path(), arguments, "")?;
         assert!(code == Some(2) && text.contains("make install"), "{text}");
     }

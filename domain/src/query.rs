@@ -11,6 +11,7 @@ pub mod federation;
 pub mod invariant;
 pub mod ownership;
 pub mod people;
+mod project_names;
 pub mod tenant_restore;
 pub mod trash;
 pub mod turns;

@@ -414,7 +414,7 @@ async fn what_a_request_says_twice_or_in_the_wrong_place_is_refused() {
         ),
         (
             Method::DELETE,
-            format!("{NODE}?expected_version=0"),
+            format!("{NODE}?expected_version=-1"),
             Value::Null,
             "expected_version",
         ),

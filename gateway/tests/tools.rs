@@ -173,7 +173,7 @@ async fn paths_show_their_tools_and_name_where_others_are() {
         let mut result = one["result"].clone();
         result.as_object_mut().expect("object").retain(|key, _| key == "tools");
         let tokens = result["tools"].to_string().len().div_ceil(4);
-        let budget = if path.ends_with("core") { 1_500 } else { 4_500 };
+        let budget = if path.ends_with("core") { 1_500 } else { 4_600 };
         assert!(tokens <= budget, "{path}: {tokens} tokens");
     }
     assert_eq!(lists, [30, 7, 17, 7]);

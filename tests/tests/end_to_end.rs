@@ -171,9 +171,9 @@ async fn the_tool_list_is_flat_sorted_stable_and_small() -> Result<()> {
     let (_folder, dev, client) = start()?;
     // Tokens as the budgets of every answer count them: a quarter of the bytes, rounded up.
     for (path, tools_max, tokens_max) in [
-        ("/mcp", 128, 4_500),
+        ("/mcp", 128, 4_600),
         ("/mcp/core", 8, 1_500),
-        ("/mcp/readonly", 128, 4_500),
+        ("/mcp/readonly", 128, 4_600),
     ] {
         let client = client.at(path)?;
         let answer = client.rpc("tools/list", json!({})).await?;

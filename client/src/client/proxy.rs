@@ -67,7 +67,7 @@ impl Head {
     pub(crate) fn check(&self, body: &Value) -> Result<(), ProxyResponse> {
         let is_ours = body.get("error_code").is_some()
             || body.get("jsonrpc").is_some()
-            || (self.has_request_id && !self.is_page && self.redirect.is_none());
+            || (self.has_request_id && self.status != 413 && !self.is_page && self.redirect.is_none());
         let cause = match self.status {
             _ if is_ours => return Ok(()),
             200..=299 if !self.is_page && (self.redirect.is_none() || !body.is_null()) => return Ok(()),

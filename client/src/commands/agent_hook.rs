@@ -355,9 +355,13 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
         match call_gateway(args, spool.clone(), event, wanted)? {
             Some(Ok(Recalled { name, pages, matches })) => {
                 readers = pages.first().map(|page| page.readers.clone()).unwrap_or_default();
-                // A conversation that began before its repository left the list is still shared.
-                if readers == "you" && is_resumed && !project.is_personal {
-                    readers.clear();
+                match (conversation.readers.as_str(), readers.as_str()) {
+                    (_, "" | "nobody") => {}
+                    _ if !is_resumed || session.is_empty() => conversation.readers.clone_from(&readers),
+                    // It may have begun before its repository left the list, and then is still shared.
+                    ("", "you") if !project.is_personal => readers.clear(),
+                    ("", _) => {}
+                    _ => readers.clone_from(&conversation.readers),
                 }
                 let recalled = if pages.is_empty() { &matches } else { &pages };
                 conversation.lacks_page &=

@@ -2,7 +2,7 @@
 
 use crate::client::ClientArgs;
 use crate::commands::person::{self, Restriction};
-use crate::output::{JsonArgs, OutputArgs, decode, row, table};
+use crate::output::{JsonArgs, OutputArgs, decode, print_error, row, table};
 use anyhow::{Result, bail};
 use serde_json::{Value, json};
 use waggle_config::runtime::clock::{Clock as _, System};
@@ -128,8 +128,16 @@ fn create(args: &Create) -> Result<()> {
         body["permissions"] = json!(rules);
     }
     let admin = args.client.admin()?;
+    let tenant = crate::client::percent(args.tenant_id.as_deref().unwrap_or_default());
+    if args.service
+        && let Ok(id) = person::find(&admin, &tenant, &args.name)
+        && id != args.name
+    {
+        print_error(&format!(
+            "warning: this makes a second owner of that name; for another key of the first, pass --person {id}"
+        ));
+    }
     if let Some(person) = &args.person {
-        let tenant = crate::client::percent(args.tenant_id.as_deref().unwrap_or_default());
         body["person"] = json!(person::find(&admin, &tenant, person)?);
     }
     if args.service {

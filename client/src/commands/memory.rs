@@ -193,7 +193,7 @@ fn show(args: &Show) -> Result<()> {
         .tool("get_related", &asked)
         .map_err(|error| match Failure::from_error(&error) {
             failure if failure.exit == failure::NOT_FOUND => failure
-                .next("if it was deleted, `waggle trash list` may still have it")
+                .next("if `waggle trash list` has it, restore it to read it; an operator key reads no memory")
                 .into(),
             _ => error,
         })?;

@@ -5,6 +5,7 @@ use std::io::{self, IsTerminal as _, Write};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
+use serde_json::Value;
 use waggle_config::limits::UPLOAD_BYTES_MAX;
 
 mod cursor_rules;
@@ -17,8 +18,8 @@ mod rule_files;
 mod source;
 mod vault;
 
-use crate::client::ClientArgs;
-use crate::output::print;
+use crate::client::{Client, ClientArgs, percent};
+use crate::output::{print, print_error};
 pub use import::{Import, import};
 
 /// As on Linux.
@@ -93,6 +94,14 @@ impl How {
 }
 
 pub fn export(args: Export) -> Result<()> {
+    let client = args.client.public()?;
+    let is_empty = args
+        .project
+        .as_deref()
+        .is_some_and(|project| has_nothing(&client, project));
+    if is_empty {
+        print_error("warning: that project has nothing that you can read; check its name");
+    }
     let mut query: Vec<(&str, String)> = vec![("format", args.format), ("secrets", args.secrets)];
     for (name, value) in [
         ("project", args.project),
@@ -104,8 +113,7 @@ pub fn export(args: Export) -> Result<()> {
     if args.include_low_confidence_edges {
         query.push(("include_low_confidence_edges", "true".to_owned()));
     }
-    let client = args.client.public()?;
-    match args.output {
+    match args.output.filter(|path| path.as_os_str() != "-") {
         None if io::stdout().is_terminal() => {
             let mut bytes = Vec::<u8>::new();
             client.download("/api/graph/export", &query, &mut bytes)?;
@@ -126,6 +134,7 @@ pub fn export(args: Export) -> Result<()> {
                 .download("/api/graph/export", &query, &mut file)
                 .and_then(|()| Ok(file.flush()?))
                 .and_then(|()| Ok(file.sync_all()?))
+                .and_then(|()| if is_empty { keep_previous(&path) } else { Ok(()) })
                 .and_then(|()| std::fs::rename(&part, &path).with_context(|| format!("write {}", path.display())));
             if done.is_err() {
                 let _ = std::fs::remove_file(&part);
@@ -141,6 +150,25 @@ pub fn export(args: Export) -> Result<()> {
             Ok(())
         }
     }
+}
+
+fn has_nothing(client: &Client, project: &str) -> bool {
+    ["nodes?include_invalidated=true&", "transcripts?"].iter().all(|list| {
+        let page = client.get(&format!("/api/graph/{list}limit=1&project={}", percent(project)));
+        let is_none = |list: &Value| list.as_array().is_none_or(Vec::is_empty);
+        page.is_ok_and(|page| is_none(&page["nodes"]) && is_none(&page["transcripts"]) && page["next_cursor"].is_null())
+    })
+}
+
+/// An empty export, such as that of a mistyped project, must not destroy a larger one.
+fn keep_previous(path: &Path) -> Result<()> {
+    let size = |path: &Path| path.metadata().map_or(0, |file| file.len());
+    if size(path) > size(&part_of(path)) {
+        let previous = path.with_added_extension("previous");
+        std::fs::rename(path, &previous).with_context(|| format!("write {}", previous.display()))?;
+        print_error(&format!("warning: the earlier file is now {}", previous.display()));
+    }
+    Ok(())
 }
 
 /// Whether a path names a pipe, a device or an open file of this process, which cannot be replaced.

@@ -3,7 +3,6 @@
 use crate::base::owner::{PersonId, is_end_user, person_of};
 use crate::base::scope::{Scope, name_key};
 use crate::governance::policy::Policies;
-use crate::state::tables::typed::TenantRows;
 
 /// The section of a policy file.
 pub const SECTION: &str = "repositories";
@@ -82,25 +81,6 @@ impl Repositories {
         };
         let is_listed = |shared: &Vec<String>| !key.is_empty() && shared.iter().any(matches);
         self.shared.as_ref().is_none_or(is_listed)
-    }
-}
-
-impl TenantRows<'_> {
-    /// The keys under which a repository has work from before their aliases were recorded.
-    pub fn other_names(&self, project_key: &str) -> Vec<String> {
-        let mut names = Repositories::of(&self.policies()).names_of(project_key);
-        names.retain(|name| name != project_key && self.project(name).is_some());
-        names
-    }
-
-    /// The keys of the projects that a search of one also covers, apart from what has no project.
-    pub fn searched_with(&self, project_key: &str) -> Vec<String> {
-        if project_key.is_empty() || is_end_user(project_key) {
-            return Vec::new();
-        }
-        let mut keys = self.other_names(project_key);
-        keys.extend((project_key != ALL && self.project(ALL).is_some()).then(|| ALL.to_owned()));
-        keys
     }
 }
 

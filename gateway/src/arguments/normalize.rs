@@ -42,7 +42,7 @@ pub(crate) fn drop_placeholders(fields: &[Field], arguments: &mut Arguments) {
             FieldKind::Word { .. } | FieldKind::Id | FieldKind::Time => !(is_blank || is_zero),
             FieldKind::Text { .. } => !is_empty,
             FieldKind::List { item, .. } => {
-                if let (FieldKind::Id, Value::Array(ids)) = (&**item, &mut *value) {
+                if let (FieldKind::Id | FieldKind::Word { .. }, Value::Array(ids)) = (&**item, &mut *value) {
                     ids.retain(|id| *id != "");
                 }
                 true

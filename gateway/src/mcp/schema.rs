@@ -140,7 +140,7 @@ mod tests {
     fn tool_lists_fit_their_budgets() {
         let tokens = ToolSet::ALL.map(|set| tool_list_bytes(set).div_ceil(4));
         assert!(
-            tokens[0] <= 4_500 && tokens[1] <= 1_500 && tokens[2] <= 2_800,
+            tokens[0] <= 4_600 && tokens[1] <= 1_500 && tokens[2] <= 2_800,
             "{tokens:?}"
         );
         assert!(tool_list_bytes(ToolSet::Agent) <= 8_000);

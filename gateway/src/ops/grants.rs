@@ -175,6 +175,8 @@ impl Operation for Invite {
 
 /// Revokes a person's other keys that have neither a secret nor a sign-in. Only an unused invitation could still open them.
 async fn end_unused(cx: &Context<'_>, tenant: &TenantId, person: &str, kept: &str) -> Result<Vec<String>, Fault> {
+    // Of two simultaneous invitations, the later one stays.
+    let made_at = cx.app.cluster.find_key(kept).await?.key.map(|key| key.created_at);
     let mut ended = Vec::new();
     for credential in super::people::find(cx, tenant, person).await?.credentials {
         let Some(key_id) = credential.author.strip_prefix("key:").filter(|id| *id != kept) else {
@@ -182,7 +184,9 @@ async fn end_unused(cx: &Context<'_>, tenant: &TenantId, person: &str, kept: &st
         };
         let found = cx.app.cluster.find_key(key_id).await?;
         if found.secret_hash == ApiKey::NO_SECRET
-            && found.key.is_some_and(|key| key.revoked_at.is_none())
+            && found
+                .key
+                .is_some_and(|key| key.revoked_at.is_none() && (Some(key.created_at), key_id) < (made_at, kept))
             && grants::of(cx.app, tenant, std::slice::from_ref(&credential.author))
                 .await?
                 .is_empty()

@@ -1,7 +1,7 @@
 //! What the texts of a write's arguments must not carry into memory: private text, and the markup of a broken tool call.
 
 use serde_json::Value;
-use waggle_formats::foreign::{has_private, without_private};
+use waggle_formats::foreign::{PrivateWords, has_private, without_private};
 
 use super::operation::{Entry, ProjectUse};
 use crate::arguments::{Arguments, Surface};
@@ -10,6 +10,15 @@ use crate::fault::Fault;
 use crate::model::PRIVATE_TEXT_KEPT;
 
 const PRIVATE_TEXT_REMOVED: &str = "the text between <private> tags was left out";
+const PROSE_FIELDS: [&str; 7] = [
+    "label",
+    "content",
+    "assistant_response",
+    "source_prompt",
+    "transcript",
+    "reason",
+    "tags",
+];
 /// The element in which a model writes an argument, if it does not use the argument's name.
 const PARAMETER: &str = "parameter";
 
@@ -25,7 +34,7 @@ pub(super) fn screen(
     }
     let is_persons = caller.person().is_some() && caller.identity.end_user.is_none();
     let removes = surface == Surface::Agent || (surface == Surface::Mcp && is_persons);
-    let mut has_any = false;
+    let (mut has_any, mut private) = (false, PrivateWords::default());
     for (name, value) in arguments.iter_mut() {
         let is_argument = |name: &str| entry.field(name).is_some();
         if surface != Surface::Rest
@@ -39,7 +48,13 @@ pub(super) fn screen(
             );
             return Err(Fault::validation(name, what));
         }
-        if visit_private(value, removes) {
+        if removes && is_unclosed(value) {
+            let what = format!(
+                "field '{name}' has <private> without </private>, so nothing was stored; close it, or leave that text out"
+            );
+            return Err(Fault::validation(name, what));
+        }
+        if visit_private(value, removes, &mut private) {
             has_any = true;
             if ["label", "content"].contains(&name.as_str())
                 && value.as_str().is_some_and(|text| text.trim().is_empty())
@@ -49,6 +64,11 @@ pub(super) fn screen(
             }
         }
     }
+    if has_any && removes {
+        arguments
+            .iter_mut()
+            .for_each(|(name, value)| remove_repetitions(name, value, &private));
+    }
     let warning = if removes {
         PRIVATE_TEXT_REMOVED
     } else {
@@ -57,12 +77,29 @@ pub(super) fn screen(
     Ok(has_any.then(|| warning.to_owned()))
 }
 
-/// Whether a value has private text.
-fn visit_private(value: &mut Value, removes: bool) -> bool {
-    let visit = |found: bool, value: &mut Value| visit_private(value, removes) || found;
+/// Without one, `Key<Private>` is only a type.
+fn has_closing_tag(text: &str) -> bool {
+    text.as_bytes()
+        .windows(10)
+        .any(|tag| tag.eq_ignore_ascii_case(b"</private>"))
+}
+
+fn is_unclosed(value: &Value) -> bool {
     match value {
-        Value::String(text) if has_private(text) => {
+        Value::String(text) => text.contains("<private>") && !has_closing_tag(text),
+        Value::Array(items) => items.iter().any(is_unclosed),
+        Value::Object(fields) => fields.values().any(is_unclosed),
+        _ => false,
+    }
+}
+
+/// Whether a value has private text.
+fn visit_private(value: &mut Value, removes: bool, private: &mut PrivateWords) -> bool {
+    let visit = |found: bool, value: &mut Value| visit_private(value, removes, private) || found;
+    match value {
+        Value::String(text) if has_closing_tag(text) && has_private(text) || text.contains("<private>") => {
             if removes {
+                private.note(text);
                 *text = without_private(text);
             }
             true
@@ -70,6 +107,20 @@ fn visit_private(value: &mut Value, removes: bool) -> bool {
         Value::Array(items) => items.iter_mut().fold(false, visit),
         Value::Object(fields) => fields.values_mut().fold(false, visit),
         _ => false,
+    }
+}
+
+/// A model repeats private words in its answer or its title.
+fn remove_repetitions(name: &str, value: &mut Value, private: &PrivateWords) {
+    match value {
+        Value::String(text) if PROSE_FIELDS.contains(&name) => *text = private.remove_from(text),
+        Value::Array(items) => items
+            .iter_mut()
+            .for_each(|item| remove_repetitions(name, item, private)),
+        Value::Object(fields) => fields
+            .iter_mut()
+            .for_each(|(name, field)| remove_repetitions(name, field, private)),
+        _ => {}
     }
 }
 

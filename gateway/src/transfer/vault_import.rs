@@ -294,6 +294,11 @@ impl Steps<'_> {
             metadata: update.metadata.clone(),
             ..UpdateMemoryRequest::default()
         };
+        // In an update, it would take the memory from its end users.
+        let call = Call {
+            is_for_team: false,
+            ..call
+        };
         let updated = self.app.cluster.call(self.caller, &call, request).await;
         match updated {
             Ok(_) => self.done.nodes_updated += 1,

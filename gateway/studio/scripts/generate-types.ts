@@ -12,7 +12,8 @@ const OUTPUTS = {
       list_conditions list_approvals get_approval decide_approval list_audit_events read_audit_chain
       convert_file handoff name_authors prime_context get_page recall_for_prompt
       get_me claim_key list_people add_person update_person remove_person get_usage list_names
-      list_trash restore_trash empty_trash list_grants end_grant get_team invite erase show_recalled`,
+      list_trash restore_trash empty_trash list_grants end_grant get_team invite erase show_recalled
+      list_end_user_notes`,
     "../../typescript/src/openapi.ts":
         "delete_node get_node get_node_history prime_context query_graph store_node update_node",
 };

@@ -108,24 +108,16 @@ async fn write(
         }
         _ => {
             elsewhere.store(secret, "decision", &said).await?;
-            let file = elsewhere.get(&format!("/api/graph/export?project={secret}")).await?;
-            return match operation {
-                "import_file" => {
-                    writer
-                        .at(world, operation, &format!("{route}?project={project}"), &file)
-                        .await
-                }
-                _ => {
-                    writer
-                        .at(
-                            world,
-                            operation,
-                            route,
-                            &json!({"content": file.to_string(), "project": project}),
-                        )
-                        .await
-                }
-            };
+            let (_, file) = elsewhere
+                .send(&format!("GET /api/graph/export?project={secret}"), &"")
+                .await?;
+            if operation == "import_file" {
+                let (status, response) = writer.send(&format!("{route}?project={project}"), &file).await?;
+                return Ok((status < 300, response));
+            }
+            return writer
+                .at(world, operation, route, &json!({"content": file, "project": project}))
+                .await;
         }
     };
     (body["project"], body["session_id"]) = (json!(project), json!(secret));
@@ -198,7 +190,11 @@ async fn every_write_reaches_its_audience_and_nobody_else() -> Result<()> {
     let (mut faults, mut stored) = (Vec::new(), Vec::new());
     for place @ Place(project, audience, word, writers, _) in &PLACES {
         for (who, member) in members.iter().filter(|(who, _)| writers.contains(who)) {
-            for way in WRITES {
+            // A note's front matter cannot name a personal project.
+            for way in WRITES
+                .into_iter()
+                .filter(|way| (way.0, *project) != ("import_markdown_vault", ".personal"))
+            {
                 let secret = format!("secret{word}{}x", stored.len() + faults.len());
                 let (is_stored, reply) = write(&world, [member, &elsewhere], way, place, &secret).await?;
                 let is_told = match way {
@@ -222,8 +218,9 @@ async fn every_write_reaches_its_audience_and_nobody_else() -> Result<()> {
     let mut shown = BTreeSet::new();
     for (who, member) in &members {
         let all = member.export().await?;
-        for (Place(.., readers), secret) in &stored {
-            if all.contains(secret) != readers.contains(who) {
+        for (Place(project, .., readers), secret) in &stored {
+            // An end user's export has only their own project.
+            if all.contains(secret) != (readers.contains(who) && (STAFF.contains(who) || !project.is_empty())) {
                 faults.push(format!("{who:?} and {secret} in an export"));
             }
         }

@@ -38,7 +38,23 @@ async fn private_text_is_removed_where_a_model_writes_and_reported_where_a_progr
             "{route}"
         );
     }
-    let (_, report) = world.import(&ana.key, "dry_run=true", ana.export().await?).await?;
+    let exchange =
+        json!({"user_message": "<private>Victor</private> wants tabs", "assistant_response": "I will tell Victor."});
+    assert!(ana.at(&world, "observe_conversation", "/mcp", &exchange).await?.0);
+    let (_, found) = ana
+        .at(&world, "query_graph", "/mcp", &json!({"query": "Who wants tabs?"}))
+        .await?;
+    assert!(found.contains("tabs") && !found.contains("Victor"), "{found}");
+    for (content, is_kept) in [
+        ("Load it as Key<Private> and never log it", true),
+        ("The code is <private>quokka", false),
+    ] {
+        let note = json!({"label": "Key", "content": content, "node_type": "fact"});
+        let (is_stored, reply) = ana.at(&world, "store_node", "/mcp", &note).await?;
+        assert_eq!((is_stored, reply.contains(content)), (is_kept, is_kept), "{reply}");
+    }
+    let (_, file) = ana.send("GET /api/graph/export", &"").await?;
+    let (_, report) = world.import(&ana.key, "dry_run=true", file).await?;
     assert!(report["warnings"].to_string().contains("private_text_kept"), "{report}");
     world.stop()
 }
@@ -62,8 +78,16 @@ async fn a_placeholder_is_an_absent_argument_and_a_broken_call_is_refused() -> R
 #[tokio::test(flavor = "multi_thread")]
 async fn an_administrator_keeps_a_note_from_end_users() -> Result<()> {
     let team = Team::start().await?;
-    let (commands, customer) = (Operator::of(&team.dev)?, team.lead.for_user("shop/users/alice"));
-    let listed = async || anyhow::Ok(commands.run("audience list").await?["notes"].take());
+    let customer = team.lead.for_user("shop/users/alice");
+    let listed = async || anyhow::Ok(team.lead.get("/api/admin/team/end-user-notes").await?["notes"].take());
+    let found = async || {
+        anyhow::Ok(
+            customer
+                .tool("query_graph", json!({"query": "When do we deploy?"}))
+                .await?
+                .to_string(),
+        )
+    };
     let note = team.stayer.store("", "rule", "Never deploy on Fridays").await?;
     team.stayer.store(".all", "rule", "Review every migration").await?;
     assert_eq!(listed().await?, json!([]), "nobody reads it yet");
@@ -73,11 +97,11 @@ async fn an_administrator_keeps_a_note_from_end_users() -> Result<()> {
     assert_eq!((&notes[0]["id"], &notes[1]), (&note["id"], &Value::Null));
     let route = format!("DELETE /api/admin/team/end-user-notes/{}", text(&note, "/id"));
     assert_eq!(team.stayer.status(&route, json!({})).await?, 403);
-    assert!(customer.export().await?.contains("Fridays"));
+    assert!(found().await?.contains("Fridays"));
 
-    commands.run(&format!("audience team {}", text(&note, "/id"))).await?;
+    team.lead.call(&route, json!({})).await?;
     assert_eq!(listed().await?, json!([]));
-    assert!(!customer.export().await?.contains("Fridays"));
+    assert!(!found().await?.contains("Fridays"));
     assert!(
         team.leaver
             .briefings("port")

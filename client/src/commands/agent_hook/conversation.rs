@@ -34,6 +34,8 @@ pub(super) struct Conversation {
     /// Nothing was ever recorded under the project's former name.
     pub(super) lacks_former_project: bool,
     pub(super) has_prompt: bool,
+    /// Who could read its project when it began. It stays there, whatever is listed later.
+    pub(super) readers: String,
     /// The gateway refuses its project.
     pub(super) stores_nothing: bool,
     /// The model no longer has the conversation's first turns.

@@ -370,9 +370,10 @@ fn outcome(status: u16, body: &Value) -> Result<Sent> {
         (_, Some(why)) if body["error_code"] == "pending_approval" => Sent::Held(why.to_owned()),
         // A hook's messages are within every size limit, so this is one that passes, such as that of waiting approvals.
         (_, Some(why)) if body["error_code"] == "limit_exceeded" => Sent::Failed(why.to_owned()),
-        (400 | 409 | 413 | 422, Some(why)) => Sent::Rejected(why.to_owned()),
+        (400 | 409 | 413 | 422, Some(why)) if body["error_code"].is_string() => Sent::Rejected(why.to_owned()),
         (401, Some(why)) => bail!("{why}"),
         (_, Some(why)) => Sent::Failed(why.to_owned()),
+        (400..500, None) => Sent::Failed(format!("unexpected response {status}")),
         (_, None) => bail!("unexpected response {status}"),
     })
 }

@@ -6,7 +6,7 @@ use waggle_domain::state::curation::{DEMOTED, PINNED};
 
 use super::label_of;
 use crate::client::ClientArgs;
-use crate::output::{OutputArgs, decode};
+use crate::output::{OutputArgs, decode, print_error};
 use crate::responses::{Memory, Recall};
 
 #[derive(clap::Args)]
@@ -65,6 +65,12 @@ pub(crate) fn edit(args: &Edit) -> Result<()> {
     }
     let (data, _) = client.tool("update_node", &arguments)?;
     let memory: Memory = decode(&data)?;
+    for warning in &memory.warnings {
+        print_error(&format!("warning: {warning}"));
+    }
+    if !memory.readers.is_empty() {
+        print_error(&format!("note: {}", memory.readers));
+    }
     args.output.show(&data, || {
         format!("updated {} to version {}\n", memory.id, memory.version)
     })

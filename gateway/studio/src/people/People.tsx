@@ -2,6 +2,7 @@ import { useState } from "preact/hooks";
 import type { Person } from "../api/types.ts";
 import { Totals } from "../overview/Overview.tsx";
 import { loadUsage } from "../overview/usage.ts";
+import { Audience } from "../team/Audience.tsx";
 import { InvitePerson } from "../team/Invitations.tsx";
 import { EditRepositories } from "../team/Repositories.tsx";
 import { useLoad } from "../ui/async.ts";
@@ -99,6 +100,7 @@ export function People({ ownId, canManage }: { ownId?: string; canManage: boolea
                     </>
                 )}
             </Await>
+            {team && <Audience team={team} />}
             {change?.kind === "new" && <InvitePerson onClose={close} />}
             {change?.kind === "invite" && <InvitePerson person={change.person} onClose={close} />}
             {change?.kind === "role" && <ChangeRole person={change.person} onClose={close} />}

@@ -3,7 +3,7 @@ import { useState } from "preact/hooks";
 import { request } from "../api/client.ts";
 import type { Person } from "../api/types.ts";
 import { setAdministrator } from "../team/api.ts";
-import { erase } from "../team/Erase.tsx";
+import { erase, MemoryLinks, type Erased } from "../team/Erase.tsx";
 import { InvitePerson } from "../team/Invitations.tsx";
 import { Dialog, FormDialog } from "../ui/Dialog.tsx";
 import { Checkbox } from "../ui/fields.tsx";
@@ -33,21 +33,38 @@ export function KeyCommand({ person, onClose }: Props) {
 /** Other gateways accept a removed person's credentials for this long. */
 const KEY_CACHE_MS = 4_000;
 
-async function eraseWork({ id, credentials }: Person): Promise<void> {
+async function eraseWork({ id, credentials }: Person): Promise<Erased | undefined> {
     await new Promise((resolve) => setTimeout(resolve, KEY_CACHE_MS));
     for (const below of ["", "/*"]) await erase({ whole_project: `.personal/${id}${below}` });
-    if (credentials[0]) await erase({ author: credentials[0].author });
+    return credentials[0] && erase({ author: credentials[0].author });
 }
 
 export function RemovePerson({ person, onClose }: Props) {
     const { changed, team } = useWorkspace();
     const [erases, setErases] = useState(false);
+    const [report, setReport] = useState<Erased>();
+    const finish = (rest = "") => {
+        onClose();
+        changed(`Removed ${person.name}${erases ? ", and erased what they wrote" : ""}.${rest}`);
+    };
     const remove = async () => {
         const removed = await request<Person>("DELETE", personPath(person.id));
-        if (erases) await eraseWork(removed);
-        onClose();
-        changed(`Removed ${person.name}${erases ? ", and erased what they wrote" : ""}.`);
+        const erased = erases ? await eraseWork(removed) : undefined;
+        if (erased?.review.length || erased?.removed.length) setReport(erased);
+        else finish();
     };
+    if (report) {
+        const rest = report.review.length ? " `waggle erase --status` lists what is left to review." : "";
+        return (
+            <Dialog title={rest ? "Not finished: review these memories" : "Erased"} onClose={() => finish(rest)}>
+                {rest && <p>They stay, and may have erased words. Store the clean text anew, and erase the old.</p>}
+                <MemoryLinks label="Memories to review" ids={report.review} />
+                {report.removed.length > 0 && (
+                    <p>These went whole, with what others gave to them: {report.removed.join(", ")}</p>
+                )}
+            </Dialog>
+        );
+    }
     return (
         <FormDialog title="Remove this person?" submit="Remove" danger onSubmit={remove} onClose={onClose}>
             <p>Every key of “{person.name}” is revoked, and they can no longer sign in.</p>

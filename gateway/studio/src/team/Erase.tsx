@@ -5,14 +5,26 @@ import { FormDialog } from "../ui/Dialog.tsx";
 import { TextField } from "../ui/fields.tsx";
 import { count, countMemories } from "../ui/format.ts";
 
+export interface Erased {
+    /** How much was found, in words. */
+    counts: string;
+    /** Memories that stay, and may have erased words. */
+    review: string[];
+    /** Memories that go, and may have other people's work. */
+    removed: string[];
+}
+
 /** Scans the whole tenant, and says what it found. */
-export async function erase(selector: object, path = "api/admin/erasures"): Promise<string> {
-    let [memories, turns, review, hasResidue] = [0, 0, 0, false];
+export async function erase(selector: object, path = "api/admin/erasures"): Promise<Erased> {
+    let [memories, turns, hasResidue] = [0, 0, false];
+    const [review, removed] = [new Set<string>(), new Set<string>()];
     let after: string | null | undefined;
     do {
         const body = { ...selector, after: after ?? undefined };
         const page = await patiently(() => request<Schemas["ErasedPage"]>("POST", path, { body }));
-        [memories, turns, review] = [memories + page.memories, turns + page.turns, review + (page.review?.length ?? 0)];
+        [memories, turns] = [memories + page.memories, turns + page.turns];
+        for (const id of page.review ?? []) review.add(id);
+        for (const id of page.removed ?? []) removed.add(id);
         hasResidue ||= !!page.residue;
         after = page.next;
     } while (after);
@@ -20,8 +32,27 @@ export async function erase(selector: object, path = "api/admin/erasures"): Prom
         throw new Error(
             "Some of it is still stored. Stop whatever writes it and try again; `waggle erase` says where it is.",
         );
-    const kept = review ? ` (${countMemories(review)} that colleagues rewrote will stay)` : "";
-    return `${countMemories(memories)} and ${count(turns, "turn")}${kept}`;
+    const counts = `${countMemories(memories)} and ${count(turns, "turn")}`;
+    return { counts, review: [...review].filter((id) => !removed.has(id)), removed: [...removed] };
+}
+
+const LINKS_MAX = 200;
+
+/** Each opens in a new tab, so that the list stays. */
+export function MemoryLinks({ label, ids }: { label: string; ids: string[] }) {
+    if (!ids.length) return null;
+    return (
+        <ul aria-label={label}>
+            {ids.slice(0, LINKS_MAX).map((id) => (
+                <li key={id}>
+                    <a href={`#page=memories&memory=${id}`} target="_blank" rel="opener">
+                        <code>{id}</code>
+                    </a>
+                </li>
+            ))}
+            {ids.length > LINKS_MAX && <li>and {ids.length - LINKS_MAX} more, which `waggle erase` lists</li>}
+        </ul>
+    );
 }
 
 interface Props {
@@ -33,16 +64,16 @@ interface Props {
 /** Counts what contains a text, and erases it after a confirmation. */
 export function EraseText({ text: initial, onErased, onClose }: Props) {
     const [text, setText] = useState(initial);
-    const [found, setFound] = useState<{ text: string; counts: string }>();
+    const [found, setFound] = useState<Erased & { text: string }>();
     const isCounted = found?.text === text;
     const submit = async () => {
-        const counts = await erase({ text: text.trim(), dry_run: !isCounted });
+        const erased = await erase({ text: text.trim(), dry_run: !isCounted });
         if (!isCounted) {
-            setFound({ text, counts });
+            setFound({ text, ...erased });
             return;
         }
         onClose();
-        onErased(`Erased ${counts}. The server removes them from its files in the background.`);
+        onErased(`Erased ${erased.counts}. The server removes them from its files in the background.`);
     };
     return (
         <FormDialog
@@ -62,6 +93,7 @@ export function EraseText({ text: initial, onErased, onClose }: Props) {
                 autofocus
             />
             {isCounted && <p role="alert">This erases {found.counts}, and cannot be undone.</p>}
+            {isCounted && <MemoryLinks label="Memories that go whole" ids={found.removed} />}
         </FormDialog>
     );
 }

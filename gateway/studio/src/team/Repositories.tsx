@@ -1,8 +1,7 @@
 import { useState } from "preact/hooks";
-import { tool } from "../api/client.ts";
 import type { Team } from "../api/types.ts";
 import { FormDialog } from "../ui/Dialog.tsx";
-import { Checkbox, TextField } from "../ui/fields.tsx";
+import { TextField } from "../ui/fields.tsx";
 import { useWorkspace } from "../workspace.ts";
 import { loadTeam, repositoryName, setRepositories, splitLines } from "./api.ts";
 
@@ -44,22 +43,15 @@ export function EditRepositories({ team, onClose }: { team: Team; onClose: () =>
 export function RenameRepository({ project, onClose }: { project: string; onClose: () => void }) {
     const { changed } = useWorkspace();
     const [name, setName] = useState("");
-    const [isUsed, setUsed] = useState(false);
-    const [isAccepted, setAccepted] = useState(false);
     const save = async () => {
         const [given, aliases] = [repositoryName(name), (await loadTeam())?.aliases ?? []];
-        const { total_nodes, total_turns } = await tool("get_stats", { project: given });
-        if (total_nodes + total_turns > 0 && !isAccepted) {
-            setUsed(true);
-            return;
-        }
         await setRepositories({ aliases: [...aliases, `${given}=${project}`] });
         onClose();
         changed(`Agents in ${given} now use this memory.`);
     };
     return (
         <FormDialog title="Was this repository renamed?" submit="Keep its memory" onSubmit={save} onClose={onClose}>
-            <p>Its memory stays under “{project}”, and agents that use the new name get it too.</p>
+            <p>Its memory stays under “{project}”, and agents get what is stored under either name.</p>
             <TextField
                 label="New name"
                 placeholder="github.com/acme/atlas"
@@ -68,11 +60,6 @@ export function RenameRepository({ project, onClose }: { project: string; onClos
                 required
                 autofocus
             />
-            {isUsed && (
-                <Checkbox value={isAccepted} onChange={setAccepted}>
-                    The new name has memory of its own already. Hide that for as long as it is listed as renamed.
-                </Checkbox>
-            )}
         </FormDialog>
     );
 }

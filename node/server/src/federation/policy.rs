@@ -93,8 +93,12 @@ impl Site {
                 self.engine.require_format(FormatVersion::FIFTH)?;
             }
             let had_list = policy.has_section(waggle_domain::governance::repositories::SECTION);
+            let loses_redaction = policy.has_section("redaction") && !file.policy.has_section("redaction");
             file.apply_to(policy);
             reply.warnings.clone_from(&file.warnings);
+            reply.warnings.extend(
+                loses_redaction.then(|| "the file has no [redaction], so it removes this policy's masking".to_owned()),
+            );
             if had_list && !policy.has_section(waggle_domain::governance::repositories::SECTION) {
                 let warning =
                     "the file has no [repositories], so it removes the list, and every repository is then shared";
