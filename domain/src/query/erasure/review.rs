@@ -9,7 +9,7 @@ use super::select::Cursor;
 use crate::base::id::{MemoryId, Principal};
 use crate::base::kind::Confidence;
 use crate::base::owner::person_of;
-use crate::federation::site_of;
+use crate::federation::{RecordKey, site_of};
 use crate::governance::erasure::Target;
 use crate::governance::erasure::record::Name;
 use crate::graph::attributes::Provenance;
@@ -80,6 +80,15 @@ fn merged_after_an_erasure(rows: TenantRows<'_>) -> impl Iterator<Item = Memory>
         .map(|(_, all)| all.memory)
 }
 
+/// What somebody gives to a memory at another site is not sent once the memory has been deleted or merged here.
+fn may_differ_at_a_peer(rows: TenantRows<'_>, sources: &Sources) -> bool {
+    let was_merged = sources
+        .versions
+        .iter()
+        .any(|version| version.reason == ChangeReason::Merge);
+    (sources.is_trashed || was_merged) && rows.record(RecordKey::Memory(sources.memory.id)).is_some()
+}
+
 /// Who has changed a memory or given it a wording, apart from its evidence.
 fn editors(sources: &Sources) -> impl Iterator<Item = &Principal> {
     let of_aliases = sources.memory.aliases.iter().map(|alias| &alias.author);
@@ -116,7 +125,7 @@ impl Search<'_> {
             false
         } else {
             let is_concerned = is_changed || self.appears_in(sources);
-            (is_concerned && self.has_others(rows, sources))
+            (is_concerned && (self.has_others(rows, sources) || may_differ_at_a_peer(rows, sources)))
                 || ((is_concerned || self.may_reach(memory)) && is_incomplete(rows, sources))
         };
         if goes && (found.review.remove(&memory.id) || is_listed) {

@@ -140,8 +140,7 @@ impl History {
         Some(())
     }
 
-    /// Whether she touched a memory or one that was merged with it, or one of those was not stored.
-    fn may_be_listed(&self, id: MemoryId, author: usize) -> bool {
+    fn merged_with(&self, id: MemoryId) -> BTreeSet<MemoryId> {
         let mut merged = BTreeSet::from([id]);
         for pair in self.merges.iter().cycle().take(self.merges.len().pow(2)) {
             if pair.iter().any(|id| merged.contains(id)) {
@@ -149,6 +148,11 @@ impl History {
             }
         }
         merged
+    }
+
+    /// Whether she touched a memory or one that was merged with it, or one of those was not stored.
+    fn may_be_listed(&self, id: MemoryId, author: usize) -> bool {
+        self.merged_with(id)
             .iter()
             .any(|id| !self.stored.contains(id) || self.run.contributors.contains(&(author, *id)))
     }
@@ -157,16 +161,16 @@ impl History {
         self.run.settle();
         let before = [0, 1].map(|site| texts(self.run.sites.rows(site)));
         // A peer never gets the evidence of a wording that was replaced before it pulled.
-        self.stored.retain(|id| {
+        let is_recorded = |id: &MemoryId| {
             let first = format!(
                 "{:?}",
                 EvidenceId::from_bytes((u128::from_be_bytes(id.bytes()) | 1).to_be_bytes())
             );
             before
                 .iter()
-                .filter_map(|site| site.get(id))
-                .all(|text| text.contains(&first))
-        });
+                .all(|site| site.values().any(|text| text.contains(&first)))
+        };
+        self.stored.retain(is_recorded);
         let (first, mut listed) = (usize::from(author == 2), BTreeSet::new());
         self.run.sites.author = Principal("key:operator".to_owned());
         for site in [first, 1 - first] {
@@ -189,14 +193,16 @@ impl History {
                     prop_assert!(has.is_subset(&again), "{word} at site {site} is not listed again");
                 } else {
                     prop_assert!(
-                        had.is_empty() || !has.is_empty() || !had.is_disjoint(&listed),
+                        had.is_empty()
+                            || !has.is_empty()
+                            || had.iter().any(|id| !self.merged_with(*id).is_disjoint(&listed)),
                         "an unlisted loss of {word} at site {site}"
                     );
                 }
             }
         }
         let needless = listed.iter().find(|id| !self.may_be_listed(**id, author));
-        prop_assert!(needless.is_none(), "{needless:?} is listed needlessly: {before:?}");
+        prop_assert!(needless.is_none(), "{needless:?} is listed needlessly");
         Ok(())
     }
 }
