@@ -40,7 +40,7 @@ test-long: ## the Rust tests that take minutes each: rolling restarts, kills dur
 test-api: ## send generated requests to every REST operation; API_SEED, API_EXAMPLES choose
 	@bash scripts/test-api.sh
 
-test-clients: ## five real coding clients against a scripted model, in a network namespace
+test-clients: ## six real coding clients against a scripted model, in a network namespace
 	@bash scripts/test-clients.sh
 
 test-client-platforms: ## the client's archives: Windows under Wine, ARM Linux under qemu; TARGETS, WAGGLE_BIN choose

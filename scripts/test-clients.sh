@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # usage: [WAGGLE_BIN=...] scripts/test-clients.sh [UNITTEST_ARGUMENTS...]
-# Installs five coding clients from npm, and runs them against a scripted model in a network namespace that has only loopback.
+# Installs six coding clients from npm, and runs them against a scripted model in a network namespace that has only loopback.
 # Needs Linux with `unshare` and `ip`. Without WAGGLE_BIN, it builds the debug binary.
 set -euo pipefail
 cd "$(dirname "$0")/.."

@@ -4,6 +4,7 @@
 
 mod capture;
 mod episodes;
+mod failures;
 mod logs;
 mod machine;
 mod notes;

@@ -43,8 +43,8 @@ pub(crate) fn is_headless(client: &str, payload: &Value) -> bool {
             "claude-code" => variable_text("CLAUDE_CODE_ENTRYPOINT").is_some_and(|name| is_headless_entrypoint(&name)),
             "codex" => log_header(payload).is_headless,
             "cursor" => payload["is_background_agent"] == true,
-            // Only its command line tells.
-            "gemini" => client_arguments("gemini").is_some_and(|arguments| {
+            // Only their command lines tell.
+            "gemini" | "copilot" => client_arguments(client).is_some_and(|arguments| {
                 let mut options = arguments.iter().filter_map(|word| word.split('=').next());
                 options.any(|option| matches!(option, "-p" | "--prompt"))
             }),

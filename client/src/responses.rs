@@ -148,11 +148,25 @@ pub(crate) struct Finding {
 pub(crate) struct AgentContext {
     pub(crate) lines: Vec<ContextLine>,
     pub(crate) others: Vec<ContextLine>,
+    pub(crate) failures: Vec<RecurringFailure>,
+    pub(crate) hidden_failures: Vec<RecurringFailure>,
     pub(crate) lines_omitted: usize,
     pub(crate) sections: Vec<String>,
     pub(crate) readers: String,
     pub(crate) records_recalled: bool,
     pub(crate) warnings: Vec<String>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct RecurringFailure {
+    pub(crate) id: String,
+    pub(crate) command: String,
+    pub(crate) error: String,
+    pub(crate) explanation: String,
+    pub(crate) conversations: u32,
+    pub(crate) age: String,
+    pub(crate) hidden_by: String,
 }
 
 #[derive(Default, Deserialize)]

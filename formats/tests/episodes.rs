@@ -36,8 +36,9 @@ fn read(records: &[Value]) -> Vec<String> {
 #[track_caller]
 fn assert_episode(records: &[Value]) {
     let activity = "tool: Activity:\nfailed command: make tides\nerror: no gauge\nedited: gauge.toml";
+    let without = |turn: &String| turn.replace(&format!("\nthen: {ANSWER}"), "");
     assert_eq!(
-        read(records),
+        Vec::from_iter(read(records).iter().map(without)),
         [&format!("user: {PROMPT}"), &format!("assistant: {ANSWER}"), activity]
     );
 }
@@ -266,4 +267,90 @@ fn a_headless_run_has_no_person_and_codex_lists_its_edits() {
         turns,
         [&format!("system: {PROMPT}"), "tool: Activity:\nedited: gauge.toml"]
     );
+}
+
+#[test]
+fn copilot_cli() {
+    let event = |kind: &str, data: Value| json!({"type": kind, "data": data});
+    let call = |id: &str, tool: &str, arguments: Value| {
+        event(
+            "tool.execution_start",
+            json!({"toolCallId": id, "toolName": tool, "arguments": arguments}),
+        )
+    };
+    let result = |id: &str, text: &str| {
+        event(
+            "tool.execution_complete",
+            json!({"toolCallId": id, "success": true, "result": {"content": text}}),
+        )
+    };
+    assert_episode(&[
+        event("session.start", json!({"sessionId": "s", "context": {"cwd": "/port"}})),
+        event(
+            "user.message",
+            json!({"content": PROMPT, "transformedContent": "zebra"}),
+        ),
+        event("user.message", json!({"content": "zebra", "source": "skill-pdf"})),
+        call("1", "bash", json!({"command": "make tides"})),
+        result("1", "no gauge\n<shellId: 0 completed with exit code 2>"),
+        call("2", "create", json!({"path": "/port/gauge.toml", "file_text": "zebra"})),
+        result("2", "zebra"),
+        event("assistant.message", json!({"content": ANSWER})),
+        json!({"type": "assistant.message", "agentId": "a", "data": {"content": "zebra"}}),
+    ]);
+}
+
+#[test]
+fn pi_calls_tools_from_a_script() {
+    let message = |message: Value| json!({"type": "message", "message": message});
+    let calls = json!([
+        {"id": "1/1", "name": "bash", "status": "error", "arguments": {"command": "make tides"}, "error": "no gauge"},
+        {"id": "1/2", "name": "write", "status": "ok", "arguments": {"path": "gauge.toml", "content": "zebra"}},
+    ]);
+    assert_episode(&[
+        json!({"type": "session", "id": "s", "cwd": "/port"}),
+        message(json!({"role": "user", "content": PROMPT})),
+        message(
+            json!({"role": "assistant", "content": [{"type": "toolCall", "id": "1", "name": "codemode", "arguments": {"code": "zebra"}}]}),
+        ),
+        message(json!({"role": "toolResult", "toolCallId": "1", "content": "zebra", "nestedCalls": {"calls": calls}})),
+        message(json!({"role": "assistant", "content": ANSWER})),
+    ]);
+}
+
+#[test]
+fn a_patch_of_cursor_is_an_edit_and_only_the_next_words_explain_a_failure() {
+    let record = |role: &str, id: &str, content: Value| json!({"type": role, "sessionId": "s", "message": {"id": id, "content": content}});
+    let call = |response: &str, tool: &str, input: Value| {
+        record(
+            "assistant",
+            response,
+            json!([{"type": "tool_use", "id": "t", "name": tool, "input": input}]),
+        )
+    };
+    let failed = record(
+        "user",
+        "",
+        json!([{"type": "tool_result", "tool_use_id": "t", "content": "no gauge", "is_error": true}]),
+    );
+    let turns = read(&[
+        record("user", "", json!(format!("{PROMPT} <private>Marrow</private>"))),
+        call("1", "Bash", json!({"command": "make ebb"})),
+        failed.clone(),
+        call("2", "Bash", json!({"command": "make tides"})),
+        failed,
+        call(
+            "2",
+            "ApplyPatch",
+            json!("*** Begin Patch\n*** Update File: gauge.toml\n+zebra\n*** End Patch"),
+        ),
+        record("assistant", "3", json!("Marrow took it. I will ask. Zebra.")),
+    ]);
+    let failure = |name: &str| format!("failed command: make {name}\nerror: no gauge");
+    let expected = format!(
+        "tool: Activity:\n{}\n{}\nthen: [private] took it. I will ask.\nedited: gauge.toml",
+        failure("ebb"),
+        failure("tides")
+    );
+    assert_eq!(turns.last(), Some(&expected));
 }

@@ -24,6 +24,7 @@ STEPS: dict[str, list[tuple[str, Any]]] = {
         ("exec", f"await tools.apply_patch({json.dumps(PATCH)})"),
         ("exec", f"text(await tools.exec_command({json.dumps({'cmd': COMMAND})}))"),
     ],
+    "copilot": [("create", {"path": "gauge.toml", "file_text": FILE["content"]}), ("bash", {"command": COMMAND, "description": "List"})],
     "gemini": [("write_file", FILE), ("run_shell_command", {"command": COMMAND})],
     "opencode": [("write", {"filePath": "gauge.toml", "content": FILE["content"]}), ("bash", {"command": COMMAND, "description": "List"})],
     "pi": [("write", {"path": "gauge.toml", "content": FILE["content"]}), ("bash", {"command": COMMAND})],
@@ -68,7 +69,7 @@ def next_call(client: str, body: str) -> tuple[str, Any] | None:
     steps = STEPS[client] if WORK in body and f'"{STEPS[client][0][0]}"' in body else []
     if LOOKUP in body and client == "codex":
         steps = [("exec", f"text(await tools.mcp__waggle__query_graph({json.dumps(ARGUMENTS)}))")]
-    elif LOOKUP in body and (offered := re.search(r'"name": ?"(\w*query_graph)"', body) or re.search("(mcp__waggle__query_graph)", body)):
+    elif LOOKUP in body and (offered := re.search(r'"name": ?"([\w-]*query_graph)"', body) or re.search("(mcp__waggle__query_graph)", body)):
         steps = [(offered[1], ARGUMENTS)]
     done = len(tool_results(json.loads(body)))
     return steps[done] if done < len(steps) and not is_curation(body) else None

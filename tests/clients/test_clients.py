@@ -86,8 +86,9 @@ class Clients(unittest.TestCase):
             self.assertEqual(sorted((turn["role"], turn["text"]) for turn in turns if turn["role"] in ("user", "assistant")), said)
 
         self.assert_records_work(client, command, main)
-        if client in ("claude-code", "codex", "gemini"):
+        if client in ("claude-code", "codex", "copilot", "gemini"):
             self.assert_gets_plain_lines(client, command, main)
+        if client in ("claude-code", "codex", "gemini"):
             self.assert_learns(client, command, main)
 
     def assert_records_work(self, client, command, repository):
@@ -103,7 +104,7 @@ class Clients(unittest.TestCase):
         turns = json.loads(self.call(WAGGLE, "export"))["transcripts"]
         self.assertEqual([turn["role"] for turn in turns if WORK in turn["text"]], ["system"])
         activity = "\n".join(turn["text"] for turn in turns if turn["role"] == "tool")
-        self.assertRegex(activity, f"failed command: {COMMAND}\nerror: .*No such file")
+        self.assertRegex(activity, f"failed command: {COMMAND}\nerror: .*No such file.*\nthen: {ANSWER}")
         self.assertIn("edited: gauge.toml", activity)
 
     def assert_gets_plain_lines(self, client, command, repository):
@@ -142,6 +143,48 @@ class Clients(unittest.TestCase):
         self.configure(".codex/config.toml", f'model_provider = "scripted"\n[model_providers.scripted]\n{provider}')
         # A user would trust the hooks in `/hooks` instead.
         self.assert_remembers("codex", MODULES / ".bin/codex", "exec", "--dangerously-bypass-hook-trust")
+
+    def test_two_homes_of_codex_are_both_curated(self):
+        self.model.client = "codex"
+        self.env["PATH"] = f"{MODULES / '.bin'}:{self.env['PATH']}"
+        provider = f'name = "scripted"\nbase_url = "{self.model.url}/v1"\nwire_api = "responses"\n'
+        repository, runs = self.root / "shop", []
+        self.call("git", "init", repository)
+        self.call("git", "remote", "add", "origin", "git@git.example.org:acme/shop.git", cwd=repository)
+        for name in ("work", "private"):
+            self.configure(f"{name}/config.toml", f'model_provider = "scripted"\n[model_providers.scripted]\n{provider}')
+            self.env["CODEX_HOME"] = str(self.home / name)
+            self.call(WAGGLE, "connect", "codex", "--hooks", "--curator", "codex", "--key-file", self.root / "data/dev-key")
+            runs.append((f"In the {name} account: {CORRECTION}", dict(self.env)))
+        command, quiet = [MODULES / ".bin/codex", "exec", "--dangerously-bypass-hook-trust"], subprocess.DEVNULL
+        started = [subprocess.Popen([*command, prompt], cwd=repository, env=env, stdin=quiet, stdout=quiet, stderr=quiet) for prompt, env in runs]
+        self.assertEqual([run.wait(180) for run in started], [0, 0])
+        deadline = time.monotonic() + 60
+        while list(self.home.rglob("*.job")):
+            self.assertLess(time.monotonic(), deadline, [job.read_text() for job in self.home.rglob("*.job")])
+            time.sleep(0.5)
+        for prompt, _ in runs:
+            self.assertTrue(any(prompt in body for body in filter(is_curation, self.model.received)), prompt)
+
+    def use_copilot(self):
+        self.env |= {"COPILOT_OFFLINE": "true", "COPILOT_AUTO_UPDATE": "false", "COPILOT_ALLOW_ALL": "true", "COPILOT_MODEL": "scripted"}
+        self.env |= {"COPILOT_PROVIDER_TYPE": "anthropic", "COPILOT_PROVIDER_BASE_URL": self.model.url, "COPILOT_PROVIDER_API_KEY": "dummy"}
+        return native("@github/copilot-linux-*/copilot"), "--prompt"
+
+    def test_copilot(self):
+        self.assert_remembers("copilot", *self.use_copilot())
+
+    def test_copilot_runs_only_its_own_hooks_of_a_project(self):
+        command, repository, self.model.client = self.use_copilot(), self.root / "shop", "copilot"
+        self.call("git", "init", repository)
+        self.call("git", "remote", "add", "origin", "git@git.example.org:acme/shop.git", cwd=repository)
+        for client, agents in (("claude-code", []), ("copilot", ["copilot"] * 3)):
+            self.call(WAGGLE, "connect", client, "--hooks", "--project-dir", repository, "--key-file", self.root / "data/dev-key")
+            self.call(*command, DECISION, cwd=repository)
+            self.assertEqual([turn["agent_id"] for turn in json.loads(self.call(WAGGLE, "export"))["transcripts"]], agents)
+        self.call(WAGGLE, "connect", "copilot", "--hooks", "--key-file", self.root / "data/dev-key")
+        self.call(*command, DECISION, cwd=repository)
+        self.assertEqual(self.model.received[-1].count("colleagues can read it"), 1)
 
     def test_gemini(self):
         self.env |= {"GOOGLE_GEMINI_BASE_URL": self.model.url, "GEMINI_API_KEY": "dummy", "GEMINI_CLI_TRUST_WORKSPACE": "true"}

@@ -3,6 +3,7 @@
 use std::io;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
 use futures::StreamExt as _;
 use serde_json::Value;
@@ -15,6 +16,9 @@ use crate::client::Credential;
 use crate::client::proxy::Head;
 use crate::failure::Failure;
 use crate::project::Project;
+
+/// Some clients do not start until they are answered.
+const HANDSHAKE_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// Where messages go.
 pub(crate) struct Gateway {
@@ -65,6 +69,9 @@ impl Gateway {
             .json(&message.body);
         for (name, value) in message.headers(self.version.get().map(String::as_str)) {
             request = request.header(name, value);
+        }
+        if ["initialize", "server/discover"].contains(&message.method()) {
+            request = request.timeout(HANDSHAKE_TIME_MAX);
         }
         let sent = self
             .credential

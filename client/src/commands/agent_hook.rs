@@ -6,6 +6,8 @@
 pub(super) mod background;
 pub(super) mod context;
 mod conversation;
+mod copilot;
+mod failures;
 mod gateway;
 mod log;
 mod notices;
@@ -44,7 +46,7 @@ const PAYLOAD_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 #[derive(clap::Args)]
 pub struct Args {
-    /// The client whose payload is on the standard input: claude-code, codex, cursor, gemini, opencode or pi.
+    /// The client whose payload is on the standard input: claude-code, codex, copilot, cursor, gemini, opencode or pi.
     #[arg(value_name = "CLIENT")]
     name: String,
     /// Default: the project that .waggle.toml names, else the Git remote, else the name of the repository or directory.
@@ -61,6 +63,9 @@ pub struct Args {
     /// Also record the branch, commits, edited file names, commands and errors of each prompt.
     #[arg(long)]
     episodes: bool,
+    /// With --episodes, also record the agent's next two sentences after a failed call.
+    #[arg(long)]
+    explanations: bool,
     /// Send nothing from a folder that is not one of the tenant's listed repositories.
     #[arg(long)]
     only_listed: bool,
@@ -122,7 +127,12 @@ fn warn(error: &anyhow::Error) {
 
 fn respond(args: &Args) -> Result<Value> {
     let hooks = Hooks::find(&args.name).with_context(|| format!("no hooks are known for '{}'", args.name))?;
-    let payload = read_payload().context("read the hook's payload")?;
+    let mut payload = read_payload().context("read the hook's payload")?;
+    if hooks.client == copilot::CLIENT {
+        copilot::complete(&mut payload);
+    } else if copilot::has_sent(&payload) {
+        return Ok(json!({}));
+    }
     let name = string(&payload, &["hook_event_name"]);
     // A subagent's prompts are the model's words, and its report reaches the user through the model.
     let event = hooks
@@ -210,6 +220,12 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
         background::prune(&spool);
     }
     let mut conversation = Conversation::load(spool.session_file(&format!("conversation {} {session}", hooks.client)));
+    if hooks.client == copilot::CLIENT && event != Event::Subagent && !payload["timestamp"].is_null() {
+        let own = format!("{} {}", payload["hook_event_name"], payload["timestamp"]);
+        if std::mem::replace(&mut conversation.last_event, own) == conversation.last_event {
+            return Ok(());
+        }
+    }
     conversation.is_seen_from_start |= !conversation.has_begun && recorder::sees_start(hooks.client, event, payload);
     // Conversations without an ID share their state, so only a turn keeps its project.
     let is_unnamed_turn = session.is_empty() && matches!(event, Event::Start | Event::Prompt);
@@ -248,9 +264,9 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
             scope[spool::IS_WORK_TREE] = json!(true);
         }
     }
-    // The logs of these two can restore a count that was lost.
-    let shares_ids =
-        !session.is_empty() && (conversation.is_seen_from_start || matches!(hooks.client, "claude-code" | "codex"));
+    // The logs of these clients can restore a count that was lost.
+    let shares_ids = !session.is_empty()
+        && (conversation.is_seen_from_start || matches!(hooks.client, "claude-code" | "codex" | copilot::CLIENT));
     // A key may be confined to the name that an earlier release gave the project.
     let earlier = crate::project::work_tree(&dir)
         .filter(|_| args.project.is_none())
@@ -259,11 +275,7 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
     let fallback = earlier.filter(|_| is_here).or_else(|| project.former_name.clone());
     let fallback = fallback.filter(|_| !project.is_personal);
     // A full disk or spool must not prevent recall or delivery.
-    match Recorder::new(&spool, scope, fallback.as_deref(), shares_ids, &conversation).record(
-        event,
-        payload,
-        args.episodes,
-    ) {
+    match Recorder::new(&spool, scope, fallback.as_deref(), shares_ids, &conversation).record(event, payload, args) {
         Ok(true) => conversation.recalled.clear(),
         Ok(false) => {}
         Err(error) => {
@@ -308,7 +320,7 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
     if event == Event::Compaction || payload["source"] == "compact" {
         conversation.is_compacted |= hooks.replaces_context(event);
         // The other clients follow a compaction with a start, or take no context.
-        conversation.lacks_briefing = hooks.client == "codex";
+        conversation.lacks_briefing = matches!(hooks.client, "codex" | copilot::CLIENT);
     }
     let is_briefing = event == Event::Start || (event == Event::Prompt && conversation.lacks_briefing);
     conversation.lacks_briefing &= !is_briefing;

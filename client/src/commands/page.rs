@@ -1,5 +1,7 @@
 //! `waggle page`: the lines that coding agents read before each conversation. Each is an ordinary memory.
 
+mod failures;
+
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
 use waggle_domain::base::owner::PERSONAL;
@@ -34,6 +36,10 @@ pub enum Verb {
     Retire(Line),
     /// Bring back a line that was retired or superseded.
     Restore(Line),
+    /// Take a recurring failure off the page.
+    Hide(failures::Hide),
+    /// Replace a recurring failure with a trap in your own words.
+    Trap(failures::Trap),
 }
 
 #[derive(clap::Args)]
@@ -89,6 +95,8 @@ pub fn run(verb: &Verb) -> Result<()> {
         Verb::Confirm(args) if args.personal => move_to(&args.line, PERSONAL, "preference"),
         Verb::Confirm(args) => update(&args.line, &json!({"confirm": true}), "confirmed"),
         Verb::Retire(line) => update(line, &json!({"valid_to": "now"}), "retired"),
+        Verb::Hide(args) => failures::hide(args),
+        Verb::Trap(args) => failures::trap(args),
         Verb::Restore(line) => update(line, &json!({"reopen": true}), "restored"),
     }
 }
@@ -163,6 +171,7 @@ fn show(args: &Show) -> Result<()> {
                 page.lines_omitted
             );
         }
+        text += &failures::describe(&page);
         if page.others.iter().any(|line| line.suggested) {
             text +=
                 "\nThe page has a suggestion after `waggle page confirm ID`. `waggle page retire ID` dismisses it.\n";

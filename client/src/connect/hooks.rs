@@ -1,6 +1,7 @@
 //! The lifecycle hooks of each client: their events, and our entries in the client's configuration. Pure.
 //!
 //! Documented at <https://code.claude.com/docs/en/hooks>, <https://developers.openai.com/codex/hooks>,
+//! <https://docs.github.com/en/copilot/reference/copilot-cli-reference/cli-hooks-reference>,
 //! <https://geminicli.com/docs/hooks/reference> and <https://cursor.com/docs/hooks>.
 
 use std::path::{Path, PathBuf};
@@ -35,9 +36,11 @@ const EVENTS: [Event; 5] = [
     Event::Compaction,
     Event::End,
 ];
-const SUBAGENT_START: &str = "SubagentStart";
+pub(crate) const SUBAGENT_START: &str = "SubagentStart";
 /// Hooks without this flag, such as those of release 0.1, send only prompts and answers.
 pub(crate) const EPISODES_FLAG: &str = " --episodes";
+/// Hooks without this flag send nothing that the agent says between its calls.
+pub(crate) const EXPLANATIONS_FLAG: &str = " --explanations";
 pub(crate) const CURATOR_FLAG: &str = " --curator ";
 
 /// How a client writes its configuration and reads a hook's output.
@@ -49,6 +52,8 @@ enum Dialect {
     Gemini,
     /// Handlers are listed directly, and only the start of a session takes context.
     Cursor,
+    /// Handlers are listed directly. With the event names of Claude Code, it sends most of that client's payloads.
+    Copilot,
     /// A file of ours with this source, which sends the payloads of Claude Code.
     Extension(&'static str),
 }
@@ -66,7 +71,7 @@ pub(crate) struct Hooks {
     pub(crate) afterwards: &'static str,
 }
 
-static ALL: [Hooks; 6] = [
+static ALL: [Hooks; 7] = [
     Hooks {
         client: "claude-code",
         names: ["SessionStart", "UserPromptSubmit", "Stop", "PreCompact", "SessionEnd"],
@@ -83,6 +88,15 @@ static ALL: [Hooks; 6] = [
         user_file: |places| places.or_home("CODEX_HOME", ".codex").join("hooks.json"),
         project_file: ".codex/hooks.json",
         afterwards: "start a new session and trust the hooks in `/hooks`",
+    },
+    Hooks {
+        client: "copilot",
+        names: ["SessionStart", "UserPromptSubmit", "Stop", "PreCompact", "SessionEnd"],
+        dialect: Dialect::Copilot,
+        // VS Code would also run what is in the folder `hooks`.
+        user_file: |places| super::clients::copilot::home(places).join("settings.json"),
+        project_file: ".github/copilot/settings.local.json",
+        afterwards: "start a new session; a project's hooks run once you trust its folder",
     },
     Hooks {
         client: "cursor",
@@ -141,9 +155,10 @@ impl Hooks {
         self.events().find(|(known, _)| *known == name).map(|(_, event)| event)
     }
 
-    /// Only Claude Code and Codex say when a subagent starts.
+    /// Only Claude Code, Codex and Copilot CLI say when a subagent starts.
     fn events(&self) -> impl Iterator<Item = (&'static str, Event)> {
-        let subagent = (self.dialect == Dialect::Claude).then_some((SUBAGENT_START, Event::Subagent));
+        let subagent =
+            matches!(self.dialect, Dialect::Claude | Dialect::Copilot).then_some((SUBAGENT_START, Event::Subagent));
         self.names.into_iter().zip(EVENTS).chain(subagent)
     }
 
@@ -166,6 +181,7 @@ impl Hooks {
         let mut output = match (self.dialect, escaped.as_deref().or(context)) {
             (Dialect::Cursor, Some(context)) => json!({"additional_context": context}),
             (Dialect::Cursor, None) if self.event(name) == Some(Event::Prompt) => json!({"continue": true}),
+            (Dialect::Copilot, Some(context)) => json!({"additionalContext": context}),
             (_, Some(context)) => json!({"hookSpecificOutput": {"hookEventName": name, "additionalContext": context}}),
             (_, None) => json!({}),
         };
@@ -216,18 +232,21 @@ impl Hooks {
         wanted.map(|(name, _)| name).collect()
     }
 
-    /// Whether the file has this command as release 0.2 installed it.
+    /// Whether the file has this command as release 0.2 or 0.3 installed it.
     pub(crate) fn is_installed_as_before(&self, text: &str, command: &str) -> Result<bool, Malformed> {
         let installed = self.installed(text)?;
+        if installed == vec![command; self.names_for(command).len()] {
+            return Ok(true);
+        }
         Ok(match self.dialect {
-            Dialect::Extension(_) => installed == [command] && !text.contains("headless"),
+            Dialect::Extension(_) => installed == [command],
             Dialect::Claude => {
                 installed == vec![command; self.names_for(command).len() - 1]
                     && !items(text, SUBAGENT_START)?
                         .iter()
                         .any(|item| item.to_string().contains("agent-hook"))
             }
-            Dialect::Gemini | Dialect::Cursor => false,
+            Dialect::Gemini | Dialect::Cursor | Dialect::Copilot => false,
         })
     }
 
@@ -263,7 +282,7 @@ impl Hooks {
             Dialect::Extension(source) => {
                 Ok(!self.installed(text)?.is_empty() && text == extensions::render(source, command))
             }
-            Dialect::Claude | Dialect::Gemini | Dialect::Cursor => {
+            Dialect::Claude | Dialect::Gemini | Dialect::Cursor | Dialect::Copilot => {
                 Ok(self.installed(text)? == vec![command; self.names_for(command).len()])
             }
         }
@@ -288,6 +307,7 @@ impl Hooks {
             Dialect::Claude => grouped(TIMEOUT_SECONDS),
             Dialect::Gemini => grouped(TIMEOUT_SECONDS * 1000),
             Dialect::Cursor => json!({"command": command, "timeout": TIMEOUT_SECONDS}),
+            Dialect::Copilot => json!({"type": "command", "command": command, "timeout": TIMEOUT_SECONDS}),
             Dialect::Extension(source) => return Ok(extensions::render(source, command)),
         };
         let mut text = self.remove(text)?;

@@ -47,10 +47,14 @@ fn has_shape(found: &Value, template: &Value, exact: bool) -> bool {
             found.starts_with("Bearer wg_") || found.ends_with('}')
         }
         (Value::String(_), Value::String(_)) => true,
-        // The only array is the command line of the bridge.
-        (Value::Array(found), Value::Array(_)) => found.windows(2).any(|pair| pair[0] == "mcp" && pair[1] == "--url"),
+        (Value::Array(found), Value::Array(template)) if is_bridge(template) => is_bridge(found),
+        (Value::Array(_), Value::Array(_)) if !exact => true,
         _ => found == template,
     }
+}
+
+fn is_bridge(words: &[Value]) -> bool {
+    words.windows(2).any(|pair| pair[0] == "mcp" && pair[1] == "--url")
 }
 
 /// Whether `text` is exactly what writing its entry into `before` gives.

@@ -1,6 +1,8 @@
 //! An episode is what one prompt to a coding client led to. It is stored as ordinary turns: the prompt, the final answer,
 //! and a tool turn that lists the agent's [`Activity`]. Erasure, redaction and federation therefore need no special case.
 
+use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::fmt;
 
 use crate::base::owner::is_end_user;
@@ -31,6 +33,9 @@ pub fn is_conversation(scope: &Scope) -> bool {
         && !is_end_user(&scope.project_key())
 }
 
+/// The error of a call that a person did not allow.
+pub const USER_REFUSAL: &str = "rejected by the user";
+
 const HEADING: &str = "Activity:";
 
 /// Starts an activity's last line, which has the handles of what the hooks told the agent.
@@ -50,6 +55,33 @@ pub fn without_recalled(text: &str) -> &str {
     split
         .filter(|(_, handles)| !handles.contains('\n'))
         .map_or(text, |(rest, _)| rest)
+}
+
+/// The member of its metadata by which a memory is known to stand for recurring failures.
+pub const REPLACES_FAILURES: &str = "replaces_failures";
+
+/// The members that a memory's metadata sets to `true` to take this recurring failure off the page. A merge keeps those of both.
+pub fn failure_metadata(id: &str) -> [String; 2] {
+    [REPLACES_FAILURES.to_owned(), format!("failure_{id}")]
+}
+
+/// Labels the line with what the agent said after a failed call.
+const EXPLANATION: &str = "then";
+
+/// An activity's text as earlier releases made it, from which its ID is derived.
+pub fn without_explanations(text: &str) -> Cow<'_, str> {
+    let start = format!("{EXPLANATION}: ");
+    if !text.starts_with(HEADING) || !text.contains(&start) {
+        return text.into();
+    }
+    let lines: Vec<&str> = text.split('\n').filter(|line| !line.starts_with(&start)).collect();
+    lines.join("\n").into()
+}
+
+/// Whether a tool turn is an activity that names at most a branch.
+pub fn is_idle(text: &str) -> bool {
+    let lines = without_recalled(text).strip_prefix(HEADING).map(str::lines);
+    lines.is_some_and(|mut lines| lines.all(|line| line.is_empty() || line.starts_with("branch: ")))
 }
 
 /// What an agent did for one prompt.
@@ -75,11 +107,28 @@ pub struct Run {
     pub error: Option<String>,
 }
 
+/// An activity, with what the agent said after its failed calls.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ExplainedActivity {
+    /// What it did.
+    pub activity: Activity,
+    /// By the position of the command.
+    pub explanations: BTreeMap<usize, String>,
+}
+
 impl Activity {
     /// `None` for any other tool turn. Lines of a later release are ignored.
     pub fn parse(text: &str) -> Option<Self> {
+        ExplainedActivity::parse(text).map(|parsed| parsed.activity)
+    }
+}
+
+impl ExplainedActivity {
+    /// `None` for any other tool turn.
+    pub fn parse(text: &str) -> Option<Self> {
         let lines = text.strip_prefix(HEADING)?.strip_prefix('\n')?.lines();
-        let mut activity = Self::default();
+        let (mut activity, mut explanations) = (Activity::default(), BTreeMap::new());
         for (label, value) in lines.filter_map(|line| line.split_once(": ")) {
             let value = value.to_owned();
             match (label, activity.commands.last_mut()) {
@@ -91,17 +140,30 @@ impl Activity {
                     error: (label != "command").then(String::new),
                 }),
                 ("error", Some(run)) => run.error = Some(value),
+                (EXPLANATION, Some(_)) => drop(explanations.insert(activity.commands.len() - 1, value)),
                 ("omitted", _) => activity.omitted = value.parse().unwrap_or(0),
                 _ => {}
             }
         }
-        Some(activity)
+        Some(Self { activity, explanations })
     }
 }
 
-/// One fact a line. A value cannot start a line of its own.
 impl fmt::Display for Activity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.write(&BTreeMap::new(), f)
+    }
+}
+
+impl fmt::Display for ExplainedActivity {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.activity.write(&self.explanations, f)
+    }
+}
+
+impl Activity {
+    /// One fact a line. A value cannot start a line of its own.
+    fn write(&self, explanations: &BTreeMap<usize, String>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(HEADING)?;
         let mut line = |label: &str, value: &str| match value {
             "" => Ok(()),
@@ -109,7 +171,7 @@ impl fmt::Display for Activity {
         };
         line("branch", &self.branch)?;
         self.commits.iter().try_for_each(|commit| line("commit", commit))?;
-        for run in &self.commands {
+        for (position, run) in self.commands.iter().enumerate() {
             line(
                 if run.error.is_some() {
                     "failed command"
@@ -119,6 +181,7 @@ impl fmt::Display for Activity {
                 &run.command,
             )?;
             line("error", run.error.as_deref().unwrap_or_default())?;
+            line(EXPLANATION, explanations.get(&position).map_or("", String::as_str))?;
         }
         self.edited.iter().try_for_each(|path| line("edited", path))?;
         if self.omitted > 0 {

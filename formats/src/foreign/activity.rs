@@ -3,10 +3,10 @@
 use std::collections::VecDeque;
 
 use serde_json::Value;
-use waggle_domain::graph::episode::{Activity, Run};
+use waggle_domain::graph::episode::{Activity, ExplainedActivity, Run};
 
 use super::events::Verdict;
-use super::shell;
+use super::{explanation, shell};
 
 /// Per episode. Further ones are counted.
 const COMMANDS_MAX: usize = 30;
@@ -18,8 +18,16 @@ const PENDING_MAX: usize = 64;
 const SHELL_TOOLS: &str =
     "bash powershell shell shell_command exec_command execute_command run_shell_command run_terminal_cmd";
 const EDIT_TOOLS: &str = "edit multiedit notebookedit write strreplace replace write_file edit_file write_to_file replace_in_file \
-                          apply_diff search_replace search_and_replace insert_content";
-const PATH_ARGUMENTS: [&str; 5] = ["file_path", "filePath", "path", "absolutePath", "notebook_path"];
+                          apply_diff search_replace search_and_replace insert_content create";
+const PATCH_TOOLS: &str = "apply_patch applypatch";
+const PATH_ARGUMENTS: [&str; 6] = [
+    "target_file",
+    "file_path",
+    "filePath",
+    "path",
+    "absolutePath",
+    "notebook_path",
+];
 const PATCHED: [&str; 3] = ["*** Add File: ", "*** Update File: ", "*** Move to: "];
 
 enum Call {
@@ -38,11 +46,22 @@ pub(super) struct Collector {
     pub(super) directory: String,
     pending: VecDeque<(String, Call)>,
     activity: Activity,
+    /// The ID of the model's current response, where a log has one, and that of the response which made the latest call.
+    pub(super) response: String,
+    calling_response: String,
+    /// The failures on which the agent has not commented, and after which it has called nothing.
+    pub(super) unexplained: Vec<Run>,
+    explanations: Vec<(Run, String)>,
 }
 
 impl Collector {
     /// Of any other tool than a shell or an editor, only a failure is kept.
     pub(super) fn call(&mut self, id: &str, tool: &str, arguments: &Value) {
+        // Calls that were made together may be logged between each other's results.
+        if self.response.is_empty() || self.response != self.calling_response {
+            self.unexplained.clear();
+            self.calling_response.clone_from(&self.response);
+        }
         let is_among = |names: &str| names.split(' ').any(|name| name.eq_ignore_ascii_case(tool));
         let text = |names: &[&str]| {
             names
@@ -60,10 +79,11 @@ impl Collector {
                 .unwrap_or(text(&["command", "cmd", "patchText", "patch", "input"]))
                 .to_owned(),
         };
-        let call = if tool == "apply_patch" || script.starts_with("apply_patch") {
+        let call = if is_among(PATCH_TOOLS) || script.starts_with("apply_patch") {
             let paths = script
                 .lines()
                 .filter_map(|line| PATCHED.iter().find_map(|start| line.strip_prefix(start)));
+            let paths = paths.chain([text(&PATH_ARGUMENTS)]);
             Call::Edit("apply_patch".to_owned(), paths.map(str::to_owned).collect())
         } else if is_among(SHELL_TOOLS) {
             Call::Shell(script)
@@ -92,6 +112,21 @@ impl Collector {
         }
     }
 
+    /// Notes what the agent says. Its beginning explains the failures that it follows.
+    pub(super) fn remark(&mut self, text: &str) {
+        if self.unexplained.is_empty() || text.trim().is_empty() {
+            return;
+        }
+        let said = explanation::of(text);
+        self.explanations
+            .retain(|(run, _)| self.activity.commands.contains(run));
+        for run in std::mem::take(&mut self.unexplained) {
+            if !said.is_empty() && self.explanations.iter().all(|(known, _)| *known != run) {
+                self.explanations.push((run, said.clone()));
+            }
+        }
+    }
+
     pub(super) fn edited(&mut self, path: &str) {
         let root = format!("{}/", self.directory.replace('\\', "/").trim_end_matches('/'));
         let path = path.replace('\\', "/");
@@ -102,12 +137,19 @@ impl Collector {
     }
 
     /// Ends the episode. `None` if nothing is known about it.
-    pub(super) fn finish(&mut self) -> Option<Activity> {
+    pub(super) fn finish(&mut self) -> Option<ExplainedActivity> {
         self.settle(0);
         if self.branch != "HEAD" {
             self.activity.branch = shell::bounded(&self.branch);
         }
-        Some(std::mem::take(&mut self.activity)).filter(|activity| *activity != Activity::default())
+        self.unexplained.clear();
+        let mut whole = ExplainedActivity::default();
+        whole.activity = std::mem::take(&mut self.activity);
+        for (run, said) in self.explanations.drain(..) {
+            let position = whole.activity.commands.iter().position(|kept| *kept == run);
+            whole.explanations.extend(position.map(|position| (position, said)));
+        }
+        Some(whole).filter(|whole| whole.activity != Activity::default())
     }
 
     /// Some clients log no results.
@@ -153,6 +195,9 @@ impl Collector {
 
     /// Of too many failures, the last are kept: they are the ones that the answer is about.
     fn add_run(&mut self, run: Run) {
+        if run.error.is_some() && self.unexplained.len() < FAILURES_MAX {
+            self.unexplained.push(run.clone());
+        }
         let Activity { commands, omitted, .. } = &mut self.activity;
         let is_failure = |run: &Run| run.error.is_some();
         let failures = commands.iter().filter(|run| is_failure(run)).count();

@@ -154,6 +154,9 @@ fn claude_message(record: &Value, writer: &mut Writer<'_>) -> io::Result<()> {
             return Ok(());
         }
     };
+    if role == Role::Assistant {
+        writer.note_response(string(&record["message"], "id"));
+    }
     let content = &record["message"]["content"];
     let is_result = list(&record["message"], "content")
         .iter()

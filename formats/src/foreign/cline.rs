@@ -115,6 +115,17 @@ impl Cline {
         let (mut remarks, mut answers, mut calls) = (Vec::new(), Vec::new(), 0);
         for block in blocks.iter().filter(|block| block["type"] != "reasoning") {
             let text = without_element(string(block, "text"), "thinking", true);
+            // A call in the text may hold a whole file.
+            let is_call = |rest: &str| {
+                rest.split_once('>')
+                    .is_some_and(|(name, _)| name.contains('_') && !name.contains(' '))
+            };
+            let end = text
+                .match_indices('<')
+                .take(64)
+                .find(|(at, _)| is_call(&text[*at..]))
+                .map_or(text.len(), |(at, _)| at);
+            writer.remark(&text[..end]);
             calls += usize::from(block["type"] == "tool_use");
             writer.call("", string(block, "name"), &block["input"])?;
             for (tool, call) in WORKING.iter().filter_map(|tool| Some((tool, inside(&text, tool)?))) {
@@ -129,16 +140,6 @@ impl Cline {
                         .map(str::to_owned),
                 );
             }
-            // A call in the text may hold a whole file.
-            let is_call = |rest: &str| {
-                rest.split_once('>')
-                    .is_some_and(|(name, _)| name.contains('_') && !name.contains(' '))
-            };
-            let end = text
-                .match_indices('<')
-                .take(64)
-                .find(|(at, _)| is_call(&text[*at..]))
-                .map_or(text.len(), |(at, _)| at);
             remarks.push(text[..end].trim().to_owned());
         }
         self.awaits_user = !answers.is_empty() && calls <= answers.len();

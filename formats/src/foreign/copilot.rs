@@ -85,6 +85,7 @@ fn response(parts: &[Value], writer: &mut Writer<'_>) -> io::Result<String> {
                 .or(string(reference, "path").rsplit('/').next())
                 .unwrap_or_default(),
             kind @ ("textEditGroup" | "notebookEditGroup" | "toolInvocationSerialized") => {
+                writer.remark(texts.last().map_or("", String::as_str));
                 if tool["kind"] == "terminal" {
                     let line = &tool["commandLine"];
                     let command = [&line["userEdited"], &line["original"], &tool["command"]]
@@ -118,6 +119,10 @@ fn response(parts: &[Value], writer: &mut Writer<'_>) -> io::Result<String> {
         {
             last.push_str(text);
         }
+    }
+    // The answer is reported after the calls, also if it was written before them.
+    if texts.last().is_some_and(String::is_empty) {
+        writer.leave_unexplained();
     }
     Ok(texts.into_iter().rfind(|text| !text.is_empty()).unwrap_or_default())
 }

@@ -53,7 +53,7 @@ pub enum Format {
     OpenCode,
     /// A session log of Qwen Code.
     Qwen,
-    /// A chat of GitHub Copilot in VS Code.
+    /// A chat of GitHub Copilot in VS Code, or a session of Copilot CLI.
     Copilot,
     /// The `memories.json` of a Claude.ai export.
     ClaudeMemories,
@@ -211,6 +211,7 @@ fn of_record(value: &Value) -> Option<Format> {
     match string(value, "type") {
         _ if has("role") && !has("content") && value["message"].is_object() => Some(Format::Cursor),
         _ if super::cline::is_task(value) => Some(Format::Cline),
+        "session.start" if value["data"]["sessionId"].is_string() => Some(Format::Copilot),
         _ if value["kind"] == 0 && value["v"]["requests"].is_array() => Some(Format::Copilot),
         _ if has("sessionId") && (value["message"]["parts"].is_array() || has("systemPayload")) => Some(Format::Qwen),
         _ if has("role") => Some(of_message(value)),

@@ -26,8 +26,11 @@ pub(super) fn outcome(tool: &str, arguments: &Value, output: &str, details: &Val
         let plan = details["plan"].as_str().or(arguments["plan"].as_str())?;
         return Some((Role::Assistant, plan.to_owned()));
     }
-    // An extension of Pi prints a reply in free text.
-    if let Some(reply) = output.strip_prefix("User wrote: ") {
+    // Copilot CLI and an extension of Pi print the reply.
+    if let Some(reply) = ["User wrote: ", "User responded: ", "User selected: "]
+        .iter()
+        .find_map(|start| output.strip_prefix(start))
+    {
         let question = list(arguments, "questions").first().unwrap_or(arguments);
         return Some((Role::User, exchange(question, reply.trim())));
     }

@@ -52,6 +52,7 @@ impl Builder {
             Event::Notice => self.notice(skipped),
             Event::Response(message) => {
                 self.start_command();
+                self.activity.remark(&message.text);
                 (self.is_working, self.latest) = (false, message.at);
                 if self.answer.replace(message).is_some() {
                     skipped.leave_out("intermediate_messages");

@@ -4,11 +4,17 @@
 use std::collections::HashMap;
 
 use waggle_domain::base::kind::Role;
+use waggle_domain::graph::episode::without_explanations;
 use waggle_domain::state::handoff::content_of;
 
 /// Hooks keep these in their state files.
 pub fn fingerprint(role: Role, text: &str) -> String {
-    format!("{role} {:016x}", content_of(role, text).0)
+    let text = if role == Role::Tool {
+        without_explanations(text)
+    } else {
+        text.into()
+    };
+    format!("{role} {:016x}", content_of(role, &text).0)
 }
 
 /// How often each fingerprint has occurred in one conversation.

@@ -15,8 +15,8 @@ use super::events::{Event, INTERJECTION_SUFFIX, Message, Sender, Verdict};
 use super::private::PrivateWords;
 use super::records::{Layout, walk};
 use super::{
-    Detected, Format, Skipped, chatgpt, claude_code, cline, codex, copilot, id_of, letta, markdown_logs, opencode,
-    qwen, sessions, string, text_of, time_of, typed_text,
+    Detected, Format, Skipped, chatgpt, claude_code, cline, codex, copilot, copilot_cli, id_of, letta, markdown_logs,
+    opencode, qwen, sessions, string, text_of, time_of, typed_text,
 };
 use crate::error::ReadError;
 use crate::waggle::fields::derived;
@@ -130,6 +130,7 @@ fn read_records<R: Read + Seek>(input: &mut R, detected: Detected, writer: &mut 
             (Ok(value), Format::Cursor) => cursor.read(&value, writer)?,
             (Ok(value), Format::Pi) => pi.read(&value, writer)?,
             (Ok(value), Format::Cline) => cline.read(&value, writer)?,
+            (Ok(value), Format::Copilot) if copilot_cli::is_event(&value) => copilot_cli::read(&value, writer)?,
             (Ok(value), Format::Copilot) => copilot.read(value, writer),
             (Ok(value), Format::OpenCode) => opencode::read(record.member, &value, writer)?,
             (Ok(value), Format::Qwen) => qwen::read(&value, writer)?,
@@ -191,6 +192,26 @@ impl Writer<'_> {
     pub(super) fn note_branch(&mut self, branch: &Value) {
         if let Some((branch, episodes)) = branch.as_str().zip(self.episodes.as_mut()) {
             branch.clone_into(&mut episodes.activity.branch);
+        }
+    }
+
+    /// Names the response of the model that the next blocks belong to.
+    pub(super) fn note_response(&mut self, id: &str) {
+        if let Some(episodes) = &mut self.episodes {
+            id.clone_into(&mut episodes.activity.response);
+        }
+    }
+
+    /// For words of the agent that are not reported as a message before its next call.
+    pub(super) fn remark(&mut self, text: &str) {
+        if let Some(episodes) = &mut self.episodes {
+            episodes.activity.remark(text);
+        }
+    }
+
+    pub(super) fn leave_unexplained(&mut self) {
+        if let Some(episodes) = &mut self.episodes {
+            episodes.activity.unexplained.clear();
         }
     }
 
@@ -268,7 +289,7 @@ impl Writer<'_> {
             "tool_result" => {
                 let output = text_of(&block["content"]);
                 let output = if output.starts_with(claude_code::REFUSAL.0) {
-                    "rejected by the user"
+                    waggle_domain::graph::episode::USER_REFUSAL
                 } else {
                     &output
                 };

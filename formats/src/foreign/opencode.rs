@@ -4,7 +4,7 @@ use std::io;
 
 use serde_json::{Value, json};
 use waggle_domain::base::kind::Role;
-use waggle_domain::graph::episode::Activity;
+use waggle_domain::graph::episode::{Activity, ExplainedActivity};
 
 use super::activity::Collector;
 use super::events::{Sender, Verdict};
@@ -45,6 +45,7 @@ pub(super) fn read(member: &str, record: &Value, writer: &mut Writer<'_>) -> io:
         .for_each(|part| writer.skipped.leave_out(string(part, "type")));
     let time = &info["time"]["created"];
     writer.message(role, &json!(own), string(info, "id"), time)?;
+    writer.note_response(string(info, "id"));
     for part in tools(parts) {
         let (id, state) = (call_id(part), &part["state"]);
         let (output, verdict) = result(state);
@@ -71,12 +72,22 @@ fn result(state: &Value) -> (&str, Verdict) {
 
 /// The activity in the tool parts that OpenCode's plugin passes to a hook.
 pub fn opencode_activity(parts: &[Value], directory: &str) -> Option<Activity> {
+    opencode_explained_activity(parts, directory).map(|whole| whole.activity)
+}
+
+/// As [`opencode_activity`], with the agent's words from the text parts between the calls.
+pub fn opencode_explained_activity(parts: &[Value], directory: &str) -> Option<ExplainedActivity> {
     let mut activity = Collector::default();
     directory.clone_into(&mut activity.directory);
-    for part in tools(parts).filter(|part| !dialog::is_dialog(string(part, "tool"))) {
-        let (output, verdict) = result(&part["state"]);
-        activity.call(call_id(part), string(part, "tool"), &part["state"]["input"]);
-        activity.result(call_id(part), output, verdict);
+    for part in parts {
+        if part["type"] == "text" {
+            activity.remark(string(part, "text"));
+        } else if part["type"] == "tool" && !dialog::is_dialog(string(part, "tool")) {
+            let (output, verdict) = result(&part["state"]);
+            string(part, "messageID").clone_into(&mut activity.response);
+            activity.call(call_id(part), string(part, "tool"), &part["state"]["input"]);
+            activity.result(call_id(part), output, verdict);
+        }
     }
     activity.finish()
 }

@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 use waggle_domain::base::kind::Role;
-use waggle_domain::graph::episode::Activity;
+use waggle_domain::graph::episode::ExplainedActivity;
 use waggle_domain::state::handoff::content_of;
 use waggle_language::text::word_terms;
 
@@ -97,21 +97,23 @@ impl PrivateWords {
         if self.0.is_empty() {
             return text.to_owned();
         }
-        let Some(mut activity) = Activity::parse(text) else {
+        let Some(mut whole) = ExplainedActivity::parse(text) else {
             return self.masked(text);
         };
+        let activity = &mut whole.activity;
         let runs = activity
             .commands
             .iter_mut()
             .flat_map(|run| run.error.iter_mut().chain([&mut run.command]));
         for value in runs
+            .chain(whole.explanations.values_mut())
             .chain(&mut activity.commits)
             .chain(&mut activity.edited)
             .chain([&mut activity.branch])
         {
             *value = self.masked(value);
         }
-        activity.to_string()
+        whole.to_string()
     }
 
     fn masked(&self, text: &str) -> String {

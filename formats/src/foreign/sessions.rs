@@ -49,6 +49,7 @@ pub(super) fn gemini(member: &str, record: &Value, writer: &mut Writer<'_>) -> i
         ),
         "gemini" | "model" => {
             writer.message(Role::Assistant, &record["content"], id, time)?;
+            writer.note_response(id);
             for call in list(record, "toolCalls")
                 .iter()
                 .filter(|call| call["result"].is_array())
@@ -172,6 +173,20 @@ fn pi_entry(record: &Value, writer: &mut Writer<'_>) -> io::Result<()> {
         ("message", "user") => return typed(&text_of(&message["content"]), id, time, writer),
         ("message", "assistant") => return writer.message(Role::Assistant, &message["content"], id, time),
         ("message", "toolResult") => {
+            // The calls that a script has made.
+            for call in list(&message["nestedCalls"], "calls")
+                .iter()
+                .filter(|call| matches!(string(call, "status"), "ok" | "error"))
+            {
+                writer.note_response(id);
+                writer.call(string(call, "id"), string(call, "name"), &call["arguments"])?;
+                writer.result(
+                    string(call, "id"),
+                    string(call, "error"),
+                    Verdict::of(call["status"] == "error"),
+                )?;
+            }
+            writer.note_response("");
             let (output, verdict) = (text_of(&message["content"]), Verdict::of(message["isError"] == true));
             writer.detailed_result(
                 string(message, "toolCallId"),

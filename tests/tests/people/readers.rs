@@ -2,7 +2,6 @@
 
 use anyhow::Result;
 use serde_json::{Value, json};
-use waggle_tests::operator::Operator;
 use waggle_tests::world::World;
 
 use super::team::Team;

@@ -199,6 +199,8 @@ pub(super) fn page(recalled: &[AgentContext], conversation: &mut Conversation, m
         lines.insert(0, PRECEDENCE.to_owned());
         lines.extend((omitted > 0).then(|| format!("(Lines that did not fit: {omitted}. query_graph finds them.)")));
     }
+    let failures = recalled.iter().flat_map(|context| &context.failures);
+    lines.extend(super::failures::section(failures, conversation));
     lines.extend(earlier_work);
     if recalled.iter().any(|context| warns(context, "index_warming")) {
         lines.push("(index_warming: this briefing is incomplete)".to_owned());

@@ -44,6 +44,8 @@ pub(super) struct Conversation {
     pub(super) lacks_briefing: bool,
     /// The gateway has not delivered the whole page yet.
     pub(super) lacks_page: bool,
+    /// The name and time of Copilot's last event. It runs both the user's hook and the project's.
+    pub(super) last_event: String,
     /// The kinds of notice that the person has been given.
     pub(super) notices: BTreeSet<String>,
     pub(super) private: PrivateWords,

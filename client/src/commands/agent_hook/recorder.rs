@@ -11,17 +11,17 @@ use uuid::Uuid;
 use waggle_config::identity::{self, Access};
 use waggle_config::runtime::clock::{Clock as _, System};
 use waggle_domain::base::kind::Role;
-use waggle_domain::graph::episode::{Activity, with_recalled};
+use waggle_domain::graph::episode::{Activity, ExplainedActivity, with_recalled};
 use waggle_domain::state::handoff::MESSAGE_BYTES_MAX;
 use waggle_formats::foreign::{
-    MessageIds, PrivateWords, PromptAuthor, counted_role, opencode_activity, opencode_answers, typed_text,
+    MessageIds, PrivateWords, PromptAuthor, counted_role, opencode_answers, opencode_explained_activity, typed_text,
     without_private,
 };
 
 use super::conversation::Conversation;
 use super::log::{self, Log, Logged};
 use super::spool::{FALLBACK_PROJECT, Spool};
-use super::{prefix, string, warn};
+use super::{Args, prefix, string, warn};
 use crate::connect::hooks::Event;
 use crate::{project, prompt_author, sharing};
 
@@ -66,6 +66,8 @@ pub(super) struct Recorder<'a> {
     messages: Vec<Value>,
     /// Whether commands, errors, file names, the branch and dialogs may be sent.
     with_activity: bool,
+    /// Whether what the agent said after a failure may be sent.
+    with_explanations: bool,
     author: PromptAuthor,
     private: &'a PrivateWords,
     secrets: &'a PrivateWords,
@@ -98,6 +100,7 @@ impl<'a> Recorder<'a> {
             fingerprints: state.lines().map(str::to_owned).collect(),
             messages: Vec::new(),
             with_activity: false,
+            with_explanations: false,
             author: PromptAuthor::Detected,
             private: &conversation.private,
             secrets: &conversation.secrets,
@@ -106,8 +109,9 @@ impl<'a> Recorder<'a> {
     }
 
     /// Returns whether no handle of what the model was told waits to be recorded.
-    pub(super) fn record(mut self, event: Event, payload: &Value, with_activity: bool) -> Result<bool> {
-        self.with_activity = with_activity;
+    pub(super) fn record(mut self, event: Event, payload: &Value, args: &Args) -> Result<bool> {
+        let with_activity = args.episodes;
+        (self.with_activity, self.with_explanations) = (with_activity, args.explanations);
         let now = json!(System::new().wall().to_string());
         let prompt = typed_text(string(payload, &["prompt"]));
         let log = string(payload, &["transcript_path"]);
@@ -158,12 +162,12 @@ impl<'a> Recorder<'a> {
                 if said != Some(&fingerprint(Role::Assistant, &response)) {
                     self.add(Role::Assistant, &response, &now);
                 }
-                let passed = parts.and_then(|parts| opencode_activity(parts, string(payload, &["cwd"])));
-                let mut activity = logged.or(passed).unwrap_or_default();
+                let passed = parts.and_then(|parts| opencode_explained_activity(parts, string(payload, &["cwd"])));
+                let mut whole = logged.or(passed).unwrap_or_default();
                 // Most logs have no branch, or only the one on which the conversation began.
                 let branch = project::work_tree(&super::directory(payload)).and_then(project::branch);
-                activity.branch = branch.unwrap_or(activity.branch);
-                self.end_episode(activity, &now);
+                whole.activity.branch = branch.unwrap_or(whole.activity.branch);
+                self.end_episode(whole, &now);
             }
         }
         // A start renews the file, so that it is never pruned before the conversation's other state.
@@ -181,8 +185,8 @@ impl<'a> Recorder<'a> {
     }
 
     /// The handles are no part of the activity's ID, so that an import of the log finds it stored.
-    fn end_episode(&mut self, activity: Activity, timestamp: &Value) {
-        let (count, is_empty) = (self.messages.len(), activity == Activity::default());
+    fn end_episode(&mut self, activity: ExplainedActivity, timestamp: &Value) {
+        let (count, is_empty) = (self.messages.len(), activity.activity == Activity::default());
         if is_empty && self.with_activity && !self.recalled.is_empty() && !self.fingerprints.is_empty() {
             self.add(Role::Tool, &activity.to_string(), timestamp);
         }
@@ -194,10 +198,12 @@ impl<'a> Recorder<'a> {
     }
 
     /// An episode that goes on after its response, when a background task ends, does not repeat its activity.
-    fn add_activity(&mut self, activity: Option<Activity>, timestamp: &Value) {
-        let Some(activity) = activity.filter(|activity| self.with_activity && *activity != Activity::default()) else {
+    fn add_activity(&mut self, activity: Option<ExplainedActivity>, timestamp: &Value) {
+        let Some(mut activity) = activity.filter(|whole| self.with_activity && whole.activity != Activity::default())
+        else {
             return;
         };
+        activity.explanations.retain(|_, _| self.with_explanations);
         let text = self.private.remove_from(&activity.to_string());
         let print = fingerprint(Role::Tool, &text);
         let mut episode = self
@@ -277,7 +283,7 @@ impl<'a> Recorder<'a> {
         } in messages
         {
             if role == Role::Tool {
-                self.add_activity(Activity::parse(&text).filter(|_| is_new_episode), &timestamp);
+                self.add_activity(ExplainedActivity::parse(&text).filter(|_| is_new_episode), &timestamp);
                 continue;
             }
             is_new_episode &= counted_role(role) != Role::User || is_interjection;
@@ -300,7 +306,7 @@ impl<'a> Recorder<'a> {
     }
 
     /// Adds dialogs and what the user typed while the agent was working, and returns the activity since the latest prompt.
-    fn read_open_episode(&mut self, path: &str, has_ended: bool) -> Option<Activity> {
+    fn read_open_episode(&mut self, path: &str, has_ended: bool) -> Option<ExplainedActivity> {
         let mut activity = None;
         let is_needed = self.with_activity || self.scope["agent_id"] == "claude-code";
         self.with_log(if is_needed { path } else { "" }, |recorder, log| {
@@ -326,7 +332,7 @@ impl<'a> Recorder<'a> {
                 .take_while(|message| !message.is_prompt() || message.is_interjection);
             activity = episode
                 .find(|message| message.role == Role::Tool)
-                .and_then(|message| Activity::parse(&message.text));
+                .and_then(|message| ExplainedActivity::parse(&message.text));
 
             let own = logged
                 .iter()

@@ -6,7 +6,7 @@ use crate::commands::agent_hook::background;
 use crate::commands::agent_hook::spool::Spool;
 use crate::connect::clients::Client;
 use crate::connect::file;
-use crate::connect::hooks::{CURATOR_FLAG, EPISODES_FLAG, Hooks};
+use crate::connect::hooks::{CURATOR_FLAG, EPISODES_FLAG, EXPLANATIONS_FLAG, Hooks};
 use crate::connect::malformed::Malformed;
 use crate::connect::places::Places;
 use crate::connect::plan::State;
@@ -17,7 +17,7 @@ use crate::output::Format;
 const ONLY_LISTED_FLAG: &str = " --only-listed";
 pub(super) const UNSUPPORTED: &str = "--hooks does not support";
 pub(super) const SHARED: &str = "from now on the project shares your prompts, your replies to questions, approved plans, final answers, commands, errors, \
-     branches and file names";
+     what the agent says after an error, branches and file names";
 
 /// Adds a line for the hooks of each client in `lines`.
 pub(super) fn connect(args: &Connect, places: &Places, target: &Target, lines: &mut Vec<Line>) {
@@ -67,13 +67,14 @@ fn install(
         .only_listed
         .unwrap_or_else(|| installed.contains(ONLY_LISTED_FLAG.trim()));
     let only_listed = if only_listed { ONLY_LISTED_FLAG } else { "" };
-    let command = &hooks.command(target, &format!("{EPISODES_FLAG}{only_listed}{curator}"));
+    let with = |flag: &str| hooks.command(target, &format!("{EPISODES_FLAG}{flag}{only_listed}{curator}"));
+    let command = &with(EXPLANATIONS_FLAG);
     let is_earlier = args.check && curator.is_empty() && installed == hooks.command(target, "");
     if is_earlier {
         line.warnings
             .push("these hooks record no commands or branches until they are connected again".to_owned());
     }
-    let is_previous = args.check && hooks.is_installed_as_before(before, command)?;
+    let is_previous = args.check && hooks.is_installed_as_before(before, &with(""))?;
     if is_previous {
         line.warnings
             .push("these hooks are those of an earlier release; connect again to update them".to_owned());

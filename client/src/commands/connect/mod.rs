@@ -71,8 +71,8 @@ pub struct Disconnect {
 
 #[derive(clap::Args)]
 struct Which {
-    /// The clients: antigravity, claude-code, claude-desktop, codex, cursor, gemini, opencode, openwaggle, pi, vscode,
-    /// windsurf, zed. For `connect`, a gateway's URL signs in, and connects every installed client with its hooks.
+    /// The clients: antigravity, claude-code, claude-desktop, codex, copilot, cursor, gemini, opencode, openwaggle, pi,
+    /// vscode, windsurf, zed. For `connect`, a gateway's URL signs in, and connects every installed client with its hooks.
     #[arg(value_name = "CLIENT", required_unless_present = "all", value_parser = parse_named)]
     clients: Vec<Named>,
     /// Select every installed client.
@@ -84,7 +84,7 @@ struct Which {
     /// Include the memory usage rules in this directory's AGENTS.md, CLAUDE.md or GEMINI.md.
     #[arg(long, value_name = "DIR", num_args = 0..=1, default_missing_value = ".")]
     rules: Option<PathBuf>,
-    /// Include the lifecycle hooks that record and recall without tool calls (claude-code, codex, cursor, gemini,
+    /// Include the lifecycle hooks that record and recall without tool calls (claude-code, codex, copilot, cursor, gemini,
     /// opencode, pi).
     /// `disconnect` always removes them.
     #[arg(long)]

@@ -17,7 +17,7 @@ use crate::responses::Me;
 fn say_what_is_shared(me: &Me) {
     print_error(
         "In a shared repository, your colleagues can read your prompts, your replies to questions, approved plans, the final \
-         answers, commands, errors, branches and file names.",
+         answers, commands, errors, what the agent says after an error, branches and file names.",
     );
     print_error(&format!("For this key, {}.", crate::sharing::describe(me)));
     if me.repositories.is_none() {

@@ -30,14 +30,14 @@ const ROUTE: &str = "/api/graph/import";
 const EMPTY_BYTES_MAX: u64 = 16;
 pub(super) const UNKNOWN_FORMAT: &str = "the format was not recognised; `waggle import` reads its own and the original Waggle's exports, \
     Markdown notes, exports of mem0, ai-memory, Letta, ChatGPT, Claude.ai and the MCP memory server, messages of chat APIs, \
-    and logs of Claude Code, Codex, Gemini CLI, Cursor, Pi, Cline, OpenCode, Qwen Code, Copilot Chat, aider and SpecStory";
+    and logs of Claude Code, Codex, Gemini CLI, Cursor, Pi, Cline, OpenCode, Qwen Code, Copilot CLI, Copilot Chat, aider and SpecStory";
 const NO_CONVERSATION: &str = "--session-id is for conversations, and this file contains memories";
 
 #[derive(clap::Args)]
 pub struct Import {
     /// A file that `waggle export` or the original Waggle wrote; a Markdown note or vault (folder or ZIP); an export of mem0,
     /// ai-memory, Letta or the MCP memory server; a log of Claude Code, Codex, Gemini CLI, Cursor, Pi, Cline, OpenCode,
-    /// Qwen Code, Copilot Chat, aider or SpecStory, or a
+    /// Qwen Code, Copilot CLI, Copilot Chat, aider or SpecStory, or a
     /// folder of them; or conversations of ChatGPT, Claude.ai or a chat API. The format is detected.
     #[arg(required_unless_present = "find_logs")]
     file: Option<PathBuf>,

@@ -56,6 +56,7 @@ impl Folder {
             places.or_home("CODEX_HOME", ".codex").join("archived_sessions"),
             places.or_home("GEMINI_CLI_HOME", "").join(".gemini/tmp"),
             places.home(".cursor/projects"),
+            crate::connect::clients::copilot::home(&places).join("session-state"),
             places.or_home("PI_CODING_AGENT_DIR", ".pi/agent").join("sessions"),
         ];
         let mut folder = Self::default();

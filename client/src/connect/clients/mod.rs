@@ -4,6 +4,7 @@ mod antigravity;
 pub(crate) mod claude_code;
 pub(crate) mod claude_desktop;
 mod codex;
+pub(crate) mod copilot;
 mod cursor;
 mod gemini;
 pub(super) mod opencode;
@@ -42,11 +43,12 @@ pub struct Client {
 }
 
 /// By id.
-pub const ALL: [&Client; 12] = [
+pub const ALL: [&Client; 13] = [
     &antigravity::CLIENT,
     &claude_code::CLIENT,
     &claude_desktop::CLIENT,
     &codex::CLIENT,
+    &copilot::CLIENT,
     &cursor::CLIENT,
     &gemini::CLIENT,
     &opencode::CLIENT,

@@ -35,7 +35,7 @@ fn read(client: &Client, text: &str) -> Value {
 }
 
 /// (client, the file where there was none).
-const NEW_FILES: [(&str, &str); 12] = [
+const NEW_FILES: [(&str, &str); 13] = [
     (
         "antigravity",
         r#"{"mcpServers":{"waggle":{"serverUrl":"http://127.0.0.1:7700/mcp","headers":{"Authorization":"Bearer wg_dev_k_s_c"}}}}"#,
@@ -51,6 +51,10 @@ const NEW_FILES: [(&str, &str); 12] = [
     (
         "codex",
         r#"{"mcp_servers":{"waggle":{"url":"http://127.0.0.1:7700/mcp","bearer_token_env_var":"WAGGLE_KEY"}}}"#,
+    ),
+    (
+        "copilot",
+        r#"{"mcpServers":{"waggle":{"type":"http","url":"http://127.0.0.1:7700/mcp","headers":{"Authorization":"Bearer ${WAGGLE_KEY}"},"tools":["*"]}}}"#,
     ),
     (
         "cursor",
@@ -93,6 +97,17 @@ fn every_client_gets_its_own_form() {
         let text = plan::connect(client(id), &target(Way::Reference), "").expect("connected");
         let wanted: Value = serde_json::from_str(wanted).expect("JSON");
         assert_eq!(read(client(id), &text), wanted, "{id}:\n{text}");
+    }
+}
+
+#[test]
+fn every_entry_is_recognised_as_ours() {
+    use crate::connect::previous::{Origin, origin};
+    for client in ALL {
+        for target in [Way::Reference, Way::KeyInFile, Way::Bridge].map(target) {
+            let text = plan::connect(client, &target, "").expect("connected");
+            assert!(origin(client, &target, &text) == Origin::Generated, "{text}");
+        }
     }
 }
 

@@ -22,13 +22,20 @@ interface Conversation {
     /** The arguments of the command whose template is the next message. */
     typed?: string;
     response?: string;
-    /** The commands, edits, questions and failed calls since the prompt. */
-    calls?: Part[];
+    /** The commands, edits, questions and failed calls since the prompt, each with the text that followed it. */
+    calls?: Partial<Part>[];
+    /** The message that made the last recorded call, until the agent speaks or goes on to other calls. */
+    caller?: string;
 }
 
 const RECORDED_TOOLS = ["bash", "edit", "write", "apply_patch", "question"];
 /** Well below the size of a payload that the hook accepts. */
 const CALLS_CHARS_MAX = 4_000_000;
+
+function record(conversation: Conversation, part: Partial<Part>): void {
+    const calls = [...(conversation.calls ?? []), part];
+    if (JSON.stringify(calls).length <= CALLS_CHARS_MAX) conversation.calls = calls;
+}
 
 export function Waggle({ directory, client }: Input): object {
     const conversations = new Map<string, Conversation>();
@@ -61,7 +68,9 @@ export function Waggle({ directory, client }: Input): object {
             if (text) parts.push({ id: `${last.id}w`, sessionID, messageID: last.messageID, type: "text", text, synthetic: true });
         },
         async "experimental.text.complete"({ sessionID }: { sessionID: string }, { text }: { text: string }): Promise<void> {
-            (await conversationOf(sessionID)).response = text;
+            const conversation = await conversationOf(sessionID);
+            if (conversation.caller) record(conversation, { type: "text", text });
+            [conversation.response, conversation.caller] = [text, undefined];
         },
         async event({ event }: { event: { type: string; properties: { sessionID?: string; part?: Part } } }): Promise<void> {
             const { sessionID, part } = event.properties;
@@ -70,9 +79,9 @@ export function Waggle({ directory, client }: Input): object {
             if (!conversation || conversation.isSubagent) return;
             const status = part?.state?.status;
             if (part && (status === "error" || (status === "completed" && RECORDED_TOOLS.includes(part.tool ?? "")))) {
-                const calls = [...(conversation.calls ?? []), part];
-                if (JSON.stringify(calls).length <= CALLS_CHARS_MAX) conversation.calls = calls;
-            }
+                record(conversation, part);
+                conversation.caller = part.messageID;
+            } else if (part?.type === "tool" && part.messageID !== conversation.caller) conversation.caller = undefined;
             // The last text was the summary, and the briefing has left the context.
             if (event.type === "session.compacted") conversations.set(id, { isSubagent: false });
             if (event.type === "session.idle" && conversation.response) {

@@ -14,13 +14,14 @@ use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::extract::unextracted_sentences;
 use waggle_language::quotation::{is_mostly_kept, unquoted};
 
+use super::failures::Attempt;
 use super::quotes::MESSAGE_BYTES_MAX;
 use super::surroundings::Reply;
 use crate::durability::{Rating, is_fragment};
 use crate::index::IndexedTurn;
 use crate::rank::durability::MODEL;
 
-/// Entries of each cache, of about 200 bytes.
+/// Entries of each cache, of about 200 bytes, or a few times that for an activity.
 const ENTRIES_MAX: u64 = 32_768;
 /// A sentence that its words alone rate lower is not worth embedding.
 const WORDS_DURABILITY_MIN: f32 = 0.03;
@@ -32,6 +33,14 @@ static SENTENCES: LazyLock<Cache<Key, Arc<[Range<usize>]>>> = LazyLock::new(|| C
 static RATINGS: LazyLock<Cache<Key, Rating>> = LazyLock::new(|| Cache::new(ENTRIES_MAX));
 static HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::new);
 static REPLIES: LazyLock<Cache<Key, Option<Reply>>> = LazyLock::new(|| Cache::new(ENTRIES_MAX));
+
+/// The commands of an activity, as hashes.
+pub(super) fn attempts(rows: TenantRows<'_>, turn: IndexedTurn) -> Option<Arc<[Attempt]>> {
+    static ATTEMPTS: LazyLock<Cache<Key, Arc<[Attempt]>>> = LazyLock::new(|| Cache::new(ENTRIES_MAX));
+    cached(&ATTEMPTS, turn, || {
+        Some(Attempt::all_of(&read(rows, turn)?.text).into())
+    })
+}
 
 /// `None` unless the assistant said it.
 pub(super) fn reply(rows: TenantRows<'_>, turn: IndexedTurn) -> Option<Reply> {

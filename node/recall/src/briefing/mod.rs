@@ -1,6 +1,7 @@
 //! A briefing for a new conversation or a task: current memories, most binding first. Pure, like [`crate::pipeline`].
 
 mod candidates;
+mod failures;
 mod memo;
 mod nearest;
 mod page;
@@ -25,6 +26,7 @@ use waggle_language::passage::PassageFinder;
 use crate::graph::{conflicts_at, similar_names};
 use crate::pipeline::{Body, Empty, Recall, Request, Source, recall};
 
+pub use failures::{RecurringFailure, recurring_failures};
 pub use nearest::{nearest_lines, nearest_retired};
 pub use page::{Page, page, page_in};
 pub use profile::{ProfileLine, profile};

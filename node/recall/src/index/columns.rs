@@ -20,6 +20,9 @@ pub(super) mod flag {
     pub(in crate::index) const BY_TOOL: u16 = 128;
     /// A turn with the role `system`. In an episode, it is a prompt that no person wrote.
     pub(in crate::index) const BY_SYSTEM: u16 = 256;
+    /// An activity with a failed command, and one with a command that passed.
+    pub(in crate::index) const HAS_FAILURE: u16 = 512;
+    pub(in crate::index) const HAS_SUCCESS: u16 = 1024;
 }
 
 /// Orders items of any segment: newer first, then by id.

@@ -51,7 +51,7 @@ use terms::Words;
 pub use document::Document;
 pub use external::{Candidates, External};
 pub use metadata::metadata_tags;
-pub(crate) use newest::Listed;
+pub(crate) use newest::{Listed, ListedActivity};
 pub use query::{Counts, Filter, Hit, IndexAnswer, IndexQuery, Items, Preferences, QueryVector, StateFilter};
 pub(crate) use statements::Statement;
 pub(crate) use turns::IndexedTurn;

@@ -131,13 +131,18 @@ impl Analyzer {
         for other in others.chain([&document.speaker]) {
             length = length.saturating_add(reader.read_whole(other));
         }
-        let mut words = reader.words;
+        let (mut words, is_by_tool) = (reader.words, document.is_turn_of(Role::Tool));
         for (holds, bit) in [
             (document.tags.iter().any(|tag| tag == NEGATED), flag::NEGATED),
             (document.is_secondary(), flag::SECONDARY),
             (ends_with_question(&document.text), flag::ENDS_WITH_QUESTION),
             (is_long, flag::LONG),
-            (document.is_turn_of(Role::Tool), flag::BY_TOOL),
+            (is_by_tool, flag::BY_TOOL),
+            (
+                is_by_tool && document.text.contains("\nfailed command: "),
+                flag::HAS_FAILURE,
+            ),
+            (is_by_tool && document.text.contains("\ncommand: "), flag::HAS_SUCCESS),
             (document.is_turn_of(Role::System), flag::BY_SYSTEM),
         ] {
             words.flags |= if holds { bit } else { 0 };

@@ -76,7 +76,7 @@ impl TenantIndex {
         }
     }
 
-    fn turn_in(&self, slot: u32) -> Option<IndexedTurn> {
+    pub(super) fn turn_in(&self, slot: u32) -> Option<IndexedTurn> {
         let (columns, slot) = (&self.columns, slot as usize);
         let Item::Turn(id) = columns.item[slot] else {
             return None;

@@ -57,7 +57,12 @@ pub(super) fn other_side(cx: &Context<'_>, turn: &Turn) -> Option<TurnId> {
 
 /// Whether a turn is a bare acknowledgement.
 pub(super) fn is_filler(turn: &Turn) -> bool {
-    turn.text.len() <= ANALYSED_BYTES_MAX && informative_terms(&turn.text).is_empty()
+    turn.text.len() <= ANALYSED_BYTES_MAX && (is_idle(turn) || informative_terms(&turn.text).is_empty())
+}
+
+/// Whether a turn is an activity that holds only a branch.
+pub(super) fn is_idle(turn: &Turn) -> bool {
+    turn.role == Role::Tool && waggle_domain::graph::episode::is_idle(&turn.text)
 }
 
 /// Whether a turn contains our own output and matches the query nowhere outside it.

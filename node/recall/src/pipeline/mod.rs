@@ -24,7 +24,7 @@ use parking_lot::RwLock;
 use waggle_domain::base::id::Item;
 use waggle_domain::state::tables::typed::TenantRows;
 
-use crate::index::{Candidates, Listed, TenantIndex};
+use crate::index::{Candidates, Listed, ListedActivity, TenantIndex};
 use crate::rank::Tuning;
 
 pub use empty::Empty;
@@ -68,6 +68,13 @@ pub(crate) fn listed(source: Source<'_>, request: &Request) -> Vec<Listed> {
     let cx = Context::new(source, request);
     let index = source.index.read();
     index.newest(&cx.filter, cx.rows.permissions(), request.limit)
+}
+
+/// The newest activities in scope with a failure, and those with a success, up to the request's limit each.
+pub(crate) fn activities(source: Source<'_>, request: &Request) -> Vec<ListedActivity> {
+    let cx = Context::new(source, request);
+    let index = source.index.read();
+    index.newest_activities(&cx.filter, cx.rows.permissions(), request.limit)
 }
 
 /// Answers a question.

@@ -20,6 +20,7 @@ use super::stretch::Stretch;
 use super::thread::{Outcome, Thread};
 use crate::briefing::is_worth_telling;
 use crate::durability::Rating;
+use crate::episode::activity_of;
 use crate::index::{Filter, Hit, Items};
 use crate::rank::durability::MODEL;
 
@@ -29,7 +30,9 @@ const LINES_MAX: usize = 3;
 const FIRST_QUESTION: f32 = 0.3;
 const FIRST_ORDER: f32 = 0.4;
 const LATER_QUESTION: f32 = 0.5;
-const LATER_ORDER: f32 = 0.65;
+const LATER_COMMAND: f32 = 0.65;
+/// Two prompts are the same order if they share this part of their terms.
+const SAME_WORDING: f32 = 0.6;
 /// A further line must be almost as close as the best.
 const BEST_SHARE: f32 = 0.7;
 /// A word of this length is rarely a stop word, in any language.
@@ -98,7 +101,9 @@ pub(super) fn floor(cx: &Context<'_>, is_first: bool, hits: &[Hit]) -> Option<f3
         (true, true) => (1, FIRST_QUESTION),
         (true, false) => (2, FIRST_ORDER),
         (false, true) => (2, LATER_QUESTION),
-        (false, false) => (3, LATER_ORDER),
+        (false, false) if prompt.starts_with('/') => (3, LATER_COMMAND),
+        // It continues the work at hand, so only a whole conversation on a new subject can help.
+        (false, false) => return None,
     };
     (hits.iter().any(|hit| closeness(cx, hit) >= floor) && subject_size(prompt) >= subject_min).then_some(floor)
 }
@@ -173,6 +178,7 @@ pub(super) fn keep_useful(cx: &Context<'_>, entries: &mut Vec<Entry>) {
                             || goes_on(cx, hit.turn.id)
                     };
                     is_informative(hit, other)
+                        && !is_routine(cx, hit.turn.id)
                         && (is_asked || (!is_loose && teaches(hit, other.as_deref())))
                         && episode(cx, entry.hit.item).is_none_or(|episode| shown.insert(episode.start))
                 }
@@ -180,6 +186,22 @@ pub(super) fn keep_useful(cx: &Context<'_>, entries: &mut Vec<Entry>) {
         count += usize::from(is_kept);
         is_kept
     });
+}
+
+/// Whether a follow-up only repeats the order that led to a turn. A request may be put as a question, in any language, so a
+/// question counts if the agent then changed something.
+fn is_routine(cx: &Context<'_>, turn: TurnId) -> bool {
+    let earlier = || cx.turn(episode(cx, Item::Turn(turn))?.prompt?);
+    let Some(earlier) = (cx.request.first_prompt == Some(false)).then(earlier).flatten() else {
+        return false;
+    };
+    // The query is the beginning of the prompt.
+    let own = word_terms(&earlier.text[..earlier.text.floor_char_boundary(2 * cx.request.query.len())]);
+    let asked = word_terms(&cx.request.query);
+    let is_same = own.intersection(&asked).count() as f32 >= SAME_WORDING * asked.len() as f32;
+    let has_acted =
+        || activity_of(cx.rows, &earlier).is_some_and(|done| !done.commits.is_empty() || !done.edited.is_empty());
+    is_same && !cx.request.query.starts_with('/') && (!is_question(&cx.request.query) || has_acted())
 }
 
 /// Whether the person had more to say on the subject of a turn after its answer.
@@ -208,11 +230,13 @@ fn clear_match(cx: &Context<'_>, is_first: bool) -> Option<Stretch> {
     let index = cx.source.index.read();
     let (mut hits, count) = index.conversations(&terms, &filter, cx.rows.permissions(), CONVERSATIONS_COMPARED + 1);
     drop(index);
-    hits.retain(|hit| {
+    let is_own = |turn: TurnId| {
         cx.rows
-            .turn_row(hit.turn)
-            .is_some_and(|turn| turn.scope.session_id != *session)
-    });
+            .turn_row(turn)
+            .is_none_or(|turn| turn.scope.session_id == *session)
+    };
+    let own_score = hits.iter().find(|hit| is_own(hit.turn)).map_or(0.0, |hit| hit.score);
+    hits.retain(|hit| !is_own(hit.turn));
     let (best, fifth) = (
         hits.first()?,
         hits.get(CONVERSATIONS_COMPARED - 1).map_or(0.0, |hit| hit.score),
@@ -224,7 +248,11 @@ fn clear_match(cx: &Context<'_>, is_first: bool) -> Option<Stretch> {
         LATER_CONVERSATION
     };
     let is_clear = best.score >= among_few.max(share).max(lead * fifth) && best.terms >= CONVERSATION_TERMS_MIN;
-    let stretch = Stretch::around(cx, Some(best.turn).filter(|_| is_clear)?)?;
+    let is_new_subject = is_first || is_question(prompt) || 2.0 * own_score < best.score;
+    let stretch = Stretch::around(
+        cx,
+        Some(best.turn).filter(|turn| is_clear && is_new_subject && !is_routine(cx, *turn))?,
+    )?;
     // In a long conversation, the terms may be spread over unrelated work.
     let is_together = 2 * terms.iter().filter(|term| stretch.subject.has(term)).count() > best.terms;
     let teaches = is_question(prompt) || stretch.exchanges.len() > 1 || stretch.turns().any(has_lesson);

@@ -279,7 +279,9 @@ impl<'a> Page<'a> {
 
     fn place_turn(&mut self, id: TurnId, hit: Hit) {
         let cx = self.cx;
-        let Some(turn) = exchange::read(cx, id) else { return };
+        let Some(turn) = exchange::read(cx, id).filter(|turn| !exchange::is_idle(turn)) else {
+            return;
+        };
         self.placed.insert(hit.item);
         let other = exchange::other_side(cx, &turn).and_then(|other| self.other_side(other));
         let other = other.map(|other| Box::new(exchange::context(cx, other)));

@@ -8,7 +8,7 @@ use waggle_domain::graph::memory::{Memory, Vector};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::passage::PassageFinder;
 use waggle_proto::wire::{self, NodeHit, PrimeItem, PrimeReply, PrimeRequest, PrimeSection, QueryRequest, ReadPoint};
-use waggle_recall::briefing::{self, Briefing, Line, Page, ProfileLine, Quote, Subject};
+use waggle_recall::briefing::{self, Briefing, Line, Page, ProfileLine, Quote, RecurringFailure, Subject};
 use waggle_recall::pipeline::{Request, Source};
 use waggle_recall::rank::durability::MODEL;
 
@@ -147,12 +147,29 @@ fn page(source: Source<'_>, request: &Request, folder: &str, omits_others: bool)
         nodes: page.lines.iter().chain(&page.others).map(node).collect(),
         page_length: Some(page.lines.len() as u32),
         lines_omitted: page.omitted as u32,
+        failures: briefing::recurring_failures(source, request)
+            .into_iter()
+            .map(failure)
+            .collect(),
         warnings: warnings
             .iter()
             .filter(|(holds, _)| *holds)
             .map(|(_, text)| (*text).to_owned())
             .collect(),
         ..PrimeReply::default()
+    }
+}
+
+fn failure(failure: RecurringFailure) -> wire::RecurringFailure {
+    wire::RecurringFailure {
+        id: failure.id,
+        turn_id: failure.turn.bytes().to_vec(),
+        command: failure.command,
+        error: failure.error,
+        explanation: failure.explanation,
+        conversations: failure.conversations as u32,
+        last_seen_at: failure.at.0,
+        hidden_by: failure.hidden_by.map(|id| id.bytes().to_vec()).unwrap_or_default(),
     }
 }
 
