@@ -204,8 +204,8 @@ bounds! {
     Bytes ENTRY_BYTES_MAX = 16 * MIB, costs "one message between nodes, and one write to disk";
     /// A message between two processes of a cluster.
     Bytes RPC_BYTES_MAX = 32 * MIB, costs "that many bytes for each call in flight";
-    /// Keys of one tenant.
-    Count KEYS_PER_TENANT_MAX = 1_000, costs "one row of the meta shard each";
+    /// Valid keys of one tenant, including invitations.
+    Count KEYS_PER_TENANT_MAX = 50_000, costs "one row of the meta shard each";
     /// Tenants of a cluster.
     Count TENANTS_MAX = 200_000, costs "one row of the meta shard each";
 

@@ -56,6 +56,7 @@ mod round_trips;
 mod scopes;
 mod several_nodes;
 mod standalone;
+mod stored_indexes;
 mod tenant_delete;
 mod tidy;
 mod transcripts;

@@ -124,6 +124,12 @@ impl Permissions {
         self.viewer.as_ref()?.end_user.as_deref()
     }
 
+    /// The key of the caller's personal project, if any, provided that everybody else's is hidden.
+    pub fn only_personal(&self) -> Option<Option<String>> {
+        let viewer = self.viewer.as_deref().filter(|viewer| !viewer.is_privileged)?;
+        Some(viewer.person.as_ref().map(PersonId::project))
+    }
+
     /// Whether a project is hidden because it is another person's or end user's.
     pub fn hides(&self, project_key: &str) -> bool {
         // End users of a project whose name is no path fall into `default`. Reading that namespace does not reveal them.

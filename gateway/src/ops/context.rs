@@ -187,6 +187,15 @@ impl Context<'_> {
         }
     }
 
+    /// How many items the earlier pages had.
+    pub(super) fn shown_count(&self) -> u32 {
+        match self.walk.as_ref().map(|walk| &walk.position) {
+            Some(Position::Shown(shown)) => shown.len() as u32,
+            Some(Position::Offset(offset)) => *offset,
+            None | Some(Position::Behind(..)) => 0,
+        }
+    }
+
     pub(super) fn cursor_binding(&self) -> Binding<'_> {
         Binding {
             tenant: self.tenant(),

@@ -1,13 +1,18 @@
 use super::prelude::*;
 use crate::response::ListOf;
 
+/// No session takes less of a response.
+const SESSION_BYTES_MIN: u32 = 100;
+
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct ListContextScopes {
     project: ScopePart,
     /// Only sessions of this person ID
     person: Option<String>,
+    /// Only sessions begun earlier
+    before: Option<Time>,
     #[serde(flatten)]
-    _paging: Paging,
+    paging: Paging,
 }
 
 output! {
@@ -54,6 +59,8 @@ impl Operation for ListContextScopes {
             .send(wire::ListScopesRequest {
                 project: self.project.0,
                 authors: super::people::authors_of(cx, &cx.caller.tenant, self.person).await?,
+                said_to: self.before.map(|time| time.0),
+                titles_max: Some(cx.shown_count() + self.paging.bytes() / SESSION_BYTES_MIN + 1),
                 ..Default::default()
             })
             .await?;

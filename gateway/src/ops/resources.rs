@@ -47,7 +47,12 @@ impl Operation for ScopeNames {
     const EFFECT: Effect = Effect::Read;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
-        let reply = cx.send(wire::ListScopesRequest::default()).await?;
+        let reply = cx
+            .send(wire::ListScopesRequest {
+                titles_max: Some(0),
+                ..Default::default()
+            })
+            .await?;
         Ok(Reply::from(Names {
             project: reply.projects.into_iter().map(|project| project.name).collect(),
             agent_id: reply.agents.into_iter().map(|agent| agent.name).collect(),

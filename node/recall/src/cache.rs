@@ -256,7 +256,7 @@ impl IndexCache {
         }
     }
 
-    /// Reads all rows. The index is locked only to add a page that has been analysed.
+    /// Opens its files, or reads all rows. The index is locked only to add a page that has been analysed.
     fn fill<S: Scan>(&self, place: &Place, source: &S, index: &Arc<RwLock<TenantIndex>>) -> Result<(), S::Error> {
         let add = |page: &[Document]| {
             let mut analyzer = index.read().analyzer();
@@ -270,7 +270,14 @@ impl IndexCache {
             self.evict(place);
             bytes < self.share_max()
         };
-        let is_complete = source.scan(&place.0.tenant, &add)?;
+        let is_complete = match source.open(&place.0.tenant, self.share_max()) {
+            Some(opened) => {
+                let is_complete = !opened.is_cut;
+                *index.write() = opened;
+                is_complete
+            }
+            None => source.scan(&place.0.tenant, &add)?,
+        };
         let mut writing = index.write();
         writing.shrink();
         writing.is_cut = !is_complete;

@@ -10,6 +10,7 @@ pub mod index;
 mod lexical;
 pub mod pipeline;
 pub mod rank;
+pub mod stored;
 pub mod topics;
 mod vectors;
 

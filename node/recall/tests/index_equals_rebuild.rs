@@ -31,10 +31,10 @@ const WORDS: [&str; 16] = [
     "red",
 ];
 
-struct Random(u64);
+pub(crate) struct Random(pub(crate) u64);
 
 impl Random {
-    fn below(&mut self, end: u64) -> u64 {
+    pub(crate) fn below(&mut self, end: u64) -> u64 {
         self.0 = self
             .0
             .wrapping_mul(6_364_136_223_846_793_005)
@@ -57,12 +57,16 @@ impl Random {
         }
     }
 
-    fn document(&mut self, numbers: u64) -> Document {
+    pub(crate) fn document(&mut self, numbers: u64) -> Document {
         let number = self.below(numbers);
         let mut id = [0; 16];
         id[..8].copy_from_slice(&number.to_be_bytes());
         let is_turn = !number.is_multiple_of(3);
-        let vector = (self.below(4) != 0).then(|| self.vector());
+        let mut vector = (self.below(4) != 0).then(|| self.vector());
+        for _ in 1..self.below(4) {
+            let passage = self.vector().components;
+            vector.iter_mut().for_each(|vector| vector.components.extend(&passage));
+        }
         let at = |random: &mut Self| NOW.plus((random.below(40) as i64 - 20) * Millis::DAY);
         let (valid_from, observed_at) = (at(self), at(self));
         Document {
@@ -115,7 +119,7 @@ impl Random {
     }
 }
 
-fn assert_same(random: &mut Random, index: &TenantIndex, living: &BTreeMap<Item, Document>) {
+pub(crate) fn assert_same(random: &mut Random, index: &TenantIndex, living: &BTreeMap<Item, Document>) {
     let mut rebuilt = TenantIndex::new("test", 32);
     living.values().for_each(|document| rebuilt.upsert(document));
     assert_eq!(index.len(), living.len());
@@ -126,6 +130,7 @@ fn assert_same(random: &mut Random, index: &TenantIndex, living: &BTreeMap<Item,
     let tuning = Tuning {
         candidates_per_lane: 20,
         neighbours_of: 5,
+        exact_scan_max: [10, 100_000][random.below(2) as usize],
         ..Tuning::default()
     };
     for _ in 0..20 {
@@ -158,6 +163,11 @@ fn assert_same(random: &mut Random, index: &TenantIndex, living: &BTreeMap<Item,
             tuning: &tuning,
         };
         assert_eq!(index.search(&query), rebuilt.search(&query), "{text}");
+        let nearest = |index: &TenantIndex| {
+            let found = index.nearest(&text, &vector.components, 0.01, &filter, 5);
+            Vec::from_iter(found.into_iter().map(|(_, cosine)| cosine))
+        };
+        assert_eq!(nearest(index), nearest(&rebuilt));
     }
 }
 

@@ -10,5 +10,6 @@ mod index_cache;
 mod index_equals_rebuild;
 mod index_large;
 mod index_search;
+mod index_stored;
 mod pipeline;
 mod tenant;

@@ -118,6 +118,7 @@ pub(crate) struct Engine {
     pub(crate) compressing: tokio::sync::RwLock<()>,
     pub(crate) qdrant: Arc<qdrant::Qdrant>,
     pub(crate) indexes: Arc<IndexCache>,
+    pub(crate) stored: indexing::stored::StoredIndexes,
     pub(crate) embedder: Embedder,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) tuning: Tuning,

@@ -12,6 +12,7 @@ mod runner;
 pub(crate) mod scrub;
 mod sentences;
 mod steady_time;
+mod stored_indexes;
 pub(crate) mod sweep;
 pub(crate) mod trash;
 mod verification;
@@ -36,6 +37,7 @@ pub use runner::JobStatus;
 pub(crate) use runner::{Board, Job, Round, Scope};
 pub(crate) use sentences::Sentences;
 use steady_time::SteadyTime;
+pub(crate) use stored_indexes::StoreIndexes;
 pub(crate) use verification::Verification;
 
 /// The jobs of one node.

@@ -264,6 +264,11 @@ impl Node {
         node.site.start_jobs(jobs);
         jobs.start(cluster::NodeProbes(engine()));
         jobs.start(cluster::Moves::new(engine()));
+        jobs.start(jobs::StoreIndexes::new(
+            engine(),
+            Arc::clone(&observer),
+            jobs.stopping(),
+        ));
         jobs.start(jobs::LateVectors::new(engine(), observer));
         jobs.start(jobs::Sentences(engine()));
         jobs.start(jobs::Preload::new(engine()));

@@ -161,6 +161,7 @@ async fn open(
         moves: MoveBoard::default(),
         qdrant,
         indexes,
+        stored: Default::default(),
         embedder,
         clock,
         tuning: tuning(&engine_options),

@@ -432,6 +432,7 @@ pub(crate) fn set_gauges(engine: &Engine) {
         metrics::gauge!("waggle_shard_voters", "shard" => shard.shard.to_string())
             .set(gauge(u64::try_from(shard.consensus.voters.len()).unwrap_or(0)));
     }
+    metrics::gauge!("waggle_storage_bytes", "kind" => "index_files").set(gauge(engine.stored_index_bytes()));
     if let Ok(usage) = engine.database.usage() {
         metrics::gauge!("waggle_storage_bytes", "kind" => "sst").set(gauge(usage.table_bytes));
         metrics::gauge!("waggle_storage_bytes", "kind" => "wal").set(gauge(usage.wal_bytes));

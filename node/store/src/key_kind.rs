@@ -11,7 +11,7 @@ use waggle_proto::log::RowKind;
 pub(crate) enum Family {
     /// Raft entries: shard, index.
     RaftLog,
-    /// Votes, commit marks, applied states: shard, [`MetaKind`].
+    /// Votes, commit marks, applied states and derived rows: shard, [`MetaKind`].
     RaftMeta,
     /// Rows that say something by themselves.
     State,
@@ -66,6 +66,9 @@ pub(crate) enum MetaKind {
     Purged = 4,
     /// A snapshot installation that has begun and must be finished at start.
     SnapshotIntent = 5,
+    /// A tenant that has derived rows, and those rows. See `derived.rs`.
+    Tracked = 6,
+    Derived = 7,
 }
 
 impl MetaKind {

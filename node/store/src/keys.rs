@@ -94,7 +94,7 @@ pub(crate) fn unit_range(shard: ShardId, unit: &Unit) -> (Vec<u8>, Vec<u8>) {
 }
 
 /// The first bytes that do not begin with these: those that end in one more.
-fn successor(bytes: &[u8]) -> Vec<u8> {
+pub(crate) fn successor(bytes: &[u8]) -> Vec<u8> {
     let mut next = bytes.to_vec();
     while let Some(last) = next.pop() {
         if let Some(more) = last.checked_add(1) {

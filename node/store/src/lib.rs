@@ -6,6 +6,7 @@
 mod backup;
 mod ballast;
 mod damage;
+mod derived;
 mod fault;
 mod file_check;
 mod free_space;
@@ -34,6 +35,7 @@ mod whole_shard;
 
 pub use backup::{put_backup_row, take_backup_row};
 pub use damage::Damage;
+pub use derived::{Journal, Lookups};
 pub use fault::Fault;
 pub use group_commit::OnFatal;
 pub use identity::{FORMAT, OpenError};

@@ -6,7 +6,7 @@ use waggle_domain::base::id::TenantId;
 use waggle_domain::cluster::unit::Unit;
 use waggle_domain::query::turns::decompressed_bytes;
 use waggle_domain::state::moving::{Chunk, MovedRow};
-use waggle_domain::state::tables::{Key, Row};
+use waggle_domain::state::tables::{Key, Row, TenantKey};
 use waggle_proto::log::{decode_row, encode_row};
 
 use crate::fault::Fault;
@@ -71,6 +71,53 @@ impl ShardView<'_> {
         }
         page.cursor = vec![END];
         Ok(page)
+    }
+
+    /// As [`Self::page_of`], with only the rows of a tenant's memories, links, tombstones, changes and removals.
+    pub fn page_of_graph(&self, tenant: &TenantId, cursor: &[u8], bytes_max: usize) -> Result<Page, Fault> {
+        let (unit, own) = (
+            Unit::Tenant(tenant.clone()),
+            Key::Tenant(tenant.clone(), TenantKey::State),
+        );
+        let (mut rows, mut bytes) = (Vec::new(), 0);
+        let kinds = [
+            KeyKind::Memory,
+            KeyKind::Link,
+            KeyKind::Tombstone,
+            KeyKind::Change,
+            KeyKind::Removal,
+        ];
+        // They are all in the first family.
+        let (family, after) = cursor.split_first().unwrap_or((&0, &[]));
+        for kind in kinds.into_iter().filter(|_| *family == 0) {
+            let (first, mut next) = (keys::kind_range(self.shard(), &own, kind).0, None);
+            self.walk(
+                &unit,
+                Family::State,
+                after.max(&first[SHARD_BYTES..]),
+                |key, value, place| {
+                    if KeyKind::of(&key) != kind {
+                        return Ok(false);
+                    }
+                    rows.push(moved(key, value)?);
+                    bytes += place.len() + value.len();
+                    next = (bytes >= bytes_max).then(|| [&[0], place].concat());
+                    Ok(next.is_none())
+                },
+            )?;
+            if let Some(cursor) = next {
+                return Ok(Page {
+                    rows,
+                    cursor,
+                    at_end: false,
+                });
+            }
+        }
+        Ok(Page {
+            rows,
+            cursor: vec![END],
+            at_end: true,
+        })
     }
 
     /// Counts and hashes all rows of a unit. Rows are hashed as this release would write them, so that a row of an older

@@ -37,6 +37,7 @@ pub struct Database {
     damage: Damage,
     are_compactions_off: parking_lot::Mutex<bool>,
     pub(crate) row_sums: RowSums,
+    pub(crate) tracked: crate::derived::TrackedLock,
     #[cfg(feature = "planted-bugs")]
     syncs: crate::planted::Syncs,
 }
@@ -83,6 +84,7 @@ impl Database {
             damage,
             are_compactions_off: is_corrupt.into(),
             row_sums: RowSums::default(),
+            tracked: Default::default(),
             directory,
             identity,
             reserve_bytes: options.reserve_bytes,
@@ -99,10 +101,13 @@ impl Database {
             database.directory.finish_creation(identity)?;
         } else {
             database.check_identity_row(failed)?;
-            snapshot::finish_all(&database).map_err(|fault| OpenError::Database {
-                path: path.to_owned(),
-                detail: fault.to_string(),
-            })?;
+            database
+                .load_tracked()
+                .and_then(|()| snapshot::finish_all(&database))
+                .map_err(|fault| OpenError::Database {
+                    path: path.to_owned(),
+                    detail: fault.to_string(),
+                })?;
         }
         take_ballast(&database.directory, options);
         Ok(Arc::new(database))

@@ -14,6 +14,7 @@ use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::cluster::unit::Unit;
 use waggle_shard::decode_log_id;
 
+use crate::derived::{self, Obsolete};
 use crate::fault::Fault;
 use crate::key_kind::{Family, MetaKind};
 use crate::open::Database;
@@ -22,13 +23,17 @@ use crate::{keys, log_check, snapshot};
 const OPERATION: &str = "scrub erased data";
 /// Deleted to force a write. It never exists.
 const BARRIER_KEY: &[u8] = b"scrub";
+/// A tenant of this size is compacted whole, which costs less than several ranges in the same few files.
+const SMALL_BYTES_MAX: u64 = 256 << 20;
 
 /// The progress of scrubbing one tenant's deleted data from this node.
 #[derive(Debug)]
 pub struct Scrub {
-    tenant: Unit,
+    tenant: TenantId,
     /// The shards that may have stored the tenant, each with a log index that follows the deletions.
     shards: Vec<(ShardId, u64)>,
+    /// Of the shards in which the tenant is tracked.
+    obsolete: Vec<Obsolete>,
     /// A RocksDB sequence number that follows the deletions.
     sequence: u64,
     /// The table files that were not live after the compaction. `None` before it.
@@ -44,9 +49,15 @@ impl Database {
 
     /// Starts a scrub. The rows must be deleted, and each shard's log purged up to its index.
     pub fn begin_scrub(&self, tenant: &TenantId, shards: Vec<(ShardId, u64)>) -> Scrub {
+        // Without the marks, all is compacted.
+        let obsolete = shards
+            .iter()
+            .filter_map(|(shard, _)| self.obsolete(*shard, tenant).ok()?)
+            .collect();
         Scrub {
-            tenant: Unit::Tenant(tenant.clone()),
+            tenant: tenant.clone(),
             shards,
+            obsolete,
             sequence: self.rocks().latest_sequence_number(),
             replaced: None,
         }
@@ -60,9 +71,7 @@ impl Database {
                     "a corrupt file would stop its compaction; it must be repaired, decommissioned or restored",
                 ));
             }
-            // 0 if there is no RocksDB snapshot.
-            let oldest = self.property("rocksdb.oldest-snapshot-sequence")?;
-            if (1..scrub.sequence).contains(&oldest) {
+            if self.has_older_reader(scrub)? {
                 return Ok(Some("an export, backup or snapshot is still reading the old rows"));
             }
             if !self.has_room_for_entries()? {
@@ -89,6 +98,24 @@ impl Database {
         }
         Self::remove_set_aside(self.path()).map_err(file_fault)?;
         Ok(None)
+    }
+
+    /// Compacts a tenant that has just been tracked while that is cheap, so that its first scrub need not compact all of it.
+    pub fn compact_if_small(&self, shard: ShardId, tenant: &TenantId) -> Result<(), Fault> {
+        let scrub = self.begin_scrub(tenant, vec![(shard, 0)]);
+        if self.is_small(shard, tenant)? && !self.damage().has_corruption() && !self.has_older_reader(&scrub)? {
+            self.compact(&scrub, &|| false)?;
+        }
+        Ok(())
+    }
+
+    fn is_small(&self, shard: ShardId, tenant: &TenantId) -> Result<bool, Fault> {
+        Ok(self.size_of(shard, Some(&Unit::Tenant(tenant.clone())))? <= SMALL_BYTES_MAX)
+    }
+
+    fn has_older_reader(&self, scrub: &Scrub) -> Result<bool, Fault> {
+        // 0 if there is no RocksDB snapshot.
+        Ok((1..scrub.sequence).contains(&self.property("rocksdb.oldest-snapshot-sequence")?))
     }
 
     /// Removes all deleted rows from the files of a database that nothing else uses. Returns false if a write-ahead log
@@ -152,8 +179,16 @@ impl Database {
         let errors = || self.property(properties::BACKGROUND_ERRORS.as_str());
         let errors_before = errors()?;
         for (shard, _) in &scrub.shards {
-            let rows = Family::ROWS.map(|family| (family, keys::unit_range(*shard, &scrub.tenant)));
-            for (family, (first, end)) in rows.into_iter().chain([(Family::RaftLog, keys::shard_range(*shard))]) {
+            let whole = keys::unit_range(*shard, &Unit::Tenant(scrub.tenant.clone()));
+            let rows = match scrub.obsolete.iter().find(|marks| marks.shard == *shard) {
+                Some(marks) if !self.is_small(*shard, &scrub.tenant)? => marks.ranges(),
+                _ => Family::ROWS.map(|family| (family, whole.clone())).into(),
+            };
+            let others = [
+                (Family::RaftMeta, derived::named_range(*shard, &scrub.tenant)),
+                (Family::RaftLog, keys::shard_range(*shard)),
+            ];
+            for (family, (first, end)) in rows.into_iter().chain(others) {
                 if is_cancelled() {
                     return Ok(false);
                 }
@@ -165,7 +200,13 @@ impl Database {
         let mut probe = WriteBatch::default();
         probe.delete(BARRIER_KEY);
         self.write_unsynced(probe, OPERATION)?;
-        Ok(errors()? == errors_before)
+        let is_done = errors()? == errors_before;
+        scrub
+            .obsolete
+            .iter()
+            .filter(|_| is_done)
+            .try_for_each(|marks| self.forget_obsolete(marks))?;
+        Ok(is_done)
     }
 
     /// Table files that are obsolete or still being written.

@@ -204,7 +204,7 @@ pub(crate) fn install(database: &Database, shard: ShardId, from: &Path) -> Resul
     let intent_key = keys::meta_key(shard, MetaKind::SnapshotIntent);
     intent.put_cf(database.family(Family::RaftMeta)?, intent_key, name(&position));
     database.snapshots.begin_install();
-    database.write_synced(intent, "begin to install a snapshot")?;
+    database.write_untracking(shard, None, intent, "begin to install a snapshot")?;
     replace_rows(database, shard, &finished, &manifest, &position)?;
     database.snapshots.end_install();
     database.row_sums.forget(shard);
@@ -225,23 +225,12 @@ pub(crate) fn is_whole(database: &Database, shard: ShardId, view: &Snapshot<'_>)
 
 /// Finishes every installation that a crash interrupted, before anybody reads.
 pub(crate) fn finish_all(database: &Database) -> Result<(), Fault> {
-    let mut shards = Vec::new();
-    let mut rows = database.rocks().raw_iterator_cf(database.family(Family::RaftMeta)?);
-    rows.seek_to_first();
-    while let Some(key) = rows.key() {
-        if let Some((shard, [kind])) = key.split_first_chunk::<4>()
-            && *kind == MetaKind::SnapshotIntent.number()
-        {
-            shards.push(ShardId(u32::from_be_bytes(*shard)));
+    for shard in database.shards_with_meta()? {
+        if database.meta(shard, MetaKind::SnapshotIntent)?.is_some() {
+            finish_interrupted(database, shard)?;
         }
-        rows.next();
     }
-    rows.status()
-        .map_err(|error| Fault::read("look for installations", error))?;
-    drop(rows);
-    shards
-        .into_iter()
-        .try_for_each(|shard| finish_interrupted(database, shard))
+    Ok(())
 }
 
 /// Finishes the installation that a crash interrupted, if there was one.
@@ -301,7 +290,7 @@ fn replace_rows(
     let meta = database.family(Family::RaftMeta)?;
     batch.put_cf(meta, keys::meta_key(shard, MetaKind::Applied), position.encode());
     batch.delete_cf(meta, keys::meta_key(shard, MetaKind::SnapshotIntent));
-    database.write_synced(batch, "finish to install a snapshot")
+    database.write_untracking(shard, None, batch, "finish to install a snapshot")
 }
 
 fn position_in(database: &Database, shard: ShardId, view: &Snapshot<'_>) -> Result<Position, Fault> {

@@ -33,7 +33,7 @@ impl Database {
             batch.delete_range_cf(self.family(family)?, &first, &end);
         }
         self.row_sums.forget(shard);
-        self.write_synced(batch, "drop a shard")
+        self.write_untracking(shard, None, batch, "drop a shard")
     }
 
     /// About how many bytes the rows of a shard or of a unit in it take, in table files and in memory. Reads the latter.

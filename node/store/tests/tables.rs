@@ -2,13 +2,18 @@
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use waggle_domain::apply::apply;
-use waggle_domain::base::id::TenantId;
+use waggle_domain::base::handle::Handle;
+use waggle_domain::base::id::{Item, TenantId};
 use waggle_domain::cluster::meta::{ClusterId, NodeId, ShardId};
+use waggle_domain::cluster::unit::Unit;
 use waggle_domain::state::tables::model::Model;
-use waggle_domain::state::tables::{Key, ReadTables, Row, ShardKey, Tables, TenantKey};
+use waggle_domain::state::tables::typed::TenantRows;
+use waggle_domain::state::tables::{Area, Key, ReadTables, Row, ShardKey, Tables, TenantKey};
 use waggle_store::{Database, Identity, Start, StoreOptions};
 
 use crate::generate::Draw;
@@ -124,7 +129,7 @@ fn random_reads_and_writes_are_those_of_the_model() {
 fn entries_have_the_outcomes_and_rows_of_the_model_in_runs_of_any_length() {
     let directory = tempfile::tempdir().unwrap();
     let database = open(&directory, Start::Fresh(IDENTITY));
-    let mut kinds_of_outcomes = std::collections::BTreeSet::new();
+    let mut kinds_of_outcomes = BTreeSet::new();
     for case in 0..100_u32 {
         // One shard applies entry by entry, the other in runs: nobody can see a difference.
         let (single, runs) = (ShardId(2 * case), ShardId(2 * case + 1));
@@ -267,4 +272,84 @@ fn usage_counts_what_is_there() {
     assert!(usage.table_bytes > 1_000 && usage.live_bytes > 1_000, "{usage:?}");
     assert!(database.approximate_bytes(ShardId(1)).unwrap() > 0);
     assert_eq!(database.approximate_bytes(ShardId(2)).unwrap(), 0);
+}
+
+#[test]
+fn the_journal_and_the_lookups_follow_the_rows_until_those_are_replaced() {
+    let directory = tempfile::tempdir().unwrap();
+    let (mut database, shard) = (open(&directory, Start::Fresh(IDENTITY)), ShardId(1));
+    let (mut draw, mut model, mut written) = (Draw::new(7), Model::default(), BTreeSet::new());
+    let tenant: TenantId = "acme".parse().unwrap();
+    let item_of = |key: &Key| match key {
+        Key::Tenant(_, TenantKey::Memory(id)) => Some((Handle::of(&id.bytes()), Item::Memory(*id))),
+        Key::Tenant(_, TenantKey::Turn(id)) => Some((Handle::of(&id.bytes()), Item::Turn(*id))),
+        _ => None,
+    };
+    for run in 0..40 {
+        match run {
+            10 => database.track(shard, &tenant).unwrap(),
+            11 | 12 => assert!(database.backfill_lookups(shard, &tenant).unwrap()),
+            13 => {
+                drop(database);
+                database = open(&directory, Start::Known(IDENTITY));
+                assert!(database.lookups(shard, &tenant).unwrap().is_none());
+                assert!(!database.backfill_lookups(shard, &tenant).unwrap());
+            }
+            _ => {}
+        }
+        let mut transaction = database.transaction(shard);
+        for _ in 0..200 {
+            let key = draw.key_of(tenant.clone());
+            written.extend(item_of(&key).filter(|_| run >= 10).map(|(_, item)| item));
+            if draw.below(3) == 0 {
+                model.delete(key.clone());
+                transaction.delete(key);
+            } else {
+                let row = draw.row_under(&key);
+                model.put(key.clone(), row.clone());
+                transaction.put(key, row);
+            }
+        }
+        transaction.commit(&[]).unwrap();
+    }
+
+    let lookups = database.lookups(shard, &tenant).unwrap().unwrap();
+    let (mut sessions, mut listed) = (BTreeSet::new(), Vec::new());
+    for (key, _) in model.rows() {
+        if let Some((handle, item)) = item_of(key) {
+            assert!(lookups.items_with(handle).unwrap().contains(&item));
+        } else if let Key::Tenant(_, TenantKey::Session(project, id)) = key {
+            assert!(lookups.projects_with(id).unwrap().contains(project));
+            sessions.insert((project.clone(), id.clone()));
+        }
+    }
+    let take = |batch| {
+        listed.extend(batch);
+        true
+    };
+    lookups.recent_sessions(None, take).unwrap();
+    let hour = |(project, id): &(String, String)| {
+        let session = TenantRows::new(&model, &tenant).session(project, id).unwrap();
+        Reverse(session.last_used_at.0.max(0) / 3_600_000)
+    };
+    assert!(listed.is_sorted_by_key(hour) && listed.len() > 3);
+    listed.sort();
+    assert_eq!(listed, Vec::from_iter(sessions));
+    drop(lookups);
+
+    let journal = || database.journal(shard, &tenant, None, usize::MAX).unwrap();
+    let (first, manifests) = (journal().unwrap(), [("a".to_owned(), vec![1])].into());
+    assert!(!written.is_empty() && first.changed.is_superset(&written));
+    assert!(database.checkpoint(&first, &manifests).unwrap());
+    let second = journal().unwrap();
+    assert!(second.changed.is_empty() && second.manifests == manifests);
+
+    let mut transaction = database.transaction(shard);
+    transaction.delete_all(Area::Unit(Unit::Tenant(tenant.clone())));
+    transaction.commit(&[]).unwrap();
+    assert!(journal().is_none());
+    database.track(shard, &tenant).unwrap();
+    assert!(!database.checkpoint(&second, &manifests).unwrap() && journal().unwrap().manifests.is_empty());
+    database.drop_shard(shard).unwrap();
+    assert_eq!(database.tracked_tenants(), []);
 }

@@ -1,6 +1,7 @@
 //! Finds what an erasure removes, one page of a tenant's rows at a time.
 
 mod memories;
+mod ranges;
 
 use std::collections::BTreeSet;
 
@@ -141,6 +142,15 @@ impl Search<'_> {
                 )
             }
             Cursor::Turns(after) => {
+                if let Some(named) = self.named_turns(rows) {
+                    let page = Vec::from_iter(named.into_iter().filter(|id| Some(*id) > after).take(ranges::PAGE));
+                    let turns = page.iter().filter_map(|id| rows.turn_row(*id));
+                    turns.for_each(|turn| self.take_turn(rows, &turn, found));
+                    return Some(
+                        page.last()
+                            .map_or(Cursor::Sessions(None), |last| Cursor::Turns(Some(*last))),
+                    );
+                }
                 let page: Vec<Turn> = if self.is_textual() {
                     rows.turns_after(after, PAGE)
                 } else {
@@ -154,14 +164,20 @@ impl Search<'_> {
                 )
             }
             Cursor::Sessions(after) => {
-                let mut page = rows.sessions_after(after.as_ref(), PAGE);
+                let named = self.named_sessions(rows).filter(|_| after.is_none());
+                let is_last = named.is_some();
+                let mut page = named.unwrap_or_else(|| rows.sessions_after(after.as_ref(), PAGE));
                 found.targets.extend(
                     page.iter()
                         .filter_map(|(key, session)| self.session_target(rows, key, session)),
                 );
-                Some(page.pop().map_or(Cursor::Trash(None), |(project, last)| {
-                    Cursor::Sessions(Some((project, last.session_id)))
-                }))
+                Some(
+                    page.pop()
+                        .filter(|_| !is_last)
+                        .map_or(Cursor::Trash(None), |(project, last)| {
+                            Cursor::Sessions(Some((project, last.session_id)))
+                        }),
+                )
             }
             // Last, so that it has what was deleted during the scan.
             Cursor::Trash(after) => {

@@ -410,6 +410,19 @@ impl<'a> TenantRows<'a> {
             .collect()
     }
 
+    /// The first memories that wait for a vector.
+    pub fn memories_awaiting_vectors(&self, limit: usize) -> Vec<Item> {
+        let [from, to] = [ID_MIN, ID_MAX].map(|id| TenantKey::AwaitsVector(Item::Memory(MemoryId::from_bytes(id))));
+        let item = |(key, _)| {
+            if let TenantKey::AwaitsVector(item) = key {
+                Some(item)
+            } else {
+                None
+            }
+        };
+        self.range(from, to, limit).into_iter().filter_map(item).collect()
+    }
+
     /// The newest memories by id (ids are made in time order), newest first.
     pub fn newest_memories(&self, limit: usize) -> Vec<Memory> {
         let from = self.key(TenantKey::Memory(MemoryId::from_bytes(ID_MIN)));

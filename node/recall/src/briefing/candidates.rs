@@ -45,7 +45,7 @@ struct Group(Class, &'static [Kind], &'static [&'static str], usize);
 const USER: &str = Provenance::User.tag();
 const RULE: &str = Category::Rule.tag();
 
-const GROUPS: [Group; 22] = [
+const GROUPS: [Group; 26] = [
     Group(Class::Pinned, &[], &[PINNED], 300),
     Group(Class::Note, &[Kind::Concept, Kind::Preference], &[TAG], 300),
     Group(Class::Note, &[], &[TAG, TRAP], 300),
@@ -58,6 +58,10 @@ const GROUPS: [Group; 22] = [
     Group(Class::Stated, &[], &[USER, REQUIREMENT], 300),
     Group(Class::Stated, &[Kind::Decision], &[USER], 300),
     Group(Class::Stated, &[Kind::Preference], &[USER], 300),
+    Group(Class::Suggested, &[], &[USER, RULE], 300),
+    Group(Class::Suggested, &[], &[USER, REQUIREMENT], 300),
+    Group(Class::Suggested, &[Kind::Decision], &[USER], 300),
+    Group(Class::Suggested, &[Kind::Preference], &[USER], 300),
     Group(Class::Said, &[Kind::Fact], &[USER], 300),
     Group(Class::Said, &[Kind::Decision], &[], 100),
     Group(Class::Said, &[], &[RULE], 100),
@@ -143,6 +147,7 @@ fn members(source: Source<'_>, request: &Request, Group(class, kinds, tags, limi
         };
     let mut members = listed(source, &listing);
     members.retain(|member| *class != Class::Stored || member.is_explicit);
+    members.retain(|member| member.is_suggestion == (*class == Class::Suggested));
     if members.len() > *limit {
         take_turns(&mut members, 1, |member| member.author.clone());
     }

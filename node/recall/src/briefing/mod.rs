@@ -170,7 +170,7 @@ const CHAPTERS: [Chapter; 7] = [
 fn memories_for(source: Source<'_>, request: &Request, recall: &Recall) -> Vec<Memory> {
     if request.query.trim().is_empty() {
         let weights = candidates::Weights {
-            skips: &[],
+            skips: &[candidates::Class::Suggested],
             of: relevance::briefing_weight,
         };
         let ranked = candidates::ranked(source, request, &weights).into_iter();

@@ -34,8 +34,12 @@ const MARKED: [Provenance; 4] = [
 const OTHERS_MAX: usize = 200;
 
 pub(super) const WEIGHTS: Weights = Weights {
-    skips: &[Class::Said],
+    skips: &[Class::Suggested, Class::Said],
     of: weight,
+};
+const SUGGESTIONS: Weights = Weights {
+    skips: &[Class::Pinned, Class::Stored, Class::Note, Class::Stated, Class::Said],
+    of: |_, candidate| (candidate.class == Class::Suggested).then_some(0.0),
 };
 
 /// What lines with one heading have in common.
@@ -55,6 +59,7 @@ pub struct Page {
     pub bytes_left: usize,
     /// The groups that have a heading.
     groups: BTreeSet<Group>,
+    /// The suggestions that the index did not know as such.
     suggested: Vec<Memory>,
 }
 
@@ -85,10 +90,16 @@ impl Page {
             .chain(&self.others)
             .map(|line| words(&line.content))
             .collect();
-        // Earlier releases extracted every sentence of an episode.
-        let typed = self
-            .suggested
+        let known_as_such = ranked(source, request, &SUGGESTIONS);
+        let mut all: Vec<&Memory> = known_as_such
             .iter()
+            .map(|(_, one)| &one.memory)
+            .chain(&self.suggested)
+            .collect();
+        all.sort_by_key(|memory| Reverse((memory.valid_from, memory.id)));
+        // Earlier releases extracted every sentence of an episode.
+        let typed = all
+            .into_iter()
             .filter(|one| may_be_rule(one.kind, &one.tags, &one.content) && was_typed(source.rows, one));
         let whole = typed.filter_map(|memory| {
             let content = whole_sentence(source, request, memory).unwrap_or_else(|| memory.content.clone());
@@ -196,7 +207,7 @@ pub fn page_in(source: Source<'_>, request: &Request, folder: &str) -> Page {
     // Rules go by when they were last stated, however often. The other lines keep their order.
     candidates.sort_by_cached_key(|Candidate { memory, class }| {
         Reverse(match class {
-            Class::Suggested => Some((memory.valid_from, memory.id)),
+            Class::Suggested => None,
             _ if memory.attributes().is_binding(memory.kind) => Some((source.rows.last_stated(memory), memory.id)),
             _ => None,
         })

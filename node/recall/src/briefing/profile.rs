@@ -101,7 +101,7 @@ pub fn profile(source: Source<'_>, request: &Request) -> Vec<ProfileLine> {
     health.sort_by_key(|line| !line.is_stored());
 
     let weights = Weights {
-        skips: &[Class::Stated, Class::Said],
+        skips: &[Class::Stated, Class::Suggested, Class::Said],
         of: stored_weight,
     };
     let stored = candidates::ranked(source, &listing, &weights).into_iter();

@@ -1,6 +1,10 @@
 //! Indexes of parts of a large tenant. A call that names a project then costs what that project holds, and does not wait for
 //! the others to load.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use parking_lot::RwLock;
 use waggle_domain::base::id::Item;
 use waggle_domain::state::tables::typed::TenantRows;
 
@@ -70,6 +74,58 @@ impl IndexCache {
             .map(|(_, entry)| entry.handle())
             .filter(|handle| handle.complete)
             .collect()
+    }
+
+    /// An index that is loaded, without counting that as a use.
+    pub fn peek(&self, home: &Home, part: &Part) -> Option<Handle> {
+        let entries = self.entries.lock();
+        let entry = entries.by_home.get(&(home.clone(), part.clone()));
+        entry.filter(|entry| !entry.loading).map(Entry::handle)
+    }
+
+    /// Opens a loaded index from its files again, while searches go on in the old one. `changed` must name all that has changed
+    /// since before this call. If either fails, the index is thrown out.
+    pub fn reopen<S: Scan>(
+        &self,
+        home: &Home,
+        part: &Part,
+        source: &S,
+        changed: impl FnOnce() -> Option<BTreeSet<Item>>,
+    ) {
+        let Some(old) = self.peek(home, part) else { return };
+        let (place, mut opened) = (
+            (home.clone(), part.clone()),
+            source.open(&home.tenant, self.share_max()),
+        );
+        opened.iter_mut().for_each(TenantIndex::shrink);
+        let mut entries = self.entries.lock();
+        if Self::own(&mut entries, &place, &old.index).is_none() {
+            return;
+        }
+        if let (Some(entry), Some(index), Some(missed)) = (entries.remove(&place), opened, changed()) {
+            let (items, bytes) = (index.len(), index.resident_bytes());
+            let (index, can_be_cut) = (
+                Arc::new(RwLock::new(index)),
+                entry.can_be_cut && bytes <= self.budget_bytes,
+            );
+            entries.bytes += bytes;
+            entries.by_home.insert(
+                place,
+                Entry {
+                    index,
+                    bytes,
+                    items,
+                    can_be_cut,
+                    missed,
+                    reading: 0,
+                    taken_at: 0,
+                    level_at: 0,
+                    ..entry
+                },
+            );
+        }
+        drop(entries);
+        self.loaded.notify_all();
     }
 
     /// As [`Self::changed`]. `parts_of` names the parts that an item is or was in, or `None` for any. It is called only if the

@@ -3,7 +3,7 @@
 use waggle_domain::base::id::{Item, TenantId};
 
 use super::Source;
-use crate::index::Document;
+use crate::index::{Document, TenantIndex};
 
 /// Few enough that a page of the longest turns, of 1 MiB each, fits into memory beside everything else.
 const PAGE: usize = 64;
@@ -14,6 +14,11 @@ pub trait Scan {
     type Error;
     /// Whether [`Self::scan`] heeds the budget.
     const CAN_BE_CUT: bool = true;
+
+    /// The index from its files, within about `bytes_max` and with all changes so far. `None` if it has to be scanned.
+    fn open(&self, _tenant: &TenantId, _bytes_max: usize) -> Option<TenantIndex> {
+        None
+    }
 
     /// Passes pages of documents to `add`, which returns whether there is room for more. Returns whether it passed all.
     fn scan(&self, tenant: &TenantId, add: &(dyn Fn(&[Document]) -> bool + Sync)) -> Result<bool, Self::Error>;

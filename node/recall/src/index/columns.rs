@@ -23,6 +23,9 @@ pub(super) mod flag {
     /// An activity with a failed command, and one with a command that passed.
     pub(in crate::index) const HAS_FAILURE: u16 = 512;
     pub(in crate::index) const HAS_SUCCESS: u16 = 1024;
+    pub(in crate::index) const SUGGESTION: u16 = 2048;
+    /// A user's turn that was embedded without its sentences. Only segment files note it.
+    pub(in crate::index) const LACKS_SENTENCES: u16 = 4096;
 }
 
 /// Orders items of any segment: newer first, then by id.

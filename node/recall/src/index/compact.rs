@@ -1,6 +1,6 @@
 //! Getting rid of dead slots.
 
-use super::columns::{NEVER, flag};
+use super::columns::{NEVER, Row, flag};
 use super::{TenantIndex, each_bit, set_bit};
 use crate::vectors::NO_ROW;
 
@@ -18,8 +18,8 @@ impl TenantIndex {
         let mut fresh = Self::new(&self.model, self.dimensions);
         fresh.external = self.external;
         fresh.is_cut = self.is_cut;
-        fresh.latest_start = self.latest_start;
-        fresh.fingerprints = self.fingerprints.clone();
+        fresh.stored = std::mem::take(&mut self.stored);
+        fresh.opened_rows = self.opened_rows;
         fresh.statements = std::mem::take(&mut self.statements);
         for slot in each_bit(&self.alive) {
             let Some(mut row) = self.columns.row(slot as usize) else {
@@ -32,8 +32,7 @@ impl TenantIndex {
             row.session = fresh.names.sessions.number(self.names.sessions.name(row.session));
             row.agent = fresh.names.agents.number(self.names.agents.name(row.agent));
             row.author = fresh.names.authors.number(self.names.authors.name(row.author));
-            let speaker = self.names.speakers.name(row.speaker);
-            row.speaker = fresh.names.speakers.number(speaker);
+            row.speaker = fresh.names.speakers.number(self.names.speakers.name(row.speaker));
             if let Some(lists) = &mut row.lists {
                 lists.tags = lists
                     .tags
@@ -50,17 +49,7 @@ impl TenantIndex {
                 }
             }
             row.vector_row = NO_ROW;
-            fresh.speakers.add(row.speaker, speaker);
-            fresh.link(number, &mut row);
-            fresh.total_length += u64::from(row.length);
-            fresh.ended += usize::from(row.valid_to != NEVER);
-            if row.valid_to != NEVER {
-                set_bit(&mut fresh.ending, number);
-            }
-            fresh.awaiting += usize::from(row.flags & flag::AWAITS_VECTOR != 0);
-            set_bit(&mut fresh.alive, number);
-            fresh.slots.insert(row.item, number);
-            fresh.columns.push(row);
+            fresh.push_row(row);
         }
         let renumber = |slot: u32| {
             renumbered
@@ -79,5 +68,24 @@ impl TenantIndex {
         });
         *self = fresh;
         true
+    }
+
+    /// Gives the next slot to a row of another index, whose names have been renumbered.
+    pub(super) fn push_row(&mut self, mut row: Row) {
+        let slot = self.columns.len() as u32;
+        self.speakers.add(row.speaker, self.names.speakers.name(row.speaker));
+        self.link(slot, &mut row);
+        self.total_length += u64::from(row.length);
+        self.ended += usize::from(row.valid_to != NEVER);
+        if row.valid_to != NEVER {
+            set_bit(&mut self.ending, slot);
+        }
+        if row.kind != 0 {
+            self.latest_start = self.latest_start.max(row.valid_from);
+        }
+        self.awaiting += usize::from(row.flags & flag::AWAITS_VECTOR != 0);
+        set_bit(&mut self.alive, slot);
+        self.slots.insert(row.item, slot);
+        self.columns.push(row);
     }
 }

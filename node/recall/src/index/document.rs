@@ -3,12 +3,15 @@
 use waggle_domain::base::id::{Item, TurnId};
 use waggle_domain::base::kind::{Confidence, Kind, Role};
 use waggle_domain::base::time::Millis;
-use waggle_domain::graph::attributes::tags;
+use waggle_domain::graph::attributes::{Placement, tags};
 use waggle_domain::graph::memory::{Memory, Vector};
 use waggle_domain::graph::transcript::Turn;
+use waggle_domain::state::tables::typed::TenantRows;
 
 /// Starts the last tag of a memory's document. No stored tag has a NUL.
 const AUTHOR: &str = "\0author:";
+/// The first tag of a suggestion.
+const SUGGESTION: &str = "\0suggestion";
 
 /// A memory or a turn, as the index wants to see it.
 #[derive(Clone, Debug, PartialEq)]
@@ -126,6 +129,20 @@ impl Document {
         }
     }
 
+    /// The same with what briefings would otherwise find out about its memory again and again. `rows` are unrestricted.
+    #[must_use]
+    pub fn classified(mut self, rows: TenantRows<'_>, memory: &Memory) -> Self {
+        let is_placed = matches!(memory.attributes().placement(), Placement::Pinned | Placement::Demoted);
+        if !is_placed && crate::briefing::is_suggestion(rows, memory) {
+            self.tags.insert(0, SUGGESTION.to_owned());
+        }
+        self
+    }
+
+    pub(super) fn is_suggestion(&self) -> bool {
+        self.tags.first().is_some_and(|tag| tag == SUGGESTION)
+    }
+
     /// The time that a period is compared with.
     pub(super) fn when(&self) -> Millis {
         if self.valid_from_stated {
@@ -149,7 +166,7 @@ impl Document {
     /// The tags that are searched and filtered by.
     pub(super) fn memory_tags(&self) -> &[String] {
         if self.kind.is_some() {
-            &self.tags[..self.tags.len() - usize::from(self.author().is_some())]
+            &self.tags[usize::from(self.is_suggestion())..self.tags.len() - usize::from(self.author().is_some())]
         } else {
             &[]
         }

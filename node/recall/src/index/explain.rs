@@ -44,7 +44,7 @@ impl TenantIndex {
         };
         let prepared = self.vectors.query(vector.components, vector.scale);
         let hidden = |slot: u32| passes(slot) || by_word(slot) || !filter.readable(&self.columns, slot as usize);
-        self.vectors.scan(
+        self.scan_wholes(
             &prepared,
             |slot| !hidden(slot),
             |slot, cosine| {

@@ -1,7 +1,10 @@
 //! The candidates by embedding, and the meaning and cosine of every candidate.
 
+use std::cell::RefCell;
+
 use crate::lexical::bit;
-use crate::vectors::{NO_ROW, Query};
+use crate::vectors::Query;
+use crate::vectors::stored::RowBuffer;
 
 use super::centring::centre;
 use super::lanes::{self, Lane};
@@ -54,14 +57,14 @@ pub(super) fn search(
         };
         return segments.iter_mut().zip(by_words).map(pool).collect();
     };
+    let buffer = RefCell::new(RowBuffer::default());
     let centred = centre(segments, vector, query.tuning, |index, slot, sum| {
-        let row = index.row_of(slot);
-        row.inspect(|row| index.vectors.add_to(*row, sum)).is_some()
+        index.add_whole(slot, sum, &mut buffer.borrow_mut())
     });
     let given = first.vectors.query(vector.components, vector.scale);
     let prepared = first.vectors.query(&centred.components, centred.scale);
     let meaning_of = |index: &TenantIndex, slot: u32| {
-        let (whole, part) = index.dots(&prepared, slot)?;
+        let (whole, part) = index.dots(&prepared, slot, &mut buffer.borrow_mut())?;
         Some(index.meaning(slot, whole, part) - centred.offset)
     };
     let compared = compared(segments, query.tuning.exact_scan_max);
@@ -70,8 +73,10 @@ pub(super) fn search(
         let (index, passes) = (one.index, &one.scratch.passes);
         let slots = match compared {
             _ if one.passed == 0 => return Found::new(),
-            Compared::All => return index.scan(query, &prepared, centred.offset, one.scratch),
-            Compared::Passing => each_bit(passes).collect(),
+            Compared::All if index.stored.is_empty() => {
+                return index.scan(query, &prepared, centred.offset, one.scratch);
+            }
+            Compared::All | Compared::Passing => each_bit(passes).collect(),
             Compared::Shortlist => {
                 let count = SHORTLIST as f32 * (one.passed as f32 / passed as f32).sqrt();
                 index.shortlist(&prepared, (count as usize).max(SHORTLIST / 10), passes)
@@ -86,7 +91,11 @@ pub(super) fn search(
         .zip(nearest)
         .map(|((one, by_words), nearest)| {
             let index = one.index;
-            let cosine_of = |slot: u32| index.dots(&given, slot).map(|(whole, part)| whole.max(part));
+            let cosine_of = |slot: u32| {
+                index
+                    .dots(&given, slot, &mut buffer.borrow_mut())
+                    .map(|(whole, part)| whole.max(part))
+            };
             Pool {
                 is_centred: centred.is_centred,
                 ..index.pool(
@@ -211,37 +220,6 @@ impl TenantIndex {
             nearest: nearest.found,
             slots,
             is_centred: false,
-        }
-    }
-
-    fn row_of(&self, slot: u32) -> Option<u32> {
-        Some(self.columns.vector_row[slot as usize]).filter(|row| *row != NO_ROW)
-    }
-
-    /// The dot products with a slot's whole text and with its best part, which is NaN if it has none.
-    fn dots(&self, query: &Query, slot: u32) -> Option<(f32, f32)> {
-        let whole = self.vectors.cosine(query, self.row_of(slot)?);
-        let parts = self.passage_rows.get(&slot).into_iter().flatten();
-        let parts = parts.map(|row| self.passages.cosine(query, *row));
-        Some((whole, parts.fold(f32::NAN, f32::max)))
-    }
-
-    /// Replaces a slot's vectors by the rows of `components`: the whole text, then its passages.
-    pub(super) fn set_vectors(&mut self, slot: u32, components: &[i8], scale: f32) {
-        let row = std::mem::replace(&mut self.columns.vector_row[slot as usize], NO_ROW);
-        if row != NO_ROW {
-            self.vectors.remove(row);
-        }
-        for row in self.passage_rows.remove(&slot).unwrap_or_default() {
-            self.passages.remove(row);
-        }
-        let mut rows = components.chunks_exact(self.dimensions.max(1));
-        if let Some(whole) = rows.next() {
-            self.columns.vector_row[slot as usize] = self.vectors.insert(slot, whole, scale);
-        }
-        let passages: Vec<u32> = rows.map(|row| self.passages.insert(slot, row, scale)).collect();
-        if !passages.is_empty() {
-            self.passage_rows.insert(slot, passages);
         }
     }
 }

@@ -12,6 +12,7 @@ mod columns;
 mod compact;
 mod conversations;
 mod document;
+mod encoding;
 mod explain;
 mod external;
 mod filter;
@@ -24,6 +25,7 @@ mod nearest;
 mod newest;
 mod query;
 mod ranking;
+mod rows;
 mod scoring;
 mod search;
 mod segments;
@@ -33,7 +35,7 @@ mod top;
 mod turns;
 
 use std::collections::HashMap;
-use std::hash::{BuildHasher, RandomState};
+use std::hash::BuildHasher as _;
 
 use waggle_domain::base::handle::Handle;
 use waggle_domain::base::id::{Item, TurnId};
@@ -41,6 +43,7 @@ use waggle_domain::base::kind::Confidence;
 use waggle_language::text;
 
 use crate::lexical::{Lexicon, each_bit};
+use crate::vectors::stored::StoredRows;
 use crate::vectors::{NO_ROW, Vectors};
 use chains::{Chains, NO_CHAIN};
 use columns::{Also, Columns, Lists, NEVER, Row, flag};
@@ -49,6 +52,7 @@ use segments::Segments;
 use terms::Words;
 
 pub use document::Document;
+pub(crate) use encoding::{Body, Rows};
 pub use external::{Candidates, External};
 pub use metadata::metadata_tags;
 pub(crate) use newest::{Listed, ListedActivity};
@@ -93,7 +97,10 @@ pub struct TenantIndex {
     /// Slots of the memories that came from a turn, which may itself be absent.
     memories_of: HashMap<TurnId, Vec<u32>>,
     speakers: Speakers,
-    fingerprints: RandomState,
+    /// The rows of `vectors` and `passages` that stay in files.
+    pub(crate) stored: StoredRows,
+    /// The rows that were in RAM when it was opened from its files.
+    pub(crate) opened_rows: usize,
     statements: parking_lot::Mutex<statements::Statements>,
     /// Set in an index that holds nothing itself, and answers from others.
     segments: Segments,
@@ -132,7 +139,8 @@ impl TenantIndex {
             chains: Chains::default(),
             memories_of: HashMap::new(),
             speakers: Speakers::default(),
-            fingerprints: RandomState::new(),
+            stored: StoredRows::default(),
+            opened_rows: 0,
             statements: parking_lot::Mutex::default(),
             segments: Segments::default(),
             is_cut: false,
@@ -216,7 +224,7 @@ impl TenantIndex {
             given => given,
         };
         let when = document.when();
-        let fingerprint = self.fingerprints.hash_one((
+        let fingerprint = self.lexicon.hasher.hash_one((
             (
                 &document.namespace,
                 &document.project_key,
@@ -379,6 +387,8 @@ impl TenantIndex {
     pub(crate) fn shrink(&mut self) {
         self.lexicon.shrink();
         self.columns.shrink();
+        self.vectors.shrink();
+        self.passages.shrink();
     }
 
     /// Bytes held, for the budget of the node: counted, not measured, and within some 10 % of the truth.

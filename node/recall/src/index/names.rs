@@ -30,7 +30,7 @@ impl Names {
         }
     }
 
-    pub(super) fn resident_bytes(&self) -> usize {
+    pub(super) fn all(&self) -> [&Interner; 7] {
         [
             &self.namespaces,
             &self.projects,
@@ -40,9 +40,10 @@ impl Names {
             &self.authors,
             &self.tags,
         ]
-        .iter()
-        .map(|names| names.resident_bytes())
-        .sum()
+    }
+
+    pub(super) fn resident_bytes(&self) -> usize {
+        self.all().iter().map(|names| names.resident_bytes()).sum()
     }
 }
 

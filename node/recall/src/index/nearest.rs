@@ -11,7 +11,6 @@ use super::filter::{Compiled, Verdict};
 use super::query::Filter;
 use super::top::Top;
 use crate::lexical::bit;
-use crate::vectors::NO_ROW;
 
 /// Up to so many documents all are compared; above, those that share a rare word. So a write costs about the same in a
 /// large tenant as in a small one. What is lost: near duplicates without any rare word in common, which no rule merges
@@ -53,12 +52,15 @@ impl TenantIndex {
         let prepared = self.vectors.query(components, scale);
         let mut top = Top::new(&self.columns, limit);
         if self.len() > COMPARED_MAX {
-            let rows = self.rows_sharing_rare_words(text, &compiled);
-            self.vectors
-                .compare(&prepared, &rows, |slot, cosine| top.offer(cosine, slot));
+            // Only these are looked at: nothing here grows with the tenant.
+            let passes = |slot: &u32| {
+                bit(&self.alive, *slot) && compiled.verdict(&self.columns, *slot as usize) == Verdict::Passes
+            };
+            let slots = self.slots_sharing_rare_words(text).into_iter().filter(passes);
+            self.compare_wholes(&prepared, slots, |slot, cosine| top.offer(cosine, slot));
         } else {
             let passes = compiled.passing(self);
-            self.vectors.scan(
+            self.scan_wholes(
                 &prepared,
                 |slot| bit(&passes, slot),
                 |slot, cosine| top.offer(cosine, slot),
@@ -125,19 +127,5 @@ impl TenantIndex {
         slots.sort_unstable();
         slots.dedup();
         slots
-    }
-
-    /// Rows of the vectors of documents that pass the filter and hold one of the rarest words of `text`, ascending. Only
-    /// these are looked at: nothing here grows with the tenant.
-    fn rows_sharing_rare_words(&self, text: &str, filter: &Compiled) -> Vec<u32> {
-        let mut rows: Vec<u32> = self
-            .slots_sharing_rare_words(text)
-            .into_iter()
-            .filter(|slot| bit(&self.alive, *slot) && filter.verdict(&self.columns, *slot as usize) == Verdict::Passes)
-            .map(|slot| self.columns.vector_row[slot as usize])
-            .filter(|row| *row != NO_ROW)
-            .collect();
-        rows.sort_unstable();
-        rows
     }
 }

@@ -16,6 +16,8 @@ use super::{Filter, IndexedTurn, TenantIndex, each_bit};
 pub(crate) struct Listed {
     pub(crate) item: Item,
     pub(crate) is_explicit: bool,
+    /// False also where the document was not classified.
+    pub(crate) is_suggestion: bool,
     pub(crate) author: Option<Arc<str>>,
 }
 
@@ -40,6 +42,7 @@ impl TenantIndex {
                 Listed {
                     item,
                     is_explicit: index.columns.confidence[slot] == Confidence::Explicit,
+                    is_suggestion: index.columns.flags[slot] & flag::SUGGESTION != 0,
                     author: index.names.authors.shared(index.columns.author[slot]),
                 }
             };

@@ -1,6 +1,6 @@
 //! Analyses a document into hashed terms: a short text as a whole, a long one passage by passage.
 
-use std::hash::{BuildHasher as _, RandomState};
+use std::hash::BuildHasher as _;
 
 use waggle_domain::base::kind::Role;
 use waggle_domain::graph::attributes::extension;
@@ -10,6 +10,7 @@ use waggle_language::text::{self, Context, Form, Limits};
 
 use super::columns::flag;
 use super::{Document, TenantIndex};
+use crate::lexical::HashKey;
 
 /// A passage ends with the first sentence that makes it this long.
 const PASSAGE_BYTES_MIN: usize = 160;
@@ -36,14 +37,14 @@ impl Words {
 
 /// Analyses documents for one index.
 pub(crate) struct Analyzer {
-    hasher: RandomState,
+    hasher: HashKey,
     /// The terms of the day of the last document, which is usually that of the next one.
     day_terms: (Option<Day>, Vec<u64>),
 }
 
 /// Reads the texts of one document, up to [`Limits::DOCUMENT`] terms for each.
 struct Reader<'a> {
-    hasher: &'a RandomState,
+    hasher: &'a HashKey,
     context: Context,
     words: Words,
 }
@@ -91,7 +92,7 @@ impl Reader<'_> {
 impl TenantIndex {
     pub(crate) fn analyzer(&self) -> Analyzer {
         Analyzer {
-            hasher: self.lexicon.hasher.clone(),
+            hasher: self.lexicon.hasher,
             day_terms: (None, Vec::new()),
         }
     }
@@ -144,6 +145,7 @@ impl Analyzer {
             ),
             (is_by_tool && document.text.contains("\ncommand: "), flag::HAS_SUCCESS),
             (document.is_turn_of(Role::System), flag::BY_SYSTEM),
+            (document.is_suggestion(), flag::SUGGESTION),
         ] {
             words.flags |= if holds { bit } else { 0 };
         }

@@ -1,11 +1,15 @@
 //! Words: for each term the slots that hold it, with counts, and BM25 over them. Keeps no text: a term is known by a
 //! keyed hash of it, so the index of a tenant cannot be read back into words.
 
+mod encoding;
+mod key;
 mod postings;
 
 use std::collections::HashMap;
-use std::hash::{BuildHasher, BuildHasherDefault, Hasher, RandomState};
+use std::hash::{BuildHasher, BuildHasherDefault, Hasher};
 
+pub(crate) use encoding::EncodedLexicon;
+pub(crate) use key::HashKey;
 use postings::Postings;
 
 /// Passages that are scored together.
@@ -22,7 +26,7 @@ pub(crate) struct Lexicon {
     /// Of the document that is being added.
     first_passage: u32,
     /// Keyed, so that nobody can choose words whose hashes collide.
-    pub(crate) hasher: RandomState,
+    pub(crate) hasher: HashKey,
     posting_bytes: usize,
 }
 
@@ -65,7 +69,7 @@ impl Lexicon {
             passage_terms: HashMap::default(),
             passages: Vec::new(),
             first_passage: 0,
-            hasher: RandomState::new(),
+            hasher: HashKey::random(),
             posting_bytes: 0,
         }
     }
@@ -97,6 +101,7 @@ impl Lexicon {
             .values_mut()
             .chain(self.passage_terms.values_mut())
             .for_each(Postings::shrink);
+        self.passages.shrink_to(self.passages.len() + self.passages.len() / 16);
     }
 
     /// Adds each slot's BM25 to `scores`, divided by the summed idf of all query words. A word that occurs nowhere counts in
@@ -236,7 +241,7 @@ impl Lexicon {
             terms,
             passage_terms,
             passages,
-            hasher: self.hasher.clone(),
+            hasher: self.hasher,
         };
         for hash in self.passage_terms.keys() {
             let mut repeats = kept.slots_with(*hash, None);

@@ -4,10 +4,10 @@
 /// Slots with counts, ascending.
 #[derive(Default)]
 pub(super) struct Postings {
-    bytes: Vec<u8>,
-    count: u32,
+    pub(super) bytes: Vec<u8>,
+    pub(super) count: u32,
     /// The next slot must be at least this.
-    next: u32,
+    pub(super) next: u32,
 }
 
 impl Postings {
@@ -26,6 +26,21 @@ impl Postings {
         }
         self.count += 1;
         self.next = slot.saturating_add(1);
+    }
+
+    /// Adds the slots of `other`, each higher by `offset` and so above all before. Returns the bytes that it grew by.
+    pub(super) fn append(&mut self, other: &Self, offset: u32) -> usize {
+        let Some((slot, count)) = other.iter().next() else {
+            return 0;
+        };
+        let (bytes, total) = (self.bytes.len(), self.count + other.count);
+        self.bytes.reserve(other.bytes.len() + 4);
+        // Only the first distance changes.
+        self.push(slot + offset, count as usize);
+        let first = other.bytes.iter().take_while(|byte| **byte & 0x80 != 0).count() + 1 + usize::from(count > 1.0);
+        self.bytes.extend_from_slice(&other.bytes[first..]);
+        (self.count, self.next) = (total, other.next + offset);
+        self.bytes.len() - bytes
     }
 
     pub(super) fn count(&self) -> usize {

@@ -24,9 +24,6 @@ use crate::graph::{Projects, Wanted};
 use crate::index::{Filter, Items, StateFilter, metadata_tags};
 use crate::rank::Tuning;
 
-/// Projects that are looked through for a session that is given without one.
-const PROJECTS_MAX: usize = 10_000;
-
 /// A question. Build it with [`Request::new`] and change single fields.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -304,7 +301,7 @@ impl<'a> Context<'a> {
 
 /// Keys of the projects that a session touched, the empty one for none.
 pub(super) fn touched_by(rows: TenantRows<'_>, session: &str) -> Vec<String> {
-    let mut keys = rows.project_keys("", PROJECTS_MAX);
+    let mut keys = rows.project_keys("", usize::MAX);
     if !keys.iter().any(String::is_empty) {
         keys.push(String::new());
     }

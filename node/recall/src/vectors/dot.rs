@@ -34,6 +34,15 @@ impl Line {
         line
     }
 
+    /// The same of components as a file has them.
+    pub(super) fn of_bytes(components: &[u8]) -> Self {
+        let mut line = Self::ZERO;
+        for (byte, component) in line.0.iter_mut().zip(components) {
+            *byte = component ^ 0x80;
+        }
+        line
+    }
+
     pub(super) fn first_byte(&self) -> u8 {
         self.0[0]
     }
@@ -103,6 +112,17 @@ impl Query {
 
     pub(super) fn scale(&self) -> f32 {
         self.scale
+    }
+
+    /// The cosine with a row as a file has it.
+    pub(crate) fn cosine_of(&self, components: &[u8], scale: f32) -> f32 {
+        let mut sum = 0_i32;
+        for (line, bytes) in self.lines.iter().zip(components.chunks(LINE)) {
+            for (own, byte) in line.0.iter().zip(bytes) {
+                sum = sum.wrapping_add(i32::from(i16::from(*own).wrapping_mul(i16::from(*byte as i8))));
+            }
+        }
+        sum as f32 * (scale * self.scale)
     }
 
     /// Appends the sum of each of `rows` of a block to `dots`.

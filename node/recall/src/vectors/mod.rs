@@ -3,6 +3,7 @@
 
 mod dot;
 mod signs;
+pub(crate) mod stored;
 
 pub(crate) use dot::Query;
 use dot::{LINE, Line};
@@ -12,6 +13,17 @@ use signs::Signs;
 const BLOCK_ROWS: usize = 256;
 /// A row that nobody has.
 pub(crate) const NO_ROW: u32 = u32::MAX;
+/// Set in the place of a row that is in a file.
+const STORED: u32 = 1 << 31;
+
+/// Where the components of a row are.
+#[derive(Clone, Copy)]
+pub(crate) enum Components<'a> {
+    /// They are to be kept in RAM. Each byte is an `i8`.
+    Resident(&'a [u8]),
+    /// The row with this number of [`stored::StoredRows`].
+    Stored(usize),
+}
 
 /// The vectors of one model, each in a row that its slot remembers.
 pub(crate) struct Vectors {
@@ -21,6 +33,11 @@ pub(crate) struct Vectors {
     /// Who owns a row; [`NO_ROW`] for nobody.
     owners: Vec<u32>,
     scales: Vec<f32>,
+    /// A row's position in the blocks, or with [`STORED`] its number in the files.
+    places: Vec<u32>,
+    /// Rows that are or were in a file. They are not used again.
+    stored: usize,
+    len: usize,
     free: Vec<u32>,
     signs: Signs,
 }
@@ -32,13 +49,25 @@ impl Vectors {
             blocks: Vec::new(),
             owners: Vec::new(),
             scales: Vec::new(),
+            places: Vec::new(),
+            stored: 0,
+            len: 0,
             free: Vec::new(),
             signs: Signs::new(dimensions.div_ceil(LINE)),
         }
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.owners.len() - self.free.len()
+        self.len
+    }
+
+    /// Rows in RAM, free ones included.
+    pub(crate) fn resident_rows(&self) -> usize {
+        self.owners.len() - self.stored
+    }
+
+    pub(crate) fn words_per_row(&self) -> usize {
+        self.lines_per_row
     }
 
     /// Puts a vector into a row of its own.
@@ -50,7 +79,52 @@ impl Vectors {
         self.write(row, components);
         self.owners[row as usize] = slot;
         self.scales[row as usize] = scale;
+        self.len += 1;
         row
+    }
+
+    /// Adds a row whose sign bits are known.
+    pub(crate) fn push(&mut self, slot: u32, signs: &[u64], scale: f32, components: Components<'_>) -> u32 {
+        let row = match components {
+            Components::Resident(bytes) => {
+                let row = self.grow();
+                for (line, bytes) in self.lines_mut(row).iter_mut().zip(bytes.chunks(LINE)) {
+                    *line = Line::of_bytes(bytes);
+                }
+                row
+            }
+            Components::Stored(number) => {
+                self.stored += 1;
+                self.add_row(STORED | number as u32)
+            }
+        };
+        self.signs.set(row, signs.iter().copied());
+        (self.owners[row as usize], self.scales[row as usize]) = (slot, scale);
+        self.len += 1;
+        row
+    }
+
+    /// The number of a row that is in a file.
+    pub(crate) fn stored_number(&self, row: u32) -> Option<usize> {
+        self.places[row as usize]
+            .checked_sub(STORED)
+            .map(|number| number as usize)
+    }
+
+    pub(crate) fn scale(&self, row: u32) -> f32 {
+        self.scales[row as usize]
+    }
+
+    pub(crate) fn signs(&self, row: u32) -> impl Iterator<Item = u64> {
+        self.signs.of(row)
+    }
+
+    /// The components of a resident row, padded to whole lines.
+    pub(crate) fn bytes(&self, row: u32) -> impl Iterator<Item = u8> {
+        self.lines(row as usize)
+            .iter()
+            .flat_map(Line::components)
+            .map(|value| value as u8)
     }
 
     /// Overwrites a row at once: what is erased must not lie about.
@@ -58,38 +132,48 @@ impl Vectors {
         self.write(row, &[]);
         self.owners[row as usize] = NO_ROW;
         self.scales[row as usize] = 0.0;
-        self.free.push(row);
+        self.len -= 1;
+        if self.stored_number(row).is_none() {
+            self.free.push(row);
+        }
+    }
+
+    fn add_row(&mut self, place: u32) -> u32 {
+        self.owners.push(NO_ROW);
+        self.scales.push(0.0);
+        self.places.push(place);
+        self.owners.len() as u32 - 1
     }
 
     fn grow(&mut self) -> u32 {
-        let row = self.owners.len() as u32;
-        self.owners.push(NO_ROW);
-        self.scales.push(0.0);
         if self
             .blocks
             .last()
             .is_none_or(|block| block.len() == BLOCK_ROWS * self.lines_per_row)
         {
-            self.blocks.push(Vec::new());
+            let rows = if self.blocks.is_empty() { 0 } else { BLOCK_ROWS };
+            self.blocks.push(Vec::with_capacity(rows * self.lines_per_row));
         }
         if let Some(block) = self.blocks.last_mut() {
             block.extend(std::iter::repeat_n(Line::ZERO, self.lines_per_row));
         }
-        row
+        self.add_row(self.resident_rows() as u32)
     }
 
     fn write(&mut self, row: u32, components: &[i8]) {
         self.signs.write(row, components);
-        let (block, row) = (row as usize / BLOCK_ROWS, row as usize % BLOCK_ROWS);
-        if let Some(lines) = self
-            .blocks
-            .get_mut(block)
-            .and_then(|lines| lines.get_mut(row * self.lines_per_row..))
-        {
-            for (index, line) in lines.iter_mut().take(self.lines_per_row).enumerate() {
-                *line = Line::of(components.get(index * LINE..).unwrap_or(&[]));
-            }
+        for (index, line) in self.lines_mut(row).iter_mut().enumerate() {
+            *line = Line::of(components.get(index * LINE..).unwrap_or(&[]));
         }
+    }
+
+    /// Gives back most of the spare room.
+    pub(crate) fn shrink(&mut self) {
+        let rows = self.owners.len() + self.owners.len() / 16;
+        self.owners.shrink_to(rows);
+        self.scales.shrink_to(rows);
+        self.places.shrink_to(rows);
+        self.signs.shrink();
     }
 
     /// Prepares a query; its components beyond the dimensions of the rows are ignored.
@@ -97,8 +181,14 @@ impl Vectors {
         Query::new(components, scale, self.lines_per_row)
     }
 
-    /// Calls `found` with slot and cosine of each row whose owner `wanted` names.
+    /// Calls `found` with slot and cosine of each resident row whose owner `wanted` names.
     pub(crate) fn scan(&self, query: &Query, wanted: impl Fn(u32) -> bool, mut found: impl FnMut(u32, f32)) {
+        if self.stored > 0 {
+            let rows = (0..)
+                .zip(&self.owners)
+                .filter(|(row, owner)| **owner != NO_ROW && self.stored_number(*row).is_none() && wanted(**owner));
+            return rows.for_each(|(row, owner)| found(*owner, self.cosine(query, row)));
+        }
         let mut rows: Vec<u32> = Vec::with_capacity(BLOCK_ROWS);
         let mut dots: Vec<i32> = Vec::with_capacity(BLOCK_ROWS);
         for (block, lines) in self.blocks.iter().enumerate() {
@@ -120,7 +210,7 @@ impl Vectors {
         }
     }
 
-    /// Calls `found` with slot and cosine of each of these rows; rows that nobody has are left out.
+    /// Calls `found` with slot and cosine of each of these resident rows; rows that nobody has are left out.
     /// Costs what these rows cost, whatever the number of all.
     pub(crate) fn compare(&self, query: &Query, rows: &[u32], mut found: impl FnMut(u32, f32)) {
         for rows in rows.chunks(BLOCK_ROWS) {
@@ -158,12 +248,12 @@ impl Vectors {
         std::hint::black_box(bits);
     }
 
-    /// The cosine of a row that has an owner.
+    /// The cosine of a resident row that has an owner.
     pub(crate) fn cosine(&self, query: &Query, row: u32) -> f32 {
         query.dot(self.lines(row as usize)) as f32 * (self.scales[row as usize] * query.scale())
     }
 
-    /// Adds a row that has an owner to `sum`.
+    /// Adds a resident row that has an owner to `sum`.
     pub(crate) fn add_to(&self, row: u32, sum: &mut [f32]) {
         let scale = self.scales[row as usize];
         for (line, sum) in self.lines(row as usize).iter().zip(sum.chunks_mut(LINE)) {
@@ -173,19 +263,35 @@ impl Vectors {
         }
     }
 
+    /// Empty for a row that is in a file.
     fn lines(&self, row: usize) -> &[Line] {
-        &self.blocks[row / BLOCK_ROWS][row % BLOCK_ROWS * self.lines_per_row..][..self.lines_per_row]
+        let place = self.places[row] as usize;
+        let block = self.blocks.get(place / BLOCK_ROWS);
+        block.map_or(&[], |block| {
+            &block[place % BLOCK_ROWS * self.lines_per_row..][..self.lines_per_row]
+        })
+    }
+
+    fn lines_mut(&mut self, row: u32) -> &mut [Line] {
+        let place = self.places[row as usize] as usize;
+        match self.blocks.get_mut(place / BLOCK_ROWS) {
+            Some(block) => &mut block[place % BLOCK_ROWS * self.lines_per_row..][..self.lines_per_row],
+            None => &mut [],
+        }
     }
 
     /// The same rows for the slots that `renumber` keeps; `moved` hears of each new row.
     pub(crate) fn compacted(&self, renumber: impl Fn(u32) -> Option<u32>, mut moved: impl FnMut(u32, u32)) -> Self {
         let mut kept = Self::new(self.lines_per_row * LINE);
-        for (row, owner) in self.owners.iter().enumerate() {
+        for (row, owner) in (0..).zip(&self.owners) {
             let Some(slot) = (*owner != NO_ROW).then_some(*owner).and_then(&renumber) else {
                 continue;
             };
-            let components: Vec<[i8; LINE]> = self.lines(row).iter().map(Line::components).collect();
-            moved(slot, kept.insert(slot, components.as_flattened(), self.scales[row]));
+            let (signs, bytes) = (Vec::from_iter(self.signs(row)), Vec::from_iter(self.bytes(row)));
+            let components = self
+                .stored_number(row)
+                .map_or(Components::Resident(&bytes), Components::Stored);
+            moved(slot, kept.push(slot, &signs, self.scale(row), components));
         }
         kept
     }
@@ -194,6 +300,7 @@ impl Vectors {
         self.blocks.iter().map(|block| block.capacity() * LINE).sum::<usize>()
             + self.owners.capacity() * 4
             + self.scales.capacity() * 4
+            + self.places.capacity() * 4
             + self.free.capacity() * 4
             + self.signs.resident_bytes()
     }

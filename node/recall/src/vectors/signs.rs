@@ -56,14 +56,27 @@ impl Signs {
     }
 
     pub(super) fn write(&mut self, row: u32, components: &[i8]) {
+        self.set(row, (0..).map(|word| bits(components, word, |value| value > 0)));
+    }
+
+    pub(super) fn set(&mut self, row: u32, signs: impl Iterator<Item = u64>) {
         let first = row as usize / GROUP * self.words_per_row;
         let end = first + self.words_per_row;
         if self.words.len() < end {
             self.words.resize(end, [0; GROUP]);
         }
-        for (word, lanes) in self.words[first..end].iter_mut().enumerate() {
-            lanes[row as usize % GROUP] = bits(components, word, |value| value > 0);
+        for (lanes, word) in self.words[first..end].iter_mut().zip(signs) {
+            lanes[row as usize % GROUP] = word;
         }
+    }
+
+    pub(super) fn of(&self, row: u32) -> impl Iterator<Item = u64> {
+        let group = &self.words[row as usize / GROUP * self.words_per_row..][..self.words_per_row];
+        group.iter().map(move |lanes| lanes[row as usize % GROUP])
+    }
+
+    pub(super) fn shrink(&mut self) {
+        self.words.shrink_to(self.words.len() + self.words.len() / 16);
     }
 
     /// The `count` nearest wanted rows, ascending. Rows that tie with the last are all included, so the result does not

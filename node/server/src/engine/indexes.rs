@@ -3,7 +3,6 @@
 mod cover;
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use parking_lot::RwLock;
@@ -179,12 +178,7 @@ impl Engine {
 
     fn load(&self, home: &Home, part: &Part, is_divided: bool) -> Result<Index, CallError> {
         let source = RowSource::new(&self.database, home.shard);
-        let scan = PartScan {
-            engine: self,
-            shard: home.shard,
-            part,
-            lacks_sentences: AtomicBool::new(false),
-        };
+        let scan = PartScan::new(self, home.shard, part);
         let loaded = if *part == Part::Whole && self.qdrant.is_configured() {
             self.indexes
                 .load_as(home, &source, crate::engine::qdrant::adopt(self, home)?)

@@ -2,6 +2,8 @@
 //! and single items for who asks.
 
 mod parts;
+pub(crate) mod stored;
+mod upkeep;
 
 pub(crate) use parts::PartScan;
 
@@ -24,6 +26,8 @@ use waggle_store::{Database, Fault};
 
 /// Turns that one memory is shown together with.
 const TURNS_OF_A_MEMORY_MAX: usize = 32;
+/// Further tenants are found by the next search of all.
+const WRITTEN_MAX: usize = 4_096;
 
 /// Documents of the tenants of one shard.
 pub(crate) struct RowSource<'a> {
@@ -76,7 +80,7 @@ impl<'a> RowSource<'a> {
     }
 }
 
-fn of_memory(memory: &Memory, evidence: &[Evidence]) -> Document {
+fn of_memory(rows: TenantRows<'_>, memory: &Memory, evidence: &[Evidence]) -> Document {
     let observed_at = evidence
         .first()
         .map_or(memory.recorded_at, |evidence| evidence.observed_at);
@@ -95,7 +99,7 @@ fn of_memory(memory: &Memory, evidence: &[Evidence]) -> Document {
     Document {
         also_sessions: further(&|evidence| evidence.scope.session_id.clone(), session),
         also_agent_keys: further(&|evidence| evidence.scope.agent_key(), &agent_key),
-        ..Document::of_memory(memory, from_turns, observed_at)
+        ..Document::of_memory(memory, from_turns, observed_at).classified(rows, memory)
     }
 }
 
@@ -103,7 +107,7 @@ fn of_memory(memory: &Memory, evidence: &[Evidence]) -> Document {
 fn of_one_memory(rows: TenantRows<'_>, memory: &Memory) -> Document {
     let evidence = rows.evidence_of(memory, TURNS_OF_A_MEMORY_MAX);
     let evidence: Vec<Evidence> = evidence.into_iter().map(|(_, evidence)| evidence).collect();
-    with_vector(rows, of_memory(memory, &evidence))
+    with_vector(rows, of_memory(rows, memory, &evidence))
 }
 
 fn with_vector(rows: TenantRows<'_>, document: Document) -> Document {
@@ -149,7 +153,7 @@ impl RowSource<'_> {
                 with_vectors(
                     rows,
                     documents
-                        .map(|(memory, evidence)| of_memory(memory, evidence))
+                        .map(|(memory, evidence)| of_memory(rows, memory, evidence))
                         .collect(),
                 )
             };
@@ -196,6 +200,8 @@ pub(crate) struct IndexObserver {
     late: OnceLock<tokio::sync::mpsc::Sender<(ShardId, TenantId)>>,
     /// Shards where tenants may wait that were not announced one by one.
     unheard: Mutex<BTreeSet<ShardId>>,
+    /// The tenants that have been written to, for the job that stores indexes.
+    pub(crate) written: Mutex<BTreeSet<Home>>,
 }
 
 impl IndexObserver {
@@ -205,6 +211,7 @@ impl IndexObserver {
             database,
             late: OnceLock::new(),
             unheard: Mutex::default(),
+            written: Mutex::default(),
         }
     }
 
@@ -258,6 +265,11 @@ impl ApplyObserver for IndexObserver {
                     shard,
                     tenant: tenant.clone(),
                 };
+                let mut written = self.written.lock();
+                if written.len() < WRITTEN_MAX && !written.contains(&home) {
+                    written.insert(home.clone());
+                }
+                drop(written);
                 self.indexes.changed_in(&home, &effects.changed, |item| {
                     self.database
                         .read(shard, |tables| parts::parts_of(TenantRows::new(tables, tenant), item))

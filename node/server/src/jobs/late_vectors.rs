@@ -29,6 +29,8 @@ pub(crate) struct LateVectors {
     announced: mpsc::Receiver<(ShardId, TenantId)>,
     /// With the number of their texts, as last read.
     waiting: BTreeMap<(ShardId, TenantId), u64>,
+    /// The last turn that was taken from each queue. A scan from its start would pass all the entries that were deleted lately.
+    cursors: BTreeMap<(ShardId, TenantId), Option<Item>>,
 }
 
 impl LateVectors {
@@ -43,6 +45,7 @@ impl LateVectors {
             observer,
             announced,
             waiting: BTreeMap::new(),
+            cursors: BTreeMap::new(),
         }
     }
 }
@@ -70,7 +73,11 @@ impl Job for LateVectors {
         }
         let mut has_progressed = false;
         for ((shard, tenant), mut count) in self.waiting.clone() {
-            let attached = round.check(attach_batch(&self.engine, shard, &tenant, &mut count).await);
+            if self.cursors.len() >= ANNOUNCED_MAX {
+                self.cursors.clear();
+            }
+            let cursor = self.cursors.entry((shard, tenant.clone())).or_default();
+            let attached = round.check(attach_batch(&self.engine, shard, &tenant, &mut count, cursor).await);
             has_progressed |= matches!(attached, Some(Attached::Some));
             match attached {
                 Some(Attached::All) => self.waiting.remove(&(shard, tenant)),
@@ -107,6 +114,7 @@ async fn attach_batch(
     shard: ShardId,
     tenant: &TenantId,
     count: &mut u64,
+    cursor: &mut Option<Item>,
 ) -> Result<Attached, CallError> {
     // The leader does it; here the tenant waits in case this replica leads next, until the leader is done with it.
     let Ok(handle) = engine.shard(shard) else {
@@ -114,11 +122,16 @@ async fn attach_batch(
         return Ok(Attached::All);
     };
     let leads = handle.leads();
-    let reading = tenant.clone();
+    let (reading, after) = (tenant.clone(), *cursor);
     let read = engine.blocking(move |engine| {
         engine.with_rows(shard, &reading, |rows| {
-            let texts = if leads { waiting_texts(engine, rows) } else { Vec::new() };
-            Ok((rows.state().awaiting_vectors, texts))
+            let awaiting = rows.state().awaiting_vectors;
+            let texts = if leads && awaiting > 0 {
+                waiting_texts(engine, rows, after)
+            } else {
+                Vec::new()
+            };
+            Ok((awaiting, texts))
         })
     });
     let (awaiting, texts) = match read.await {
@@ -140,6 +153,10 @@ async fn attach_batch(
         .iter()
         .map(|(item, version, texts)| (*item, *version, texts.len()))
         .collect();
+    let last_turn = items
+        .last()
+        .map(|(item, ..)| *item)
+        .filter(|item| matches!(item, Item::Turn(_)));
     let texts = texts.into_iter().flat_map(|(.., texts)| texts).collect();
     let Some(vectors) = engine.embedder.late(texts).await else {
         return Ok(Attached::None);
@@ -158,12 +175,22 @@ async fn attach_batch(
         items,
     });
     engine.execute(shard, command).await?;
+    *cursor = last_turn.or(after);
     Ok(Attached::Some)
 }
 
-fn waiting_texts(engine: &Engine, rows: TenantRows<'_>) -> Vec<(Item, u32, Vec<String>)> {
+fn waiting_texts(engine: &Engine, rows: TenantRows<'_>, after: Option<Item>) -> Vec<(Item, u32, Vec<String>)> {
     let (mut waiting, mut count) = (Vec::new(), 0);
-    for item in rows.awaiting_vectors(None, LATE_BATCH) {
+    let mut items = rows.memories_awaiting_vectors(LATE_BATCH);
+    items.extend(
+        after
+            .iter()
+            .flat_map(|after| rows.awaiting_vectors(Some(*after), LATE_BATCH)),
+    );
+    if items.is_empty() {
+        items = rows.awaiting_vectors(None, LATE_BATCH);
+    }
+    for item in items {
         let found = match item {
             Item::Memory(id) => rows.memory(id).map(|memory| {
                 (

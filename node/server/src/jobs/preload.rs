@@ -87,7 +87,7 @@ pub(crate) async fn in_use(engine: &Arc<Engine>, shard: ShardId, tenant: TenantI
         if !whole.is_divided {
             return vec![whole];
         }
-        let projects = occupied_projects(rows).into_iter().flatten();
+        let projects = occupied_projects(rows, Some(None)).into_iter().flatten();
         let recent = projects
             .take(PROJECTS_MAX)
             .filter(|project| project.written_at >= since);

@@ -1,7 +1,7 @@
 //! After a change of the model, the leader of each shard queues every item that lacks a vector of the new one.
 //!
-//! The queue is replicated and the job `late_vectors` works it off. The scan keeps no state of its own: after a
-//! restart or a failover it skips what is done or queued.
+//! The queue is replicated and the job `late_vectors` works it off. After a restart or a failover, the scan skips what is
+//! done or queued. A node that has once scanned a large tenant looks only at what has changed since.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -14,8 +14,10 @@ use waggle_domain::base::id::{Item, TenantId};
 use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::state::command::{AttachVectors, Command, RequeueVectors};
 use waggle_domain::state::tables::typed::TenantRows;
+use waggle_recall::cache::Home;
 
 use super::{Job, Round, Scope};
+use crate::engine::indexing::stored::{CHANGES_MAX, EMBEDDED};
 use crate::engine::{Engine, tenants_with};
 use crate::error::CallError;
 
@@ -112,6 +114,15 @@ async fn scan_shard(engine: &Arc<Engine>, shard: ShardId, progress: &mut Progres
 
 /// False if the scan has to be repeated: the disk is full, or the new model does not work.
 async fn scan_tenant(engine: &Arc<Engine>, shard: ShardId, tenant: &TenantId) -> Result<bool, CallError> {
+    let home = Home {
+        shard,
+        tenant: tenant.clone(),
+    };
+    let reading = home.clone();
+    let (generation, is_done) = engine.blocking(move |engine| earlier_scan(engine, &reading)).await?;
+    if is_done {
+        return Ok(true);
+    }
     let (mut after, mut queued) = (None, 0_usize);
     loop {
         let reading = tenant.clone();
@@ -127,6 +138,11 @@ async fn scan_tenant(engine: &Arc<Engine>, shard: ShardId, tenant: &TenantId) ->
         if last.is_none() {
             if queued > 0 {
                 tracing::info!(%tenant, queued, "queued stored text for re-embedding");
+            }
+            if let Some(generation) = generation {
+                let noted =
+                    move |engine: &Engine| engine.note_embedded(&home, generation).map_err(|fault| failed(&fault));
+                engine.blocking(noted).await?;
             }
             return Ok(true);
         }
@@ -147,6 +163,33 @@ async fn scan_tenant(engine: &Arc<Engine>, shard: ShardId, tenant: &TenantId) ->
         }
         engine.execute(shard, command).await?;
     }
+}
+
+fn failed(fault: &waggle_store::Fault) -> CallError {
+    CallError::unreadable("keep the record of a scan for vectors", fault)
+}
+
+/// The generation of the tenant's journal, if it has one, and whether an earlier scan still holds.
+fn earlier_scan(engine: &Engine, Home { shard, tenant }: &Home) -> Result<(Option<u64>, bool), CallError> {
+    let journal = engine
+        .database
+        .journal(*shard, tenant, Some(EMBEDDED), CHANGES_MAX)
+        .map_err(|fault| failed(&fault))?;
+    let (Some(journal), model) = (journal, engine.embedder.model()) else {
+        return Ok((None, false));
+    };
+    engine.with_rows(*shard, tenant, |rows| {
+        let was_scanned = journal.is_whole
+            && journal
+                .manifests
+                .get(EMBEDDED)
+                .is_some_and(|own| own == model.as_bytes());
+        let mut vectors = journal.changed.iter().filter_map(|item| rows.vector(*item));
+        Ok((
+            Some(journal.generation),
+            was_scanned && vectors.all(|vector| vector.model == model),
+        ))
+    })
 }
 
 /// The items after `after`: memories, then turns.

@@ -160,7 +160,7 @@ impl Progress {
         }
         let mut files = match self.files.take() {
             Some(files) => files,
-            None => self.purge_logs(engine).await?,
+            None => self.purge_logs(engine, stop).await?,
         };
         // It holds the engine, so that a node which stops waits for it.
         let (engine, stop) = (Arc::clone(engine), stop.clone());
@@ -180,7 +180,8 @@ impl Progress {
         Ok(())
     }
 
-    async fn purge_logs(&mut self, engine: &Arc<Engine>) -> Result<Scrub, String> {
+    /// Then scrubs the stored indexes, whose manifests are in the database.
+    async fn purge_logs(&mut self, engine: &Arc<Engine>, stop: &CancellationToken) -> Result<Scrub, String> {
         let tenant: TenantId = self.request.tenant.parse().map_err(text)?;
         let shards = match self.shards.clone() {
             Some(shards) => shards,
@@ -210,10 +211,15 @@ impl Progress {
                 return Err(format!("the log of {shard} is being purged"));
             }
         }
-        engine
-            .verifier
-            .cancel_all("an erasure had to remove the rows that it was reading");
-        Ok(engine.database.begin_scrub(&tenant, shards))
+        let (engine, stop) = (Arc::clone(engine), stop.clone());
+        let begun = tokio::task::spawn_blocking(move || {
+            engine.scrub_indexes(&tenant, &|| stop.is_cancelled()).map_err(text)?;
+            engine
+                .verifier
+                .cancel_all("an erasure had to remove the rows that it was reading");
+            Ok(engine.database.begin_scrub(&tenant, shards))
+        });
+        begun.await.map_err(text)?
     }
 }
 

@@ -81,8 +81,14 @@ async fn resolve(call: &Call, handles: Vec<Handle>) -> Result<ResolveHandlesRepl
             let index = [engine.index(&cover)?];
             ids(&|handle| items_in(&index, handle))?
         } else {
-            // A handle comes from a recent result, whose index is usually still loaded. Reading every ID is the next cheapest way.
-            let loaded: Vec<_> = engine.indexes.loaded(home).into_iter().map(|part| part.index).collect();
+            // Without lookups, every ID would be read. A handle comes from a recent result, whose index is usually still loaded.
+            let has_lookups = matches!(engine.database.lookups(home.shard, &home.tenant), Ok(Some(_)));
+            let loaded = if has_lookups {
+                Vec::new()
+            } else {
+                engine.indexes.loaded(home)
+            };
+            let loaded: Vec<_> = loaded.into_iter().map(|part| part.index).collect();
             ids(&|handle| items_in(&loaded, handle)).or_else(|_| {
                 let all = engine.items_with_handles(home.shard, &home.tenant, &handles)?;
                 ids(&|handle| {

@@ -338,11 +338,14 @@ impl MetaService for MetaCalls {
         if !request.after_tenant.is_empty() {
             first = tenant_of(&request.after_tenant)?.max(first);
         }
-        let after = KeyId(request.after_key);
+        let (after, person) = (KeyId(request.after_key), request.person.parse().ok());
         self.linearize().await?;
         let (keys, truncated) = self
             .read(move |tables| {
-                let (keys, truncated) = lists::keys(tables, (first, after), last, valid_at);
+                let (keys, truncated) = match person {
+                    Some(person) => (people::keys_of(tables, &first, &person), false),
+                    None => lists::keys(tables, (first, after), last, valid_at),
+                };
                 // Valid keys are only counted.
                 let info = |key| {
                     if valid_at.is_some() {

@@ -1,16 +1,19 @@
 //! list_context_scopes: what was used, most recently used first.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use waggle_domain::base::scope::name_key;
 use waggle_domain::base::time::Millis;
+use waggle_domain::governance::permissions::{Permissions, Right};
 use waggle_domain::graph::episode::CODING_CLIENTS;
 use waggle_domain::graph::transcript::{Project, Session};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::extract::secrets::find_secrets;
 use waggle_proto::wire::{AgentInfo, ListScopesReply, ListScopesRequest, ProjectInfo, SessionInfo};
 use waggle_recall::episode::title_of;
+use waggle_store::{Fault, Lookups};
 
 use crate::call::Call;
 use crate::engine::Engine;
@@ -18,8 +21,9 @@ use crate::error::CallError;
 
 /// Most projects, agents and sessions of one answer, each: the most recently used.
 const LISTED_MAX: usize = 1_000;
-/// Most of each that are looked at. They are kept by name, so finding the latest used means looking at all.
-const LOOKED_AT_MAX: usize = 20_000;
+/// Most projects and agents that are looked at, and most sessions. Without lookups, the latter are the first by name.
+const NAMES_LOOKED_AT_MAX: usize = 100_000;
+const SESSIONS_LOOKED_AT_MAX: usize = 20_000;
 /// How far ahead a client's clock may be.
 const CLOCK_SKEW: i64 = 5 * 60 * Millis::SECOND;
 
@@ -31,61 +35,137 @@ pub(super) async fn handle(engine: &Arc<Engine>, mut request: ListScopesRequest)
         let home = super::handoff::home::elsewhere(&call, &scope).await?;
         (request.project, request.project_only) = (home.unwrap_or(scope.project), true);
     }
-    call.read(move |_, rows| Ok(listed(rows, &request))).await
+    let shard = call.shard;
+    call.read(move |engine, rows| {
+        let lookups = engine.database.lookups(shard, rows.tenant());
+        let reply = lookups.and_then(|lookups| listed(rows, lookups, &request));
+        reply.map_err(|fault| CallError::unreadable("list sessions", &fault))
+    })
+    .await
 }
 
-fn listed(rows: TenantRows<'_>, request: &ListScopesRequest) -> ListScopesReply {
-    let (project, authors) = (&request.project, &request.authors);
-    let project_key = name_key(project);
+/// The sessions that have been looked at, the last used first.
+#[derive(Default)]
+struct Sessions {
+    wanted: Vec<SessionInfo>,
+    /// The keys of their agents. One that never named a session is noted at the one without a name.
+    agents: BTreeSet<String>,
+    is_cut: bool,
+}
+
+impl Sessions {
+    /// Adds sessions that were last used before all earlier ones. Returns whether to go on.
+    fn add(&mut self, rows: TenantRows<'_>, request: &ListScopesRequest, mut sessions: Vec<Session>) -> bool {
+        self.agents.extend(
+            sessions
+                .iter()
+                .flat_map(|session| &session.agents)
+                .map(|agent| name_key(agent)),
+        );
+        sessions.sort_by_cached_key(|one| {
+            (
+                Reverse(one.last_used_at),
+                name_key(&one.project),
+                one.session_id.clone(),
+            )
+        });
+        for session in sessions.into_iter().filter(|session| !session.session_id.is_empty()) {
+            // A turn is stored after it was said.
+            if request
+                .said_from
+                .is_some_and(|from| session.last_used_at.0 + CLOCK_SKEW < from)
+            {
+                return false;
+            }
+            let session = session_info(rows, session);
+            if (request.authors.is_empty() || request.authors.contains(&session.author))
+                && request.said_from.is_none_or(|from| session.ended_at >= from)
+                && request.said_to.is_none_or(|to| session.started_at < to)
+            {
+                if self.wanted.len() == LISTED_MAX {
+                    self.is_cut = true;
+                    return false;
+                }
+                self.wanted.push(session);
+            }
+        }
+        true
+    }
+
+    fn read(
+        rows: TenantRows<'_>,
+        lookups: Option<Lookups<'_>>,
+        project_key: Option<&str>,
+        request: &ListScopesRequest,
+    ) -> Result<Self, Fault> {
+        let (mut found, mut count) = (Self::default(), 0);
+        // An end user's few sessions have a key range of their own.
+        match lookups.filter(|_| rows.permissions().and_then(Permissions::end_user).is_none()) {
+            Some(lookups) => lookups.recent_sessions(project_key, |mut batch| {
+                batch.retain(|(key, _)| {
+                    rows.permissions()
+                        .is_none_or(|own| own.allows_project(Right::Read, key))
+                });
+                let sessions = Vec::from_iter(batch.iter().filter_map(|(key, id)| rows.session(key, id)));
+                count += sessions
+                    .iter()
+                    .filter(|one| request.said_to.is_none_or(|to| one.first_used_at.0 < to))
+                    .count();
+                let goes_on = found.add(rows, request, sessions);
+                found.is_cut |= goes_on && count >= SESSIONS_LOOKED_AT_MAX;
+                goes_on && !found.is_cut
+            })?,
+            None => {
+                let sessions = rows.sessions(project_key, SESSIONS_LOOKED_AT_MAX);
+                found.is_cut = sessions.len() == SESSIONS_LOOKED_AT_MAX;
+                found.add(rows, request, sessions);
+            }
+        }
+        Ok(found)
+    }
+}
+
+fn listed(
+    rows: TenantRows<'_>,
+    lookups: Option<Lookups<'_>>,
+    request: &ListScopesRequest,
+) -> Result<ListScopesReply, Fault> {
+    let project_key = name_key(&request.project);
     let chosen = (!project_key.is_empty()).then_some(project_key.as_str());
     let mut projects: Vec<Project> = match chosen {
-        Some(_) => rows.project(project).into_iter().collect(),
-        None => rows.projects(LOOKED_AT_MAX),
+        Some(_) => rows.project(&request.project).into_iter().collect(),
+        None => rows.projects(NAMES_LOOKED_AT_MAX),
     };
     if request.project_only {
-        return ListScopesReply {
+        return Ok(ListScopesReply {
+            truncated: projects.len() == NAMES_LOOKED_AT_MAX,
             projects: projects.into_iter().map(project_info).collect(),
             ..ListScopesReply::default()
-        };
+        });
     }
-    projects.sort_by_key(|project| std::cmp::Reverse(project.last_used_at));
-    let mut sessions: Vec<Session> = rows.sessions(chosen, LOOKED_AT_MAX);
-    let mut agents = rows.agents(LOOKED_AT_MAX);
+    projects.sort_by_key(|project| Reverse(project.last_used_at));
+    let Sessions {
+        wanted: mut sessions,
+        agents: here,
+        is_cut,
+    } = Sessions::read(rows, lookups, chosen, request)?;
+    let mut agents = rows.agents(NAMES_LOOKED_AT_MAX);
     if chosen.is_some() || rows.permissions().is_some() {
-        // Also those that never named a session: they are noted at the one without a name.
-        let here: BTreeSet<String> = sessions
-            .iter()
-            .flat_map(|session| session.agents.iter().map(|agent| name_key(agent)))
-            .collect();
         agents.retain(|agent| here.contains(&name_key(&agent.name)));
     }
-    agents.sort_by_key(|agent| std::cmp::Reverse(agent.last_used_at));
-    sessions.retain(|session| !session.session_id.is_empty());
-    sessions.sort_by_key(|session| std::cmp::Reverse(session.last_used_at));
-    // A turn is stored after it was said.
-    sessions.retain(|session| {
-        request
-            .said_from
-            .is_none_or(|from| session.last_used_at.0 + CLOCK_SKEW >= from)
-    });
-    let sessions = sessions.into_iter().map(|session| session_info(rows, session));
-    let mut sessions: Vec<SessionInfo> = sessions
-        .filter(|session| authors.is_empty() || authors.contains(&session.author))
-        .filter(|session| request.said_from.is_none_or(|from| session.ended_at >= from))
-        .filter(|session| request.said_to.is_none_or(|to| session.started_at < to))
-        .take(LISTED_MAX + 1)
-        .collect();
-    let truncated = [projects.len(), sessions.len(), agents.len()]
-        .iter()
-        .any(|found| *found > LISTED_MAX);
+    agents.sort_by_key(|agent| Reverse(agent.last_used_at));
+    let truncated = is_cut || projects.len().max(agents.len()) > LISTED_MAX;
     projects.truncate(LISTED_MAX);
-    sessions.truncate(LISTED_MAX);
-    sessions.iter_mut().for_each(|session| name_the_work(rows, session));
     agents.truncate(LISTED_MAX);
+    let titled = request.titles_max.map_or(usize::MAX, |limit| limit as usize);
+    sessions
+        .iter_mut()
+        .take(titled)
+        .for_each(|session| name_the_work(rows, session));
     let mut namespaces: Vec<String> = projects.iter().map(|project| project.namespace.clone()).collect();
     namespaces.sort();
     namespaces.dedup();
-    ListScopesReply {
+    Ok(ListScopesReply {
         projects: projects
             .into_iter()
             .filter(|project| !project.name.is_empty())
@@ -103,7 +183,7 @@ fn listed(rows: TenantRows<'_>, request: &ListScopesRequest) -> ListScopesReply 
         sessions,
         namespaces,
         truncated,
-    }
+    })
 }
 
 fn project_info(project: Project) -> ProjectInfo {

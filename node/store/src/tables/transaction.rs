@@ -10,6 +10,7 @@ use waggle_domain::state::tables::{Area, Key, ReadTables, Row, Tables};
 use waggle_proto::log::{RowKind, encode_row};
 
 use super::{Direction, StoredRows, kept};
+use crate::derived::{Change, Tracked};
 use crate::fault::Fault;
 use crate::key_kind::{Family, KeyKind, MetaKind};
 use crate::keys::{self, encode_key};
@@ -112,7 +113,17 @@ impl ShardTransaction<'_> {
         for (_, sum) in running {
             sum.add(self.difference(sum)?);
         }
-        database.write_unsynced(batch, "apply entries")?;
+        if self.written.gone.iter().any(|area| matches!(area, Area::Unit(_))) {
+            let mut tracked = database.tracked.write();
+            for area in &self.written.gone {
+                if let Area::Unit(unit) = area {
+                    database.end_tracking(&mut tracked, self.stored.shard, Some(unit), &mut batch)?;
+                }
+            }
+            self.write_with_derived(&tracked, batch)?;
+        } else {
+            self.write_with_derived(&database.tracked.read(), batch)?;
+        }
         drop(sums);
         for area in &self.written.gone {
             if let Area::Unit(unit) = area {
@@ -120,6 +131,26 @@ impl ShardTransaction<'_> {
             }
         }
         Ok(())
+    }
+
+    fn write_with_derived(&self, tracked: &Tracked, mut batch: WriteBatch) -> Result<(), Fault> {
+        let (database, shard) = (self.stored.database, self.stored.shard);
+        let of_tenants = self.written.rows.iter().filter_map(|(bytes, write)| match &write.key {
+            Key::Tenant(tenant, key) if !tracked.is_empty() => Some((tenant, key, bytes, write)),
+            _ => None,
+        });
+        for writes in Vec::from_iter(of_tenants).chunk_by(|a, b| a.0 == b.0) {
+            let tenant = writes[0].0;
+            if tracked.contains_key(&(shard, tenant.clone())) {
+                let changes = writes.iter().map(|&(_, key, bytes, write)| Change {
+                    key,
+                    new: write.row.as_ref(),
+                    old: Box::new(move || self.stored.get(&write.key, bytes)),
+                });
+                database.derive(shard, tenant, &Vec::from_iter(changes), &mut batch)?;
+            }
+        }
+        database.write_unsynced(batch, "apply entries")
     }
 
     /// What the written rows change in a running checksum.

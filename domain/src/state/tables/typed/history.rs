@@ -145,6 +145,18 @@ impl TenantRows<'_> {
             .collect()
     }
 
+    pub(crate) fn turns_of_project(&self, project_key: &str) -> impl Iterator<Item = TurnId> {
+        // No key has a NUL, so the second ends the project's range.
+        let [from, to] =
+            [project_key.to_owned(), format!("{project_key}\0")].map(|key| TenantKey::TurnAt(key, String::new(), 0));
+        self.range(from, to, usize::MAX)
+            .into_iter()
+            .filter_map(|(_, row)| match row {
+                Row::TurnId(id) => Some(id),
+                _ => None,
+            })
+    }
+
     /// Positions of a session's turns, in order.
     pub fn turns_of_session(&self, project_key: &str, session: &str, limit: usize) -> Vec<(u32, TurnId)> {
         self.turns_from(project_key, session, 0, limit)

@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 
+use waggle_domain::base::owner::PERSONAL;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::governance::permissions::{Permissions, Right};
@@ -59,10 +60,27 @@ pub(crate) struct Occupied {
     pub(crate) written_at: Millis,
 }
 
-/// The last written first. `None` if there are too many to combine.
-pub(crate) fn occupied_projects(rows: TenantRows<'_>) -> Option<Vec<Occupied>> {
-    let keys = Some(rows.project_keys("", Part::COMBINED_MAX + 1)).filter(|all| all.len() <= Part::COMBINED_MAX)?;
-    let projects = rows.projects(keys.len());
+/// The last written first, without other people's if `own` is given. `None` if there are too many to combine.
+pub(crate) fn occupied_projects(rows: TenantRows<'_>, own: Option<Option<String>>) -> Option<Vec<Occupied>> {
+    let from = |start: &str| rows.project_keys(start, Part::COMBINED_MAX + 1).into_iter();
+    let mut keys = Vec::from_iter(from(""));
+    let projects = match own.filter(|_| keys.len() > Part::COMBINED_MAX) {
+        None => rows.projects(keys.len()),
+        Some(own) => {
+            // '0' follows '/'.
+            let [first, end] = ['/', '0'].map(|end| format!("{PERSONAL}{end}"));
+            keys.retain(|key| *key < first);
+            keys.extend(
+                own.iter()
+                    .flat_map(|own| from(own).take_while(move |key| key.starts_with(own))),
+            );
+            keys.extend(from(&end));
+            keys.iter().map(|key| rows.project(key).unwrap_or_default()).collect()
+        }
+    };
+    if keys.len() > Part::COMBINED_MAX {
+        return None;
+    }
     let occupied = keys.into_iter().zip(projects).map(|(key, project)| Occupied {
         key,
         items: (project.counters.memories() + project.counters.turns) as usize,
@@ -99,7 +117,7 @@ impl Engine {
                 let keys = keys.map(str::to_owned).chain(rows.searched_with(key));
                 keys.map(|key| (Part::Project(key), 0)).collect()
             }
-            Reach::Tenant => match occupied_projects(rows) {
+            Reach::Tenant => match occupied_projects(rows, permissions.and_then(Permissions::only_personal)) {
                 None => vec![(Part::Whole, 0)],
                 Some(mut projects) => {
                     may_be_cut = true;

@@ -7,11 +7,12 @@ use waggle_domain::base::handle::Handle;
 use waggle_domain::base::id::{Item, TenantId};
 use waggle_domain::base::kind::Kind;
 use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::graph::memory::Memory;
 use waggle_domain::graph::transcript::storage::TranscriptKey;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_domain::state::tables::{Key, ReadTables, Row, TenantKey};
 use waggle_recall::cache::{Part, Scan};
-use waggle_recall::index::Document;
+use waggle_recall::index::{Document, TenantIndex};
 
 use super::{Fault, RowSource};
 use crate::engine::Engine;
@@ -37,6 +38,10 @@ pub(crate) struct PartScan<'a> {
 
 impl Scan for PartScan<'_> {
     type Error = Fault;
+
+    fn open(&self, tenant: &TenantId, bytes_max: usize) -> Option<TenantIndex> {
+        super::stored::open(self, tenant, bytes_max)
+    }
 
     /// Every memory, then the turns from the newest back, while there is room.
     fn scan(&self, tenant: &TenantId, add: &(dyn Fn(&[Document]) -> bool + Sync)) -> Result<bool, Fault> {
@@ -95,8 +100,22 @@ impl Scan for PartScan<'_> {
     }
 }
 
-impl PartScan<'_> {
-    fn read_page(&self, rows: &RowSource<'_>, tenant: &TenantId, items: &[Item]) -> Result<Vec<Document>, Fault> {
+impl<'a> PartScan<'a> {
+    pub(crate) fn new(engine: &'a Engine, shard: ShardId, part: &'a Part) -> Self {
+        Self {
+            engine,
+            shard,
+            part,
+            lacks_sentences: AtomicBool::new(false),
+        }
+    }
+
+    pub(super) fn read_page(
+        &self,
+        rows: &RowSource<'_>,
+        tenant: &TenantId,
+        items: &[Item],
+    ) -> Result<Vec<Document>, Fault> {
         let keys = items.iter().flat_map(|item| keys_of(*item));
         let keys = keys.map(|key| Key::Tenant(tenant.clone(), key)).collect();
         let read = rows.database.read_prefetched(self.shard, keys, |tables| {
@@ -149,7 +168,7 @@ fn keys_of(item: Item) -> [TenantKey; 4] {
     [row, more, TenantKey::Vector(item), TenantKey::AwaitsVector(item)]
 }
 
-fn items_of(tables: &dyn ReadTables, tenant: &TenantId, part: &Part) -> Vec<Item> {
+pub(super) fn items_of(tables: &dyn ReadTables, tenant: &TenantId, part: &Part) -> Vec<Item> {
     let rows = TenantRows::new(tables, tenant);
     let memories = |is_wanted: fn(Kind) -> bool| {
         let pages = std::iter::successors(Some(rows.memories_after(None, PAGE)), |page| {
@@ -209,6 +228,20 @@ impl Engine {
         tenant: &TenantId,
         handles: &[Handle],
     ) -> Result<Vec<(Handle, Item)>, CallError> {
+        let failed = |fault| CallError::unreadable("look for a handle", &fault);
+        if let Some(lookups) = self.database.lookups(shard, tenant).map_err(failed)? {
+            let mut found = Vec::new();
+            for handle in handles {
+                found.extend(
+                    lookups
+                        .items_with(*handle)
+                        .map_err(failed)?
+                        .into_iter()
+                        .map(|item| (*handle, item)),
+                );
+            }
+            return Ok(found);
+        }
         let with_handle = |item: Item| match item {
             Item::Memory(id) => (Handle::of(&id.bytes()), item),
             Item::Turn(id) => (Handle::of(&id.bytes()), item),
@@ -221,16 +254,21 @@ impl Engine {
                 .filter(|(handle, _)| handles.contains(handle))
                 .collect()
         });
-        found.map_err(|fault| CallError::unreadable("look for a handle", &fault))
+        found.map_err(failed)
     }
 }
 
 /// `None` if the item may concern any part: it is gone, or was changed.
 pub(super) fn parts_of(rows: TenantRows<'_>, item: Item) -> Option<Vec<Part>> {
+    holders_of(rows, item, |memory| memory.version == 1)
+}
+
+/// The parts that an item is in now, unless it is a memory that is not `wanted`.
+pub(super) fn holders_of(rows: TenantRows<'_>, item: Item, wanted: fn(&Memory) -> bool) -> Option<Vec<Part>> {
     match item {
         Item::Turn(id) => Some(vec![Part::Project(rows.turn_row(id)?.scope.project_key())]),
         Item::Memory(id) => {
-            let memory = rows.memory(id).filter(|memory| memory.version == 1)?;
+            let memory = rows.memory(id).filter(wanted)?;
             let mut parts = vec![Part::Project(memory.scope.project_key()), Part::listing()];
             parts.extend((memory.kind == Kind::Preference).then_some(Part::Preferences));
             Some(parts)

@@ -17,6 +17,7 @@ use waggle_domain::governance::repositories::Repositories;
 use waggle_domain::query::erasure::review::earlier_page;
 use waggle_domain::query::erasure::search::Found;
 use waggle_domain::query::erasure::select::{Cursor, memory_with_turns};
+use waggle_domain::state::tables::Row;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::{EraseReply, EraseRequest, ErasureStatusReply};
 
@@ -217,7 +218,7 @@ const fn merged_memory(target: &Target) -> Option<MemoryId> {
     }
 }
 
-/// Looks at every row of the tenant after `place`, until the deadline.
+/// Looks at the rows of the tenant after `place`, until the deadline. Turns of named sessions or projects are found by their keys.
 async fn search(
     call: &Call,
     selection: Arc<Selection>,
@@ -232,9 +233,19 @@ async fn search(
             let mut names = ProjectNames::of(rows, project.as_deref());
             let searched = selection.with_search(|selector| {
                 let view = engine.database.view(shard);
+                let named = selector.named_turns(rows);
                 loop {
-                    let page = view.page_of(&unit, &place, PAGE_BYTES)?;
-                    for row in page.rows.iter().filter_map(|stored| stored.row.as_ref()) {
+                    let page = match named {
+                        Some(_) => view.page_of_graph(rows.tenant(), &place, PAGE_BYTES)?,
+                        None => view.page_of(&unit, &place, PAGE_BYTES)?,
+                    };
+                    let turns = named
+                        .iter()
+                        .flatten()
+                        .filter(|_| page.at_end)
+                        .filter_map(|id| rows.turn_row(*id));
+                    let turns = Vec::from_iter(turns.map(|turn| Row::Turn(Box::new(turn))));
+                    for row in page.rows.iter().filter_map(|stored| stored.row.as_ref()).chain(&turns) {
                         if let Some(kind) = selector.residue_in(rows, row) {
                             *reply.residue.entry(kind.to_owned()).or_default() += 1;
                         }

@@ -1,15 +1,11 @@
 //! A coding client's conversation has one home: the project that took its first message.
 
-use waggle_domain::base::owner::is_end_user;
+use waggle_domain::base::owner::{is_end_user, person_of};
 use waggle_domain::base::scope::Scope;
 use waggle_domain::graph::episode::is_conversation;
 
 use crate::call::Call;
 use crate::error::CallError;
-
-/// Projects that are looked through, after the caller's personal ones.
-const PROJECTS_MAX: usize = 50_000;
-const PERSONAL_MAX: usize = 1_000;
 
 /// The project in which the caller has stored this conversation, if that is another than the scope names.
 pub(in crate::rpc) async fn elsewhere(call: &Call, scope: &Scope) -> Result<Option<String>, CallError> {
@@ -19,7 +15,7 @@ pub(in crate::rpc) async fn elsewhere(call: &Call, scope: &Scope) -> Result<Opti
     let (caller, scope) = (call.clone(), scope.clone());
     // A home that the caller may no longer write to must refuse the rest, and not send it somewhere else.
     let unfiltered = call.unfiltered();
-    let found = unfiltered.read(move |_, rows| {
+    let found = unfiltered.read(move |engine, rows| {
         let session_in = |key: &str| {
             let session = rows.session(key, &scope.session_id)?;
             let (_, first) = rows.turns_of_session(key, &scope.session_id, 1).pop()?;
@@ -28,13 +24,14 @@ pub(in crate::rpc) async fn elsewhere(call: &Call, scope: &Scope) -> Result<Opti
         if session_in(&scope.project_key()).is_some() {
             return Ok(None);
         }
-        let personal = caller
-            .viewer
-            .person
-            .iter()
-            .flat_map(|person| rows.project_keys(&person.project(), PERSONAL_MAX));
-        let keys = personal.chain(rows.project_keys("", PROJECTS_MAX));
-        Ok(keys.filter(|key| !is_end_user(key)).find_map(|key| session_in(&key)))
+        let failed = |fault| CallError::unreadable("look for a conversation", &fault);
+        let mut keys = match engine.database.lookups(caller.shard, rows.tenant()).map_err(failed)? {
+            Some(lookups) => lookups.projects_with(&scope.session_id).map_err(failed)?,
+            None => rows.project_keys("", usize::MAX),
+        };
+        keys.retain(|key| !is_end_user(key) && caller.viewer.reads(key));
+        keys.sort_by_key(|key| person_of(key).is_none());
+        Ok(keys.iter().find_map(|key| session_in(key)))
     });
     found.await
 }

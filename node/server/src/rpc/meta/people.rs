@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{Principal, TenantId};
+use waggle_domain::base::owner::PersonId;
 use waggle_domain::cluster::meta::{ApiKey, ShardId};
 use waggle_domain::cluster::people::{ChangePeople, KeyOwner, PeopleChange, Person, PersonKind};
 use waggle_domain::cluster::sign_in::SignInRecord;
@@ -133,6 +134,15 @@ fn info(people: People<'_>, person: Person, credentials_max: usize) -> PersonInf
         created_at: person.created_at.0,
         removed_at: person.removed_at.map(|at| at.0),
     }
+}
+
+pub(super) fn keys_of(tables: &dyn ReadTables, tenant: &TenantId, person: &PersonId) -> Vec<ApiKey> {
+    let people = People::new(tables, tenant);
+    people
+        .authors(person, usize::MAX)
+        .iter()
+        .filter_map(|author| people.key(author))
+        .collect()
 }
 
 pub(super) fn key_info(tables: &dyn ReadTables, key: &ApiKey) -> KeyInfo {

@@ -16,6 +16,7 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::graph::memory::VectorDraft;
 use waggle_domain::state::command::{NewMemory, NewTurn, Remember};
 use waggle_domain::state::tables::typed;
+use waggle_recall::encoder::passages::sentences;
 use waggle_tests::cluster::Cluster;
 use waggle_tests::mcp::Client;
 use waggle_tests::offline::{self, Offline};
@@ -151,14 +152,23 @@ fn session(offline: &Offline, corpus: &Corpus, number: u64, project: String, at:
     let shapes = [(Role::User, 2..9), (Role::Tool, 2..5), (Role::Assistant, 5..36)];
     let first = number * SESSION_EPISODES * 3;
     let turn = |(number, (role, phrases))| {
-        let (mut text, vector) = corpus.text(number, phrases)?;
-        // The server would embed each sentence of a prompt that has several.
-        text.retain(|c| role != Role::User || c.is_alphanumeric() || c == ' ');
-        let vector = if role == Role::Tool {
-            VectorDraft::None
+        let (text, mut vector) = corpus.text(number, phrases)?;
+        // As the server does, each sentence of a prompt that has several gets a row too. All rows share the first one's scale.
+        let sentences = if role == Role::User {
+            sentences(&text).len() as u64
         } else {
-            VectorDraft::Ready(vector)
+            0
         };
+        for sentence in 1..=sentences {
+            let (_, own) = corpus.text(number | sentence << 48, 2..4)?;
+            let factor = f32::from_bits(own.scale_bits) / f32::from_bits(vector.scale_bits);
+            vector.components.extend(
+                own.components
+                    .iter()
+                    .map(|value| (f32::from(*value) * factor).round() as i8),
+            );
+        }
+        let vector = VectorDraft::Ready(vector);
         Ok(NewTurn {
             id: TurnId::from_bytes(offline::id(number)),
             role,

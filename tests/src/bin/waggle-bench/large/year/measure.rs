@@ -240,6 +240,10 @@ pub(super) async fn all(filled: &[Subject], corpus: &Corpus) -> Result<Vec<Figur
         size.note_bytes("resident_with_tenant", resident_bytes(node.pid)?);
         size.note_bytes("indexes", size.index_bytes().await?);
         size.note_bytes("disk", disk_bytes(&node.data_dir.join("store/db"))?);
+        size.note_bytes(
+            "disk_indexes",
+            disk_bytes(&node.data_dir.join("store/index")).unwrap_or(0),
+        );
         size.fail_over(node.id).await?;
     }
     time_projects(&mut sizes, "failover_").await?;
