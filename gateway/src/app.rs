@@ -109,6 +109,10 @@ impl Gateway {
             rates: RateLimits::new(&options.limits, options.limits_for_all),
             limits: options.limits,
             sharing: crate::sharing::SharingCache::new(),
+            key_room: moka::sync::Cache::builder()
+                .max_capacity(1_024)
+                .time_to_live(Duration::from_secs(60))
+                .build(),
             unknown_callers: Semaphore::new(UNKNOWN_CALLERS_MAX),
             cursors: Cursors::new(options.cluster_secret.bytes()),
             read_points: ReadPoints::new(options.cluster_secret.bytes()),

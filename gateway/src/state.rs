@@ -36,6 +36,8 @@ pub(crate) struct App {
     pub(crate) transfer: Transfer,
     pub(crate) uses: Uses,
     pub(crate) sharing: crate::sharing::SharingCache,
+    /// By tenant, how many keys may be created without counting them again.
+    pub(crate) key_room: moka::sync::Cache<String, Arc<std::sync::atomic::AtomicUsize>>,
     pub(crate) audit: Recorder,
     pub(crate) audit_key: AuditKey,
     pub(crate) hooks: Arc<Hooks>,

@@ -1,4 +1,4 @@
-//! In a large tenant, a project has an index of its own.
+//! In a large tenant, a project has an index of its own, and there is room for thousands of people.
 
 use anyhow::Result;
 use serde_json::json;
@@ -6,7 +6,7 @@ use waggle_domain::state::tables::typed;
 use waggle_tests::offline::Offline;
 use waggle_tests::server::Dev;
 
-use super::{GRAPH, Member};
+use super::{GRAPH, Member, text};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_project_is_served_whole_without_loading_the_others() -> Result<()> {
@@ -61,5 +61,44 @@ async fn a_project_is_served_whole_without_loading_the_others() -> Result<()> {
         finds(["hats", "dusk", "bicycles", "chapter"]).await?,
         [true, false, true, false]
     );
+    dev.stop()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn five_thousand_people_are_invited_and_listed_in_pages() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let dev = Dev::start(folder.path())?;
+    let operator = &Member::operator(&dev)?;
+    let invite = async |number: usize| {
+        let person = json!({"tenant_id": "dev", "name": format!("Person {number}"), "scopes": GRAPH});
+        operator.call("POST /api/admin/invitations", person).await.map(drop)
+    };
+    let lanes = (0..8).map(async |lane| {
+        for number in (lane..5_000).step_by(8) {
+            invite(number).await?;
+        }
+        anyhow::Ok(())
+    });
+    futures::future::try_join_all(lanes).await?;
+    let (mut invited, mut after) = (Vec::new(), Some(String::new()));
+    while let Some(last) = after {
+        let page = operator
+            .get(&format!("/api/admin/people?tenant_id=dev&after={last}"))
+            .await?;
+        let people = page["people"].as_array().into_iter().flatten();
+        invited.extend(
+            people
+                .filter(|one| text(one, "/name").starts_with("Person "))
+                .map(|one| one["id"].clone()),
+        );
+        after = page["next"].as_str().map(str::to_owned);
+    }
+    assert_eq!(invited.len(), 5_000);
+    let laptop = operator
+        .issue(json!({"name": "laptop", "scopes": GRAPH, "person": invited[4_999]}))
+        .await?;
+    laptop
+        .store(".personal", "preference", "I prefer short answers")
+        .await?;
     dev.stop()
 }

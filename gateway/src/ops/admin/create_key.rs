@@ -1,3 +1,6 @@
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::base::time::Millis;
@@ -13,6 +16,8 @@ use crate::ops::people::find;
 use crate::ops::prelude::*;
 
 const LIFETIME_DAYS_DEFAULT: u32 = 90;
+/// A gateway takes one such share of the room that is left before it counts again.
+const ROOM_SHARES: usize = 64;
 
 #[derive(Deserialize, JsonSchema)]
 pub(crate) struct CreateKey {
@@ -175,26 +180,15 @@ async fn permissions_of(
     person: &str,
     inherits: bool,
 ) -> Result<Option<Permissions>, Fault> {
-    let mut request = wire::ListKeysRequest {
+    let request = wire::ListKeysRequest {
         tenant_id: tenant.to_string(),
+        person: person.to_owned(),
         ..Default::default()
     };
-    let mut keys = Vec::new();
-    loop {
-        let page = cx.send_meta(request.clone()).await?;
-        let last = page
-            .keys
-            .last()
-            .filter(|_| page.truncated)
-            .map(|key| (key.tenant_id.clone(), key.key_id.clone()));
-        keys.extend(
-            page.keys
-                .into_iter()
-                .filter(|key| key.owner.as_ref().is_some_and(|owner| owner.id == person)),
-        );
-        let Some(last) = last else { break };
-        (request.after_tenant, request.after_key) = last;
-    }
+    let keys = list_keys(cx, request, |key| {
+        key.owner.as_ref().is_some_and(|owner| owner.id == person)
+    })
+    .await?;
     if keys.is_empty()
         && inherits
         && cx.app.auth.has_restricted_groups()
@@ -287,8 +281,35 @@ impl CreatedKey {
     }
 }
 
+/// The wanted keys of all pages.
+async fn list_keys(
+    cx: &Context<'_>,
+    mut request: wire::ListKeysRequest,
+    is_wanted: impl Fn(&wire::KeyInfo) -> bool,
+) -> Result<Vec<wire::KeyInfo>, Fault> {
+    let mut keys = Vec::new();
+    loop {
+        let page = cx.send_meta(request.clone()).await?;
+        let last = page
+            .keys
+            .last()
+            .filter(|_| page.truncated)
+            .map(|key| (key.tenant_id.clone(), key.key_id.clone()));
+        keys.extend(page.keys.into_iter().filter(&is_wanted));
+        let Some(last) = last else { return Ok(keys) };
+        (request.after_tenant, request.after_key) = last;
+    }
+}
+
 /// Rate limits apply per key, so the number of a tenant's valid keys is limited too.
 async fn check_key_count(cx: &Context<'_>, tenant: &str) -> Result<(), Fault> {
+    let take = |room: Arc<AtomicUsize>| {
+        room.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |room| room.checked_sub(1))
+            .is_ok()
+    };
+    if cx.app.key_room.get(tenant).is_some_and(take) {
+        return Ok(());
+    }
     let request = wire::ListKeysRequest {
         tenant_id: tenant.to_owned(),
         valid_only: true,
@@ -296,11 +317,15 @@ async fn check_key_count(cx: &Context<'_>, tenant: &str) -> Result<(), Fault> {
     };
     // Nodes of an earlier version ignore `valid_only`.
     let is_valid = |key: &wire::KeyInfo| key.revoked_at.is_none() && key.expires_at.is_none_or(|at| at > cx.now.0);
-    let count = cx.send_meta(request).await?.keys.into_iter().filter(is_valid).count();
+    let count = list_keys(cx, request, is_valid).await?.len();
     if count >= KEYS_PER_TENANT_MAX {
         let what = format!("the tenant has {count} keys; at most {KEYS_PER_TENANT_MAX}; revoke unused keys");
         return Err(Fault::new("limit_exceeded", what));
     }
+    let room = (KEYS_PER_TENANT_MAX - count) / ROOM_SHARES;
+    cx.app
+        .key_room
+        .insert(tenant.to_owned(), Arc::new(AtomicUsize::new(room)));
     Ok(())
 }
 
