@@ -1,5 +1,7 @@
 //! Identifies a person without a provider: by an API key, or by an invitation and then by their browser.
 
+use std::collections::HashMap;
+
 use serde::{Deserialize, Serialize};
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::KeyScopes;
@@ -61,6 +63,13 @@ pub(crate) async fn create(app: &App, key_id: String) -> Result<(String, Millis)
     .save(app, None)
     .await?;
     Ok((text, until))
+}
+
+/// When each unused invitation expires, by the ID of its key.
+pub(crate) async fn pending(app: &App) -> Result<HashMap<String, Millis>, Fault> {
+    let all = Stored::<Invitation>::all(app).await?.into_iter();
+    let unused = all.filter(|stored| !stored.value.is_used);
+    Ok(unused.map(|stored| (stored.value.key_id, stored.expires_at)).collect())
 }
 
 /// The person who has used an invitation in this browser, and their name.

@@ -5,6 +5,7 @@ use serde::de::DeserializeOwned;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::sign_in::{ChangeSignIn, SignInRecord};
+use waggle_proto::wire::sign_ins_reply::Record;
 use waggle_proto::wire::{SignInsReply, SignInsRequest};
 
 use crate::fault::Fault;
@@ -51,18 +52,37 @@ impl<T: Kind> Stored<T> {
     }
 
     pub(crate) async fn between(app: &App, first: &str, last: &str) -> Result<Vec<Self>, Fault> {
+        Self::current(app, Self::read(app, first, last).await?)
+    }
+
+    /// Every record of the kind, of all tenants.
+    pub(super) async fn all(app: &App) -> Result<Vec<Self>, Fault> {
+        let (mut all, mut seen) = (Vec::new(), String::new());
+        loop {
+            let mut records = Self::read(app, &seen, "~").await?;
+            records.retain(|record| record.name > seen);
+            let Some(last) = records.last() else {
+                return Ok(all);
+            };
+            seen.clone_from(&last.name);
+            all.extend(Self::current(app, records)?);
+        }
+    }
+
+    async fn read(app: &App, first: &str, last: &str) -> Result<Vec<Record>, Fault> {
         let request = SignInsRequest {
             kind: T::NAME.to_owned(),
             first: first.to_owned(),
             last: last.to_owned(),
             ..SignInsRequest::default()
         };
-        let current = send(app, request)
-            .await?
-            .records
+        Ok(send(app, request).await?.records)
+    }
+
+    fn current(app: &App, records: Vec<Record>) -> Result<Vec<Self>, Fault> {
+        records
             .into_iter()
-            .filter(|record| record.expires_at > app.clock.wall().0);
-        current
+            .filter(|record| record.expires_at > app.clock.wall().0)
             .map(|record| {
                 let value = serde_json::from_str(&record.value).map_err(|_| Fault::internal())?;
                 Ok(Self {

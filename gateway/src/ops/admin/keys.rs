@@ -1,5 +1,8 @@
 //! Lists and revokes API keys.
 
+use waggle_domain::base::format::FormatVersion;
+
+use crate::oauth::invitations;
 use crate::ops::prelude::*;
 
 #[derive(Deserialize, JsonSchema)]
@@ -32,6 +35,8 @@ output! {
         person?: Option<PersonName>,
         /// Exact to an hour.
         last_used_at?: Option<String>,
+        /// In a list: the key belongs to an invitation that nobody has used, and that works until then.
+        invited_until?: Option<String>,
     }
 
     #[derive(Deserialize)]
@@ -60,23 +65,40 @@ impl Operation for ListKeys {
         let (after_tenant, after_key) = after.split_once('/').unwrap_or_default();
         let request = wire::ListKeysRequest {
             tenant_id: tenant_filter(cx),
-            valid_only: false,
             after_tenant: after_tenant.to_owned(),
             after_key: after_key.to_owned(),
+            ..Default::default()
         };
         let page = cx.send_meta(request).await?;
         let last = page.keys.last().filter(|_| page.truncated);
+        let next = last.map(|last| format!("{}/{}", last.tenant_id, last.key_id));
+        let covered = page.keys.into_iter().filter(|key| cx.caller.covers(key));
+        let mut keys: Vec<Key> = covered.map(Into::into).collect();
+        // Whoever must revoke a key needs the list more than these marks.
+        if let Err(fault) = mark_invitations(cx, &mut keys).await {
+            tracing::warn!(?fault, "the list of keys does not say which are pending invitations");
+        }
         Ok(Reply::from(KeyPage {
-            next: last.map(|last| format!("{}/{}", last.tenant_id, last.key_id)),
-            keys: page
-                .keys
-                .into_iter()
-                .filter(|key| cx.caller.covers(key))
-                .map(Into::into)
-                .collect(),
+            next,
+            keys,
             truncated: page.truncated,
         }))
     }
+}
+
+async fn mark_invitations(cx: &Context<'_>, keys: &mut [Key]) -> Result<(), Fault> {
+    let is_unused = |key: &Key| key.revoked_at.is_none() && key.last_used_at.is_none();
+    if cx.app.oauth.get().is_none()
+        || !keys.iter().any(is_unused)
+        || cx.require_format(FormatVersion::FOURTH).await.is_err()
+    {
+        return Ok(());
+    }
+    let pending = invitations::pending(cx.app).await?;
+    for key in keys.iter_mut().filter(|key| is_unused(key)) {
+        key.invited_until = pending.get(&key.key_id).map(|until| time(until.0));
+    }
+    Ok(())
 }
 
 impl Operation for RevokeKey {
@@ -143,6 +165,7 @@ impl From<wire::KeyInfo> for Key {
             unlimited: key.unlimited,
             person: key.owner.as_ref().and_then(PersonName::of),
             last_used_at: key.last_used_at.map(time),
+            invited_until: None,
             permissions: key.restriction.map(|restriction| restriction.rules).unwrap_or_default(),
         }
     }

@@ -182,6 +182,13 @@ async fn a_new_invitation_ends_the_unused_one_and_no_sign_in() -> Result<()> {
         (&lost["ended_key_ids"], &last["ended_key_ids"]),
         (&json!(null), &json!([lost["key_id"]]))
     );
+    let listed = site.admin("GET", "/api/admin/keys", &json!({})).await?;
+    let keys = listed["keys"].as_array().into_iter().flatten();
+    let pending = keys.filter(|key| !key["invited_until"].is_null());
+    assert_eq!(
+        Vec::from_iter(pending.map(|key| (&key["key_id"], &key["invited_until"]))),
+        [(&last["key_id"], &last["expires_at"])]
+    );
     let [lost, last] = [&lost, &last].map(|one| one["invitation"].as_str().unwrap_or_default());
     let page = site.allow(&mut Browser::new(), "waggle", lost).await?;
     ensure!(page.is_err_and(|page| page.contains("--device")));
