@@ -1,12 +1,12 @@
 //! Generates the command reference in docs/reference/cli.md from the clap definitions.
 //! `UPDATE=1` writes the page; without it the test compares.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::{env, fs};
 
 use clap::{Arg, Args as _, Command, CommandFactory as _};
 use waggle_client::client::ClientArgs;
-use waggle_client::output::OutputArgs;
 
 use crate::Cli;
 
@@ -15,7 +15,8 @@ const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/cli.m
 /// Everything after this line is generated.
 const MARKER: &str = "<!-- commands: generated -->\n";
 
-const TABLE_HEADER: &str = "\n| Argument | Default | Description |\n|---|---|---|\n";
+/// An option that so many commands have with the same description is listed once.
+const SHARED_MIN: usize = 3;
 
 #[test]
 fn the_command_reference_is_current() {
@@ -38,9 +39,9 @@ fn the_reference_lists_nested_commands_and_omits_hidden_ones() {
     let page = render();
     for expected in [
         "### `waggle site quarantine retry`\n",
-        "| `--config FILE` | **required** |",
-        "| `--shards NUMBER` | `16` |",
-        "| `--accept-damaged-log` |  |",
+        "* `--config FILE` (required): ",
+        "* `--shards NUMBER` (default `16`): ",
+        "* `--accept-damaged-log`: ",
         "One of `refuse`, `redact`, `include`.",
     ] {
         assert!(page.contains(expected), "{expected} is missing");
@@ -48,42 +49,76 @@ fn the_reference_lists_nested_commands_and_omits_hidden_ones() {
     for hidden in ["create-tenant", "--conformance-fixtures"] {
         assert!(!page.contains(hidden), "{hidden} is listed");
     }
-    assert_eq!(page.matches("| `--context NAME` |").count(), 1);
+    for shared in [
+        "* `--context NAME`",
+        "* `--identity-file FILE`: The private keys for encrypted backups, one a line.\n",
+    ] {
+        assert_eq!(page.matches(shared).count(), 1, "{shared}");
+    }
 }
 
 fn render() -> String {
-    let common = OutputArgs::augment_args(ClientArgs::augment_args(Command::new("common")));
-    let mut page = format!("\n### Common options\n{TABLE_HEADER}");
-    page.extend(common.get_arguments().map(row));
-    describe(&mut page, "waggle", &Cli::command(), &common);
+    let root = Cli::command();
+    let commands = commands("waggle".to_owned(), &root);
+    let client = ClientArgs::augment_args(Command::new("client"));
+    let client = Vec::from_iter(client.get_arguments().map(row));
+    let shared = shared_options(&commands, &client);
+    let mut page = format!("\n### Client options\n\n{}", client.concat());
+    page.push_str(
+        "\n### Shared options\n\nA command that names one of these without a description takes it in this sense.\n\n",
+    );
+    page.extend(shared.values().cloned());
+    for (path, command) in &commands {
+        let about = command.get_about().map(ToString::to_string).unwrap_or_default();
+        let rows = Vec::from_iter(listed(command).map(row));
+        let is_client = client.iter().all(|row| rows.contains(row));
+        let (named, own): (Vec<&Arg>, Vec<&Arg>) = listed(command)
+            .filter(|arg| !(is_client && client.contains(&row(arg))))
+            .partition(|arg| client.iter().chain(shared.values()).any(|other| *other == row(arg)));
+        let flags = named.iter().filter_map(|arg| arg.get_long());
+        let also = Vec::from_iter(
+            is_client
+                .then(|| "client options".to_owned())
+                .into_iter()
+                .chain(flags.map(|long| format!("`--{long}`"))),
+        );
+        write!(page, "\n### `{path}`\n\n{}", sentence(&about)).unwrap();
+        if !also.is_empty() {
+            write!(page, " Takes {}.", also.join(", ")).unwrap();
+        }
+        page.push_str(if own.is_empty() { "\n" } else { "\n\n" });
+        page.extend(own.into_iter().map(row));
+    }
     page
 }
 
-fn describe(page: &mut String, path: &str, command: &Command, common: &Command) {
-    if !command.is_subcommand_required_set() {
-        describe_options(page, path, command, common);
-    }
-    for child in command.get_subcommands().filter(|child| !child.is_hide_set()) {
-        describe(page, &format!("{path} {}", child.get_name()), child, common);
-    }
+/// Those that can be run, each with its path.
+fn commands(path: String, command: &Command) -> Vec<(String, &Command)> {
+    let children = command.get_subcommands().filter(|child| !child.is_hide_set());
+    let below = Vec::from_iter(children.flat_map(|child| commands(format!("{path} {}", child.get_name()), child)));
+    let own = (!command.is_subcommand_required_set()).then_some((path, command));
+    own.into_iter().chain(below).collect()
 }
 
-fn describe_options(page: &mut String, path: &str, command: &Command, common: &Command) {
-    let about = command.get_about().map(ToString::to_string).unwrap_or_default();
-    writeln!(page, "\n### `{path}`\n\n{}", sentence(&about)).unwrap();
-    let (shared, own): (Vec<&Arg>, Vec<&Arg>) = command
-        .get_arguments()
-        .filter(|arg| !arg.is_hide_set())
-        .partition(|arg| common.get_arguments().any(|other| row(other) == row(arg)));
-    if !own.is_empty() {
-        page.push_str(TABLE_HEADER);
-        page.extend(own.into_iter().map(row));
+fn listed(command: &Command) -> impl Iterator<Item = &Arg> {
+    command.get_arguments().filter(|arg| !arg.is_hide_set())
+}
+
+/// The most frequent description of each frequent option, by its name.
+fn shared_options<'a>(commands: &[(String, &'a Command)], client: &[String]) -> BTreeMap<&'a str, String> {
+    let mut uses: BTreeMap<(&str, String), usize> = BTreeMap::new();
+    for arg in commands.iter().flat_map(|(_, command)| listed(command)) {
+        if let Some(long) = arg.get_long() {
+            *uses.entry((long, row(arg))).or_default() += 1;
+        }
     }
-    if !shared.is_empty() {
-        let flags = shared.iter().filter_map(|arg| arg.get_long());
-        let flags = quoted(flags.map(|long| format!("--{long}")));
-        writeln!(page, "\nCommon options: {flags}.").unwrap();
-    }
+    let is_client = |long: &str| client.iter().any(|row| row.starts_with(&format!("* `--{long} ")));
+    let mut frequent = Vec::from_iter(
+        uses.into_iter()
+            .filter(|((long, _), uses)| *uses >= SHARED_MIN && !is_client(long)),
+    );
+    frequent.sort_by_key(|(_, uses)| *uses);
+    frequent.into_iter().map(|(option, _)| option).collect()
 }
 
 fn row(arg: &Arg) -> String {
@@ -101,14 +136,13 @@ fn row(arg: &Arg) -> String {
     if let Some(variable) = arg.get_env() {
         write!(description, " Also read from `{}`.", variable.to_string_lossy()).unwrap();
     }
-    let default = if arg.is_required_set() {
-        "**required**".to_owned()
-    } else {
-        let values = arg.get_default_values().iter().map(|value| value.to_string_lossy());
-        quoted(values.filter(|value| !value.is_empty()))
+    let defaults = arg.get_default_values().iter().map(|value| value.to_string_lossy());
+    let default = match quoted(defaults.filter(|value| !value.is_empty())) {
+        _ if arg.is_required_set() => " (required)".to_owned(),
+        values if values.is_empty() => values,
+        values => format!(" (default {values})"),
     };
-    let description = description.trim().replace('|', "\\|");
-    format!("| `{}` | {default} | {description} |\n", usage.join(" "))
+    format!("* `{}`{default}: {}\n", usage.join(" "), description.trim())
 }
 
 /// Restores the final period that clap removes from help texts.

@@ -1,6 +1,7 @@
 //! docs/reference/tool-reference.md is written from the table of tools, so that the page cannot say anything else than the code.
 //! `UPDATE=1` writes the page; without it the test compares.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::Path;
 use std::{env, fs};
@@ -87,7 +88,7 @@ fn render() -> String {
          Generated from the operation registry by `{COMMAND}`; do not edit.\n\n\
          See [Storing memories](../guide/memory-semantics.md) for examples, and [MCP](mcp.md) for paths, pagination, times\n\
          and errors.\n\n\
-         * Sizes are bytes of UTF-8. Unknown fields are refused.\n\
+         * The size of a string is in bytes of UTF-8, and an optional one is empty by default. Unknown fields are refused.\n\
          * *Hidden* fields and other names are accepted for programs written for the original Waggle, but not listed to clients.\n\
          * In response fields, `?` marks one that may be absent and `[]` a list.\n\n\
          | Tool | Scopes | Read-only | Destructive | Idempotent | Core |\n|---|---|---|---|---|---|\n"
@@ -109,8 +110,51 @@ fn render() -> String {
         )
         .unwrap();
     }
-    registry::tools().for_each(|tool| describe(&mut page, tool));
+    let (arguments, parts) = (shared(arguments_of), shared(parts_of));
+    page.push_str(
+        "\n## Shared arguments\n\nA tool that names one of these without a description takes it in this sense.\n\n",
+    );
+    page.extend(arguments.values().cloned());
+    page.push_str("\n## Shared parts of responses\n\n");
+    page.extend(parts.values().cloned());
+    for tool in registry::tools() {
+        describe(&mut page, tool);
+        list(&mut page, "Arguments", arguments_of(tool), &arguments);
+        list(&mut page, "Response", parts_of(tool), &parts);
+    }
     page
+}
+
+/// A name, and the list item that describes it.
+type Item = (String, String);
+
+/// The most frequent item of each name that several tools have.
+fn shared(items_of: fn(&Entry) -> Vec<Item>) -> BTreeMap<String, String> {
+    let mut uses: BTreeMap<Item, usize> = BTreeMap::new();
+    for item in registry::tools().flat_map(items_of) {
+        *uses.entry(item).or_default() += 1;
+    }
+    let mut repeated = Vec::from_iter(
+        uses.into_iter()
+            .filter(|((name, _), uses)| *uses > 1 && name != "fields"),
+    );
+    repeated.sort_by_key(|(_, uses)| *uses);
+    repeated.into_iter().map(|(item, _)| item).collect()
+}
+
+fn list(page: &mut String, title: &str, items: Vec<Item>, shared: &BTreeMap<String, String>) {
+    if items.is_empty() {
+        return;
+    }
+    let (named, own): (Vec<_>, Vec<_>) = items
+        .into_iter()
+        .partition(|(name, item)| shared.get(name) == Some(item));
+    let names = quoted(named.iter().map(|(name, _)| name));
+    writeln!(page, "\n{}", format!("**{title}:** {names}").trim_end()).unwrap();
+    if !own.is_empty() {
+        page.push('\n');
+        page.extend(own.into_iter().map(|(_, item)| item));
+    }
 }
 
 fn describe(page: &mut String, tool: &Entry) {
@@ -130,37 +174,51 @@ fn describe(page: &mut String, tool: &Entry) {
     if !tool.aliases.is_empty() {
         write!(page, " Other names: {}.", quoted(tool.aliases)).unwrap();
     }
-    page.push_str("\n\n| Argument | Type | Default | Description |\n|---|---|---|---|\n");
-    for field in &tool.fields {
-        let default = field.default.as_ref().map(|default| format!("`{default}`"));
-        let default = default.unwrap_or(if field.required { "**required**" } else { "" }.to_owned());
-        let note = match field.visibility {
-            Visibility::Listed => "",
-            Visibility::Hidden => " (hidden)",
-            Visibility::RestOnly => " (REST only)",
-        };
-        writeln!(
-            page,
-            "| `{}`{note} | {} | {default} | {} |",
-            field.name,
-            kind(&field.kind),
-            description(field)
+    page.push('\n');
+}
+
+fn arguments_of(tool: &Entry) -> Vec<Item> {
+    let item = |field: &Field| {
+        let mut facts = vec![kind(&field.kind)];
+        facts.extend(
+            field
+                .default
+                .iter()
+                .filter(|default| **default != "")
+                .map(|default| format!("default `{default}`")),
+        );
+        facts.extend((field.required && field.default.is_none()).then(|| "**required**".to_owned()));
+        facts.extend(match field.visibility {
+            Visibility::Listed => None,
+            Visibility::Hidden => Some("hidden".to_owned()),
+            Visibility::RestOnly => Some("REST only".to_owned()),
+        });
+        let line = format!("* `{}` ({}): {}", field.name, facts.join("; "), description(field));
+        (
+            field.name.to_string(),
+            format!("{}\n", line.trim_end_matches([':', ' '])),
         )
-        .unwrap();
-    }
-    page.push_str("\n| Response | Fields |\n|---|---|\n");
+    };
+    tool.fields.iter().map(item).collect()
+}
+
+fn parts_of(tool: &Entry) -> Vec<Item> {
     let parts = match outline(tool.output, tool.is_paginated()) {
         Value::Object(parts) => parts,
         fields => [("fields".to_owned(), fields)].into_iter().collect(),
     };
-    for (part, fields) in &parts {
-        let part = if part == "fields" || part == "page" {
-            "Top level".to_owned()
-        } else {
-            format!("`{part}`")
+    let item = |(part, fields): (String, Value)| {
+        let title = match part.as_str() {
+            "fields" => "Top level".to_owned(),
+            "page" => "`page`, at the top level".to_owned(),
+            _ => format!("`{part}`"),
         };
-        writeln!(page, "| {part} | `{}` |", fields.as_str().unwrap().replace(' ', ", ")).unwrap();
-    }
+        (
+            part,
+            format!("* {title}: `{}`\n", fields.as_str().unwrap().replace(' ', ", ")),
+        )
+    };
+    parts.into_iter().map(item).collect()
 }
 
 fn description(field: &Field) -> &str {
@@ -172,7 +230,7 @@ fn description(field: &Field) -> &str {
 
 fn kind(field: &FieldKind) -> String {
     match field {
-        FieldKind::Text { bytes_max, .. } => format!("string of at most {bytes_max} bytes"),
+        FieldKind::Text { bytes_max, .. } => format!("string up to {bytes_max}"),
         FieldKind::Word { allowed, aliases } => {
             let aliases = aliases
                 .iter()
