@@ -1,12 +1,13 @@
 // The entry point on the public listener.
 import { render } from "preact";
-import { useCallback, useEffect, useMemo, useState } from "preact/hooks";
-import { PAGE_BUDGET, request, tool } from "./api/client.ts";
+import { useCallback, useEffect, useMemo, useRef, useState } from "preact/hooks";
+import { request, tool } from "./api/client.ts";
 import type { Schemas } from "./api/types.ts";
 import { Grants } from "./auth/Grants.tsx";
 import { SignIn } from "./auth/SignIn.tsx";
 import { Memories } from "./browse/Memories.tsx";
 import { AgentContext } from "./context/AgentContext.tsx";
+import { EVERYWHERE } from "./context/load.ts";
 import { Conversations } from "./conversations/Conversations.tsx";
 import { Explore } from "./explore/Explore.tsx";
 import { loadApprovals } from "./inbox/Approvals.tsx";
@@ -15,7 +16,9 @@ import { Overview } from "./overview/Overview.tsx";
 import { ClaimKey } from "./people/ClaimKey.tsx";
 import { loadNames } from "./people/load.ts";
 import { People } from "./people/People.tsx";
+import { isRepository, loadProjects } from "./project/names.ts";
 import { Project } from "./project/Project.tsx";
+import { ProjectPicker } from "./project/ProjectPicker.tsx";
 import { Search } from "./search/Search.tsx";
 import { loadTeam } from "./team/api.ts";
 import { FIRST_ADMINISTRATOR, Restored, Setup } from "./team/Setup.tsx";
@@ -23,13 +26,13 @@ import { Transfer } from "./transfer/Transfer.tsx";
 import { Trash } from "./trash/Trash.tsx";
 import { useLoad } from "./ui/async.ts";
 import { ignoreDoubleClicks } from "./ui/double-click.ts";
-import { projectName } from "./ui/format.ts";
 import { navigate, pageOf, useRoute } from "./ui/route.ts";
 import { Shell } from "./ui/Shell.tsx";
+import { Await } from "./ui/states.tsx";
 import { initTheme } from "./ui/theme.ts";
+import { Toast, type Notice } from "./ui/Toast.tsx";
 import { WorkspaceContext } from "./workspace.ts";
 
-const TOAST_MS = 6000;
 const PAGES = [
     { id: "project", title: "Project" },
     { id: "activity", title: "Activity" },
@@ -59,7 +62,6 @@ async function identify() {
 }
 
 const loadMe = () => request<Schemas["Me"]>("GET", "api/me");
-const loadProjects = async () => (await tool("list_context_scopes", { token_budget: PAGE_BUDGET })).projects;
 
 function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof identify>>; signOut: () => void }) {
     const route = useRoute();
@@ -67,7 +69,7 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
     const authorFilter = route.person ?? "";
     const canWrite = identity.scopes.includes("graph:write");
     const [revision, setRevision] = useState(0);
-    const [toast, setToast] = useState("");
+    const [toast, setToast] = useState<Notice>();
     const me = useLoad(loadMe, revision).data;
     const names = useLoad(loadNames, revision).data;
     const isAdministrator = identity.scopes.includes("admin:read") && names !== null;
@@ -86,8 +88,8 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
         [...pages, ...more, { id: "setup" }, { id: "restored" }].find(({ id }) => id === pageOf(route))?.id ??
         "project";
     const workspace = useMemo(() => {
-        const changed = (message: string) => {
-            setToast(message);
+        const changed = (message: string, undo?: Notice["undo"]) => {
+            setToast({ message, undo });
             setRevision((count) => count + 1);
         };
         const canApprove = canWrite && identity.scopes.includes("admin:write");
@@ -103,10 +105,6 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
             changed,
         };
     }, [identity, canWrite, team, project, authorFilter, names, revision]);
-    useEffect(() => {
-        const timer = setTimeout(() => setToast(""), TOAST_MS);
-        return () => clearTimeout(timer);
-    }, [revision]);
 
     const stats = useLoad(
         useCallback(() => tool("get_stats", { project }), [project]),
@@ -116,7 +114,12 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
     const approvals = useLoad(loadApprovals, `${revision} ${page}`);
     const waiting = (stats.data?.open_conflicts ?? 0) + (approvals.data?.pending.length ?? 0);
     const recent = useLoad(loadProjects, revision);
-    const projects = new Set([...(recent.data ?? []), project].filter(Boolean).sort());
+    const listed = me?.repositories?.filter((name) => !name.includes("*")) ?? [];
+    const projects = [...(recent.data ?? []), ...listed, me?.personal_project ?? "", EVERYWHERE];
+    // The page is always that of one project: without a choice, the repository that was used last when Studio opened.
+    const first = useRef("");
+    first.current ||= recent.data?.find(isRepository) ?? "";
+    const opened = project || first.current;
 
     return (
         <WorkspaceContext.Provider value={workspace}>
@@ -133,31 +136,11 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
                         <span class="muted tenant" title={`Signed in as ${me?.person?.name ?? identity.author}`}>
                             {identity.tenant_id}
                         </span>
-                        <select
-                            aria-label="Project"
-                            value={project}
-                            onChange={(event) =>
-                                navigate({ project: event.currentTarget.value, memory: "", link: "", session: "" })
-                            }
-                        >
-                            <option value="">All projects</option>
-                            {me?.personal_project && (
-                                <optgroup label="Only you">
-                                    <option value={me.personal_project}>Personal</option>
-                                </optgroup>
-                            )}
-                            {[...projects]
-                                .filter((name) => name !== me?.personal_project)
-                                .map((name) => (
-                                    <option key={name} value={name}>
-                                        {projectName(name)}
-                                    </option>
-                                ))}
-                        </select>
+                        <ProjectPicker chosen={page === "project" ? opened : project} projects={projects} />
                     </>
                 }
             >
-                {page === "project" && <Project recent={recent} />}
+                {page === "project" && <Await value={recent}>{() => <Project key={opened} project={opened} />}</Await>}
                 {page === "activity" && <Conversations key={project} route={route} title="Activity" />}
                 {page === "search" && <Search query={route.q ?? ""} />}
                 {page === "setup" && me?.person && <Setup own={me.person} />}
@@ -181,9 +164,7 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
                 {page === "overview" && <Overview />}
                 {page === "people" && <People ownId={me?.person?.id} canManage={canManage} />}
             </Shell>
-            <div class="toast" role="status">
-                {toast}
-            </div>
+            <Toast notice={toast} />
         </WorkspaceContext.Provider>
     );
 }
@@ -193,7 +174,7 @@ ignoreDoubleClicks();
 render(
     <SignIn
         purpose="See and correct what your agents remember."
-        hint="The key is kept in this tab until you close it."
+        hint="The key is kept until you close Studio’s last tab."
         identify={identify}
         singleSignOn
     >

@@ -17,7 +17,7 @@ export interface Workspace {
     /** Incremented after each write, so that views reload. */
     revision: number;
     /** Reports a successful write to the user and reloads the views. */
-    changed: (message: string) => void;
+    changed: (message: string, undo?: () => Promise<void>) => void;
 }
 
 export const WorkspaceContext = createContext<Workspace | null>(null);

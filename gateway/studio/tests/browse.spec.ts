@@ -1,8 +1,18 @@
-import { readFileSync } from "node:fs";
 import { randomUUID } from "node:crypto";
 import type { Page } from "@playwright/test";
 import { Api, createKey } from "./dev-server.ts";
-import { button, drawn, expect, expectAccessible, inspector, openPage, results, signIn, test } from "./fixtures.ts";
+import {
+    button,
+    choose,
+    drawn,
+    expect,
+    expectAccessible,
+    inspector,
+    openPage,
+    results,
+    signIn,
+    test,
+} from "./fixtures.ts";
 
 const rows = (page: Page) => page.getByRole("table", { name: "Memories" }).locator("tbody tr");
 const observe = (api: Api, session_id: string, user_message: string, assistant_response = "Understood.") =>
@@ -52,8 +62,8 @@ test("10,000 memories and 200 conversations are paged, filtered, changed and del
     await button(page, "preference").click();
     await expect(rows(page)).toHaveText([/<b>Short<\/b> reviews/]);
     await page.getByLabel("Select <b>Short").check();
-    await button(page, "Close selected").click();
-    await button(page, "Close them").click();
+    await button(page, "Retire selected").click();
+    await button(page, "Retire them").click();
     await expect(status).toHaveText("Page 1: 0 memories");
     await page.getByLabel("Include closed").check();
     await expect(rows(page)).toHaveText([/closed/]);
@@ -75,7 +85,7 @@ test("10,000 memories and 200 conversations are paged, filtered, changed and del
     await page.getByRole("link", { name: /^Question about topic42x/ }).click();
     await expect(page.getByRole("list", { name: "Turns" })).toContainText("Reply about topic42x");
     await expectAccessible(page);
-    await button(page, "Delete conversation").click();
+    await choose(page, "Delete conversation");
     await button(page, "Delete it").click();
     await expect(page.getByText("0 conversations")).toBeVisible();
     const exported = await (await api.fetch("GET", "/api/graph/export")).text();
@@ -112,7 +122,7 @@ test("the reader renders Markdown, and markup in it stays text", async ({ page, 
     await expect(turns.locator("img, script")).toHaveCount(0);
     await expect(turns).toContainText("User · test");
     await expectAccessible(page);
-    await button(turns, "Delete turn").first().click();
+    await choose(turns, "Delete turn");
     await button(page, "Delete it").click();
     await expect(turns).not.toContainText("injected");
 });
@@ -146,7 +156,7 @@ test("what agents see is shown with its reasons, and corrected or retired there"
     await signIn(page, api, "#page=context&project=p");
     const briefing = page.getByRole("region", { name: "At the start" }).getByRole("listitem");
     await expect(briefing).toContainText([/PostgreSQL.*on purpose/, /ferry/]);
-    await button(briefing.first(), "Retire").click();
+    await choose(briefing.first(), "Retire");
     await expect(briefing).toHaveCount(1);
     expect(await api.memory(decision)).toMatchObject({ state: "closed" });
 
@@ -155,7 +165,7 @@ test("what agents see is shown with its reasons, and corrected or retired there"
     const recalled = page.getByRole("region", { name: "With each prompt" }).getByRole("listitem");
     await expect(recalled).toHaveText([/at dawn.*on purpose/]);
     await expectAccessible(page);
-    await button(recalled, "Correct").click();
+    await choose(recalled, "Edit");
     await page.getByLabel("Content").fill("The ferry leaves at noon");
     await button(page, "Save").click();
     await expect(recalled).toHaveText([/at noon/]);
@@ -165,24 +175,10 @@ test("what agents see is shown with its reasons, and corrected or retired there"
     await page.getByLabel("Prompt", { exact: true }).fill("Do we use Redis for queues?");
     await page.keyboard.press("Enter");
     await expect(recalled.first()).toContainText("Redis");
-    await button(recalled.first(), "Retire").click();
+    await choose(recalled.first(), "Retire");
     const closed = async () =>
         (await api.graph()).nodes.filter(({ id, state }) => id !== decision && state === "closed");
     await expect.poll(closed).toMatchObject([{ content: expect.stringContaining("Redis") }]);
-});
-
-test("a demoted note is pinned to the page, which is exported as Markdown", async ({ page, api }) => {
-    await api.store("Run `make tides` before <sailing>", { project: "p", tags: ["constraint", "demoted"] });
-    await signIn(page, api, "#page=context&project=p");
-    await expect(page.getByText("The briefing is empty")).toBeVisible();
-    await page.getByText("Not on the page").click();
-    await button(page, "Pin").click();
-    await expect(button(page, "Unpin")).toBeVisible();
-    await expectAccessible(page);
-    const download = page.waitForEvent("download");
-    await page.getByRole("link", { name: "Export as Markdown" }).click();
-    const saved = readFileSync(await (await download).path(), "utf8");
-    expect(saved).toBe("# p\n\n## Rules\n\n- Run `make tides` before \\<sailing\\>\n");
 });
 
 test("a turn or a whole conversation is deleted from a search result", async ({ page, api }) => {

@@ -89,9 +89,31 @@ export async function signInAtGateway(page: Page, link: string, secret: string):
     await expect(button(page, "Sign out")).toBeVisible();
 }
 
+/** The time of the last sign-out is no secret, and stays. */
+export const storedInBrowser = (page: Page) =>
+    page.evaluate(() =>
+        [sessionStorage, localStorage].flatMap(Object.keys).filter((key) => key !== "waggle-signed-out-at"),
+    );
+
 export const button = (scope: Page | Locator, name: string) => scope.getByRole("button", { name, exact: true });
 export const results = (page: Page) => page.getByRole("list", { name: "Results" }).getByRole("listitem");
 export const inspector = (page: Page) => page.getByRole("region", { name: "Inspector" });
+
+/** Chooses an item of the first menu in `scope`, or of the one with this label. */
+export async function choose(
+    scope: Page | Locator,
+    item: string,
+    menu: string | RegExp = /^Actions for/,
+): Promise<void> {
+    await scope.getByRole("button", { name: menu }).first().click();
+    await scope.getByRole("menuitem", { name: item, exact: true }).click();
+}
+
+export async function openProject(page: Page, name: string): Promise<void> {
+    await page.getByRole("button", { name: /^Project:/ }).click();
+    await page.getByLabel("Find a project").fill(name);
+    await page.keyboard.press("Enter");
+}
 
 export async function openPage(page: Page, name: string): Promise<void> {
     const navigation = page.getByRole("navigation");

@@ -1,7 +1,16 @@
 // Studio as a client of the gateway's own sign-in.
 import type { Page } from "@playwright/test";
 import { Api, createKey, startDev, startGateway } from "./dev-server.ts";
-import { button, expect, expectAccessible, inspector, openPage, signInAtGateway, test } from "./fixtures.ts";
+import {
+    button,
+    expect,
+    expectAccessible,
+    inspector,
+    openPage,
+    signInAtGateway,
+    storedInBrowser,
+    test,
+} from "./fixtures.ts";
 
 const tokenOf = (page: Page) => page.evaluate(() => sessionStorage.getItem("waggle-credential") ?? "");
 const grantsOf = async (api: Api) => (await api.call<{ grants: { id: string }[] }>("GET", "/api/me/grants")).grants;
@@ -19,7 +28,7 @@ test("denying, signing out and ending the grant each leave the tab signed out", 
     await button(page, "Sign out").click();
     await expect.poll(() => grantsOf(api)).toEqual([]);
     await page.reload();
-    expect(await page.evaluate(() => sessionStorage.length + localStorage.length)).toBe(0);
+    expect(await storedInBrowser(page)).toEqual([]);
 
     await signInAtGateway(page, studio, api.key);
     await button(page, "End Waggle Studio").click();

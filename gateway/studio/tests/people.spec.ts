@@ -1,6 +1,16 @@
 import type { Page } from "@playwright/test";
 import { Api, createKey, type Site } from "./dev-server.ts";
-import { button, expect, expectAccessible, inspector, openPage, signIn, test } from "./fixtures.ts";
+import {
+    button,
+    choose,
+    expect,
+    expectAccessible,
+    inspector,
+    openPage,
+    openProject,
+    signIn,
+    test,
+} from "./fixtures.ts";
 
 const MEMBER = ["graph:read", "graph:write"];
 const ADMIN = [...MEMBER, "admin:read", "admin:write"];
@@ -54,7 +64,7 @@ test("an administrator adds, finds, renames, groups, removes and readmits a pers
     await page.getByLabel("Search people").clear();
     await select(page, "Group").selectOption("payments");
     await expect(people.getByRole("link")).toHaveText([MARKUP]);
-    await button(page, `Edit ${MARKUP}`).click();
+    await choose(people, "Edit");
     await dialog.getByLabel("Name").fill("Bo");
     await dialog.getByLabel("Groups").fill("platform");
     await button(dialog, "Save").click();
@@ -75,6 +85,54 @@ test("an administrator adds, finds, renames, groups, removes and readmits a pers
     await expect(people.last()).not.toContainText("removed");
     await people.last().getByRole("link").click();
     await expect(rows(page, "Memories")).toHaveText([/Invoices are monthly.*Bo/]);
+});
+
+test("an administrator replaces and withdraws an invitation, and manages an application's key", async ({
+    page,
+    dev,
+    tenant,
+}) => {
+    await page.context().grantPermissions(["clipboard-read", "clipboard-write"]);
+    const ada = await createKey(dev, tenant, ADMIN, "Ada");
+    await signIn(page, ada, "#page=people");
+    await expect(rows(page, "People")).toHaveCount(1);
+    await expect(page.locator("main")).not.toContainText((await me(ada)).person.id);
+    const dialog = page.getByRole("dialog");
+    const copy = async () => {
+        await button(dialog, "Copy").click();
+        await expect(button(dialog, "Copied")).toBeVisible();
+        await button(dialog, "Done").click();
+        return page.evaluate(() => navigator.clipboard.readText());
+    };
+    await button(page, "Invite").click();
+    await dialog.getByLabel("Name").fill("Bo");
+    await button(dialog, "Create link").click();
+    const first = await copy();
+    const pending = page.getByRole("region", { name: "Pending invitations" }).getByRole("listitem");
+    await button(pending, "Copy a new link").click();
+    const second = await copy();
+    expect(second).toContain("#invitation=wgi_");
+    expect(second).not.toBe(first);
+    await expect(pending).toHaveText([/^Bo/]);
+
+    await button(page, "New key").click();
+    await dialog.getByLabel("Application").fill("Shop");
+    await dialog.getByRole("checkbox").uncheck();
+    await button(dialog, "Create key").click();
+    const shop = new Api(dev.url, await copy());
+    expect(await me(shop)).toMatchObject({ kind: "service", scopes: ["graph:read"] });
+    const keys = page.getByRole("region", { name: "Applications’ keys" }).getByRole("listitem");
+    await expect(keys).toHaveText([/^ShopReads only/]);
+    await expectAccessible(page);
+    await choose(keys, "Revoke");
+    await button(dialog, "Revoke").click();
+    await expect.poll(async () => (await shop.fetch("GET", "/api/me")).status).toBe(401);
+
+    await choose(pending, "Withdraw");
+    await expect(pending).toHaveCount(0);
+    await page.goto(second);
+    await button(page, "Accept the invitation").click();
+    await expect(page.getByRole("alert")).toContainText("used or expired");
 });
 
 test("the overview counts a colleague's recall, and shows no personal memory", async ({ page, dev, tenant }) => {
@@ -147,7 +205,7 @@ test("a member filters memories and conversations by author, across keys", async
 test("admin:read changes nobody, and a restricted key sees nobody", async ({ page, dev, tenant }) => {
     await signIn(page, await createKey(dev, tenant, ["graph:read", "admin:read"]), "#page=people");
     await expect(rows(page, "People")).toHaveCount(1);
-    await expect(page.getByRole("button", { name: /^(Add|Edit|Remove)/ })).toHaveCount(0);
+    await expect(page.getByRole("button", { name: /^(Add|Actions|Remove)/ })).toHaveCount(0);
     await button(page, "Sign out").click();
 
     await signIn(page, await keyWith(dev, tenant, { scopes: ADMIN, permissions: ["read=team/*"] }), "#page=people");
@@ -159,7 +217,7 @@ test("a person is warned of their key's expiry, and writes to Personal", async (
     const api = await keyWith(dev, tenant, { expires_in_days: 1 });
     await signIn(page, api, "#page=memories");
     await expect(page.getByRole("note")).toContainText(/expire/i);
-    await select(page, "Project").selectOption({ label: "Personal" });
+    await openProject(page, "Personal");
     await button(page, "New memory").click();
     await expect(page.getByRole("dialog").getByLabel("Project")).toHaveValue("Personal");
     await page.getByLabel("Content").fill("I prefer tea");
@@ -170,13 +228,17 @@ test("a person is warned of their key's expiry, and writes to Personal", async (
 });
 
 test("claiming a key gives it personal memory", async ({ page, dev }) => {
-    await signIn(page, dev);
+    await signIn(page, dev, "#page=trash");
+    const expectPersonal = async (count: number) => {
+        await button(page, "Project: All projects").click();
+        await expect(button(page, "Personal")).toHaveCount(count);
+    };
+    await expectPersonal(0);
+    await page.keyboard.press("Escape");
     await button(page, "Claim key").click();
-    const personal = page.locator("option", { hasText: "Personal" });
-    await expect(personal).toHaveCount(0);
     await button(page, "Only I use this key").click();
-    await expect(personal).toHaveCount(1);
     await expect(button(page, "Claim key")).toHaveCount(0);
+    await expectPersonal(1);
 });
 
 test("the Keys page shows whose a key is, and creates one for a service", async ({ page, dev, tenant }) => {

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { Api } from "./dev-server.ts";
-import { button, expect, expectAccessible, forward, results, signIn, test } from "./fixtures.ts";
+import { button, expect, expectAccessible, forward, results, signIn, storedInBrowser, test } from "./fixtures.ts";
 
 test("a key signs in, survives a reload, and is signed out when revoked", async ({ page, dev, api }) => {
     const response = await page.goto(`${dev.url}/studio`);
@@ -19,7 +19,7 @@ test("a key signs in, survives a reload, and is signed out when revoked", async 
     await page.reload();
     await expect(page.getByText("No memories yet")).toBeVisible();
     await button(page, "Sign out").click();
-    expect(await page.evaluate(() => sessionStorage.length + localStorage.length)).toBe(0);
+    expect(await storedInBrowser(page)).toEqual([]);
 
     await signIn(page, api, "#page=memories");
     await expect(page.getByText("No memories yet")).toBeVisible();
@@ -27,6 +27,29 @@ test("a key signs in, survives a reload, and is signed out when revoked", async 
     await page.getByRole("searchbox").fill("anything");
     await page.keyboard.press("Enter");
     await expect(page.getByRole("alert")).toContainText("expired or was revoked");
+});
+
+test("one sign-in serves all tabs, ends in all, and does not outlast them", async ({ page, api }) => {
+    const newTab = async () => {
+        const tab = await page.context().newPage();
+        await tab.goto(`${api.url}/studio/`);
+        return tab;
+    };
+    await signIn(page, api);
+    expect(await page.context().storageState({ indexedDB: true })).toEqual({ cookies: [], origins: [] });
+    const away = await newTab();
+    await expect(button(away, "Sign out")).toBeVisible();
+    await away.goto(`${api.url}/studio/licenses.txt`);
+    const other = await newTab();
+    await button(other, "Sign out").click();
+    await expect(button(page, "Sign in")).toBeVisible();
+    expect(await storedInBrowser(page)).toEqual([]);
+    await away.goto(`${api.url}/studio/`);
+    await expect(button(away, "Sign in")).toBeVisible();
+
+    await signIn(page, api);
+    await page.close();
+    await expect(button(await newTab(), "Sign in")).toBeVisible();
 });
 
 test("the gateway serves the committed bundle, and revalidates it", async ({ dev }) => {
@@ -55,6 +78,11 @@ test("Studio works behind a path prefix and recovers from an outage", async ({ p
     });
     await signIn(page, { url: `${proxy}/memory`, key: api.key }, "#page=graph");
     await expect(results(page)).toHaveCount(1);
+
+    // Other applications can share this origin, so no tab hands out the key.
+    const other = await page.context().newPage();
+    await other.goto(page.url());
+    await expect(button(other, "Sign in")).toBeVisible();
 
     isDown = true;
     await page.getByRole("searchbox").fill("office");

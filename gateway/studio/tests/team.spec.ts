@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Page } from "@playwright/test";
 import { Api, binary, createKey } from "./dev-server.ts";
-import { button, expect, expectAccessible, openPage, results, test } from "./fixtures.ts";
+import { button, choose, expect, expectAccessible, openPage, results, test } from "./fixtures.ts";
 
 const PROJECT = "git.example/acme/charts";
 const SECRET = "quince-7741-marzipan";
@@ -141,18 +141,18 @@ test("a lead sets up a team and does the daily jobs", async ({ page, browser }) 
             await expect(line("fathoms")).toContainText("Ben");
             await expect(line("Dutch")).toHaveCount(0);
             await inspect(page, "activity");
-            await button(line("fathoms"), "Evidence").click();
+            await choose(line("fathoms"), "Evidence");
             await expect(dialog).toContainText("Stored directly");
             await button(dialog, "Close").click();
         });
 
         await test.step("fix a line, and apply a rule everywhere", async () => {
             await openPage(page, "Project");
-            await button(line("fathoms"), "Correct").click();
+            await choose(line("fathoms"), "Edit");
             await dialog.getByLabel("Content").fill("Give depths in fathoms and feet, not metres.");
             await button(dialog, "Save").click();
             await expect(line("fathoms and feet")).toBeVisible();
-            await button(line("generated tiles"), "Apply everywhere").click();
+            await choose(line("generated tiles"), "Apply to every repository");
             await button(dialog, "Apply").click();
             await expect(dialog).toBeHidden();
             await expect(line("generated tiles")).toContainText("every repository");
@@ -165,9 +165,8 @@ test("a lead sets up a team and does the daily jobs", async ({ page, browser }) 
         await test.step("confirm a suggestion, and replace a rule with an undo", async () => {
             converse(join(home, "ana"), ana, "conversation-of-ana-2", ["Always label the buoys.", "I will."]);
             await page.reload();
-            await page.getByText("Suggestions from conversations").click();
             await button(line("label the buoys"), "Confirm").click();
-            await expect(page.getByText("Suggestions from conversations")).toBeHidden();
+            await expect(page.getByRole("region", { name: "Suggestions" })).toBeHidden();
             const rules = async () => JSON.stringify(await ben.call("GET", `/api/page?project=${PROJECT}`));
             expect(await rules()).toContain("label the buoys");
 
@@ -190,14 +189,16 @@ test("a lead sets up a team and does the daily jobs", async ({ page, browser }) 
 
         await test.step("find who decided something", async () => {
             await search("which library draws the legend");
-            const match = results(page).filter({ hasText: "Whole conversation" }).filter({ hasText: "plotly" }).first();
-            await expect(match).toContainText("Ben:no, too heavy");
+            const match = results(page).filter({ hasText: "Open conversation" }).filter({ hasText: "legend" }).first();
+            await match.getByText("What came of it").click();
+            await expect(match).toContainText("The legend is now plain SVG.");
+            await expect(match.locator("strong").first()).toHaveText("Ben");
             await inspect(page, "search");
         });
 
         await test.step("erase a pasted secret", async () => {
             await search(SECRET);
-            await button(results(page).filter({ hasText: SECRET }).first(), "Erase").click();
+            await choose(page.locator(".said").filter({ hasText: SECRET }).first(), "Erase");
             await button(dialog, "Find it").click();
             await button(dialog, "Erase for good").click();
             await expect(page.locator(".toast")).toContainText("Erased");
@@ -207,7 +208,7 @@ test("a lead sets up a team and does the daily jobs", async ({ page, browser }) 
 
         await test.step("keep a renamed repository's memory", async () => {
             await openPage(page, "Project");
-            await button(page, "Repository renamed").click();
+            await choose(page, "Record a rename");
             await dialog.getByLabel("New name").fill("git@git.example:acme/atlas.git");
             await button(dialog, "Keep its memory").click();
             await expect(dialog).toBeHidden();
@@ -216,12 +217,23 @@ test("a lead sets up a team and does the daily jobs", async ({ page, browser }) 
             );
         });
 
+        await test.step("keep a note from an application's end users", async () => {
+            const content = "Refunds over 50 need a second look.";
+            await ana.store(content);
+            await ana.store("I pay by invoice.", { project: "shop/users/u1" });
+            await openPage(page, "People");
+            const notes = page.getByRole("region", { name: "Notes that end users read" });
+            await expect(notes).toContainText(content);
+            await button(notes, "Keep for the team").click();
+            await expect(notes).toBeHidden();
+        });
+
         await test.step("see whether memory is used, promote somebody, and remove a leaver", async () => {
             await openPage(page, "People");
             await expect(page.getByRole("region", { name: "Use of memory" })).toContainText(/[1-9]\d* of \d+ recalled/);
-            await button(page, "Promote Cy").click();
+            await choose(page, "Promote", "Actions for Cy");
             await button(dialog, "Promote").click();
-            await expect(button(page, "Demote Cy")).toBeVisible();
+            await expect(page.getByRole("row", { name: "Cy" })).toContainText("administrator");
             await inspect(page, "people");
             await button(colleague, "Sign out").click();
             await button(colleague, "Continue with Waggle sign-in").click();
@@ -229,7 +241,12 @@ test("a lead sets up a team and does the daily jobs", async ({ page, browser }) 
             await expect(colleague.getByRole("link", { name: "People" })).toBeVisible();
             await button(page, "Remove Ben").click();
             await dialog.getByRole("checkbox").check();
+            await expect(dialog).toContainText(/This erases \d+ memories and \d+ turns/);
+            expect((await ben.fetch("GET", "/api/me")).status).toBe(200);
             await button(dialog, "Remove").click();
+            const review = dialog.getByRole("list", { name: "Memories to review" }).getByRole("link");
+            await expect(review.first()).toHaveAttribute("href", /memory=/, { timeout: 30_000 });
+            await button(dialog, "Close").click();
             await expect(button(page, "Readmit Ben")).toBeVisible({ timeout: 30_000 });
             expect((await ben.fetch("GET", "/api/me")).status).toBe(401);
             expect(JSON.stringify(await ana.call("GET", "/api/graph/transcripts"))).not.toContain("plotly");

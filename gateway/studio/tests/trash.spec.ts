@@ -1,6 +1,16 @@
 import type { Page } from "@playwright/test";
 import { Api, createKey } from "./dev-server.ts";
-import { button, expect, expectAccessible, inspector, openPage, signIn, test } from "./fixtures.ts";
+import {
+    button,
+    choose,
+    expect,
+    expectAccessible,
+    inspector,
+    openPage,
+    openProject,
+    signIn,
+    test,
+} from "./fixtures.ts";
 
 const ADMIN = ["graph:read", "graph:write", "admin:read", "admin:write"];
 const rows = (page: Page) => page.getByRole("table", { name: "Trash" }).locator("tbody tr");
@@ -44,11 +54,30 @@ test("a cleared project is paged, and restored as one batch in several steps", a
     await expect(rows(page).first()).toContainText("Cleared by");
     await button(page, "Previous").click();
     await expect(rows(page).first()).toContainText("Berlin");
-    await button(rows(page).nth(1), "Restore batch").click();
+    await choose(rows(page).nth(1), "Restore all that went with it");
     await expectAccessible(page);
-    await button(page.getByRole("dialog"), "Restore batch").click();
+    await button(page.getByRole("dialog"), "Restore all").click();
     await expect(page.getByText("Restored 510 memories.")).toBeVisible();
     await expect(rows(page)).toHaveText([/Berlin/]);
+});
+
+test("a conversation is one row, and comes back whole on a phone", async ({ page, api }) => {
+    const scope = { project: "shop", session_id: "s" };
+    for (let n = 0; n < 30; n++)
+        await api.tool("observe_conversation", {
+            ...scope,
+            user_message: `step ${n}?`,
+            assistant_response: `Done ${n}.`,
+        });
+    await api.tool("clear_session", { ...scope, confirm: true });
+    await remove(api, await api.store("The office is in Berlin"));
+    await page.setViewportSize({ width: 390, height: 800 });
+    await signIn(page, api, "#page=trash");
+    await expect(rows(page)).toHaveText([/Berlin/, /60 turns/]);
+    await expect(button(rows(page).last(), "Restore")).toBeInViewport({ ratio: 1 });
+    await button(rows(page).last(), "Restore").click();
+    await expect(rows(page)).toHaveText([/Berlin/]);
+    expect((await api.call("GET", "/api/graph/transcripts?limit=100")).transcripts).toHaveLength(60);
 });
 
 test("emptying asks first, and keeps to the selected project", async ({ page, dev, tenant }) => {
@@ -62,14 +91,14 @@ test("emptying asks first, and keeps to the selected project", async ({ page, de
     await button(page, "Empty trash").click();
     await button(page, "Delete permanently").click();
     await expect(page.getByText("Permanently deleted 1 memory.")).toBeVisible();
-    await page.getByLabel("Project").selectOption("");
+    await openProject(page, "All projects");
     await expect(rows(page)).toHaveText([/blog/]);
 });
 
 test("a person empties the trash of their personal project", async ({ page, api }) => {
     await remove(api, await api.store("I like tea", { project: ".personal" }));
     await signIn(page, api, "#page=trash");
-    await page.getByLabel("Project").selectOption("Personal");
+    await openProject(page, "Personal");
     await button(page, "Empty trash").click();
     await button(page, "Delete permanently").click();
     await expect(page.getByText("Permanently deleted 1 memory.")).toBeVisible();

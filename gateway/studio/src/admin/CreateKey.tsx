@@ -1,10 +1,9 @@
 import { useState } from "preact/hooks";
 import { request } from "../api/client.ts";
 import type { Schemas } from "../api/types.ts";
-import { useAction } from "../ui/async.ts";
-import { Dialog, FormDialog } from "../ui/Dialog.tsx";
+import { FormDialog } from "../ui/Dialog.tsx";
 import { Checkbox, TextField } from "../ui/fields.tsx";
-import { ErrorNotice } from "../ui/states.tsx";
+import { NewKey } from "../ui/Secret.tsx";
 
 const SCOPES = {
     "graph:read": "search, history and export",
@@ -81,31 +80,5 @@ export function CreateKey({ tenants, onCreated, onClose }: Props) {
                 onChange={setRules}
             />
         </FormDialog>
-    );
-}
-
-function NewKey({ secret, onClose }: { secret: string; onClose: () => void }) {
-    const [copied, setCopied] = useState(false);
-    const action = useAction();
-    const copy = async () => {
-        await navigator.clipboard.writeText(secret);
-        setCopied(true);
-    };
-    return (
-        <Dialog title="Key created" onClose={onClose}>
-            <p>Copy the key now. It is not shown again.</p>
-            <code class="secret">{secret}</code>
-            <ErrorNotice error={action.error} />
-            <div class="row end">
-                {isSecureContext && (
-                    <button type="button" onClick={() => action.run(copy)} autofocus>
-                        {copied ? "Copied" : "Copy"}
-                    </button>
-                )}
-                <button type="button" class="primary" onClick={onClose}>
-                    Done
-                </button>
-            </div>
-        </Dialog>
     );
 }

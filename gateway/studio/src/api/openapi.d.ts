@@ -3,7 +3,7 @@
 // c6a91509966f4ff8 canonicalize_node
 // 490e0df4daaf786f claim_key
 // ef1e9c874617e29e convert_file
-// f4dbfe9df4a03482 create_key
+// b6b44a18b90e2d67 create_key
 // 8d4febbe764e425e decide_approval
 // af24fd929fe383f5 dedup_candidates
 // 112671c33b1ead4b empty_trash
@@ -26,11 +26,11 @@
 // 82b081c8a62db1c7 list_audit_events
 // cac69d1cec9d4fe4 list_conditions
 // 02501d69f7faaf75 list_conflicts
-// 5aec9eef8d9477ef list_context_scopes
+// 08aba006f7f6c3ed list_context_scopes
 // 9996d033e37a502d list_end_user_notes
 // 3a5034e6905748e2 list_grants
 // 3b567088e635ee42 list_graph
-// c86bf6b515380c51 list_keys
+// fd874897548aa35e list_keys
 // 02dd7aa1396b5752 list_names
 // c0d66f2059a5026e list_people
 // 5106b5ce1dbcc857 list_sites
@@ -1102,6 +1102,7 @@ export interface components {
             created_at: string;
             created_by: string;
             expires_at: string | null;
+            invited_until?: string | null;
             key: string;
             key_id: string;
             last_used_at?: string | null;
@@ -1393,6 +1394,7 @@ export interface components {
             created_at: string;
             created_by: string;
             expires_at: string | null;
+            invited_until?: string | null;
             key_id: string;
             last_used_at?: string | null;
             name: string;
@@ -3390,6 +3392,7 @@ export interface operations {
         requestBody: {
             content: {
                 "application/json": {
+                    before?: string | null;
                     cursor?: string | null;
                     person?: string | null;
                     project?: string;

@@ -12,7 +12,7 @@ type Input<N extends keyof operations> = Json<operations[N]["requestBody"]>;
 type Output<N extends keyof operations> = operations[N]["responses"] extends { 200: infer R } ? Json<R> : never;
 type Tool<N extends keyof operations, Narrowed = object> = { input: Input<N>; output: Override<Output<N>, Narrowed> };
 
-export type MemoryType = Exclude<Input<"store_node">["node_type"], "rule" | "trap">;
+export type MemoryType = Input<"store_node">["node_type"];
 export type Relationship = Input<"store_edge">["relationship"];
 
 export type Memory = With<Schemas["BriefNode"], "label" | "content"> &

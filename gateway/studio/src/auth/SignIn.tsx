@@ -12,6 +12,7 @@ interface Props<T> {
     hint: string;
     /** Makes an authenticated request, and fails if the credential is of no use here. */
     identify: () => Promise<T>;
+    /** Offers the gateway's sign-in, and shares any credential with the other tabs. */
     singleSignOn?: boolean;
     children: (identity: T, signOut: () => void) => ComponentChildren;
 }
@@ -78,6 +79,7 @@ export function SignIn<T>({ purpose, hint, identify, singleSignOn, children }: P
                 next.onRejected = () =>
                     signOut(new Error("Your credential has expired or was revoked. Sign in again."));
                 next.keep();
+                if (singleSignOn) next.share(signOut);
                 setState({ identity });
             } catch (error) {
                 setCredential(undefined);
@@ -85,7 +87,7 @@ export function SignIn<T>({ purpose, hint, identify, singleSignOn, children }: P
                 else setState({ error });
             }
         },
-        [identify, signOut],
+        [identify, signOut, singleSignOn],
     );
 
     useEffect(() => {
@@ -93,12 +95,14 @@ export function SignIn<T>({ purpose, hint, identify, singleSignOn, children }: P
             .then(async (issued) => {
                 const stored = Session.restore();
                 if (issued) stored?.forget();
-                const next = issued ? new Session(issued) : stored;
+                const next = issued
+                    ? new Session(issued)
+                    : (stored ?? (singleSignOn && (await Session.ofAnotherTab())));
                 if (next) await signIn(next);
                 else setState({});
             })
             .catch((error: unknown) => setState({ error }));
-    }, [signIn]);
+    }, [signIn, singleSignOn]);
 
     const leave = () => {
         signOut();

@@ -1,10 +1,12 @@
 // The tab's credential. It is in session storage, so that it survives a reload but not the tab.
 import { renewTokens, revokeGrant, type Tokens } from "./oidc.ts";
+import { askOtherTabs, serveOtherTabs, signOutOtherTabs, wasSignedOutSince } from "./tabs.ts";
 
 const ACCESS_KEY = "waggle-credential";
 const RENEWAL_KEY = "waggle-renewal";
+const SINCE_KEY = "waggle-signed-in-at";
 
-/** A duplicated tab shares the grant, which would end if that tab used a token from two renewals ago. */
+/** Tabs share the grant, which would end if one of them used a token from two renewals ago. */
 const tabs = new BroadcastChannel(RENEWAL_KEY);
 /** How long a tab waits for newer tokens from the others before it renews. */
 const CATCH_UP_MILLIS = 300;
@@ -15,9 +17,12 @@ function partsOf({ renewal }: Tokens): { grant: string; generation: number } | u
     return grant ? { grant, generation: Number(generation) } : undefined;
 }
 
+const signInOf = (tokens: Tokens) => partsOf(tokens)?.grant ?? tokens.access;
+
 export class Session {
     private renewing?: Promise<boolean>;
     private isKept = false;
+    private stopServing?: () => void;
     onRejected: () => void = () => undefined;
 
     constructor(private tokens: Tokens) {}
@@ -25,11 +30,21 @@ export class Session {
     static restore(): Session | undefined {
         const access = sessionStorage.getItem(ACCESS_KEY);
         const renewal = JSON.parse(sessionStorage.getItem(RENEWAL_KEY) ?? "null") as Tokens["renewal"] | null;
-        return access ? new Session({ access, renewal: renewal ?? undefined }).keep() : undefined;
+        if (!access) return undefined;
+        const session = new Session({ access, renewal: renewal ?? undefined });
+        if (!wasSignedOutSince(Number(sessionStorage.getItem(SINCE_KEY)))) return session.keep();
+        session.forget();
+        return undefined;
+    }
+
+    static async ofAnotherTab(): Promise<Session | undefined> {
+        const tokens = await askOtherTabs();
+        return tokens && new Session(tokens).keep();
     }
 
     keep(): this {
         this.isKept = true;
+        sessionStorage.setItem(SINCE_KEY, sessionStorage.getItem(SINCE_KEY) ?? String(Date.now()));
         sessionStorage.setItem(ACCESS_KEY, this.tokens.access);
         sessionStorage.setItem(RENEWAL_KEY, JSON.stringify(this.tokens.renewal ?? null));
         tabs.onmessage = ({ data }: MessageEvent<Tokens>) => {
@@ -39,6 +54,17 @@ export class Session {
             else if (other.generation < own.generation) tabs.postMessage(this.tokens);
         };
         return this;
+    }
+
+    /** Gives the credential to new tabs, once the gateway has accepted it. */
+    share(onSignedOut: () => void): void {
+        const since = Number(sessionStorage.getItem(SINCE_KEY));
+        this.stopServing ??= serveOtherTabs(
+            () => (wasSignedOutSince(since) ? undefined : this.tokens),
+            (ended) => {
+                if (signInOf(ended) === signInOf(this.tokens)) onSignedOut();
+            },
+        );
     }
 
     async token(): Promise<string> {
@@ -81,12 +107,16 @@ export class Session {
     /** Removes the credential from this tab. */
     forget(): void {
         this.isKept = false;
+        this.stopServing?.();
+        this.stopServing = undefined;
         sessionStorage.removeItem(ACCESS_KEY);
         sessionStorage.removeItem(RENEWAL_KEY);
+        sessionStorage.removeItem(SINCE_KEY);
     }
 
-    /** Ends the grant, if the gateway issued the token. */
+    /** Signs the other tabs out, and ends the grant if the gateway issued the token. */
     async revoke(): Promise<void> {
+        signOutOtherTabs(this.tokens);
         if (this.tokens.access.startsWith("wga_")) await revokeGrant(this.tokens.access);
     }
 }

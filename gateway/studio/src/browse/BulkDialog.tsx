@@ -11,7 +11,7 @@ import { useWorkspace } from "../workspace.ts";
 export type BulkAction = "close" | "delete";
 
 const WORDS = {
-    close: { verb: "Close", done: "Closed", effect: "They leave recall and briefings, and stay in the history." },
+    close: { verb: "Retire", done: "Retired", effect: "They leave recall and briefings, and stay in the history." },
     delete: {
         verb: "Delete",
         done: "Deleted",
@@ -68,7 +68,7 @@ export function BulkDialog({ action, memories, onClose }: Props) {
             <p>{effect}</p>
             {action === "delete" && <UndoNote projects={memories.map(({ project }) => project)} />}
             {eligible.length < memories.length && (
-                <p>Those that are closed already, or not yet valid, stay as they are.</p>
+                <p>Those that have ended already, or not yet valid, stay as they are.</p>
             )}
             {action === "delete" && <SourceChoice value={withSources} onChange={setWithSources} />}
             {progress !== undefined && (

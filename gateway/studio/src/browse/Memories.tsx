@@ -122,15 +122,15 @@ function Pages({ query, opened }: { query: Query; opened?: string }) {
                                     </Checkbox>
                                     <button
                                         type="button"
-                                        disabled={!chosen.length}
+                                        hidden={!chosen.length}
                                         onClick={() => setAction({ kind: "close", memories: chosen })}
                                     >
-                                        Close selected
+                                        Retire selected
                                     </button>
                                     <button
                                         type="button"
                                         class="danger"
-                                        disabled={!chosen.length}
+                                        hidden={!chosen.length}
                                         onClick={() => setAction({ kind: "delete", memories: chosen })}
                                     >
                                         Delete selected

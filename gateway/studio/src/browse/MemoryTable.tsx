@@ -3,6 +3,7 @@ import { hasOwnLabel } from "../graph/model.ts";
 import { Author } from "../ui/Author.tsx";
 import { MemoryBadges } from "../ui/badges.tsx";
 import { formatDate, shorten } from "../ui/format.ts";
+import { WithCode } from "../ui/highlight.tsx";
 import { href, toMemory } from "../ui/route.ts";
 import { Table } from "../ui/Table.tsx";
 import { useWorkspace } from "../workspace.ts";
@@ -38,7 +39,7 @@ export function MemoryTable({ memories, opened, selected, onSelect }: Props) {
                             {memory.confidence === "explicit" && hasOwnLabel(memory) && (
                                 <strong>{shorten(memory.label, 80)}: </strong>
                             )}
-                            {shorten(memory.content, 200)}
+                            <WithCode text={shorten(memory.content, 200)} />
                         </a>
                         <MemoryBadges memory={memory} withProject={!project} />
                     </td>

@@ -43,7 +43,7 @@ export function AgentContext() {
                     <Await value={recall}>
                         {(found) =>
                             found?.lines.length ? (
-                                <Lines lines={found.lines} />
+                                <Lines lines={found.lines} withOrigin />
                             ) : (
                                 <Empty title="Nothing is added to this prompt" />
                             )
@@ -54,9 +54,7 @@ export function AgentContext() {
             <section class="card stack" aria-labelledby="briefing">
                 <h2 id="briefing">At the start of a conversation</h2>
                 <Await value={briefing}>
-                    {(page) => (
-                        <Sections project={project} page={page} empty={<Empty title="The briefing is empty" />} />
-                    )}
+                    {(page) => <Sections page={page} withOrigin empty={<Empty title="The briefing is empty" />} />}
                 </Await>
             </section>
         </main>

@@ -6,12 +6,16 @@ import type { FullMemory } from "../api/types.ts";
 import { Conversation } from "../inspector/Conversation.tsx";
 import { EditMemory } from "../inspector/EditMemory.tsx";
 import { Evidence } from "../inspector/Evidence.tsx";
+import { isEndUser } from "../project/names.ts";
+import { ageInWords } from "../ui/Age.tsx";
 import { Author } from "../ui/Author.tsx";
 import { Dialog, FormDialog } from "../ui/Dialog.tsx";
+import { WithCode } from "../ui/highlight.tsx";
+import { Menu, type MenuItem } from "../ui/Menu.tsx";
 import { ErrorNotice } from "../ui/states.tsx";
 import { useWrite } from "../ui/write.ts";
 import { useWorkspace } from "../workspace.ts";
-import { applyEverywhere, headOf, sectionsOf, setPinned, toMarkdown, type Context, type Line } from "./load.ts";
+import { applyEverywhere, headOf, reopen, sectionsOf, setPinned, type Context, type Line } from "./load.ts";
 
 const ORIGINS: Record<string, string> = {
     explicit: "Stored or confirmed on purpose",
@@ -20,143 +24,128 @@ const ORIGINS: Record<string, string> = {
     turn: "From an earlier conversation",
 };
 
-export function Sections({ project, page, empty }: { project: string; page: Context; empty: ComponentChildren }) {
-    const suggestions = page.others?.filter((line) => line.suggested) ?? [];
-    const others = page.others?.filter((line) => !line.suggested) ?? [];
+interface Display {
+    /** Says how each line came about. */
+    withOrigin?: boolean;
+    /** The line waits beside the page, so its decision has buttons. */
+    isWaiting?: boolean;
+}
+
+export function Sections({ page, empty, ...display }: Display & { page: Context; empty: ComponentChildren }) {
+    if (!page.lines.length) return <>{empty}</>;
     return (
         <>
             {sectionsOf(page).map(({ title, lines }) => (
                 <div key={title}>
                     <h3>{title}</h3>
-                    <Lines lines={lines} />
+                    <Lines lines={lines} {...display} />
                 </div>
             ))}
-            {page.lines.length ? (
-                <a
-                    download="project-page.md"
-                    href={`data:text/markdown;charset=utf-8,${encodeURIComponent(toMarkdown(project, page))}`}
-                >
-                    Export as Markdown
-                </a>
-            ) : (
-                empty
-            )}
-            {suggestions.length > 0 && (
-                <details>
-                    <summary>Suggestions from conversations ({suggestions.length})</summary>
-                    <Lines lines={suggestions} />
-                </details>
-            )}
-            {others.length > 0 && (
-                <details>
-                    <summary>Not on the page, but found by search ({others.length})</summary>
-                    <Lines lines={others} />
-                </details>
-            )}
         </>
     );
 }
 
-export function Lines({ lines }: { lines: Line[] }) {
+export function Lines({ lines, ...display }: Display & { lines: Line[] }) {
     return (
         <ul class="lines">
             {lines.map((line) => (
-                <Item key={line.node_id ?? line.text} line={line} />
+                <Item key={line.node_id ?? line.text} line={line} {...display} />
             ))}
         </ul>
     );
 }
 
 /** A line names only other people than its reader, and for a note, who said it. */
-function Byline({ line }: { line: Line }) {
+function Byline({ line, withOrigin, isWaiting }: Display & { line: Line }) {
+    const { project } = useWorkspace();
     const { date, labels } = headOf(line);
     const speaker = labels.find((label) => label.startsWith("by "))?.slice(3);
+    const unnamed = isEndUser(project) && !line.everywhere ? "This end user" : "You";
     return (
         <span class="badges">
             <span>
-                {date} · by{" "}
                 {speaker ? (
                     <Author id={speaker} />
                 ) : line.origin === "curated" ? (
                     <Author id={line.author} person={line.person} />
                 ) : (
-                    "you"
-                )}
+                    unnamed
+                )}{" "}
+                · <span title={date}>{line.age ? ageInWords(line.age) : date}</span>
             </span>
             {labels
-                .filter((label) => !label.startsWith("by "))
+                .filter((label) => !label.startsWith("by ") && !(isWaiting && label === "unconfirmed"))
                 .map((label) => (
-                    <span class="badge">{label}</span>
+                    <span class={label === "pinned" ? "badge accent" : "badge"}>{label}</span>
                 ))}
             {line.everywhere && <span class="badge">every repository</span>}
             {line.branch && <span class="badge">branch {line.branch}</span>}
-            <span>{ORIGINS[line.origin]}</span>
+            {withOrigin && <span>{ORIGINS[line.origin]}</span>}
         </span>
     );
 }
 
-function Item({ line }: { line: Line }) {
-    const { content, node_id: memoryId, turn, pinned } = line;
+type View = "edit" | "evidence" | "everywhere";
+
+function Item({ line, withOrigin, isWaiting }: Display & { line: Line }) {
+    const { content, node_id: id = "", turn, pinned, suggested } = line;
     const { canWrite, changed } = useWorkspace();
     const action = useWrite();
-    const [opened, setOpened] = useState<{ view: "edit" | "evidence" | "everywhere"; memory: FullMemory }>();
+    const [opened, setOpened] = useState<{ view: View; memory: FullMemory }>();
     const [reading, setReading] = useState(false);
     const close = () => setOpened(undefined);
-    const open = (view: "edit" | "evidence" | "everywhere") => async (id: string) =>
-        setOpened({ view, memory: await request<FullMemory>("GET", memoryPath(id)) });
-    const togglePin = async (id: string) => {
+    const item = (title: string, work: () => Promise<void>): MenuItem => ({ title, onSelect: () => action.run(work) });
+    const opens = (title: string, view: View) =>
+        item(title, async () => setOpened({ view, memory: await request<FullMemory>("GET", memoryPath(id)) }));
+    const pin = item(pinned ? "Unpin" : "Pin", async () => {
         await setPinned(id, !pinned);
         changed(pinned ? "Line unpinned." : "Line pinned. No agent or curator will change it.");
-    };
-    const confirm = async (id: string) => {
+    });
+    const confirm = item("Confirm", async () => {
         await request("PATCH", memoryPath(id), { body: { confirm: true } });
         changed("The suggestion is now a line of the page.");
-    };
-    const retire = async (id: string) => {
+    });
+    const retire = item(suggested ? "Dismiss" : "Retire", async () => {
         await request("PATCH", memoryPath(id), { body: { valid_to: "now" } });
-        changed("Memory retired. To reopen it, clear its end date.");
-    };
+        changed(suggested ? "Suggestion dismissed." : "Line retired.", async () => {
+            await reopen(id);
+            changed("It is back.");
+        });
+    });
     const spread = async (memory: FullMemory) => {
         await applyEverywhere(line, memory);
         close();
         changed("The line now applies to every repository.");
     };
-    const button = (title: string, work: (id: string) => Promise<void>) =>
-        memoryId && (
-            <button
-                type="button"
-                class="small quiet"
-                aria-disabled={action.busy}
-                onClick={() => action.run(() => work(memoryId))}
-            >
-                {title}
-            </button>
-        );
+    const canChange = canWrite && !!id;
+    const decisions = canChange && isWaiting ? [suggested ? confirm : pin, retire] : [];
+    const others = [
+        canChange && suggested && confirm,
+        id && opens("Evidence", "evidence"),
+        turn && { title: "Open turn", onSelect: () => setReading(true) },
+        canChange && opens("Edit", "edit"),
+        canChange && pin,
+        canChange && !line.everywhere && opens("Apply to every repository", "everywhere"),
+        canChange && retire,
+    ].filter((other) => !decisions.some((decision) => decision === other));
     return (
         <li>
             <div>
-                <p>{content}</p>
-                <Byline line={line} />
+                <p>
+                    <WithCode text={content} />
+                </p>
+                <Byline line={line} withOrigin={withOrigin} isWaiting={isWaiting} />
+                {decisions.length > 0 && <Decisions items={decisions} busy={action.busy} />}
                 <ErrorNotice error={action.error} />
             </div>
-            <span class="actions">
-                {canWrite && line.suggested && button("Confirm", confirm)}
-                {button("Evidence", open("evidence"))}
-                {canWrite && button("Correct", open("edit"))}
-                {canWrite && button(pinned ? "Unpin" : "Pin", togglePin)}
-                {canWrite && button(line.suggested ? "Dismiss" : "Retire", retire)}
-                {canWrite && !line.everywhere && button("Apply everywhere", open("everywhere"))}
-                {turn && (
-                    <button type="button" class="small quiet" onClick={() => setReading(true)}>
-                        Open turn
-                    </button>
-                )}
-            </span>
+            <Menu label="Actions for this line" items={others} />
             {opened?.view === "edit" && <EditMemory memory={opened.memory} onClose={close} />}
             {opened?.view === "evidence" && (
                 <Dialog title="Evidence" onClose={close}>
-                    <p class="text">{opened.memory.content}</p>
-                    <Byline line={line} />
+                    <p class="text">
+                        <WithCode text={opened.memory.content} />
+                    </p>
+                    <Byline line={line} withOrigin />
                     <Evidence memory={opened.memory} />
                 </Dialog>
             )}
@@ -182,5 +171,23 @@ function Item({ line }: { line: Line }) {
                 />
             )}
         </li>
+    );
+}
+
+export function Decisions({ items, busy }: { items: MenuItem[]; busy: boolean }) {
+    return (
+        <span class="actions">
+            {items.map(({ title, onSelect }, at) => (
+                <button
+                    key={title}
+                    type="button"
+                    class={at ? "small quiet" : "small"}
+                    aria-disabled={busy}
+                    onClick={onSelect}
+                >
+                    {title}
+                </button>
+            ))}
+        </span>
     );
 }

@@ -32,6 +32,8 @@ export async function setPinned(id: string, pinned: boolean): Promise<void> {
     });
 }
 
+export const reopen = (id: string) => request("PATCH", memoryPath(id), { body: { reopen: true } });
+
 /** The project that stands for every repository. */
 export const EVERYWHERE = ".all";
 const KINDS_OF_SECTIONS: Record<string, string> = { Rules: "rule", Traps: "trap" };
@@ -78,9 +80,12 @@ function escaped(text: string): string {
 
 const withFolders = ({ content, folders }: Line) => (folders ? `In ${folders.join(" and ")}: ${content}` : content);
 
-export function toMarkdown(project: string, page: Context): string {
+function toMarkdown(project: string, page: Context): string {
     const sections = sectionsOf(page).map(
         ({ title, lines }) => `\n## ${title}\n\n${lines.map((line) => `- ${escaped(withFolders(line))}\n`).join("")}`,
     );
     return `# ${escaped(projectName(project))}\n${sections.join("")}`;
 }
+
+export const toMarkdownUrl = (project: string, page: Context) =>
+    `data:text/markdown;charset=utf-8,${encodeURIComponent(toMarkdown(project, page))}`;

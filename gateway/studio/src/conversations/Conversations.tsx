@@ -1,10 +1,12 @@
-import { useCallback, useState } from "preact/hooks";
+import { useCallback, useEffect, useState } from "preact/hooks";
 import { PAGE_BUDGET, tool } from "../api/client.ts";
 import type { Session } from "../api/types.ts";
 import { AuthorFilter } from "../people/AuthorFilter.tsx";
+import { partsOf } from "../project/names.ts";
 import { fetchPages, useLoad } from "../ui/async.ts";
 import { Author } from "../ui/Author.tsx";
-import { count, countMemories, projectName, shorten } from "../ui/format.ts";
+import { count, countMemories, shorten } from "../ui/format.ts";
+import { WithCode } from "../ui/highlight.tsx";
 import { usePaged } from "../ui/paged.ts";
 import { Pager } from "../ui/Pager.tsx";
 import { href, navigate, toConversation, type Route } from "../ui/route.ts";
@@ -49,9 +51,13 @@ export function Conversations({ route, title }: { route: Route; title: string })
     const matches = (other: Session) =>
         `${other.title ?? ""} ${other.session_id}`.toLowerCase().includes(filter.toLowerCase());
     const matching = loaded.data?.sessions.filter(matches) ?? [];
+    useEffect(
+        () => document.querySelector('.result[aria-current="true"]')?.scrollIntoView({ block: "nearest" }),
+        [opened?.session_id],
+    );
     const { shown, ...pager } = usePaged(matching, PAGE_SIZE);
     return (
-        <main class="explore">
+        <main class="explore conversations" data-open={!!session}>
             <h1 class="visually-hidden">{title}</h1>
             <section class="list" aria-label="All conversations">
                 <div class="row">
@@ -80,18 +86,21 @@ export function Conversations({ route, title }: { route: Route; title: string })
                                             href={href({ ...toConversation(other.session_id, other.project), page })}
                                             aria-current={isOpen(other)}
                                         >
-                                            <span class="excerpt">{titleOf(other)}</span>
+                                            <span class="excerpt">
+                                                <WithCode text={titleOf(other)} />
+                                            </span>
                                             <span class="badges">
                                                 {timeOf(other) &&
                                                     `${new Date(timeOf(other)).toLocaleTimeString("en", { timeStyle: "short" })} · `}
-                                                {count(other.turns ?? 0, "turn")} · {countMemories(other.nodes ?? 0)}
+                                                {count(other.turns ?? 0, "turn")}
+                                                {!!other.nodes && ` · ${countMemories(other.nodes)}`}
                                                 {other.author && (
                                                     <span class="project">
                                                         <Author id={other.author} person={other.person} />
                                                     </span>
                                                 )}
                                                 {!scope && other.project && (
-                                                    <span class="project">{projectName(other.project)}</span>
+                                                    <span class="project">{partsOf(other.project).name}</span>
                                                 )}
                                             </span>
                                         </a>
@@ -110,6 +119,8 @@ export function Conversations({ route, title }: { route: Route; title: string })
                             project={project}
                             session={session}
                             title={opened ? titleOf(opened) : session}
+                            start={route.turn}
+                            back={href({ ...toConversation(), page })}
                             onDeleted={() => navigate({ ...toConversation(), page })}
                         />
                     ) : (

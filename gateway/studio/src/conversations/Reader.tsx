@@ -1,14 +1,16 @@
-import { useCallback, useState } from "preact/hooks";
+import { useCallback, useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { Turn } from "../api/types.ts";
 import { Lines } from "../context/Lines.tsx";
 import { loadRecalled, recalledIn } from "../context/load.ts";
 import { deleteConversation, deleteTurn, EFFECTS } from "../inspector/DeleteTurns.tsx";
+import { AddLine } from "../project/AddLine.tsx";
 import { UndoNote } from "../trash/UndoNote.tsx";
 import { useLoad } from "../ui/async.ts";
 import { Author } from "../ui/Author.tsx";
 import { FormDialog } from "../ui/Dialog.tsx";
 import { capitalize, formatTime, shorten } from "../ui/format.ts";
 import { Markdown } from "../ui/Markdown.tsx";
+import { Menu } from "../ui/Menu.tsx";
 import { href, toMemory } from "../ui/route.ts";
 import { Await, Empty } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
@@ -20,16 +22,22 @@ interface Props {
     project: string;
     session: string;
     title: string;
+    /** The ID of the turn at which it opens. */
+    start?: string;
+    /** The address of the list, which a phone hides. */
+    back: string;
     onDeleted: () => void;
 }
 
-export function Reader({ project, session, title, onDeleted }: Props) {
+export function Reader({ project, session, title, start, back, onDeleted }: Props) {
     const { revision, canWrite, changed } = useWorkspace();
     const loaded = useLoad(
         useCallback(() => loadTurns(project, session), [project, session]),
         revision,
     );
-    const [shown, setShown] = useState(TURNS_PER_STEP);
+    const [steps, setSteps] = useState(1);
+    const startsAt = loaded.data?.turns.findIndex((turn) => turn.transcript_id === start) ?? 0;
+    const shown = Math.max(startsAt, 0) + steps * TURNS_PER_STEP;
     const [deleting, setDeleting] = useState<Turn | "conversation">();
     const what = deleting === "conversation" ? deleting : "turn";
     const remove = async (target: Turn | "conversation") => {
@@ -42,13 +50,22 @@ export function Reader({ project, session, title, onDeleted }: Props) {
         <Await value={loaded}>
             {({ turns, truncated }) => (
                 <>
-                    <div class="row between">
+                    <div class="reader-title">
+                        <a class="back" href={back} aria-label="All conversations">
+                            ←
+                        </a>
                         <h2>{title}</h2>
-                        {canWrite && turns.length > 0 && (
-                            <button type="button" class="danger" onClick={() => setDeleting("conversation")}>
-                                Delete conversation
-                            </button>
-                        )}
+                        <Menu
+                            label="Actions for this conversation"
+                            items={[
+                                canWrite &&
+                                    turns.length > 0 && {
+                                        title: "Delete conversation",
+                                        danger: true,
+                                        onSelect: () => setDeleting("conversation"),
+                                    },
+                            ]}
+                        />
                     </div>
                     {truncated && <p class="notice">Some turns are missing. An export has the whole conversation.</p>}
                     {!turns.length && <Empty title="This conversation has no turns" />}
@@ -57,12 +74,13 @@ export function Reader({ project, session, title, onDeleted }: Props) {
                             <Message
                                 key={turn.transcript_id}
                                 turn={turn}
+                                isStart={turn.transcript_id === start}
                                 onDelete={canWrite ? () => setDeleting(turn) : undefined}
                             />
                         ))}
                     </ol>
                     {turns.length > shown && (
-                        <button type="button" onClick={() => setShown(shown + TURNS_PER_STEP)}>
+                        <button type="button" onClick={() => setSteps(steps + 1)}>
                             Show more
                         </button>
                     )}
@@ -87,12 +105,17 @@ export function Reader({ project, session, title, onDeleted }: Props) {
     );
 }
 
-function Message({ turn, onDelete }: { turn: Turn; onDelete?: () => void }) {
+function Message({ turn, isStart, onDelete }: { turn: Turn; isStart: boolean; onDelete?: () => void }) {
+    const element = useRef<HTMLLIElement>(null);
+    const [isAdding, setAdding] = useState(false);
+    useLayoutEffect(() => {
+        if (isStart) element.current?.scrollIntoView();
+    }, [isStart]);
     const { role, author, observed_at, node_ids = [] } = turn;
     const handles = role === "tool" ? recalledIn(turn.text ?? "") : [];
     const text = handles.length ? (turn.text ?? "").replace(/\nrecalled: .*$/, "") : (turn.text ?? "");
     return (
-        <li class="turn" data-role={role}>
+        <li ref={element} class="turn" data-role={role} aria-current={isStart}>
             <div class="row between">
                 <small>
                     {capitalize(role)}
@@ -110,21 +133,24 @@ function Message({ turn, onDelete }: { turn: Turn; onDelete?: () => void }) {
                         </>
                     ))}
                 </small>
-                {onDelete && (
-                    <button type="button" class="quiet small" onClick={onDelete}>
-                        Delete turn
-                    </button>
-                )}
+                <Menu
+                    label="Actions for this turn"
+                    items={[
+                        onDelete && { title: "Add a line from this", onSelect: () => setAdding(true) },
+                        onDelete && { title: "Delete turn", danger: true, onSelect: onDelete },
+                    ]}
+                />
             </div>
             {role === "user" || role === "assistant" ? (
                 <Markdown text={text} />
             ) : (
-                <details hidden={text === "Activity:"}>
+                <details hidden={text === "Activity:"} open={isStart}>
                     <summary>{shorten(text.slice(0, 400), 100)}</summary>
                     <p class="text">{text}</p>
                 </details>
             )}
             {handles.length > 0 && <Recalled project={turn.project ?? ""} handles={handles.join(" ")} />}
+            {isAdding && <AddLine project={turn.project ?? ""} draft={text} onClose={() => setAdding(false)} />}
         </li>
     );
 }
@@ -150,7 +176,7 @@ function Recalled({ project, handles }: { project: string; handles: string }) {
                                 The hooks added these lines because they were on the project page or matched the prompt.
                                 They are shown as they read now, without any that you cannot read or that were erased.
                             </p>
-                            <Lines lines={lines} />
+                            <Lines lines={lines} withOrigin />
                         </>
                     )}
                 </Await>

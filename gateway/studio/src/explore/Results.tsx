@@ -6,6 +6,7 @@ import { hasOwnLabel, titleOf, type Graph } from "../graph/model.ts";
 import { Conversation } from "../inspector/Conversation.tsx";
 import { MemoryBadges } from "../ui/badges.tsx";
 import { capitalize, formatDate, shorten } from "../ui/format.ts";
+import { WithCode } from "../ui/highlight.tsx";
 import { href, toMemory } from "../ui/route.ts";
 import { idOf, type View } from "./load.ts";
 
@@ -32,7 +33,9 @@ export function Results({
                 tabIndex={tabIndex(memory.id)}
             >
                 {hasOwnLabel(memory) && <strong>{memory.label}</strong>}
-                <span class="excerpt">{memory.content}</span>
+                <span class="excerpt">
+                    <WithCode text={memory.content} />
+                </span>
                 <MemoryBadges memory={memory} />
                 {reason && <span class="reason">{reason}</span>}
             </a>

@@ -1,5 +1,5 @@
 import type { Memory, MemoryType } from "../api/types.ts";
-import { MEMORY_TYPES, merge, type Graph } from "../graph/model.ts";
+import { MEMORY_TYPES, merge, typeOf, type Graph } from "../graph/model.ts";
 import { TypeBadge } from "../ui/badges.tsx";
 import { Checkbox } from "../ui/fields.tsx";
 
@@ -21,8 +21,7 @@ export function applyFilters(graph: Graph, filters: Filters, asOf: number | unde
             return filters.closed || memory.id === keep || (memory.state ?? "current") === "current";
         return validFrom(memory) <= asOf && (filters.closed || !memory.valid_to || asOf < Date.parse(memory.valid_to));
     };
-    const hasType = (memory: Memory) =>
-        !filters.types.length || filters.types.some((type) => type === memory.node_type);
+    const hasType = (memory: Memory) => !filters.types.length || filters.types.some((type) => type === typeOf(memory));
     const valid = graph.memories.filter((memory) => hasType(memory) && isShown(memory));
     // A memory that is closed today is drawn as current at a time when it was valid.
     const stateThen = (memory: Memory, time: number) =>

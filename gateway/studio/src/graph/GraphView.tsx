@@ -4,7 +4,7 @@ import { count, countMemories, formatDate, shorten, words } from "../ui/format.t
 import { IconButton } from "../ui/Icon.tsx";
 import { THEME_EVENT } from "../ui/theme.ts";
 import { layout, type Point } from "./layout.ts";
-import { hubsOf, isOpenConflict, titleOf, type Graph, type Hub } from "./model.ts";
+import { typeOf, hubsOf, isOpenConflict, titleOf, type Graph, type Hub } from "./model.ts";
 import { graphStyle } from "./style.ts";
 
 interface Props {
@@ -146,7 +146,7 @@ function elements({ memories, links }: Graph, positions: Map<string, Point>): El
         data: {
             id: memory.id,
             label: shorten(titleOf(memory), 40),
-            type: memory.node_type,
+            type: typeOf(memory),
             size: Math.min(14 + 4 * Math.sqrt(degrees.get(memory.id) ?? 0), 34),
         },
         position: { x: 0, y: 0, ...positions.get(memory.id) },

@@ -4,6 +4,8 @@ import type { Link, Memory, MemoryType, Relationship } from "../api/types.ts";
 export const MEMORIES_MAX = 300;
 
 export const MEMORY_TYPES: Record<MemoryType, string> = {
+    rule: "Rule",
+    trap: "Trap",
     fact: "Fact",
     decision: "Decision",
     preference: "Preference",
@@ -12,6 +14,12 @@ export const MEMORY_TYPES: Record<MemoryType, string> = {
     question: "Question",
     note: "Note",
 };
+
+/** A rule is stored as a concept and a trap as a fact, and responses name the category in a tag. */
+export function typeOf({ node_type, tags = [] }: Pick<Memory, "node_type" | "tags">): string {
+    if (tags.includes("trap")) return "trap";
+    return tags.includes("constraint") || tags.includes("requirement") ? "rule" : node_type;
+}
 
 export const RELATIONSHIPS: Record<Relationship, string> = {
     relates_to: "relates to",

@@ -1,7 +1,7 @@
 import { useCallback, useEffect, useState } from "preact/hooks";
 import { PAGE_BUDGET, tool } from "../api/client.ts";
 import type { Memory, Relationship } from "../api/types.ts";
-import { RELATIONSHIPS } from "../graph/model.ts";
+import { RELATIONSHIPS, typeOf } from "../graph/model.ts";
 import { useLoad } from "../ui/async.ts";
 import { TypeBadge } from "../ui/badges.tsx";
 import { FormDialog } from "../ui/Dialog.tsx";
@@ -62,7 +62,7 @@ export function CreateLink({ source, candidates, onLinked, onClose }: Props) {
                 <Await value={found}>
                     {() =>
                         others.length ? (
-                            others.map(({ id, content, node_type }) => (
+                            others.map(({ id, content, ...rest }) => (
                                 <label key={id} class="check">
                                     <input
                                         type="radio"
@@ -71,7 +71,7 @@ export function CreateLink({ source, candidates, onLinked, onClose }: Props) {
                                         onChange={() => setTarget(id)}
                                     />
                                     <span class="excerpt">{content}</span>
-                                    <TypeBadge type={node_type} />
+                                    <TypeBadge type={typeOf(rest)} />
                                 </label>
                             ))
                         ) : (

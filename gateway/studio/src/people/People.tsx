@@ -1,4 +1,4 @@
-import { useState } from "preact/hooks";
+import { useCallback, useState } from "preact/hooks";
 import type { Person } from "../api/types.ts";
 import { Totals } from "../overview/Overview.tsx";
 import { loadUsage } from "../overview/usage.ts";
@@ -8,10 +8,11 @@ import { EditRepositories } from "../team/Repositories.tsx";
 import { useLoad } from "../ui/async.ts";
 import { Icon } from "../ui/Icon.tsx";
 import { href } from "../ui/route.ts";
-import { Await } from "../ui/states.tsx";
+import { Await, ErrorNotice } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
 import { ChangeRole, ReadmitPerson, RemovePerson } from "./access.tsx";
-import { loadPeople } from "./load.ts";
+import { ApplicationKeys, PendingInvitations } from "./Keys.tsx";
+import { loadKeys, loadPeople } from "./load.ts";
 import { PeopleTable, type Change } from "./PeopleTable.tsx";
 import { PersonForm } from "./PersonForm.tsx";
 
@@ -24,6 +25,10 @@ const loadRecentUsage = () => loadUsage(USAGE_DAYS);
 export function People({ ownId, canManage }: { ownId?: string; canManage: boolean }) {
     const { revision, team } = useWorkspace();
     const loaded = useLoad(loadPeople, revision);
+    const keys = useLoad(
+        useCallback(async () => (team ? loadKeys() : undefined), [team]),
+        revision,
+    );
     const usage = useLoad(loadRecentUsage);
     const [search, setSearch] = useState("");
     const [chosenGroup, setGroup] = useState("");
@@ -42,7 +47,7 @@ export function People({ ownId, canManage }: { ownId?: string; canManage: boolea
                     <input
                         type="search"
                         aria-label="Search people"
-                        placeholder="Name, group or ID"
+                        placeholder="Name or group"
                         value={search}
                         onInput={(event) => setSearch(event.currentTarget.value)}
                     />
@@ -72,7 +77,7 @@ export function People({ ownId, canManage }: { ownId?: string; canManage: boolea
                     {canManage && (
                         <button
                             type="button"
-                            class={team ? undefined : "primary"}
+                            class={team ? "quiet" : "primary"}
                             onClick={() => setChange({ kind: "add" })}
                         >
                             <Icon name="plus" /> Add person
@@ -80,13 +85,6 @@ export function People({ ownId, canManage }: { ownId?: string; canManage: boolea
                     )}
                 </div>
             </div>
-            <section class="stack" aria-label="Use of memory">
-                <Await value={usage}>{(found) => <Totals usage={found} />}</Await>
-                <p class="muted">
-                    These figures cover the last {USAGE_DAYS} days.{" "}
-                    <a href={href({ page: "overview" })}>See them by person and day</a>
-                </p>
-            </section>
             <Await value={loaded}>
                 {({ people, truncated }) => (
                     <>
@@ -94,12 +92,24 @@ export function People({ ownId, canManage }: { ownId?: string; canManage: boolea
                         <PeopleTable
                             key={JSON.stringify([search, group])}
                             people={people.filter(matches)}
+                            keys={keys.data ?? []}
                             ownId={ownId}
                             onChange={canManage ? setChange : undefined}
                         />
                     </>
                 )}
             </Await>
+            <ErrorNotice error={keys.error} retry={keys.reload} />
+            {keys.data && <PendingInvitations keys={keys.data} />}
+            {keys.data && loaded.data && <ApplicationKeys keys={keys.data} people={loaded.data.people} />}
+            <section class="stack" aria-label="Use of memory">
+                <h2>Use of memory</h2>
+                <Await value={usage}>{(found) => <Totals usage={found} />}</Await>
+                <p class="muted">
+                    These figures cover the last {USAGE_DAYS} days.{" "}
+                    <a href={href({ page: "overview" })}>See them by person and day</a>
+                </p>
+            </section>
             {team && <Audience team={team} />}
             {change?.kind === "new" && <InvitePerson onClose={close} />}
             {change?.kind === "invite" && <InvitePerson person={change.person} onClose={close} />}

@@ -1,5 +1,7 @@
-import type { Person } from "../api/types.ts";
+import type { Key, Person } from "../api/types.ts";
+import { Age } from "../ui/Age.tsx";
 import { count, countPeople, formatDate, formatLastUse } from "../ui/format.ts";
+import { Menu } from "../ui/Menu.tsx";
 import { usePaged } from "../ui/paged.ts";
 import { Pager } from "../ui/Pager.tsx";
 import { href, toAuthor } from "../ui/route.ts";
@@ -15,6 +17,8 @@ export interface Change {
 }
 
 interface Props {
+    /** They give credentials their names. */
+    keys: Key[];
     ownId?: string;
     /** Absent if the reader may not make changes. */
     onChange?: (change: Change) => void;
@@ -38,9 +42,10 @@ export function PeopleTable({ people, ...props }: Props & { people: Person[] }) 
     );
 }
 
-function PersonRow({ person, ownId, onChange }: Props & { person: Person }) {
+function PersonRow({ person, keys, ownId, onChange }: Props & { person: Person }) {
     const { id, name, kind, groups, credentials, removed_at } = person;
-    const { team } = useWorkspace();
+    const { team, names } = useWorkspace();
+    const hasNamesake = names.some((other) => other.name === name && other.id !== id);
     const isPromoted = team?.administrators.includes(id);
     const canInvite = team && !removed_at && kind === "person";
     return (
@@ -48,7 +53,7 @@ function PersonRow({ person, ownId, onChange }: Props & { person: Person }) {
             <th scope="row">
                 <a href={href(toAuthor(id))}>{name}</a>
                 <span class="badges">
-                    <code>{id}</code>
+                    {hasNamesake && <code>{id}</code>}
                     {id === ownId && <span class="badge good">you</span>}
                     {isPromoted && <span class="badge">administrator</span>}
                     {kind !== "person" && <span class="badge">{kind}</span>}
@@ -64,42 +69,25 @@ function PersonRow({ person, ownId, onChange }: Props & { person: Person }) {
                     ))}
                 </span>
             </td>
-            <td class="muted">{credentials.length ? <Credentials credentials={credentials} /> : "No credentials"}</td>
-            <td class="muted">{formatLastUse(person.last_used_at)}</td>
+            <td class="muted">
+                {credentials.length ? <Credentials credentials={credentials} keys={keys} /> : "No credentials"}
+            </td>
+            <td class="muted">
+                {person.last_used_at ? (
+                    <>
+                        Used <Age time={person.last_used_at} />
+                    </>
+                ) : (
+                    "Not used yet"
+                )}
+            </td>
             {onChange && (
                 <td>
-                    <div class="row">
-                        {!removed_at && (
-                            <button
-                                type="button"
-                                aria-label={`Edit ${name}`}
-                                onClick={() => onChange({ kind: "edit", person })}
-                            >
-                                Edit
-                            </button>
-                        )}
-                        {canInvite && (
-                            <button
-                                type="button"
-                                aria-label={`Invite again: ${name}`}
-                                onClick={() => onChange({ kind: "invite", person })}
-                            >
-                                Invite again
-                            </button>
-                        )}
-                        {canInvite && id !== ownId && (
-                            <button
-                                type="button"
-                                aria-label={`${isPromoted ? "Demote" : "Promote"} ${name}`}
-                                onClick={() => onChange({ kind: "role", person })}
-                            >
-                                {isPromoted ? "Demote" : "Promote"}
-                            </button>
-                        )}
+                    <div class="row end">
                         {!removed_at && id !== ownId && (
                             <button
                                 type="button"
-                                class="danger"
+                                class="small quiet on-hover"
                                 aria-label={`Remove ${name}`}
                                 onClick={() => onChange({ kind: "remove", person })}
                             >
@@ -109,12 +97,28 @@ function PersonRow({ person, ownId, onChange }: Props & { person: Person }) {
                         {removed_at && (
                             <button
                                 type="button"
+                                class="small"
                                 aria-label={`Readmit ${name}`}
                                 onClick={() => onChange({ kind: "readmit", person })}
                             >
                                 Readmit
                             </button>
                         )}
+                        <Menu
+                            label={`Actions for ${name}`}
+                            items={[
+                                !removed_at && { title: "Edit", onSelect: () => onChange({ kind: "edit", person }) },
+                                canInvite && {
+                                    title: "Invite again",
+                                    onSelect: () => onChange({ kind: "invite", person }),
+                                },
+                                canInvite &&
+                                    id !== ownId && {
+                                        title: isPromoted ? "Demote" : "Promote",
+                                        onSelect: () => onChange({ kind: "role", person }),
+                                    },
+                            ]}
+                        />
                     </div>
                 </td>
             )}
@@ -122,14 +126,18 @@ function PersonRow({ person, ownId, onChange }: Props & { person: Person }) {
     );
 }
 
-function Credentials({ credentials }: Pick<Person, "credentials">) {
+function Credentials({ credentials, keys }: Pick<Person, "credentials"> & Pick<Props, "keys">) {
+    const nameOf = (author: string) => {
+        const key = keys.find(({ key_id }) => `key:${key_id}` === author);
+        return key ? `${key.name}${key.revoked_at ? " (revoked)" : ""}` : author.replace(/^user:/, "");
+    };
     return (
         <details>
             <summary>{count(credentials.length, "credential")}</summary>
             <ul>
                 {credentials.map(({ author, last_used_at }) => (
                     <li key={author}>
-                        <code>{author}</code>
+                        <span title={author}>{nameOf(author)}</span>
                         <small>{formatLastUse(last_used_at)}</small>
                     </li>
                 ))}

@@ -1,12 +1,14 @@
 // The dialogs that give and take away a person's access.
-import { useState } from "preact/hooks";
+import { useCallback, useState } from "preact/hooks";
 import { request } from "../api/client.ts";
 import type { Person } from "../api/types.ts";
 import { setAdministrator } from "../team/api.ts";
-import { erase, MemoryLinks, type Erased } from "../team/Erase.tsx";
+import { erase, MemoryLinks, Report, type Erased } from "../team/Erase.tsx";
 import { InvitePerson } from "../team/Invitations.tsx";
+import { useLoad } from "../ui/async.ts";
 import { Dialog, FormDialog } from "../ui/Dialog.tsx";
 import { Checkbox } from "../ui/fields.tsx";
+import { Await } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
 import { personPath } from "./load.ts";
 
@@ -43,35 +45,51 @@ export function RemovePerson({ person, onClose }: Props) {
     const { changed, team } = useWorkspace();
     const [erases, setErases] = useState(false);
     const [report, setReport] = useState<Erased>();
+    const author = person.credentials[0]?.author;
+    const preview = useLoad(
+        useCallback(async () => (erases && author ? erase({ author, dry_run: true }) : undefined), [erases, author]),
+    );
     const finish = (rest = "") => {
         onClose();
         changed(`Removed ${person.name}${erases ? ", and erased what they wrote" : ""}.${rest}`);
     };
     const remove = async () => {
+        if (erases && author && !preview.data) throw new Error("Wait until it is counted what would be erased.");
         const removed = await request<Person>("DELETE", personPath(person.id));
         const erased = erases ? await eraseWork(removed) : undefined;
         if (erased?.review.length || erased?.removed.length) setReport(erased);
         else finish();
     };
     if (report) {
-        const rest = report.review.length ? " `waggle erase --status` lists what is left to review." : "";
-        return (
-            <Dialog title={rest ? "Not finished: review these memories" : "Erased"} onClose={() => finish(rest)}>
-                {rest && <p>They stay, and may have erased words. Store the clean text anew, and erase the old.</p>}
-                <MemoryLinks label="Memories to review" ids={report.review} />
-                {report.removed.length > 0 && (
-                    <p>These went whole, with what others gave to them: {report.removed.join(", ")}</p>
-                )}
-            </Dialog>
-        );
+        const rest = report.review.length ? " The command waggle erase --status lists what is left to review." : "";
+        return <Report erased={report} onClose={() => finish(rest)} />;
     }
     return (
         <FormDialog title="Remove this person?" submit="Remove" danger onSubmit={remove} onClose={onClose}>
             <p>Every key of “{person.name}” is revoked, and they can no longer sign in.</p>
             {team ? (
-                <Checkbox value={erases} onChange={setErases}>
-                    Also erase their personal memory and all that they wrote. This cannot be undone.
-                </Checkbox>
+                <>
+                    <Checkbox value={erases} onChange={setErases}>
+                        Also erase their personal memory and all that they wrote
+                    </Checkbox>
+                    {erases && author && (
+                        <Await value={preview}>
+                            {(found) =>
+                                found && (
+                                    <>
+                                        <p class="notice" role="status">
+                                            This erases {found.counts}, and cannot be undone.
+                                        </p>
+                                        <MemoryLinks
+                                            label="These go whole, with what others gave to them"
+                                            ids={found.removed}
+                                        />
+                                    </>
+                                )
+                            }
+                        </Await>
+                    )}
+                </>
             ) : (
                 <>
                     <p>What they wrote is kept. To erase that too, run:</p>

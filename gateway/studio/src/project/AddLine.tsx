@@ -1,11 +1,13 @@
 // Adds a line to the page, and then offers the nearest ones to replace.
 import { useState } from "preact/hooks";
-import { memoryPath, request, tool } from "../api/client.ts";
+import { tool } from "../api/client.ts";
 import type { Schemas } from "../api/types.ts";
-import { EVERYWHERE } from "../context/load.ts";
+import { EVERYWHERE, reopen } from "../context/load.ts";
+import { ageInWords } from "../ui/Age.tsx";
 import { Dialog, FormDialog } from "../ui/Dialog.tsx";
 import { Checkbox, SelectField, TextField } from "../ui/fields.tsx";
 import { projectName, shorten } from "../ui/format.ts";
+import { WithCode } from "../ui/highlight.tsx";
 import { ErrorNotice } from "../ui/states.tsx";
 import { useWrite } from "../ui/write.ts";
 import { useWorkspace } from "../workspace.ts";
@@ -14,9 +16,15 @@ const KINDS = { rule: "Rule", trap: "Trap", decision: "Decision", note: "Note" }
 
 type Related = Schemas["RelatedLine"];
 
-export function AddLine({ project, onClose }: { project: string; onClose: () => void }) {
+interface Props {
+    project: string;
+    draft?: string;
+    onClose: () => void;
+}
+
+export function AddLine({ project, draft = "", onClose }: Props) {
     const { changed } = useWorkspace();
-    const [content, setContent] = useState("");
+    const [content, setContent] = useState(draft);
     const [kind, setKind] = useState<keyof typeof KINDS>("rule");
     const [everywhere, setEverywhere] = useState(false);
     const [nearest, setNearest] = useState<Related[]>();
@@ -71,21 +79,27 @@ function Nearest({ content, lines, replace, onClose }: NearestProps) {
     const [replaced, setReplaced] = useState<string[]>([]);
     const toggle = async (id: string) => {
         const undoes = replaced.includes(id);
-        await (undoes ? request("PATCH", memoryPath(id), { body: { reopen: true } }) : replace(id));
+        await (undoes ? reopen(id) : replace(id));
         setReplaced(undoes ? replaced.filter((other) => other !== id) : [...replaced, id]);
         changed(undoes ? "The line is back on the page." : "Line replaced.");
     };
     return (
         <Dialog title="Does it replace or repeat one of these?" onClose={onClose}>
             <div class="stack">
-                <p class="turn text">{content}</p>
+                <p class="turn text">
+                    <span>
+                        <WithCode text={content} />
+                    </span>
+                </p>
                 <ul class="lines">
                     {lines.map(({ id, content, age, retired }) => (
                         <li key={id}>
                             <div>
-                                <p>{content}</p>
+                                <p>
+                                    <WithCode text={content} />
+                                </p>
                                 <span class="badges">
-                                    <span>{age} ago</span>
+                                    <span>{ageInWords(age)}</span>
                                     {retired && <span class="badge">retired</span>}
                                     {replaced.includes(id) && <span class="badge">replaced</span>}
                                 </span>

@@ -1,83 +1,95 @@
 // The page that every agent of a repository reads first, as a document.
-import { useCallback, useState } from "preact/hooks";
+import { useCallback, useRef, useState } from "preact/hooks";
 import { Sections } from "../context/Lines.tsx";
-import { EVERYWHERE, loadPage } from "../context/load.ts";
+import { EVERYWHERE, loadPage, toMarkdownUrl } from "../context/load.ts";
 import { ConnectCommands } from "../team/Invitations.tsx";
 import { RenameRepository } from "../team/Repositories.tsx";
-import { useLoad, type Loaded } from "../ui/async.ts";
-import { projectName } from "../ui/format.ts";
+import { useLoad } from "../ui/async.ts";
 import { Icon } from "../ui/Icon.tsx";
-import { href } from "../ui/route.ts";
+import { Menu } from "../ui/Menu.tsx";
 import { Await } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
 import { AddLine } from "./AddLine.tsx";
+import { isEndUser, isPersonal, isRepository, partsOf } from "./names.ts";
+import { isAnythingWaiting, Waiting } from "./Waiting.tsx";
 
-const OTHERS_SHOWN = 8;
-
-/** `recent` has the projects, the last used first. Without a choice, the page is that of the first shared one. */
-export function Project({ recent }: { recent: Loaded<string[]> }) {
-    const { project: chosen } = useWorkspace();
-    return (
-        <main class="page">
-            <Await value={recent}>
-                {(all) => {
-                    const shared = all.filter((name) => name && projectName(name) === name);
-                    const project = chosen || (shared[0] ?? "");
-                    return (
-                        <Document key={project} project={project} others={shared.filter((name) => name !== project)} />
-                    );
-                }}
-            </Await>
-        </main>
-    );
+function readersOf(project: string): string {
+    if (isPersonal(project)) return "Only your own agents read this page.";
+    if (isEndUser(project)) return "An application keeps this about one of its end users. No coding agent reads it.";
+    return "Agents read this page at the start of each conversation.";
 }
 
-function Document({ project, others }: { project: string; others: string[] }) {
+export function Project({ project }: { project: string }) {
     const { revision, canWrite, team } = useWorkspace();
+    const key = project || EVERYWHERE;
     const page = useLoad(
-        useCallback(() => loadPage(project || EVERYWHERE), [project]),
+        useCallback(() => loadPage(key), [key]),
         revision,
     );
     const [dialog, setDialog] = useState<"add" | "rename">();
     const close = () => setDialog(undefined);
+    const { name, place } = partsOf(key);
+    const { data } = page;
+    const download = (href: string) =>
+        Object.assign(document.createElement("a"), { download: "project-page.md", href }).click();
+    const aside = useRef<HTMLElement>(null);
+    const suggestions = data?.others?.filter((line) => line.suggested).length ?? 0;
+    const waiting = suggestions + (data?.failures?.length ?? 0);
+    const isSplit = data && isAnythingWaiting(data);
     return (
-        <>
+        <main class={isSplit ? "page wide" : "page"}>
             <div class="row between">
                 <div>
-                    <h1>{projectName(project) || "Every repository"}</h1>
-                    <p class="muted">Agents read this page at the start of each conversation.</p>
-                </div>
-                <div class="row">
-                    {team && project && projectName(project) === project && (
-                        <button type="button" onClick={() => setDialog("rename")}>
-                            Repository renamed
+                    <h1>
+                        {place && <span class="place">{place}/</span>}
+                        {name}
+                    </h1>
+                    <p class="muted">{readersOf(project)}</p>
+                    {waiting > 0 && (
+                        <button type="button" class="link to-review" onClick={() => aside.current?.scrollIntoView()}>
+                            {waiting} to review
                         </button>
                     )}
+                </div>
+                <div class="row">
                     {canWrite && (
                         <button type="button" class="primary" onClick={() => setDialog("add")}>
                             <Icon name="plus" /> Add a line
                         </button>
                     )}
+                    <Menu
+                        label="Actions for this page"
+                        items={[
+                            !!data?.lines.length && {
+                                title: "Export as Markdown",
+                                onSelect: () => download(toMarkdownUrl(project, data)),
+                            },
+                            team &&
+                                isRepository(project) && {
+                                    title: "Record a rename",
+                                    onSelect: () => setDialog("rename"),
+                                },
+                        ]}
+                    />
                 </div>
             </div>
-            <section class="card stack document" aria-label="Project page">
-                <Await value={page}>
-                    {(found) => <Sections project={project} page={found} empty={<HowToFill />} />}
-                </Await>
-            </section>
-            {others.length > 0 && (
-                <p class="row muted">
-                    Other projects:
-                    {others.slice(0, OTHERS_SHOWN).map((name) => (
-                        <a key={name} href={href({ project: name })}>
-                            {name}
-                        </a>
-                    ))}
-                </p>
-            )}
+            <div class={isSplit ? "split" : undefined}>
+                <section class="card stack document" aria-label="Project page">
+                    <Await value={page}>
+                        {(found) => (
+                            <Sections page={found} empty={suggestions ? <StartWithSuggestions /> : <HowToFill />} />
+                        )}
+                    </Await>
+                </section>
+                {isSplit && (
+                    <aside ref={aside} class="stack" aria-label="Waiting for a decision">
+                        <Waiting project={key} page={data} />
+                    </aside>
+                )}
+            </div>
             {dialog === "add" && <AddLine project={project} onClose={close} />}
             {dialog === "rename" && <RenameRepository project={project} onClose={close} />}
-        </>
+        </main>
     );
 }
 
@@ -93,5 +105,16 @@ function HowToFill() {
                 <code>waggle curate</code>.
             </p>
         </>
+    );
+}
+
+function StartWithSuggestions() {
+    return (
+        <div>
+            <h2>Start with the suggestions</h2>
+            <p>
+                People have said them in conversations. Confirm those that are lasting rules, and agents read them here.
+            </p>
+        </div>
     );
 }

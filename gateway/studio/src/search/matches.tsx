@@ -1,7 +1,7 @@
-import type { ComponentChildren } from "preact";
+// One result: a note, or a conversation with its matching turns.
 import { useCallback, useState } from "preact/hooks";
 import { memoryPath, request } from "../api/client.ts";
-import type { MemoryHit, Turn, TurnHit } from "../api/types.ts";
+import type { Turn, TurnHit } from "../api/types.ts";
 import { loadTurns } from "../conversations/turns.ts";
 import { deleteTurn, EFFECTS } from "../inspector/DeleteTurns.tsx";
 import { UndoNote } from "../trash/UndoNote.tsx";
@@ -9,63 +9,96 @@ import { useLoad } from "../ui/async.ts";
 import { Author } from "../ui/Author.tsx";
 import { MemoryBadges } from "../ui/badges.tsx";
 import { FormDialog } from "../ui/Dialog.tsx";
-import { formatTime, projectName, shorten } from "../ui/format.ts";
-import { Markdown } from "../ui/Markdown.tsx";
-import { href, toConversation, toMemory } from "../ui/route.ts";
-import { ErrorNotice } from "../ui/states.tsx";
+import { count, projectName, shorten } from "../ui/format.ts";
+import { Menu } from "../ui/Menu.tsx";
+import { href, navigate, toConversation, toMemory } from "../ui/route.ts";
+import { Await } from "../ui/states.tsx";
+import { Age } from "../ui/Age.tsx";
 import { useWorkspace } from "../workspace.ts";
+import { Excerpt } from "./Excerpt.tsx";
+import type { Group, Match } from "./load.ts";
 
+const TURNS_SHOWN = 2;
 /** The reply, the person's reaction, and the reply to that. */
 const FOLLOWING = 3;
-const FOLLOWING_CHARACTERS = 300;
 
-interface Erasable {
+export interface Erasable {
     /** Absent if the reader may not erase. */
     onErase?: (text: string) => void;
 }
 
-interface FrameProps extends Erasable {
-    /** Absent for the reader's own words. */
-    by?: string;
-    at?: string;
-    project?: string;
-    text: string;
-    marks: ComponentChildren;
-    effect: string;
-    onDelete: () => Promise<unknown>;
+interface Props extends Erasable {
+    matcher?: RegExp;
 }
 
-function Frame({ by = "You", at, project, text, marks, effect, onDelete, onErase }: FrameProps) {
+const toTurn = ({ session_id, project, turn_id }: TurnHit) => ({
+    ...toConversation(session_id, project, turn_id),
+    page: "activity",
+});
+
+/** An answer is shown below what was asked. */
+const withPrompt = (match: Match): Match[] =>
+    "turn" in match && match.prompt ? [{ ...match, id: match.prompt.turn_id, turn: match.prompt }, match] : [match];
+
+const indexOf = (match: Match) => ("turn" in match ? match.turn.turn_index : 0);
+
+export function Result({ group, ...props }: Props & { group: Group }) {
+    const [best] = group;
+    const { project: scope } = useWorkspace();
+    const [isWhole, setWhole] = useState(false);
+    const turn = "turn" in best ? best.turn : undefined;
+    const { project } = "turn" in best ? best.turn : best.memory;
+    const shown = (isWhole ? group : group.slice(0, TURNS_SHOWN)).toSorted((a, b) => indexOf(a) - indexOf(b));
+    return (
+        <li class="match">
+            <div class="row between">
+                <span class="badges">
+                    <strong>{best.by}</strong>
+                    <Age time={best.at} />
+                    {project !== scope && <span>{project ? projectName(project) : "every repository"}</span>}
+                    {"memory" in best && <MemoryBadges memory={best.memory} withProject={false} />}
+                </span>
+                {turn?.session_id && <a href={href(toTurn(turn))}>Open conversation</a>}
+                {!turn && <a href={href({ ...toMemory(best.id), q: "" })}>Evidence and history</a>}
+            </div>
+            {shown.flatMap(withPrompt).map((match) => (
+                <Passage key={match.id} match={match} {...props} />
+            ))}
+            {shown.length < group.length && (
+                <button type="button" class="link" onClick={() => setWhole(true)}>
+                    {count(group.length - shown.length, "more match", "more matches")}
+                </button>
+            )}
+            {turn?.session_id && <Outcome turn={turn} session={turn.session_id} />}
+        </li>
+    );
+}
+
+const ROLES: Record<string, string> = { user: "Person", assistant: "Agent" };
+
+function Passage({ match, matcher, onErase }: Props & { match: Match }) {
     const { canWrite, changed } = useWorkspace();
     const [isDeleting, setDeleting] = useState(false);
+    const turn = "turn" in match ? match.turn : undefined;
+    const { project } = "turn" in match ? match.turn : match.memory;
+    const text = "turn" in match ? (match.turn.text ?? "") : match.memory.content;
     const remove = async () => {
-        await onDelete();
+        await (turn ? deleteTurn(match.id) : request("DELETE", memoryPath(match.id)));
         setDeleting(false);
         changed("Deleted.");
     };
     return (
-        <>
-            <div class="row between">
-                <span class="badges">
-                    <strong>{by}</strong>
-                    {at && <span>{formatTime(at)}</span>}
-                    <span>{project ? projectName(project) : "every repository"}</span>
-                    {marks}
-                </span>
-                <span class="actions">
-                    {canWrite && (
-                        <button type="button" class="small quiet" onClick={() => setDeleting(true)}>
-                            Delete
-                        </button>
-                    )}
-                    {onErase && (
-                        <button type="button" class="small quiet" onClick={() => onErase(text)}>
-                            Erase
-                        </button>
-                    )}
-                </span>
-            </div>
-            <Markdown text={text} />
+        <div class="said">
+            {turn && <small>{turn.role === "user" ? match.by : (ROLES[turn.role] ?? "Program")}</small>}
+            <Excerpt text={text} matcher={matcher} />
+            <Menu
+                label="Actions for this match"
+                items={[
+                    turn?.session_id && { title: "Open at this turn", onSelect: () => navigate(toTurn(turn)) },
+                    canWrite && { title: "Delete", danger: true, onSelect: () => setDeleting(true) },
+                    onErase && { title: "Erase", danger: true, onSelect: () => onErase(text) },
+                ]}
+            />
             {isDeleting && (
                 <FormDialog
                     title="Delete this?"
@@ -75,98 +108,56 @@ function Frame({ by = "You", at, project, text, marks, effect, onDelete, onErase
                     onClose={() => setDeleting(false)}
                 >
                     <p class="turn text">{shorten(text, 200)}</p>
-                    <p>{effect}</p>
+                    <p>{turn ? EFFECTS.turn : "The note is deleted. The conversation that it came from remains."}</p>
                     <UndoNote projects={[project]} />
                 </FormDialog>
             )}
-        </>
+        </div>
     );
 }
 
-export function MemoryMatch({ memory, onErase }: Erasable & { memory: MemoryHit }) {
-    const marks = (
-        <>
-            <MemoryBadges memory={memory} />
-            <a href={href({ ...toMemory(memory.id), q: "" })}>Evidence and history</a>
-        </>
-    );
-    return (
-        <Frame
-            by={memory.written_by ?? memory.origin_site ?? (memory.written_as === "curated" ? "Curator" : undefined)}
-            at={memory.updated_at}
-            project={memory.project}
-            text={memory.content}
-            marks={marks}
-            effect="The note is deleted. The conversation that it came from remains."
-            onDelete={() => request("DELETE", memoryPath(memory.id))}
-            onErase={onErase}
-        />
-    );
-}
-
-export function TurnMatch({ turn, onErase }: Erasable & { turn: TurnHit }) {
-    const { project, session_id, turn_index, role } = turn;
+function Outcome({ turn: { project, turn_index }, session }: { turn: TurnHit; session: string }) {
     const { revision } = useWorkspace();
-    const { data, error } = useLoad(
-        useCallback(
-            async () => (session_id ? (await loadTurns(project, session_id)).turns : []),
-            [project, session_id],
-        ),
-        revision,
-    );
-    const later = data?.filter((other) => other.turn_index > turn_index && other.role !== "tool") ?? [];
-    const shown = later.filter((_, at) => at < FOLLOWING || at === later.length - 1);
-    const marks = (
-        <>
-            {role !== "user" && <span class="badge">{role === "assistant" ? "their agent" : role}</span>}
-            {session_id && (
-                <a href={href({ ...toConversation(session_id, project), page: "activity" })}>Whole conversation</a>
-            )}
-        </>
-    );
+    const [isOpen, setOpen] = useState(false);
+    const load = useCallback(async () => {
+        if (!isOpen) return undefined;
+        const { turns } = await loadTurns(project, session);
+        return turns.filter((other) => other.turn_index > turn_index && other.role !== "tool");
+    }, [isOpen, project, session, turn_index]);
+    const loaded = useLoad(load, revision);
     return (
-        <>
-            <Frame
-                by={turn.written_by ?? turn.origin_site}
-                at={turn.observed_at}
-                project={project}
-                text={turn.text ?? ""}
-                marks={marks}
-                effect={EFFECTS.turn}
-                onDelete={() => deleteTurn(turn.turn_id)}
-                onErase={onErase}
-            />
-            <ErrorNotice error={error} />
-            {shown.length > 0 && (
-                <ol class="outcome" aria-label="What came of it">
-                    {shown.map((other, at) => (
-                        <Following
-                            key={other.transcript_id}
-                            turn={other}
-                            isEnd={at === FOLLOWING && later.length > shown.length}
-                        />
-                    ))}
-                </ol>
+        <details onToggle={(event) => setOpen(event.currentTarget.open)}>
+            <summary>What came of it</summary>
+            {isOpen && (
+                <Await value={loaded}>
+                    {(later = []) => (
+                        <div class="outcome">
+                            {!later.length && "The conversation ends here."}
+                            {later.slice(0, FOLLOWING).map((turn) => (
+                                <Following key={turn.transcript_id} turn={turn} />
+                            ))}
+                            {later.length > FOLLOWING + 1 && <small>At the end:</small>}
+                            {later
+                                .slice(FOLLOWING)
+                                .slice(-1)
+                                .map((turn) => (
+                                    <Following key={turn.transcript_id} turn={turn} />
+                                ))}
+                        </div>
+                    )}
+                </Await>
             )}
-        </>
+        </details>
     );
 }
 
-function Following({ turn: { role, author, person, text = "" }, isEnd }: { turn: Turn; isEnd: boolean }) {
+function Following({ turn: { role, author, person, text = "" } }: { turn: Turn }) {
     return (
-        <li>
-            <strong>
-                {isEnd && "At the end, "}
-                {role === "user" && author ? (
-                    <Author id={author} person={person} />
-                ) : role === "assistant" ? (
-                    "Agent"
-                ) : (
-                    "Program"
-                )}
-                :
-            </strong>
-            <Markdown text={shorten(text, FOLLOWING_CHARACTERS)} />
-        </li>
+        <div class="said">
+            <small>
+                {role === "user" && author ? <Author id={author} person={person} /> : (ROLES[role] ?? "Program")}
+            </small>
+            <Excerpt text={text} />
+        </div>
     );
 }

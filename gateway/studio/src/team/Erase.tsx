@@ -1,9 +1,10 @@
-import { useState } from "preact/hooks";
-import { patiently, request } from "../api/client.ts";
-import type { Schemas } from "../api/types.ts";
-import { FormDialog } from "../ui/Dialog.tsx";
+import { useCallback, useState } from "preact/hooks";
+import { memoryPath, patiently, request } from "../api/client.ts";
+import type { FullMemory, Schemas } from "../api/types.ts";
+import { useLoad } from "../ui/async.ts";
+import { Dialog, FormDialog } from "../ui/Dialog.tsx";
 import { TextField } from "../ui/fields.tsx";
-import { count, countMemories } from "../ui/format.ts";
+import { count, countMemories, shorten } from "../ui/format.ts";
 
 export interface Erased {
     /** How much was found, in words. */
@@ -37,21 +38,46 @@ export async function erase(selector: object, path = "api/admin/erasures"): Prom
 }
 
 const LINKS_MAX = 200;
+/** Each text takes a request. */
+const TEXTS_MAX = 20;
 
 /** Each opens in a new tab, so that the list stays. */
 export function MemoryLinks({ label, ids }: { label: string; ids: string[] }) {
     if (!ids.length) return null;
     return (
-        <ul aria-label={label}>
-            {ids.slice(0, LINKS_MAX).map((id) => (
-                <li key={id}>
-                    <a href={`#page=memories&memory=${id}`} target="_blank" rel="opener">
-                        <code>{id}</code>
-                    </a>
-                </li>
-            ))}
-            {ids.length > LINKS_MAX && <li>and {ids.length - LINKS_MAX} more, which `waggle erase` lists</li>}
-        </ul>
+        <div>
+            <h3>{label}</h3>
+            <ul aria-label={label}>
+                {ids.slice(0, LINKS_MAX).map((id, at) => (
+                    <li key={id}>
+                        <a href={`#page=memories&memory=${id}`} target="_blank" rel="opener">
+                            {at < TEXTS_MAX ? <MemoryText id={id} /> : <code>{id}</code>}
+                        </a>
+                    </li>
+                ))}
+                {ids.length > LINKS_MAX && (
+                    <li>and {ids.length - LINKS_MAX} more, which the command waggle erase lists</li>
+                )}
+            </ul>
+        </div>
+    );
+}
+
+/** The ID stands for a memory that the reader cannot open. */
+function MemoryText({ id }: { id: string }) {
+    const { data } = useLoad(useCallback(() => request<FullMemory>("GET", memoryPath(id)), [id]));
+    return data ? <>{shorten(data.content, 100)}</> : <code>{id}</code>;
+}
+
+export function Report({ erased: { review, removed }, onClose }: { erased: Erased; onClose: () => void }) {
+    return (
+        <Dialog title={review.length ? "Not finished: review these memories" : "Erased"} onClose={onClose}>
+            {review.length > 0 && (
+                <p>They stay, and may have erased words. Store the clean text anew, and erase the old.</p>
+            )}
+            <MemoryLinks label="Memories to review" ids={review} />
+            {removed.length > 0 && <p>These went whole, with what others gave to them: {removed.join(", ")}</p>}
+        </Dialog>
     );
 }
 
@@ -65,6 +91,8 @@ interface Props {
 export function EraseText({ text: initial, onErased, onClose }: Props) {
     const [text, setText] = useState(initial);
     const [found, setFound] = useState<Erased & { text: string }>();
+    const [report, setReport] = useState<Erased>();
+    if (report) return <Report erased={report} onClose={onClose} />;
     const isCounted = found?.text === text;
     const submit = async () => {
         const erased = await erase({ text: text.trim(), dry_run: !isCounted });
@@ -72,7 +100,8 @@ export function EraseText({ text: initial, onErased, onClose }: Props) {
             setFound({ text, ...erased });
             return;
         }
-        onClose();
+        if (erased.review.length) setReport(erased);
+        else onClose();
         onErased(`Erased ${erased.counts}. The server removes them from its files in the background.`);
     };
     return (

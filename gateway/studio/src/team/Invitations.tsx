@@ -3,6 +3,7 @@ import type { Person } from "../api/types.ts";
 import { useLoad } from "../ui/async.ts";
 import { Dialog, FormDialog } from "../ui/Dialog.tsx";
 import { TextField } from "../ui/fields.tsx";
+import { Copyable } from "../ui/Secret.tsx";
 import { useWorkspace } from "../workspace.ts";
 import { GATEWAY_URL, invite, type Invited } from "./api.ts";
 
@@ -14,17 +15,18 @@ export function ConnectCommands() {
     if (!data) {
         return (
             <>
-                <code class="secret">waggle connect {GATEWAY_URL}</code>
+                <Copyable text={`waggle connect ${GATEWAY_URL}`} />
                 <p class="muted">
-                    This server does not hand out the program waggle yet. Its operator can add it with --downloads.
+                    This server does not hand out the program waggle yet. Its operator can add it with{" "}
+                    <code class="flag">--downloads</code>.
                 </p>
             </>
         );
     }
     return (
         <>
-            <code class="secret">curl -fsS {GATEWAY_URL}/install.sh | sh</code>
-            <code class="secret">~/.local/bin/waggle connect {GATEWAY_URL}</code>
+            <Copyable text={`curl -fsS ${GATEWAY_URL}/install.sh | sh`} />
+            <Copyable text={`~/.local/bin/waggle connect ${GATEWAY_URL}`} />
         </>
     );
 }
@@ -37,11 +39,24 @@ export function Links({ invited }: { invited: Invited[] }) {
                 {invited.map(({ name, link }) => (
                     <li key={link} class="stack">
                         <strong>{name}</strong>
-                        <code class="secret">{link}</code>
+                        <Copyable text={link} />
                     </li>
                 ))}
             </ul>
         </>
+    );
+}
+
+export function InvitationDialog({ invited, onClose }: { invited: Invited; onClose: () => void }) {
+    return (
+        <Dialog title="Invitation" onClose={onClose}>
+            <Links invited={[invited]} />
+            <div class="row end">
+                <button type="button" class="primary" onClick={onClose}>
+                    Done
+                </button>
+            </div>
+        </Dialog>
     );
 }
 
@@ -50,22 +65,11 @@ export function InvitePerson({ person, onClose }: { person?: Person; onClose: ()
     const { changed, names } = useWorkspace();
     const [name, setName] = useState(person?.name ?? "");
     const [invited, setInvited] = useState<Invited>();
-    if (invited) {
-        return (
-            <Dialog title="Invitation" onClose={onClose}>
-                <Links invited={[invited]} />
-                <div class="row end">
-                    <button type="button" class="primary" onClick={onClose} autofocus>
-                        Done
-                    </button>
-                </div>
-            </Dialog>
-        );
-    }
+    if (invited) return <InvitationDialog invited={invited} onClose={onClose} />;
     const create = async () => {
         if (!person && names.some((known) => known.name.toLowerCase() === name.trim().toLowerCase()))
             throw new Error(
-                "Somebody of this name is listed already. Choose Invite again beside them, or give another name.",
+                "Somebody of this name is listed already. Choose Invite again in their menu, or give another name.",
             );
         setInvited(await invite(name.trim(), person?.id));
         changed(`Invited ${name.trim()}.`);

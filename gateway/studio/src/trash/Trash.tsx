@@ -3,11 +3,13 @@ import { useAction, useLoad } from "../ui/async.ts";
 import { Author } from "../ui/Author.tsx";
 import { FormDialog } from "../ui/Dialog.tsx";
 import { capitalize, count, countMemories, formatDate, formatTime, projectName, words } from "../ui/format.ts";
+import { WithCode } from "../ui/highlight.tsx";
+import { Menu } from "../ui/Menu.tsx";
 import { Pager } from "../ui/Pager.tsx";
 import { Await, Empty, ErrorNotice } from "../ui/states.tsx";
 import { Table } from "../ui/Table.tsx";
 import { useWorkspace } from "../workspace.ts";
-import { loadPage, takeOut, type Counts, type Item } from "./load.ts";
+import { loadPage, rowsOf, takeOut, type Counts, type Item, type Row } from "./load.ts";
 
 function summarize(verb: string, { memories, links, turns, kept }: Counts): string {
     const parts = [memories && countMemories(memories), links && count(links, "link"), turns && count(turns, "turn")];
@@ -47,7 +49,7 @@ export function Trash({
     const apply = async (...[action, selection]: Parameters<typeof takeOut>) => {
         let total: Counts | undefined;
         try {
-            for await (const soFar of takeOut(action, { ...selection, project })) total = soFar;
+            for await (const soFar of takeOut(action, { project, ...selection })) total = soFar;
             close();
             if (!selection.id) setCursors([]);
         } finally {
@@ -56,8 +58,11 @@ export function Trash({
         }
     };
 
+    const restore = ([{ id, batch, project: own }, ...others]: Row) =>
+        apply("restore", others.length ? { batch, project: own } : { id });
+
     return (
-        <main class="page wide dense listing">
+        <main class="page wide dense listing trash">
             <div class="row between">
                 <div>
                     <h1>Trash</h1>
@@ -91,25 +96,31 @@ export function Trash({
                         {items.length ? (
                             <Table
                                 label="Trash"
-                                columns={["Item", "Removed", "Kept until", "Batch", ...(canWrite ? ["Actions"] : [])]}
+                                columns={["Item", "Removed", "Kept until", ...(canWrite ? ["Actions"] : [])]}
                             >
-                                {items.map((item) => (
-                                    <tr key={item.id}>
-                                        <ItemCells item={item} />
+                                {rowsOf(items).map((row) => (
+                                    <tr key={row[0].id}>
+                                        <Cells row={row} />
                                         {canWrite && (
                                             <td>
-                                                <button
-                                                    type="button"
-                                                    aria-disabled={restoring.busy}
-                                                    onClick={() =>
-                                                        restoring.run(() => apply("restore", { id: item.id }))
-                                                    }
-                                                >
-                                                    Restore
-                                                </button>{" "}
-                                                <button type="button" class="quiet" onClick={() => setAsking(item)}>
-                                                    Restore batch
-                                                </button>
+                                                <div class="row end">
+                                                    <button
+                                                        type="button"
+                                                        aria-disabled={restoring.busy}
+                                                        onClick={() => restoring.run(() => restore(row))}
+                                                    >
+                                                        Restore
+                                                    </button>
+                                                    <Menu
+                                                        label="Actions for this item"
+                                                        items={[
+                                                            {
+                                                                title: "Restore all that went with it",
+                                                                onSelect: () => setAsking(row[0]),
+                                                            },
+                                                        ]}
+                                                    />
+                                                </div>
                                             </td>
                                         )}
                                     </tr>
@@ -135,8 +146,8 @@ export function Trash({
             )}
             {typeof asking === "object" && (
                 <FormDialog
-                    title={`Restore batch ${asking.batch}?`}
-                    submit="Restore batch"
+                    title="Restore all that went with it?"
+                    submit="Restore all"
                     onSubmit={() => apply("restore", { batch: asking.batch })}
                     onClose={close}
                 >
@@ -150,13 +161,19 @@ export function Trash({
     );
 }
 
-function ItemCells({ item }: { item: Item }) {
+function Cells({ row }: { row: Row }) {
+    const turns = row.filter(({ kind }) => kind === "turn");
+    const memories = row.filter(({ kind }) => kind === "memory");
+    const item = turns[0] ?? row[0];
+    const contents = `${count(turns.length, "turn")}${memories.length ? `, ${countMemories(memories.length)}` : ""}`;
     return (
         <>
             <th scope="row">
-                <span class="excerpt">{item.preview}</span>
+                <span class="excerpt">
+                    <WithCode text={item.preview} />
+                </span>
                 <span class="badges">
-                    <span class="badge">{item.kind}</span>
+                    <span class="badge">{row.length > 1 ? contents : item.kind}</span>
                     {item.project && <span class="project">{projectName(item.project)}</span>}
                 </span>
             </th>
@@ -169,7 +186,6 @@ function ItemCells({ item }: { item: Item }) {
             <td class="muted" title={formatTime(item.expires_at)}>
                 {formatDate(item.expires_at)}
             </td>
-            <td class="muted">{item.batch}</td>
         </>
     );
 }

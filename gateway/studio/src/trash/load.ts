@@ -5,7 +5,25 @@ export type Item = Schemas["TrashItem"];
 export type Counts = Omit<Schemas["TrashCounts"], "next">;
 type Page = Schemas["TrashPage"];
 
+/** One item, or everything that went with several turns, such as a conversation and its memories. */
+export type Row = [Item, ...Item[]];
+
 const PAGE_SIZE = 50;
+const ITEMS_PER_PAGE_MAX = 2000;
+
+export function rowsOf(items: Item[]): Row[] {
+    const keyOf = ({ batch, project }: Item) => `${batch} ${project}`;
+    const turns = new Map<string, number>();
+    for (const item of items) if (item.kind === "turn") turns.set(keyOf(item), (turns.get(keyOf(item)) ?? 0) + 1);
+    const rows = new Map<string, Row>();
+    for (const item of items) {
+        const key = (turns.get(keyOf(item)) ?? 0) > 1 ? keyOf(item) : item.id;
+        const row = rows.get(key);
+        if (row) row.push(item);
+        else rows.set(key, [item]);
+    }
+    return [...rows.values()];
+}
 
 async function list(project: string, limit: number, after?: string | null): Promise<Page> {
     try {
@@ -23,8 +41,10 @@ export const loadPeriod = async (project: string) => (await list(project, 1)).da
 /** A response can be short or empty before the end, so this reads on until the page is full. */
 export async function loadPage(project: string, after?: string): Promise<Page> {
     let page = await list(project, PAGE_SIZE, after);
-    while (page.next && page.items.length < PAGE_SIZE) {
-        const more = await list(project, PAGE_SIZE - page.items.length, page.next);
+    while (page.next && page.items.length < ITEMS_PER_PAGE_MAX) {
+        const room = PAGE_SIZE - rowsOf(page.items).length;
+        if (room <= 0) break;
+        const more = await list(project, room, page.next);
         page = { ...more, items: [...page.items, ...more.items] };
     }
     return page;

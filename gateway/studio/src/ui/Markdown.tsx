@@ -2,12 +2,13 @@
 import { Lexer, type MarkedToken, type Token } from "marked";
 import type { ComponentChildren } from "preact";
 import { useMemo } from "preact/hooks";
+import { highlight } from "./highlight.tsx";
 
 /** Parsing is not linear in the worst case. */
 const CHARS_MAX = 20_000;
 const DEPTH_MAX = 12;
 
-function parse(text: string): Token[] | undefined {
+export function parse(text: string): Token[] | undefined {
     try {
         return text.length > CHARS_MAX ? undefined : Lexer.lex(text, { gfm: true, breaks: true });
     } catch {
@@ -17,15 +18,19 @@ function parse(text: string): Token[] | undefined {
 
 export function Markdown({ text }: { text: string }) {
     const tokens = useMemo(() => parse(text), [text]);
-    return tokens ? <div class="markdown">{render(tokens, 0)}</div> : <p class="text">{text}</p>;
+    return tokens ? <Blocks tokens={tokens} /> : <p class="text">{text}</p>;
 }
 
-function render(tokens: Token[], depth: number): ComponentChildren {
-    return tokens.map((token) => (depth > DEPTH_MAX ? token.raw : element(token as MarkedToken, depth)));
+export function Blocks({ tokens, matcher }: { tokens: Token[]; matcher?: RegExp }) {
+    return <div class="markdown">{render(tokens, 0, matcher)}</div>;
 }
 
-function element(token: MarkedToken, depth: number): ComponentChildren {
-    const inner = (parent: { tokens?: Token[] }) => render(parent.tokens ?? [], depth + 1);
+function render(tokens: Token[], depth: number, matcher?: RegExp): ComponentChildren {
+    return tokens.map((token) => (depth > DEPTH_MAX ? token.raw : element(token as MarkedToken, depth, matcher)));
+}
+
+function element(token: MarkedToken, depth: number, matcher?: RegExp): ComponentChildren {
+    const inner = (parent: { tokens?: Token[] }) => render(parent.tokens ?? [], depth + 1, matcher);
     switch (token.type) {
         case "space":
             return null;
@@ -50,17 +55,17 @@ function element(token: MarkedToken, depth: number): ComponentChildren {
         case "blockquote":
             return <blockquote>{inner(token)}</blockquote>;
         case "codespan":
-            return <code>{token.text}</code>;
+            return <code>{highlight(token.text, matcher)}</code>;
         case "code":
             return (
                 <pre>
-                    <code>{token.text}</code>
+                    <code>{highlight(token.text, matcher)}</code>
                 </pre>
             );
         case "escape":
             return token.text;
         case "text":
-            return token.tokens ? inner(token) : token.text;
+            return token.tokens ? inner(token) : highlight(token.text, matcher);
         case "link":
             if (!/^https?:\/\//i.test(token.href)) return token.raw;
             return (

@@ -13,10 +13,10 @@ export function Pager({ previous, next, children }: Props) {
             <span class="muted" role="status">
                 {children}
             </span>
-            <button type="button" disabled={!previous} onClick={previous}>
+            <button type="button" hidden={!previous && !next} disabled={!previous} onClick={previous}>
                 Previous
             </button>
-            <button type="button" disabled={!next} onClick={next}>
+            <button type="button" hidden={!previous && !next} disabled={!next} onClick={next}>
                 Next
             </button>
         </div>

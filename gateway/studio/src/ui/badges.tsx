@@ -1,4 +1,5 @@
 import type { Memory } from "../api/types.ts";
+import { typeOf } from "../graph/model.ts";
 import { projectName } from "./format.ts";
 
 export const TypeBadge = ({ type }: { type: string }) => (
@@ -12,7 +13,7 @@ export function MemoryBadges({ memory, withProject = true }: { memory: Memory; w
     const isContested = memory.conflicts?.some((conflict) => conflict.state === "open");
     return (
         <span class="badges">
-            <TypeBadge type={memory.node_type} />
+            <TypeBadge type={typeOf(memory)} />
             {state && state !== "current" && <span class="badge">{state}</span>}
             {memory.possibly_outdated && <span class="badge">possibly outdated</span>}
             {isContested && <span class="badge bad">conflict</span>}

@@ -1,7 +1,9 @@
 // The view is kept in the URL fragment, so that links and the Back button work and searches stay out of access logs.
 import { useEffect, useState } from "preact/hooks";
 
-export type Route = Partial<Record<"page" | "project" | "person" | "q" | "memory" | "link" | "session" | "of", string>>;
+export type Route = Partial<
+    Record<"page" | "project" | "person" | "q" | "memory" | "link" | "session" | "of" | "turn", string>
+>;
 
 const currentRoute = (): Route => Object.fromEntries(new URLSearchParams(location.hash.slice(1)));
 
@@ -26,10 +28,11 @@ export function toMemory(id?: string): Route {
 export const toLink = (id: string): Route => ({ page: "graph", memory: "", link: id });
 export const toAuthor = (person: string): Route => ({ page: "memories", person, project: "", memory: "", link: "" });
 export const toSearch = (q: string): Route => ({ page: "graph", q, memory: "", link: "" });
-export const toConversation = (session?: string, project?: string): Route => ({
+export const toConversation = (session?: string, project?: string, turn?: string): Route => ({
     page: "conversations",
     session,
     of: project,
+    turn,
 });
 
 export function useRoute(): Route {

@@ -1,0 +1,111 @@
+import { useState } from "preact/hooks";
+import { EVERYWHERE } from "../context/load.ts";
+import { Dialog } from "../ui/Dialog.tsx";
+import { projectName } from "../ui/format.ts";
+import { navigate } from "../ui/route.ts";
+import { useShortcut } from "../ui/shortcut.ts";
+import { isEndUser, isPersonal, isRepository, partsOf } from "./names.ts";
+
+const SHOWN_PER_GROUP = 30;
+const PURPOSES: Record<string, string> = {
+    "": "Search and browse everything",
+    [EVERYWHERE]: "The rules that hold in each of them",
+};
+
+interface Props {
+    /** Empty for all projects. */
+    chosen: string;
+    projects: string[];
+}
+
+export function ProjectPicker({ chosen, projects }: Props) {
+    const [isOpen, setOpen] = useState(false);
+    useShortcut("p", () => setOpen(true));
+    const name = partsOf(chosen).name || "All projects";
+    return (
+        <>
+            <button
+                type="button"
+                class="picker"
+                aria-label={`Project: ${name}`}
+                aria-haspopup="dialog"
+                aria-keyshortcuts="p"
+                title={projectName(chosen)}
+                onClick={() => setOpen(true)}
+            >
+                <span>{name}</span>
+            </button>
+            {isOpen && <Choices chosen={chosen} projects={projects} onClose={() => setOpen(false)} />}
+        </>
+    );
+}
+
+function moveFocus(event: KeyboardEvent & { currentTarget: HTMLElement }): void {
+    const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
+    if (!step) return;
+    event.preventDefault();
+    const stops = [...event.currentTarget.querySelectorAll<HTMLElement>("input, button")];
+    stops[stops.findIndex((stop) => stop === document.activeElement) + step]?.focus();
+}
+
+function Choices({ chosen, projects, onClose }: Props & { onClose: () => void }) {
+    const [text, setText] = useState("");
+    const typed = text.trim();
+    const has = (name: string) => name.toLowerCase().includes(typed.toLowerCase());
+    const titleOf = (project: string) => partsOf(project).name || "All projects";
+    const matching = [...new Set(["", chosen, ...projects])]
+        .filter((project) => has(titleOf(project)) || has(projectName(project)))
+        .toSorted((a, b) => Number(has(titleOf(b))) - Number(has(titleOf(a))));
+    const groups = Object.entries({
+        Everything: matching.filter((project) => !project || project === EVERYWHERE),
+        Repositories: matching.filter(isRepository),
+        "Only you": matching.filter(isPersonal),
+        "End users": matching.filter((project) => isEndUser(project) && !isPersonal(project)),
+        // The list has the projects that were used last.
+        "Not listed": typed && !matching.length ? [typed] : [],
+    }).filter(([, members]) => members.length);
+    const choose = (project = "") => {
+        navigate({ project, memory: "", link: "", session: "", turn: "" });
+        onClose();
+    };
+    return (
+        <Dialog title="Choose a project" onClose={onClose}>
+            <form
+                class="stack"
+                onKeyDown={moveFocus}
+                onSubmit={(event) => {
+                    event.preventDefault();
+                    choose(groups[0]?.[1][0]);
+                }}
+            >
+                <input
+                    aria-label="Find a project"
+                    placeholder="Find a repository by name"
+                    value={text}
+                    onInput={(event) => setText(event.currentTarget.value)}
+                    autofocus
+                />
+                <div class="options">
+                    {groups.map(([title, members]) => (
+                        <section key={title} aria-label={title}>
+                            <h3>{title}</h3>
+                            {members.slice(0, SHOWN_PER_GROUP).map((project) => (
+                                <button
+                                    key={project}
+                                    type="button"
+                                    aria-current={project === chosen}
+                                    onClick={() => choose(project)}
+                                >
+                                    {titleOf(project)} <small>{PURPOSES[project] ?? partsOf(project).place}</small>
+                                </button>
+                            ))}
+                            {members.length > SHOWN_PER_GROUP && (
+                                <small>Type a name to find the other {members.length - SHOWN_PER_GROUP}.</small>
+                            )}
+                        </section>
+                    ))}
+                </div>
+            </form>
+        </Dialog>
+    );
+}
