@@ -11,6 +11,7 @@ mod notes;
 mod people;
 mod privacy;
 mod proxy;
+mod readme;
 mod rules;
 mod team;
 
