@@ -219,8 +219,15 @@ test("a lead sets up a team and does the daily jobs", async ({ page, browser }) 
 
         await test.step("keep a note from an application's end users", async () => {
             const content = "Refunds over 50 need a second look.";
-            await ana.store(content);
-            await ana.store("I pay by invoice.", { project: "shop/users/u1" });
+            const body = { tenant_id: "team", name: "Shop", service: true };
+            const { key } = await new Api(server.adminUrl, server.operatorKey).call<{ key: string }>(
+                "POST",
+                "/api/admin/keys",
+                body,
+            );
+            const shop = new Api(server.url, key);
+            await shop.store(content);
+            await shop.store("I pay by invoice.", { project: "shop/users/u1" });
             await openPage(page, "People");
             const notes = page.getByRole("region", { name: "Notes that end users read" });
             await expect(notes).toContainText(content);

@@ -3,7 +3,7 @@
 // c6a91509966f4ff8 canonicalize_node
 // 490e0df4daaf786f claim_key
 // ef1e9c874617e29e convert_file
-// b6b44a18b90e2d67 create_key
+// f4dbfe9df4a03482 create_key
 // 8d4febbe764e425e decide_approval
 // af24fd929fe383f5 dedup_candidates
 // 112671c33b1ead4b empty_trash
@@ -1102,7 +1102,6 @@ export interface components {
             created_at: string;
             created_by: string;
             expires_at: string | null;
-            invited_until?: string | null;
             key: string;
             key_id: string;
             last_used_at?: string | null;
@@ -1389,7 +1388,23 @@ export interface components {
             expires_at: string;
             invitation: string;
         };
-        Key: {
+        KeyPage: {
+            keys: components["schemas"]["ListedKey"][];
+            next?: string | null;
+            truncated: boolean;
+        };
+        ListedConflict: {
+            created_at: string;
+            edge: components["schemas"]["BriefEdge"];
+            reason?: string;
+            resolved_at?: string | null;
+            resolved_by?: string;
+            source_node?: components["schemas"]["BriefNode"] | null;
+            state: string;
+            target_node?: components["schemas"]["BriefNode"] | null;
+            winner?: string;
+        };
+        ListedKey: {
             api_key_id: string;
             created_at: string;
             created_by: string;
@@ -1404,22 +1419,6 @@ export interface components {
             scopes: string[];
             tenant_id: string;
             unlimited: boolean;
-        };
-        KeyPage: {
-            keys: components["schemas"]["Key"][];
-            next?: string | null;
-            truncated: boolean;
-        };
-        ListedConflict: {
-            created_at: string;
-            edge: components["schemas"]["BriefEdge"];
-            reason?: string;
-            resolved_at?: string | null;
-            resolved_by?: string;
-            source_node?: components["schemas"]["BriefNode"] | null;
-            state: string;
-            target_node?: components["schemas"]["BriefNode"] | null;
-            winner?: string;
         };
         Loss: {
             field: string;

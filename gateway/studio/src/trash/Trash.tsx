@@ -164,7 +164,8 @@ export function Trash({
 function Cells({ row }: { row: Row }) {
     const turns = row.filter(({ kind }) => kind === "turn");
     const memories = row.filter(({ kind }) => kind === "memory");
-    const item = turns[0] ?? row[0];
+    // The list has the last turn first.
+    const item = turns.at(-1) ?? row[0];
     const contents = `${count(turns.length, "turn")}${memories.length ? `, ${countMemories(memories.length)}` : ""}`;
     return (
         <>

@@ -18,7 +18,9 @@ export function MemoryBadges({ memory, withProject = true }: { memory: Memory; w
             {memory.possibly_outdated && <span class="badge">possibly outdated</span>}
             {isContested && <span class="badge bad">conflict</span>}
             {memory.confidence === "weak" && <span class="badge">weak</span>}
-            {memory.confidence === "inferred" && memory.tags?.includes("curated") && <span class="badge">curated</span>}
+            {memory.confidence === "inferred" && (
+                <span class="badge">{memory.tags?.includes("curated") ? "curated" : "extracted"}</span>
+            )}
             {memory.origin_site && <span class="badge">from {memory.origin_site}</span>}
             {withProject && memory.project && <span class="project">{projectName(memory.project)}</span>}
         </span>
