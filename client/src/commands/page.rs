@@ -24,12 +24,20 @@ pub enum Verb {
     Show(Show),
     /// Print the page as Markdown.
     Export(Source),
-    /// Change a line. The curator leaves it alone from then on.
-    Edit(change::Edit),
+    #[command(flatten)]
+    Edit(Change),
     /// Keep a memory at the top of the page.
     Pin(Line),
     /// Let a memory compete for its place again.
     Unpin(Line),
+}
+
+// `Verb` is released and cannot grow, so further changes of a page are added here.
+#[derive(clap::Subcommand)]
+#[non_exhaustive]
+pub enum Change {
+    /// Change a line. The curator leaves it alone from then on.
+    Edit(change::Edit),
     /// Make a suggestion a line of the page.
     Confirm(Confirm),
     /// Take a line or a suggestion off the page. Its history stays.
@@ -88,16 +96,22 @@ pub fn run(verb: &Verb) -> Result<()> {
     match verb {
         Verb::Show(args) => show(args),
         Verb::Export(source) => export(source),
-        Verb::Edit(args) => change::edit(args),
+        Verb::Edit(change) => apply(change),
         Verb::Pin(line) => set_pinned(line, true),
         Verb::Unpin(line) => set_pinned(line, false),
-        Verb::Confirm(args) if args.everywhere => move_to(&args.line, ALL, "rule"),
-        Verb::Confirm(args) if args.personal => move_to(&args.line, PERSONAL, "preference"),
-        Verb::Confirm(args) => update(&args.line, &json!({"confirm": true}), "confirmed"),
-        Verb::Retire(line) => update(line, &json!({"valid_to": "now"}), "retired"),
-        Verb::Hide(args) => failures::hide(args),
-        Verb::Trap(args) => failures::trap(args),
-        Verb::Restore(line) => update(line, &json!({"reopen": true}), "restored"),
+    }
+}
+
+fn apply(change: &Change) -> Result<()> {
+    match change {
+        Change::Edit(args) => change::edit(args),
+        Change::Confirm(args) if args.everywhere => move_to(&args.line, ALL, "rule"),
+        Change::Confirm(args) if args.personal => move_to(&args.line, PERSONAL, "preference"),
+        Change::Confirm(args) => update(&args.line, &json!({"confirm": true}), "confirmed"),
+        Change::Retire(line) => update(line, &json!({"valid_to": "now"}), "retired"),
+        Change::Hide(args) => failures::hide(args),
+        Change::Trap(args) => failures::trap(args),
+        Change::Restore(line) => update(line, &json!({"reopen": true}), "restored"),
     }
 }
 

@@ -37,13 +37,16 @@ fn largest(path: &Path, part: &str) -> PathBuf {
     named.max_by_key(|file| file.metadata().unwrap().len()).unwrap()
 }
 
+/// A position in a file of this size.
+type Offset = fn(usize) -> usize;
+
 #[tokio::test]
 async fn a_flipped_bit_is_found_in_a_cached_block_a_footer_and_the_manifest() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("data");
     let database = filled(&path).await;
     let check = || database.check_files(SHARD, &mut || true);
-    let places: [(&str, fn(usize) -> usize); 3] = [
+    let places: [(&str, Offset); 3] = [
         (".sst", |size| size / 3),
         (".sst", |size| size - 3),
         ("MANIFEST", |_| 20),

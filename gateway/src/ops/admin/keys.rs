@@ -35,8 +35,6 @@ output! {
         person?: Option<PersonName>,
         /// Exact to an hour.
         last_used_at?: Option<String>,
-        /// In a list: the key belongs to an invitation that nobody has used, and that works until then.
-        invited_until?: Option<String>,
     }
 
     #[derive(Deserialize)]
@@ -44,6 +42,21 @@ output! {
         keys: Vec<Key>,
         truncated: bool,
         next?: Option<String>,
+    }
+
+    /// A page of keys.
+    #[schemars(rename = "KeyPage")]
+    pub(crate) struct ListedKeys {
+        keys: Vec<ListedKey>,
+        truncated: bool,
+        next?: Option<String>,
+    }
+
+    pub(crate) struct ListedKey {
+        #[serde(flatten)]
+        key: Key,
+        /// The key belongs to an invitation that nobody has used, and that works until then.
+        invited_until?: Option<String>,
     }
 
     #[derive(Deserialize)]
@@ -55,7 +68,7 @@ output! {
 }
 
 impl Operation for ListKeys {
-    type Output = KeyPage;
+    type Output = ListedKeys;
     const TITLE: &str = "List keys";
     const DESCRIPTION: &str = "The keys of a tenant. An operator who selects no tenant gets those of all tenants.";
     const EFFECT: Effect = Effect::Read;
@@ -73,12 +86,15 @@ impl Operation for ListKeys {
         let last = page.keys.last().filter(|_| page.truncated);
         let next = last.map(|last| format!("{}/{}", last.tenant_id, last.key_id));
         let covered = page.keys.into_iter().filter(|key| cx.caller.covers(key));
-        let mut keys: Vec<Key> = covered.map(Into::into).collect();
+        let mut keys = Vec::from_iter(covered.map(|key| ListedKey {
+            key: key.into(),
+            invited_until: None,
+        }));
         // Whoever must revoke a key needs the list more than these marks.
         if let Err(fault) = mark_invitations(cx, &mut keys).await {
             tracing::warn!(?fault, "the list of keys does not say which are pending invitations");
         }
-        Ok(Reply::from(KeyPage {
+        Ok(Reply::from(ListedKeys {
             next,
             keys,
             truncated: page.truncated,
@@ -86,8 +102,8 @@ impl Operation for ListKeys {
     }
 }
 
-async fn mark_invitations(cx: &Context<'_>, keys: &mut [Key]) -> Result<(), Fault> {
-    let is_unused = |key: &Key| key.revoked_at.is_none() && key.last_used_at.is_none();
+async fn mark_invitations(cx: &Context<'_>, keys: &mut [ListedKey]) -> Result<(), Fault> {
+    let is_unused = |ListedKey { key, .. }: &ListedKey| key.revoked_at.is_none() && key.last_used_at.is_none();
     if cx.app.oauth.get().is_none()
         || !keys.iter().any(is_unused)
         || cx.require_format(FormatVersion::FOURTH).await.is_err()
@@ -95,8 +111,8 @@ async fn mark_invitations(cx: &Context<'_>, keys: &mut [Key]) -> Result<(), Faul
         return Ok(());
     }
     let pending = invitations::pending(cx.app).await?;
-    for key in keys.iter_mut().filter(|key| is_unused(key)) {
-        key.invited_until = pending.get(&key.key_id).map(|until| time(until.0));
+    for listed in keys.iter_mut().filter(|listed| is_unused(listed)) {
+        listed.invited_until = pending.get(&listed.key.key_id).map(|until| time(until.0));
     }
     Ok(())
 }
@@ -165,7 +181,6 @@ impl From<wire::KeyInfo> for Key {
             unlimited: key.unlimited,
             person: key.owner.as_ref().and_then(PersonName::of),
             last_used_at: key.last_used_at.map(time),
-            invited_until: None,
             permissions: key.restriction.map(|restriction| restriction.rules).unwrap_or_default(),
         }
     }
