@@ -100,15 +100,6 @@ impl Database {
         Ok(None)
     }
 
-    /// Compacts a tenant that has just been tracked while that is cheap, so that its first scrub need not compact all of it.
-    pub fn compact_if_small(&self, shard: ShardId, tenant: &TenantId) -> Result<(), Fault> {
-        let scrub = self.begin_scrub(tenant, vec![(shard, 0)]);
-        if self.is_small(shard, tenant)? && !self.damage().has_corruption() && !self.has_older_reader(&scrub)? {
-            self.compact(&scrub, &|| false)?;
-        }
-        Ok(())
-    }
-
     fn is_small(&self, shard: ShardId, tenant: &TenantId) -> Result<bool, Fault> {
         Ok(self.size_of(shard, Some(&Unit::Tenant(tenant.clone())))? <= SMALL_BYTES_MAX)
     }

@@ -118,18 +118,18 @@ impl Engine {
         };
         // Without room nothing is built, so waiting for that would never end.
         let is_incomplete = upkeep.run(&mut build)? && step != Step::Scrub && !self.database.is_below_reserve()?;
-        let lacks_lookups = step != Step::Scrub && self.backfill(home)?;
+        let lacks_lookups = step != Step::Scrub && self.backfill(home, is_cancelled)?;
         Ok(is_incomplete || lacks_lookups || !journal.is_whole)
     }
 
     /// Returns whether more is left.
-    fn backfill(&self, Home { shard, tenant }: &Home) -> Result<bool, Fault> {
+    fn backfill(&self, Home { shard, tenant }: &Home, is_cancelled: &dyn Fn() -> bool) -> Result<bool, Fault> {
         if self.database.lookups(*shard, tenant)?.is_some() {
             return Ok(false);
         }
-        for _ in 0..STEP_PAGES {
+        for _ in (0..STEP_PAGES).take_while(|_| !is_cancelled()) {
             if !self.database.backfill_lookups(*shard, tenant)? {
-                return self.database.compact_if_small(*shard, tenant).map(|()| false);
+                return Ok(false);
             }
         }
         Ok(true)
