@@ -263,7 +263,7 @@ fn features_are_listed() {
     let home = tempfile::tempdir().expect("home");
     let output = run(home.path(), &["features", "--json"]);
     let data = json(&output);
-    assert_eq!(data["clients"].as_array().map(Vec::len), Some(12));
+    assert_eq!(data["clients"].as_array().map(Vec::len), Some(13));
     assert!(
         data["tools"]
             .as_array()

@@ -126,7 +126,10 @@ fn an_error_of_a_personal_conversation_counts_for_no_colleague() {
         .expect("a file");
         let mut import = super::command(team.home(), &["ingest-transcript-handoff", "--input"]);
         super::feed(
-            import.arg(file).env("WAGGLE_KEY", ana.key.as_deref().expect("a key")),
+            import
+                .arg(file)
+                .current_dir(team.home())
+                .env("WAGGLE_KEY", ana.key.as_deref().expect("a key")),
             "",
         );
     };
