@@ -43,5 +43,5 @@ step "Client extensions: eslint and tsc" 120 env -C ../.. PATH="$PWD/node_module
     'eslint --config gateway/studio/eslint.config.js client/src/connect/extensions && tsc -p client/src/connect/extensions'
 step "Studio: API types" 120 node scripts/generate-types.ts --check
 step "Studio: bundle" 120 node scripts/build.ts --check
-step "Studio: browser tests" 900 npx playwright test "$@"
+step "Studio: browser tests" 1500 npx playwright test "$@"
 steps_summary

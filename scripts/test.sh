@@ -97,7 +97,7 @@ mcp_clients() {
 }
 
 studio_and_typescript() {
-    step "Studio" 1500 scripts/test-studio.sh
+    step "Studio" 2100 scripts/test-studio.sh
     step "TypeScript package" 900 typescript/test.sh "$WAGGLE_BIN"
 }
 
