@@ -28,7 +28,7 @@ impl Cluster {
         loop {
             let shards = self.admin(&["shard", "list", "--json"]).await;
             if shards.as_ref().is_ok_and(|shards| self.is_replicated(shards))
-                && (!self.repairs_in_place() || self.admin(&["status", "--check"]).await.is_ok())
+                && (!self.repairs_in_place() || self.admin(&["status", "--json", "--check"]).await.is_ok())
             {
                 return Ok(());
             }
