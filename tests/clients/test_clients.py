@@ -77,7 +77,7 @@ class Clients(unittest.TestCase):
         self.assertTrue(any("PostgreSQL for orders" in body and "git.example.org/acme/shop" in body for body in self.model.received))
         turns = json.loads(self.call(WAGGLE, "export", "--project", "git.example.org/acme/shop"))["transcripts"]
         said = sorted((turn["role"], turn["text"].strip('"\n')) for turn in turns if turn["role"] != "tool")
-        self.assertIn("Activity:\nbranch: hotfix", [turn["text"] for turn in turns])
+        self.assertIn("Activity:\nbranch: hotfix", [turn["text"].partition("\nrecalled: ")[0] for turn in turns])
         self.assertEqual(said, [("assistant", ANSWER), ("assistant", ANSWER), ("user", DECISION), ("user", QUESTION)])
 
         if client != "opencode":
