@@ -4,18 +4,6 @@ use waggle_domain::graph::episode::{ExplainedActivity, USER_REFUSAL};
 use waggle_language::text::cues::subject_terms;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// What clients and test runners print for failures that say nothing about the next task.
-const OF_ONE_TASK: [&str; 9] = [
-    USER_REFUSAL,
-    "Request interrupted",
-    "not been read yet",
-    "modified since read",
-    "exceeds maximum allowed",
-    "expect(",
-    "AssertionError",
-    "assertion `",
-    "Automatic merge failed",
-];
 /// Their complaints concern one file, so they are shown only with an explanation.
 const FILE_TOOLS: [&str; 5] = ["read", "view", "edit", "write", "apply_patch"];
 const ERROR_WORDS_MIN: usize = 3;
@@ -84,8 +72,7 @@ fn signature(error: &str) -> Option<u64> {
     let words = words.filter(|word| !word.is_empty() && !word.starts_with(char::is_numeric) && !is_id(word));
     let words: Vec<&str> = words.take(ERROR_WORDS_MAX).collect();
     let is_telling = words.len() >= ERROR_WORDS_MIN || words.iter().any(|word| !word.is_ascii());
-    (is_telling && !OF_ONE_TASK.iter().any(|mark| error.contains(mark)))
-        .then(|| xxh3_64(words.join(" ").to_lowercase().as_bytes()))
+    (is_telling && !error.contains(USER_REFUSAL)).then(|| xxh3_64(words.join(" ").to_lowercase().as_bytes()))
 }
 
 /// The command, the error and the explanation, each shortened.
