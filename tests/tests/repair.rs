@@ -52,22 +52,26 @@ fn replicas(shown: &Value) -> impl Iterator<Item = &Value> {
     items(&shown["shards"]).flat_map(|shard| items(&shard["replicas"]))
 }
 
-/// Flips a bit in each large table file of vectors. After a kill, any one of them may be the leftover of a compaction.
-fn flip_bits(data_dir: &Path) -> Result<()> {
+/// Flips bits in each table file of a column family. After a kill, any one of them may be the leftover of a compaction.
+fn spoil_tables<I>(data_dir: &Path, family: &str, bytes_min: usize, offsets: impl Fn(usize) -> I) -> Result<()>
+where
+    I: IntoIterator<Item = usize>,
+{
     let mut flipped = 0;
     for entry in fs::read_dir(data_dir.join("store/db"))? {
         let path = entry?.path();
         let mut bytes = fs::read(&path).unwrap_or_default();
         // The table's properties, at its end, name its column family.
-        let has_vectors = bytes.windows(6).rev().take(2_000).any(|window| window == b"vector");
-        if path.extension().is_some_and(|it| it == "sst") && bytes.len() > 10_000 && has_vectors {
-            let at = bytes.len() * 2 / 5;
-            bytes[at] ^= 4;
+        let name = format!("name{family}");
+        let mut tail = bytes.windows(name.len()).rev().take(2_000);
+        let is_of_family = tail.any(|window| window == name.as_bytes());
+        if path.extension().is_some_and(|it| it == "sst") && bytes.len() > bytes_min && is_of_family {
+            offsets(bytes.len()).into_iter().for_each(|at| bytes[at] ^= 4);
             fs::write(path, bytes)?;
             flipped += 1;
         }
     }
-    ensure!(flipped > 0, "no table file has vectors");
+    ensure!(flipped > 0, "no table file is of {family}");
     Ok(())
 }
 
@@ -103,7 +107,7 @@ async fn a_damaged_replica_is_found_reported_across_a_restart_and_replaced_once_
     cluster.whole().await?;
     cluster.kill_nine(victim)?;
     let data_dir = cluster.node(victim)?.data_dir.clone();
-    flip_bits(&data_dir)?;
+    spoil_tables(&data_dir, "vector", 10_000, |length| [length * 2 / 5])?;
     cluster.start_node(victim)?;
     until(&mut cluster, "/api/admin/cluster", |_| {
         data_dir.join("store/damage").exists()
@@ -252,4 +256,38 @@ async fn a_node_whose_database_does_not_open_is_repaired_in_place_but_not_twice(
         "{status}: {said}"
     );
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_meets_corruption_while_it_replays_its_log_is_repaired_in_place() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let mut cluster = Cluster::start(&folder.path().join("data"), 1)?;
+    cluster.whole().await?;
+    cluster
+        .post("/api/admin/policy", &json!({"policy": "[repair]\npaused = true"}))
+        .await?;
+    let writers = Writers::start(&cluster, 2)?;
+    writers.progress(Instant::now(), 60).await?;
+    let before = cluster.admin("/api/admin/cluster").await?;
+    // A start writes the log to table files.
+    cluster.kill_nine(3)?;
+    cluster.start_node(3)?;
+    cluster.whole().await?;
+    cluster.kill_nine(3)?;
+    // Only apply reads these rows, so the node starts and then halts at a committed entry.
+    spoil_tables(&cluster.node(3)?.data_dir, "index", 3_000, |length| {
+        (0..(length - 1_500) / 2).step_by(256)
+    })?;
+    cluster.start_node(3)?;
+    until(&mut cluster, "/api/admin/cluster", |shown| {
+        replicas(shown).any(|it| it["node"] == 3 && it["halted"].is_string())
+    })
+    .await?;
+
+    cluster.kill_nine(3)?;
+    cluster.start_node(3)?;
+    until_condition(&mut cluster, "replica_damaged").await?;
+    cluster.post("/api/admin/policy", &json!({"policy": ""})).await?;
+    until_rejoined(&mut cluster, 3, &before).await?;
+    nothing_is_lost(&cluster, &writers.end().await?).await
 }

@@ -35,7 +35,7 @@ use waggle_proto::wire::transcript_service_server::TranscriptServiceServer;
 use waggle_proto::wire::transfer_service_server::TransferServiceServer;
 use waggle_proto::wire::usage_service_server::UsageServiceServer;
 use waggle_shard::Settings;
-use waggle_store::{Identity, OpenError, StoreOptions};
+use waggle_store::{Identity, StoreOptions};
 
 use crate::cluster::{self, Dial, Incoming, PEER_BYTES_MAX};
 use crate::engine::kept_files::KeptFiles;
@@ -55,6 +55,7 @@ use crate::rpc::{
     UsageCalls,
 };
 use crate::start::{self, Started};
+use crate::start_error::StartError;
 use crate::status::{self, NodeStatus};
 
 /// Largest gRPC message: the largest call is a turn of 2 MiB, the largest answer 200 memories and 200 turns.
@@ -123,61 +124,6 @@ pub enum ClusterOrigin {
     Joined(Box<Placement>),
     /// It was here before.
     Known,
-}
-
-/// Why a node did not start.
-#[derive(Debug, thiserror::Error)]
-pub enum StartError {
-    /// The data directory.
-    #[error(transparent)]
-    Open(#[from] OpenError),
-    /// The shards.
-    #[error(transparent)]
-    Shards(#[from] waggle_shard::StartError),
-    /// Stored rows cannot be read.
-    #[error("read the state at start: {0}")]
-    Fault(#[from] waggle_store::Fault),
-    /// What this node keeps of the cluster.
-    #[error("read this node's cluster state: {0}")]
-    Cluster(String),
-    /// A node that is not new, and knows no cluster.
-    #[error(
-        "this node is initialised but its placement data is missing. Replace it with a new node. Restore a data \
-         directory only in a single-node cluster: otherwise acknowledged writes can be lost"
-    )]
-    NoPlacement,
-    /// A damaged log would be accepted where others may count on what it lost.
-    #[error(
-        "--accept-damaged-log is for single-node clusters. {why}, and starting without writes that this node \
-         acknowledged could lose them there too. Join a new node, then run `waggle nodes replace {node} --by NEW`. \
-         Only if no other node has intact replicas, add --no-other-copies"
-    )]
-    OtherCopies {
-        /// This node.
-        node: u64,
-        /// What is known of the others.
-        why: String,
-    },
-    /// The cluster uses a format that this release does not support.
-    #[error(transparent)]
-    Format(#[from] Unsupported),
-    /// The first entry of the cluster was not accepted.
-    #[error("initialise the cluster: {0}")]
-    Init(String),
-}
-
-impl StartError {
-    /// Whether every further start ends like this one until somebody changes something: the data, or the configuration. What a
-    /// disk that is full or slow has caused passes.
-    pub fn is_lasting(&self) -> bool {
-        use waggle_shard::StartError as Shards;
-        match self {
-            Self::Open(_) | Self::Format(_) | Self::NoPlacement | Self::OtherCopies { .. } => true,
-            Self::Shards(Shards::Settings(_) | Shards::ReplicaMissing { .. } | Shards::NotAMember { .. }) => true,
-            Self::Shards(Shards::Storage { fault, .. }) => fault.code != waggle_shard::Fault::FILES,
-            Self::Shards(_) | Self::Fault(_) | Self::Cluster(_) | Self::Init(_) => false,
-        }
-    }
 }
 
 /// A running node.

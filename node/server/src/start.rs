@@ -31,7 +31,8 @@ use crate::engine::indexing::IndexObserver;
 use crate::engine::move_board::MoveBoard;
 use crate::engine::verifier::{self, Verifier};
 use crate::engine::{Engine, EngineOptions};
-use crate::node::{ClusterOrigin, NodeOptions, StartError};
+use crate::node::{ClusterOrigin, NodeOptions};
+use crate::start_error::StartError;
 
 /// Exports at once.
 const EXPORTS_MAX: usize = waggle_config::limits::TRANSFERS_MAX;

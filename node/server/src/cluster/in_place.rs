@@ -13,13 +13,14 @@ use waggle_domain::cluster::meta::{NodeId, NodeState, Placement, ReplicaState, S
 use waggle_domain::cluster::placement::wanted_replicas;
 use waggle_proto::wire;
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
-use waggle_store::{Database, Fault, OpenError, Start, StoreOptions};
+use waggle_store::{Database, Start, StoreOptions};
 
 use super::keeper::STOP_TIME_MAX;
 use super::{Hosted, Keeper, Known, Peers};
 use crate::engine::Engine;
 use crate::engine::in_place::InPlace;
-use crate::node::{ClusterOrigin, NodeOptions, StartError};
+use crate::node::{ClusterOrigin, NodeOptions};
+use crate::start_error::StartError;
 
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(3);
 /// The folder of the database on which a node runs while its own does not open.
@@ -49,19 +50,9 @@ pub(crate) fn discard_if_due(options: &NodeOptions) -> Result<(), StartError> {
     state.finish_discard().map_err(|error| failed(&error))
 }
 
-/// Whether stored bytes are wrong. A full disk, a missing mount or a downgrade is no reason to discard anything.
-fn is_corruption(error: &StartError) -> bool {
-    match error {
-        StartError::Open(OpenError::DamagedLog { .. }) | StartError::Fault(Fault::Damaged { .. }) => true,
-        StartError::Open(OpenError::Database { detail, .. }) => detail.contains("Corruption"),
-        StartError::Shards(waggle_shard::StartError::Storage { fault, .. }) => fault.code == "store_damaged",
-        _ => false,
-    }
-}
-
 /// The options with which a node waits for its repair after this error, or `None` if it must exit.
 pub(crate) async fn options_to_wait(options: &NodeOptions, error: &StartError, now: Millis) -> Option<NodeOptions> {
-    if !is_corruption(error) || options.store.accept_damaged_log || !matches!(options.origin, ClusterOrigin::Known) {
+    if !error.is_corruption() || options.store.accept_damaged_log || !matches!(options.origin, ClusterOrigin::Known) {
         return None;
     }
     let (node, state) = (options.identity.node, InPlace::load(&options.cluster_dir));
