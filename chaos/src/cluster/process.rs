@@ -31,6 +31,8 @@ pub struct Process {
     is_dead: bool,
     /// It may write errors and end itself for the rest of the run.
     is_damaged: bool,
+    /// It ended by itself since its last start.
+    has_exited: bool,
     /// What a process did that it should not have: ended by itself, or not when it was asked to.
     faults: Vec<String>,
     /// Parts of the log in which errors are expected, as bytes; the last one may still be open.
@@ -50,6 +52,7 @@ impl Process {
             paused: false,
             is_dead: false,
             is_damaged: false,
+            has_exited: false,
             faults: Vec::new(),
             excused: Vec::new(),
         }
@@ -95,7 +98,15 @@ impl Process {
             .arg("--stop-with-stdin")
             .envs(self.environment.iter().map(|(name, value)| (name, value)));
         self.child = Some(Server::start(&self.name, &mut command, &self.log)?);
-        self.paused = false;
+        (self.paused, self.has_exited) = (false, false);
+        Ok(())
+    }
+
+    /// Starts a damaged node again that has exited, as its service manager would.
+    pub(crate) fn supervise(&mut self) -> Result<()> {
+        if self.is_damaged && !self.is_running() && self.has_exited {
+            self.start()?;
+        }
         Ok(())
     }
 
@@ -105,7 +116,7 @@ impl Process {
         match child.try_wait() {
             Ok(None) => true,
             Ok(Some(status)) => {
-                self.child = None;
+                (self.child, self.has_exited) = (None, true);
                 // A node that cannot write ends itself; any other signal is a fault in any case.
                 let is_excused = self.is_excused() && matches!(status.signal(), None | Some(ABORTED));
                 if !is_excused {

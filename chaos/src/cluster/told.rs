@@ -23,9 +23,12 @@ pub struct Replica {
 
 impl Cluster {
     /// Waits until every shard has a leader and as many voters as it is to have.
-    pub async fn until_replicated(&self, longest: Duration) -> Result<()> {
+    pub async fn until_replicated(&mut self, longest: Duration) -> Result<()> {
         let deadline = Instant::now() + longest;
         loop {
+            for member in self.nodes.values_mut() {
+                member.process.supervise()?;
+            }
             let shards = self.admin(&["shard", "list", "--json"]).await;
             if shards.as_ref().is_ok_and(|shards| self.is_replicated(shards))
                 && (!self.repairs_in_place() || self.admin(&["status", "--json", "--check"]).await.is_ok())

@@ -53,7 +53,7 @@ impl Nemesis<'_> {
     }
 
     /// Without a spare node, the cluster survives only one damaged node at a time.
-    async fn until_repaired(&self) -> Result<()> {
+    async fn until_repaired(&mut self) -> Result<()> {
         if self.cluster.repairs_in_place() {
             self.cluster.until_replicated(REPAIRED_MAX).await?;
         }
