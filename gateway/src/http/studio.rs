@@ -25,9 +25,10 @@ const SVG: &str = "image/svg+xml";
 /// The path under `/studio/`, the content type and the content.
 type Asset = (&'static str, &'static str, &'static [u8]);
 
-static MEMORY_PAGES: [Asset; 2] = [
+static MEMORY_PAGES: [Asset; 3] = [
     ("", HTML, include_bytes!("../../studio/dist/studio.html")),
     ("studio.js", SCRIPT, include_bytes!("../../studio/dist/studio.js")),
+    ("relay.js", SCRIPT, include_bytes!("../../studio/dist/relay.js")),
 ];
 static ADMIN_PAGES: [Asset; 2] = [
     ("", HTML, include_bytes!("../../studio/dist/admin.html")),
@@ -58,6 +59,11 @@ fn serve<S: Clone + Send + Sync + 'static>(pages: &[Asset], policy: &HeaderValue
         headers.insert(CONTENT_SECURITY_POLICY, policy.clone());
         headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
         headers.insert(REFERRER_POLICY, HeaderValue::from_static("same-origin"));
+        // No page that opens Studio can script it, not even one of the same origin.
+        headers.insert(
+            "cross-origin-opener-policy",
+            HeaderValue::from_static("noopener-allow-popups"),
+        );
         // File names do not change between releases, so browsers must revalidate.
         headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-cache"));
         // A 304 response keeps the cached policy if a proxy drops headers, so the tag covers the policy too.

@@ -7,6 +7,7 @@ const result = await build({
     entryPoints: {
         studio: "src/studio.tsx",
         admin: "src/admin.tsx",
+        relay: "src/auth/relay.ts",
         "mcp-app": "src/mcp-app.tsx",
         style: "src/styles/index.css",
     },

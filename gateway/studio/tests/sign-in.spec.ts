@@ -52,6 +52,29 @@ test("one sign-in serves all tabs, ends in all, and does not outlast them", asyn
     await expect(button(await newTab(), "Sign in")).toBeVisible();
 });
 
+test("another page of the origin cannot obtain the credential", async ({ page, api }) => {
+    await signIn(page, api);
+    const stranger = await page.context().newPage();
+    await stranger.route("**/other-app", (route) => route.fulfill({ contentType: "text/html", body: "<p>Other</p>" }));
+    await stranger.goto(`${api.url}/other-app`);
+    const opened = stranger.context().waitForEvent("page");
+    const heard = await stranger.evaluateHandle(() => {
+        const heard = { messages: [] as unknown[], popup: open("/studio/") };
+        history.replaceState(null, "", "/studio/");
+        navigator.serviceWorker.onmessage = ({ data }) => heard.messages.push(data);
+        return heard;
+    });
+    await expect(button(await opened, "Sign out")).toBeVisible();
+    const askedTabs = await stranger.evaluate(async () => {
+        const { port1, port2 } = new MessageChannel();
+        const registration = await navigator.serviceWorker.getRegistration("/studio/relay.js");
+        registration?.active?.postMessage({ wanted: true }, [port2]);
+        return new Promise((resolve) => (port1.onmessage = ({ data }) => resolve(data)));
+    });
+    expect(askedTabs).toBe(0);
+    expect(await heard.evaluate(({ messages, popup }) => [messages, popup?.closed])).toEqual([[], true]);
+});
+
 test("the gateway serves the committed bundle, and revalidates it", async ({ dev }) => {
     test.skip(!!process.env.STUDIO_FROM_DIST, "the embedded bundle is not under test");
     for (const [origin, name] of [

@@ -1,0 +1,1 @@
+var i=({url:e,frameType:t})=>t==="top-level"&&new URL(e).pathname==="/studio/";async function l({data:e,source:t,ports:o}){let s=(t&&i(t)?await clients.matchAll({includeUncontrolled:!0}):[]).filter(n=>i(n)&&n.id!==t?.id);for(let n of s)n.postMessage(e);o[0]?.postMessage(s.length)}self.addEventListener("message",e=>e.waitUntil(l(e)));
