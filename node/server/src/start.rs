@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 use waggle_config::format;
 use waggle_config::runtime::clock::Clock;
 use waggle_config::runtime::places::Places;
-use waggle_config::runtime::tasks::Tasks;
+use waggle_config::runtime::tasks::{Reason, Tasks};
 use waggle_domain::base::id::Principal;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::{NodeInfo, NodeState, Placement, Replica, ShardId, ShardPlacement};
@@ -132,7 +132,9 @@ async fn open(
         replicas,
         settings: options.raft.clone(),
     };
-    let shards = Shards::start(config, ports.clone()).await?;
+    let shards = Shards::start(config, ports.clone())
+        .await
+        .inspect_err(|_| streams.stop_because(Reason::Asked))?;
     // A replica that is joining has no voters yet: its leader reaches this node only after it has started.
     let held = hosted.all();
     let is_alone = |handle: &ShardHandle| {

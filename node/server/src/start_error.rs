@@ -61,16 +61,58 @@ impl StartError {
     /// Whether stored bytes are wrong. A full disk, a missing mount or a downgrade is no reason to discard anything.
     pub(crate) fn is_corruption(&self) -> bool {
         use waggle_shard::StartError as Shards;
-        let is_named = |detail: &str| detail.contains("Corruption:");
+        // RocksDB's name for it, and that of `Fault::Damaged`.
+        let is_named = |detail: &str| detail.contains("Corruption:") || detail.contains("stored data is corrupt");
         match self {
             Self::Open(OpenError::DamagedLog { .. }) | Self::Fault(Fault::Damaged { .. }) => true,
-            Self::Open(OpenError::Database { detail, .. }) | Self::Fault(Fault::WriteFailed { detail, .. }) => {
-                is_named(detail)
-            }
+            Self::Open(OpenError::Database { detail, .. }) => is_named(detail),
             Self::Shards(Shards::Storage { fault, .. }) => fault.code == "store_damaged" || is_named(&fault.detail),
             // A start applies the committed entries, and openraft passes on only the text of what that met.
             Self::Shards(Shards::Consensus { why, .. }) => is_named(why),
             _ => false,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_damage_counts_as_corruption_wherever_a_start_meets_it() {
+        let (operation, detail) = ("read a snapshot", || "its hash does not match".to_owned());
+        let [damaged, unread, newer] = [
+            Fault::Damaged {
+                operation,
+                detail: detail(),
+            },
+            Fault::ReadFailed {
+                operation,
+                detail: detail(),
+            },
+            Fault::MalformedRow {
+                key: "a row".to_owned(),
+                detail: detail(),
+            },
+        ];
+        for (fault, expected) in [(damaged, true), (unread, false), (newer, false)] {
+            let errors: [StartError; 3] = [
+                OpenError::Database {
+                    path: "db".into(),
+                    detail: fault.to_string(),
+                }
+                .into(),
+                waggle_shard::StartError::Consensus {
+                    shard: "shd_1".to_owned(),
+                    why: fault.to_string(),
+                }
+                .into(),
+                fault.into(),
+            ];
+            for error in errors {
+                assert_eq!(error.is_corruption(), expected, "{error}");
+                assert!(error.is_lasting() || !expected, "{error}");
+            }
         }
     }
 }

@@ -161,9 +161,14 @@ pub(super) fn read_manifest(from: &Path, shard: ShardId) -> Result<(Manifest, Po
     if blake3::hash(line.as_bytes()).to_hex().as_str() != hash {
         return Err(wrong("its hash does not match"));
     }
-    let manifest: Manifest = serde_json::from_str(line).map_err(|error| wrong(&error.to_string()))?;
+    // Its hash matches, so this is no damage.
+    let unknown = |detail: String| Fault::MalformedRow {
+        key: path.display().to_string(),
+        detail,
+    };
+    let manifest: Manifest = serde_json::from_str(line).map_err(|error| unknown(error.to_string()))?;
     if manifest.format != FORMAT {
-        return Err(wrong("a later version wrote it"));
+        return Err(unknown("a later version wrote it".to_owned()));
     }
     if manifest.shard != shard.0 {
         return Err(wrong("it belongs to another shard"));
