@@ -140,7 +140,11 @@ pub fn report(error: &anyhow::Error) -> ExitCode {
 
 /// The page of `waggle explain` for a code.
 pub fn page_of(code: &str) -> &str {
-    if code.starts_with("data_") || code == Unsupported::CODE {
+    if ["data_", "store_", "shard_"]
+        .iter()
+        .any(|prefix| code.starts_with(prefix))
+        || code == Unsupported::CODE
+    {
         "startup-errors"
     } else {
         code
