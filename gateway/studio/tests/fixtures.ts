@@ -92,7 +92,7 @@ export async function signInAtGateway(page: Page, link: string, secret: string):
 /** The time of the last sign-out is no secret, and stays. */
 export const storedInBrowser = (page: Page) =>
     page.evaluate(() =>
-        [sessionStorage, localStorage].flatMap(Object.keys).filter((key) => key !== "waggle-signed-out-at"),
+        [sessionStorage, localStorage].flatMap(Object.keys).filter((key) => key !== "waggle-signed-out"),
     );
 
 export const button = (scope: Page | Locator, name: string) => scope.getByRole("button", { name, exact: true });

@@ -73,6 +73,22 @@ test("another page of the origin cannot obtain the credential", async ({ page, a
     });
     expect(askedTabs).toBe(0);
     expect(await heard.evaluate(({ messages, popup }) => [messages, popup?.closed])).toEqual([[], true]);
+
+    await stranger.goto(`${api.url}/studio/#page=graph`);
+    await stranger.reload();
+    await expect(button(stranger, "Sign out")).toBeVisible();
+    expect(await storedInBrowser(stranger)).toEqual([]);
+});
+
+test.describe("in a browser that lets other pages script Studio", () => {
+    test.use({ userAgent: "Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0" });
+
+    test("each tab signs in by itself", async ({ page, api }) => {
+        await signIn(page, api);
+        const other = await page.context().newPage();
+        await other.goto(page.url());
+        await expect(button(other, "Sign in")).toBeVisible();
+    });
 });
 
 test("the gateway serves the committed bundle, and revalidates it", async ({ dev }) => {

@@ -79,8 +79,8 @@ export function SignIn<T>({ purpose, hint, identify, singleSignOn, children }: P
                 next.onRejected = () =>
                     signOut(new Error("Your credential has expired or was revoked. Sign in again."));
                 next.keep();
-                if (singleSignOn) next.share(signOut);
                 setState({ identity });
+                if (singleSignOn) next.share(signOut);
             } catch (error) {
                 setCredential(undefined);
                 if (hasStatus(error, 401)) signOut(new Error("The credential is invalid, expired or revoked."));

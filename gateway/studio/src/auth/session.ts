@@ -1,13 +1,19 @@
 // The tab's credential. It is in session storage, so that it survives a reload but not the tab.
 import { renewTokens, revokeGrant, type Tokens } from "./oidc.ts";
-import { askOtherTabs, serveOtherTabs, signOutOtherTabs, wasSignedOutSince } from "./tabs.ts";
+import {
+    announceRenewal,
+    answerNewTabs,
+    askOtherTabs,
+    hearRenewals,
+    isSignedOut,
+    signOutEverywhere,
+    watchSignOut,
+} from "./tabs.ts";
 
 const ACCESS_KEY = "waggle-credential";
 const RENEWAL_KEY = "waggle-renewal";
-const SINCE_KEY = "waggle-signed-in-at";
+const ID_KEY = "waggle-sign-in";
 
-/** Tabs share the grant, which would end if one of them used a token from two renewals ago. */
-const tabs = new BroadcastChannel(RENEWAL_KEY);
 /** How long a tab waits for newer tokens from the others before it renews. */
 const CATCH_UP_MILLIS = 300;
 
@@ -17,54 +23,61 @@ function partsOf({ renewal }: Tokens): { grant: string; generation: number } | u
     return grant ? { grant, generation: Number(generation) } : undefined;
 }
 
-const signInOf = (tokens: Tokens) => partsOf(tokens)?.grant ?? tokens.access;
-
 export class Session {
     private renewing?: Promise<boolean>;
     private isKept = false;
-    private stopServing?: () => void;
+    private hearing?: Promise<void>;
+    private readonly listeners = new AbortController();
     onRejected: () => void = () => undefined;
 
-    constructor(private tokens: Tokens) {}
+    constructor(
+        private tokens: Tokens,
+        private readonly id = crypto.getRandomValues(new Uint32Array(2)).join("-"),
+        private readonly mayStore = true,
+    ) {}
 
     static restore(): Session | undefined {
         const access = sessionStorage.getItem(ACCESS_KEY);
         const renewal = JSON.parse(sessionStorage.getItem(RENEWAL_KEY) ?? "null") as Tokens["renewal"] | null;
         if (!access) return undefined;
-        const session = new Session({ access, renewal: renewal ?? undefined });
-        if (!wasSignedOutSince(Number(sessionStorage.getItem(SINCE_KEY)))) return session.keep();
+        const session = new Session(
+            { access, renewal: renewal ?? undefined },
+            sessionStorage.getItem(ID_KEY) ?? undefined,
+        );
+        if (!isSignedOut(session.id)) return session.keep();
         session.forget();
         return undefined;
     }
 
     static async ofAnotherTab(): Promise<Session | undefined> {
-        const tokens = await askOtherTabs();
-        return tokens && new Session(tokens).keep();
+        const offered = await askOtherTabs();
+        // A page that this tab showed before shares its session storage, and Back would return to it.
+        return offered && new Session(offered.tokens, offered.id, history.length === 1).keep();
     }
 
     keep(): this {
         this.isKept = true;
-        sessionStorage.setItem(SINCE_KEY, sessionStorage.getItem(SINCE_KEY) ?? String(Date.now()));
-        sessionStorage.setItem(ACCESS_KEY, this.tokens.access);
-        sessionStorage.setItem(RENEWAL_KEY, JSON.stringify(this.tokens.renewal ?? null));
-        tabs.onmessage = ({ data }: MessageEvent<Tokens>) => {
-            const [own, other] = [partsOf(this.tokens), partsOf(data)];
-            if (!this.isKept || !own || own.grant !== other?.grant) return;
-            if (other.generation > own.generation) this.replace(data);
-            else if (other.generation < own.generation) tabs.postMessage(this.tokens);
-        };
+        if (this.mayStore) {
+            sessionStorage.setItem(ID_KEY, this.id);
+            sessionStorage.setItem(ACCESS_KEY, this.tokens.access);
+            sessionStorage.setItem(RENEWAL_KEY, JSON.stringify(this.tokens.renewal ?? null));
+        }
+        // Tabs share the grant, which would end if one of them used a token from two renewals ago.
+        if (this.tokens.renewal) this.hearing ??= hearRenewals(this.listeners.signal, (other) => this.compare(other));
         return this;
+    }
+
+    private compare(tokens: Tokens): void {
+        const [own, other] = [partsOf(this.tokens), partsOf(tokens)];
+        if (!own || own.grant !== other?.grant) return;
+        if (other.generation > own.generation) this.replace(tokens);
+        else if (other.generation < own.generation) announceRenewal(this.tokens);
     }
 
     /** Gives the credential to new tabs, once the gateway has accepted it. */
     share(onSignedOut: () => void): void {
-        const since = Number(sessionStorage.getItem(SINCE_KEY));
-        this.stopServing ??= serveOtherTabs(
-            () => (wasSignedOutSince(since) ? undefined : this.tokens),
-            (ended) => {
-                if (signInOf(ended) === signInOf(this.tokens)) onSignedOut();
-            },
-        );
+        answerNewTabs(this.listeners.signal, () => ({ id: this.id, tokens: this.tokens }));
+        watchSignOut(this.listeners.signal, this.id, onSignedOut);
     }
 
     async token(): Promise<string> {
@@ -86,11 +99,12 @@ export class Session {
     private async rotate(): Promise<boolean> {
         const { access, renewal } = this.tokens;
         if (!renewal) return false;
-        tabs.postMessage(this.tokens);
+        await this.hearing;
+        announceRenewal(this.tokens);
         await new Promise((resolve) => setTimeout(resolve, CATCH_UP_MILLIS));
         if (this.tokens.renewal !== renewal) return this.isFresh() || this.rotate();
         const next = await renewTokens(renewal.token);
-        if (next) tabs.postMessage(next);
+        if (next) announceRenewal(next);
         if (this.tokens.renewal === renewal) this.replace(next ?? { access });
         return this.tokens.access !== access;
     }
@@ -107,16 +121,15 @@ export class Session {
     /** Removes the credential from this tab. */
     forget(): void {
         this.isKept = false;
-        this.stopServing?.();
-        this.stopServing = undefined;
+        this.listeners.abort();
         sessionStorage.removeItem(ACCESS_KEY);
         sessionStorage.removeItem(RENEWAL_KEY);
-        sessionStorage.removeItem(SINCE_KEY);
+        sessionStorage.removeItem(ID_KEY);
     }
 
     /** Signs the other tabs out, and ends the grant if the gateway issued the token. */
     async revoke(): Promise<void> {
-        signOutOtherTabs(this.tokens);
+        signOutEverywhere(this.id);
         if (this.tokens.access.startsWith("wga_")) await revokeGrant(this.tokens.access);
     }
 }

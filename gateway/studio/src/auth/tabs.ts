@@ -1,27 +1,51 @@
-// Passes a sign-in between open tabs. The credential is never written anywhere that outlasts them.
+// Messages between Studio's open tabs. The credential is never written anywhere that outlasts them.
 import type { Tokens } from "./oidc.ts";
 
-type Message = { wanted: true } | { offered: Tokens } | { ended: Tokens };
+/** The ID is no secret. It tells which tabs a sign-out concerns. */
+export interface SharedSignIn {
+    id: string;
+    tokens: Tokens;
+}
+
+type Message = { wanted: true } | { offered: SharedSignIn } | { renewed: Tokens };
 
 interface TrustedTypes {
     createPolicy(name: string, rules: { createScriptURL(): string }): { createScriptURL(input: string): string };
 }
 
 const RELAY = "/studio/relay.js";
-const SIGNED_OUT_KEY = "waggle-signed-out-at";
 const ANSWER_MILLIS = 500;
 const RELAY_MILLIS = 2000;
+const SIGNED_OUT_KEY = "waggle-signed-out";
+const SIGNED_OUT_MAX = 50;
 
-/** Browsers run service workers only over HTTPS and on loopback. Below a path prefix, other applications share the origin. */
-const workers = location.pathname === "/studio/" && "serviceWorker" in navigator ? navigator.serviceWorker : undefined;
+/** Whether no other page can script this one. Browsers offer no test for the opener policy `noopener-allow-popups`. */
+function isIsolated(): boolean {
+    const [, chrome] = /Chrome\/(\d+)/.exec(navigator.userAgent) ?? [];
+    const [, safari] = /Version\/(\d+\.\d+).* Safari/.exec(navigator.userAgent) ?? [];
+    return chrome ? Number(chrome) >= 131 : Number(safari) >= 18.4;
+}
+
+/** Browsers run service workers only over HTTPS and on loopback. */
+const canRelay = location.pathname === "/studio/" && "serviceWorker" in navigator && isIsolated();
+const workers = canRelay ? navigator.serviceWorker : undefined;
+
+/** Resolves to whether the relay runs. */
+let relayStarted: Promise<boolean> | undefined;
+/** Without the relay it carries renewals, which a duplicated tab needs. Any page of the origin can join it. */
+let fallback: BroadcastChannel | undefined;
 
 const after = (millis: number) => new Promise<undefined>((resolve) => setTimeout(resolve, millis));
 
-async function startRelay(): Promise<void> {
+async function register(): Promise<boolean> {
+    if (!workers) return false;
     const types = (window as { trustedTypes?: TrustedTypes }).trustedTypes;
     const script = types?.createPolicy("relay", { createScriptURL: () => RELAY }).createScriptURL("") ?? RELAY;
-    await workers?.register(script, { scope: RELAY });
+    await workers.register(script, { scope: RELAY });
+    return true;
 }
+
+const startRelay = () => (relayStarted ??= register().catch(() => false));
 
 const isRelay = (worker: unknown): worker is ServiceWorker =>
     worker instanceof ServiceWorker && worker.scriptURL === location.origin + RELAY;
@@ -36,43 +60,61 @@ async function post(message: Message): Promise<number> {
     return new Promise((resolve) => (port1.onmessage = ({ data }: MessageEvent<number>) => resolve(data)));
 }
 
-/** Returns a function that stops listening. */
-function listen(onMessage: (message: Message) => void): () => void {
+/** Listens until the signal aborts. */
+function listen(signal: AbortSignal, onMessage: (message: Message) => void): void {
     const listener = ({ data, source }: MessageEvent<Message>) => {
         if (isRelay(source)) onMessage(data);
     };
-    workers?.addEventListener("message", listener);
+    workers?.addEventListener("message", listener, { signal });
     workers?.startMessages();
-    return () => workers?.removeEventListener("message", listener);
 }
 
-/** The tokens of a tab that is signed in. */
-export async function askOtherTabs(): Promise<Tokens | undefined> {
-    let stop: (() => void) | undefined;
-    const offer = new Promise<Tokens>((resolve) => {
-        stop = listen((message) => {
+export async function askOtherTabs(): Promise<SharedSignIn | undefined> {
+    const asking = new AbortController();
+    const offer = new Promise<SharedSignIn>((resolve) =>
+        listen(asking.signal, (message) => {
             if ("offered" in message) resolve(message.offered);
-        });
-    });
+        }),
+    );
     const silence = post({ wanted: true }).then((tabs) => after(tabs && ANSWER_MILLIS));
-    return Promise.race([offer, silence, after(RELAY_MILLIS)]).finally(stop);
+    return Promise.race([offer, silence, after(RELAY_MILLIS)]).finally(() => asking.abort());
 }
 
-/** Answers new tabs, until the returned function is called. */
-export function serveOtherTabs(current: () => Tokens | undefined, onEnded: (tokens: Tokens) => void): () => void {
-    // Without the relay, each tab signs in by itself.
-    startRelay().catch(() => undefined);
-    return listen((message) => {
-        const offered = "wanted" in message && current();
-        if (offered) void post({ offered });
-        if ("ended" in message) onEnded(message.ended);
+export function answerNewTabs(signal: AbortSignal, current: () => SharedSignIn): void {
+    void startRelay();
+    listen(signal, (message) => {
+        if ("wanted" in message) void post({ offered: current() });
     });
 }
 
-export function signOutOtherTabs(tokens: Tokens): void {
-    void post({ ended: tokens });
-    if (workers) localStorage.setItem(SIGNED_OUT_KEY, String(Date.now()));
+export function announceRenewal(renewed: Tokens): void {
+    if (fallback) fallback.postMessage(renewed);
+    else void post({ renewed });
 }
 
-/** A tab that the browser had unloaded has heard no message. */
-export const wasSignedOutSince = (time: number) => Number(localStorage.getItem(SIGNED_OUT_KEY)) > time;
+export async function hearRenewals(signal: AbortSignal, onRenewed: (tokens: Tokens) => void): Promise<void> {
+    listen(signal, (message) => {
+        if ("renewed" in message) onRenewed(message.renewed);
+    });
+    if (await startRelay()) return;
+    fallback ??= new BroadcastChannel("waggle-renewal");
+    fallback.addEventListener("message", ({ data }: MessageEvent<Tokens>) => onRenewed(data), { signal });
+}
+
+const signedOut = () => localStorage.getItem(SIGNED_OUT_KEY)?.split(" ") ?? [];
+
+export const isSignedOut = (id: string) => signedOut().includes(id);
+
+/** The mark is stored, because a tab that the browser has frozen or unloaded hears no message. */
+export function signOutEverywhere(id: string): void {
+    localStorage.setItem(SIGNED_OUT_KEY, [id, ...signedOut()].slice(0, SIGNED_OUT_MAX).join(" "));
+}
+
+export function watchSignOut(signal: AbortSignal, id: string, onSignedOut: () => void): void {
+    const look = () => {
+        if (isSignedOut(id)) onSignedOut();
+    };
+    addEventListener("storage", look, { signal });
+    addEventListener("pageshow", look, { signal });
+    look();
+}
