@@ -28,6 +28,7 @@ import { useLoad } from "./ui/async.ts";
 import { ignoreDoubleClicks } from "./ui/double-click.ts";
 import { navigate, pageOf, useRoute } from "./ui/route.ts";
 import { Shell } from "./ui/Shell.tsx";
+import { useShortcut } from "./ui/shortcut.ts";
 import { Await } from "./ui/states.tsx";
 import { initTheme } from "./ui/theme.ts";
 import { Toast, type Notice } from "./ui/Toast.tsx";
@@ -87,6 +88,7 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
     const page =
         [...pages, ...more, { id: "setup" }, { id: "restored" }].find(({ id }) => id === pageOf(route))?.id ??
         "project";
+    useShortcut("/", !["search", "graph", "memories"].includes(page) && (() => navigate({ page: "search" })));
     const workspace = useMemo(() => {
         const changed = (message: string, undo?: Notice["undo"]) => {
             setToast({ message, undo });

@@ -43,3 +43,12 @@ test("matches are grouped, highlighted and filtered, and open where they are", a
     await expect(opened).toContainText("tide gauge");
     await expect(opened).toBeInViewport();
 });
+
+test("a slash opens the search from any page, ready for typing", async ({ page, api }) => {
+    await api.store("The office is in Berlin");
+    await signIn(page, api);
+    await page.keyboard.press("/");
+    await expect(page.getByRole("searchbox")).toBeFocused();
+    await page.keyboard.type("office\n");
+    await expect(page.getByRole("list", { name: "Results" })).toContainText("Berlin");
+});

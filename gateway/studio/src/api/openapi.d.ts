@@ -26,7 +26,7 @@
 // 82b081c8a62db1c7 list_audit_events
 // cac69d1cec9d4fe4 list_conditions
 // 02501d69f7faaf75 list_conflicts
-// 08aba006f7f6c3ed list_context_scopes
+// ce3f9751ae396574 list_context_scopes
 // 9996d033e37a502d list_end_user_notes
 // 3a5034e6905748e2 list_grants
 // 3b567088e635ee42 list_graph
@@ -3393,7 +3393,7 @@ export interface operations {
                 "application/json": {
                     before?: string | null;
                     cursor?: string | null;
-                    person?: string | null;
+                    person?: string;
                     project?: string;
                     token_budget?: number;
                 };

@@ -8,6 +8,9 @@ export function SearchBox({ query, page = "graph" }: { query: string; page?: str
     const [text, setText] = useState(query);
     // A deferred effect could overwrite what the user has typed since the render.
     useLayoutEffect(() => setText(query), [query]);
+    useLayoutEffect(() => {
+        if (page === "search" && !input.current?.value) input.current?.focus();
+    }, [page]);
     useShortcut("/", () => input.current?.select());
     const submit = (q: string) => navigate({ ...toSearch(q.trim()), page });
     return (

@@ -135,7 +135,7 @@ export function ApplicationKeys({ keys, people }: { keys: Key[]; people: Person[
                     ))}
                 </ul>
             ) : (
-                <p class="muted">An application or a CI job signs in with a key of its own. There is none yet.</p>
+                <p class="muted">An application or a CI job signs in with a key of its own. None has one now.</p>
             )}
             {own.length > PAGE_SIZE && <Pager {...pager}>{own.length} keys</Pager>}
             {dialog === "new" && <CreateApplicationKey onClose={close} />}
