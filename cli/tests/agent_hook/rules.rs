@@ -268,6 +268,22 @@ fn no_call_of_an_agent_changes_a_pinned_line() {
 }
 
 #[test]
+fn a_dismissed_suggestion_comes_back_unconfirmed_and_a_confirmed_one_as_a_line() {
+    let team = Team::start("--episodes");
+    team.episode("a", "Never anchor in the fairway.", &[], "Aye.");
+    let id = team.id_of("others", "fairway");
+    let retire_and_restore = || ["retire", "restore"].map(|verb| team.run(&["page", verb, &id]));
+    for _ in 0..2 {
+        retire_and_restore();
+        assert_eq!(team.page()["others"][0]["suggested"], true);
+        assert!(!team.briefing().contains("fairway"));
+    }
+    team.run(&["page", "confirm", &id]);
+    retire_and_restore();
+    assert!(team.briefing().contains("fairway"));
+}
+
+#[test]
 fn the_curator_is_shown_a_retired_rule_and_cannot_bring_it_back() {
     let team = Team::start("--episodes");
     let said = "Never anchor in the fairway.";

@@ -5,6 +5,7 @@ use super::transaction::Transaction;
 use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, Item};
 use crate::base::kind::Confidence;
+use crate::graph::attributes::Provenance;
 use crate::graph::attributes::tags::{rebase, survives_update};
 use crate::graph::memory::{Alias, ChangeReason, Evidence, Memory, Version};
 use crate::query::ownership::Act;
@@ -78,24 +79,10 @@ pub(super) fn apply_update(tx: &mut Transaction<'_>, command: &UpdateMemory) -> 
         };
         super::clear::mark(tx, of(old.id, old.version));
     }
-    new.confidence = Confidence::Explicit;
-    let mut id = tx.evidence_id(old.id, old.evidence_count.saturating_add(1));
-    if tx.format >= FormatVersion::FIFTH {
-        id = id.with_act(if new.content == old.content {
-            Act::Annotation
-        } else {
-            Act::Edit
-        });
+    match unconfirmed(tx, &old, command) {
+        Some(confidence) => new.confidence = confidence,
+        None => confirm(tx, &mut new, &old),
     }
-    let evidence = Evidence {
-        id,
-        turn: None,
-        scope: old.scope.clone(),
-        text: super::remember::prefix(&new.content, Evidence::TEXT_BYTES_MAX).to_owned(),
-        observed_at: tx.now,
-        author: tx.principal.clone(),
-    };
-    tx.add_evidence(&mut new, evidence);
     tx.change_memory(&old, new, ChangeReason::Update);
     if !command.note.is_empty() {
         let note = command.note.clone();
@@ -119,6 +106,51 @@ pub(super) fn apply_update(tx: &mut Transaction<'_>, command: &UpdateMemory) -> 
         previous_version: old.version,
         conflicts,
     })
+}
+
+/// The confidence after an update that only dismisses an extracted memory, or takes that back. Neither is evidence for it.
+/// A dismissal makes it explicit, which keeps a curator from bringing it back.
+fn unconfirmed(tx: &Transaction<'_>, old: &Memory, command: &UpdateMemory) -> Option<Confidence> {
+    let changes_more = command.label.is_some()
+        || command.content.is_some()
+        || command.tags.is_some()
+        || command.valid_from.is_some()
+        || command.metadata.is_some();
+    let attributes = old.attributes();
+    let was_extracted = attributes.has(Provenance::Extracted) && !attributes.has(Provenance::Curated);
+    if tx.format < FormatVersion::SIXTH || changes_more || !was_extracted {
+        return None;
+    }
+    if command.valid_to? != UpdateMemory::NO_END {
+        return (old.confidence != Confidence::Explicit).then_some(Confidence::Explicit);
+    }
+    let evidence = tx.rows().evidence(old.id, usize::MAX);
+    let was_only_said = !evidence.is_empty() && evidence.iter().all(|(_, one)| one.turn.is_some());
+    was_only_said.then_some(match old.confidence {
+        Confidence::Explicit => Confidence::Inferred,
+        other => other,
+    })
+}
+
+fn confirm(tx: &mut Transaction<'_>, new: &mut Memory, old: &Memory) {
+    new.confidence = Confidence::Explicit;
+    let mut id = tx.evidence_id(old.id, old.evidence_count.saturating_add(1));
+    if tx.format >= FormatVersion::FIFTH {
+        id = id.with_act(if new.content == old.content {
+            Act::Annotation
+        } else {
+            Act::Edit
+        });
+    }
+    let evidence = Evidence {
+        id,
+        turn: None,
+        scope: old.scope.clone(),
+        text: super::remember::prefix(&new.content, Evidence::TEXT_BYTES_MAX).to_owned(),
+        observed_at: tx.now,
+        author: tx.principal.clone(),
+    };
+    tx.add_evidence(new, evidence);
 }
 
 fn change_text(tx: &Transaction<'_>, new: &mut Memory, old: &Memory, command: &UpdateMemory) {

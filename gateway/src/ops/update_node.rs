@@ -59,6 +59,9 @@ impl Operation for UpdateNode {
             }
             cx.require_format(FormatVersion::THIRD).await?;
         }
+        if self.confirm && valid_to.is_some() {
+            return Err(Fault::validation("confirm", "give it without valid_to and reopen"));
+        }
         let changes = wire::UpdateMemoryRequest {
             label: self.label.map(|label| not_blank("label", label.0)).transpose()?,
             content: self
@@ -73,7 +76,7 @@ impl Operation for UpdateNode {
             metadata: self.metadata.map(|metadata| metadata.0),
             ..Default::default()
         };
-        // Any update confirms.
+        // An update without changes confirms.
         if is_default(&changes) && !self.confirm {
             let what = "nothing to change; give at least one of content, label, tags, valid_from, valid_to";
             return Err(Fault::validation("content", what));
