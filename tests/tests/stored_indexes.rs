@@ -111,7 +111,7 @@ async fn stored_indexes_survive_a_kill_and_damage_and_are_erased_on_a_node_that_
     assert_eq!(before.len(), 1);
     all_have(&letters(ERASED.1)).await?;
 
-    // All are killed, because one that has led would still have the index in RAM. Whichever leads next rebuilds its damaged file.
+    // All are killed, because one that has led would still have the index in RAM. The follower rebuilds its damaged file, too.
     (1..=3).try_for_each(|id| cluster.kill_nine(id))?;
     let mut damaged = Vec::new();
     for file in nodes
@@ -129,7 +129,7 @@ async fn stored_indexes_survive_a_kill_and_damage_and_are_erased_on_a_node_that_
     eventually(async || {
         damaged
             .iter()
-            .any(|file| !file.exists())
+            .all(|file| !file.exists() || file.starts_with(&nodes[2]))
             .then_some(())
             .context("it is still there")
     })

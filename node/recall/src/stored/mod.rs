@@ -148,6 +148,14 @@ impl<'a> StoredIndex<'a> {
         self.segments.iter().map(Segment::name)
     }
 
+    /// Fails if a file is missing or damaged.
+    pub fn verify(&self) -> io::Result<()> {
+        let Layout { folder, dimensions, .. } = self.layout;
+        self.segments
+            .iter()
+            .try_for_each(|segment| segment.verify(folder, *dimensions))
+    }
+
     /// Notes the items of the tenant that have changed or gone, and those of them that now belong to this index.
     pub fn note_changes(&mut self, changed: &BTreeSet<Item>, own: &[Item]) -> io::Result<()> {
         for segment in self

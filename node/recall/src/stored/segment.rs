@@ -159,6 +159,18 @@ impl Segment {
         appended.ok_or_else(|| self.damaged())
     }
 
+    /// Checks the file's length and all but its rows, each of which has a substitute in the database.
+    pub(super) fn verify(&self, folder: &Path, dimensions: usize) -> io::Result<()> {
+        let file = File::open(folder.join(self.name()))?;
+        let rows_bytes = u64::from(self.rows) * (dimensions + CHECKSUM_BYTES) as u64;
+        if file.metadata()?.len() != self.ids_bytes() + self.body_bytes + rows_bytes {
+            return Err(self.damaged());
+        }
+        self.block(&file, 0, self.ids_bytes(), Some(self.ids_checksum))?;
+        self.block(&file, self.ids_bytes(), self.body_bytes, Some(self.body_checksum))
+            .map(drop)
+    }
+
     fn ids_bytes(&self) -> u64 {
         u64::from(self.slots) * ID_BYTES as u64
     }

@@ -31,7 +31,7 @@ pub(crate) const EMBEDDED: &str = "embedded";
 pub(crate) enum Step {
     /// It writes one segment of an incomplete index.
     Build,
-    /// It first looks through all projects for some that need an index.
+    /// It first looks through all projects for some that need an index, and verifies the files, which a follower never opens.
     Survey,
     /// It replaces every segment that has a dead slot, and builds nothing.
     Scrub,
@@ -301,6 +301,9 @@ impl<'a> Upkeep<'a> {
             }
             scan.read_page(&rows, tenant, items).map_err(interrupted)
         };
+        if self.step == Step::Survey {
+            index.verify()?;
+        }
         index.note_changes(&self.journal.changed, own)?;
         if self.step == Step::Scrub {
             return index.scrub();
