@@ -8,7 +8,7 @@ const SESSION_BYTES_MIN: u32 = 100;
 pub(super) struct ListContextScopes {
     project: ScopePart,
     /// Only sessions of this person ID
-    person: Option<String>,
+    person: ScopePart,
     /// Only sessions begun earlier
     before: Option<Time>,
     #[serde(flatten)]
@@ -58,7 +58,7 @@ impl Operation for ListContextScopes {
         let found = cx
             .send(wire::ListScopesRequest {
                 project: self.project.0,
-                authors: super::people::authors_of(cx, &cx.caller.tenant, self.person).await?,
+                authors: super::people::authors_of(cx, &cx.caller.tenant, Some(self.person.0)).await?,
                 said_to: self.before.map(|time| time.0),
                 titles_max: Some(cx.shown_count() + self.paging.bytes() / SESSION_BYTES_MIN + 1),
                 ..Default::default()

@@ -1,12 +1,59 @@
 //! In a large tenant, a project has an index of its own, and there is room for thousands of people.
 
+use std::collections::BTreeSet;
+
 use anyhow::Result;
 use serde_json::json;
-use waggle_domain::state::tables::typed;
+use waggle_domain::graph::transcript::Project;
+use waggle_domain::state::tables::{Key, Row, TenantKey, typed};
 use waggle_tests::offline::Offline;
 use waggle_tests::server::Dev;
 
 use super::{GRAPH, Member, text};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_list_of_projects_pages_to_its_end() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let dev = Dev::start(&folder.path().join("data"))?;
+    let ana = Member::operator(&dev)?.hire("Ana", &GRAPH).await?;
+    ana.store("p0", "fact", "The ferry leaves at dawn").await?;
+    dev.stop()?;
+    let offline = Offline::open(&folder.path().join("data"))?;
+    offline.edit(|tables| {
+        for name in (1..1_500).map(|number| format!("p{number}")) {
+            let project = Project {
+                name: name.clone(),
+                namespace: name.clone(),
+                ..Project::default()
+            };
+            tables.put(
+                Key::Tenant(offline.tenant.clone(), TenantKey::Project(name)),
+                Row::Project(project),
+            );
+        }
+        Ok(())
+    })?;
+    drop(offline);
+
+    let dev = Dev::start(&folder.path().join("data"))?;
+    let ana = Member::operator(&dev)?.with_key(ana.created);
+    let (mut arguments, mut listed) = (json!({"token_budget": 20_000}), Vec::new());
+    loop {
+        let page = ana.tool("list_context_scopes", arguments.clone()).await?;
+        assert!(page["warnings"].is_null(), "{}", page["warnings"]);
+        listed.extend(
+            page["projects"]
+                .as_array()
+                .into_iter()
+                .flatten()
+                .map(ToString::to_string),
+        );
+        let Some(cursor) = page.get("next_cursor") else { break };
+        arguments["cursor"] = cursor.clone();
+    }
+    assert_eq!((listed.len(), BTreeSet::from_iter(&listed).len()), (1_500, 1_500));
+    dev.stop()
+}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_project_is_served_whole_without_loading_the_others() -> Result<()> {

@@ -19,7 +19,7 @@ use crate::call::Call;
 use crate::engine::Engine;
 use crate::error::CallError;
 
-/// Most projects, agents and sessions of one answer, each: the most recently used.
+/// Most projects, agents and sessions of one answer, each: the most recently used. A caller who pages gets further names.
 const LISTED_MAX: usize = 1_000;
 /// Most projects and agents that are looked at, and most sessions. Without lookups, the latter are the first by name.
 const NAMES_LOOKED_AT_MAX: usize = 100_000;
@@ -154,17 +154,19 @@ fn listed(
         agents.retain(|agent| here.contains(&name_key(&agent.name)));
     }
     agents.sort_by_key(|agent| Reverse(agent.last_used_at));
-    let truncated = is_cut || projects.len().max(agents.len()) > LISTED_MAX;
-    projects.truncate(LISTED_MAX);
-    agents.truncate(LISTED_MAX);
+    let names = projects.len().max(agents.len());
+    let truncated = is_cut || names == NAMES_LOOKED_AT_MAX || (names > LISTED_MAX && request.titles_max.is_none());
+    // The gateway asks for the titles of all its pages so far.
+    let names_max = LISTED_MAX.max(request.titles_max.unwrap_or(0) as usize);
+    let namespaces = BTreeSet::from_iter(projects.iter().map(|project| &project.namespace));
+    let namespaces = Vec::from_iter(namespaces.into_iter().take(names_max).cloned());
+    projects.truncate(names_max);
+    agents.truncate(names_max);
     let titled = request.titles_max.map_or(usize::MAX, |limit| limit as usize);
     sessions
         .iter_mut()
         .take(titled)
         .for_each(|session| name_the_work(rows, session));
-    let mut namespaces: Vec<String> = projects.iter().map(|project| project.namespace.clone()).collect();
-    namespaces.sort();
-    namespaces.dedup();
     Ok(ListScopesReply {
         projects: projects
             .into_iter()
