@@ -307,7 +307,12 @@ async fn check_key_count(cx: &Context<'_>, tenant: &str) -> Result<(), Fault> {
         room.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |room| room.checked_sub(1))
             .is_ok()
     };
-    if cx.app.key_room.get(tenant).is_some_and(take) {
+    let has_room = || cx.app.key_room.get(tenant).is_some_and(take);
+    if has_room() {
+        return Ok(());
+    }
+    let _counting = cx.app.counting_keys.lock().await;
+    if has_room() {
         return Ok(());
     }
     let request = wire::ListKeysRequest {
