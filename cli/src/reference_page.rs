@@ -68,6 +68,7 @@ fn render() -> String {
         "\n### Shared options\n\nA command that names one of these without a description takes it in this sense.\n\n",
     );
     page.extend(shared.values().cloned());
+    let mut described: Vec<(&str, Vec<String>)> = Vec::new();
     for (path, command) in &commands {
         let about = command.get_about().map(ToString::to_string).unwrap_or_default();
         let rows = Vec::from_iter(listed(command).map(row));
@@ -75,19 +76,29 @@ fn render() -> String {
         let (named, own): (Vec<&Arg>, Vec<&Arg>) = listed(command)
             .filter(|arg| !(is_client && client.contains(&row(arg))))
             .partition(|arg| client.iter().chain(shared.values()).any(|other| *other == row(arg)));
+        let mut own = Vec::from_iter(own.into_iter().map(row));
+        let alike = described
+            .iter()
+            .filter(|(_, rows)| rows.len() > 1 && rows.iter().all(|row| own.contains(row)))
+            .max_by_key(|(_, rows)| rows.len());
+        let mut also = Vec::from_iter(is_client.then(|| "client options".to_owned()));
+        // The introduction says that `--output` comes with `--json`.
         let flags = named.iter().filter_map(|arg| arg.get_long());
-        let also = Vec::from_iter(
-            is_client
-                .then(|| "client options".to_owned())
-                .into_iter()
-                .chain(flags.map(|long| format!("`--{long}`"))),
-        );
+        also.extend(flags.filter(|long| *long != "output").map(|long| format!("`--{long}`")));
+        if let Some((other, rows)) = alike {
+            own.retain(|row| !rows.contains(row));
+            also.push(format!(
+                "and what is listed under [`{other}`](#{})",
+                other.replace(' ', "-")
+            ));
+        }
         write!(page, "\n### `{path}`\n\n{}", sentence(&about)).unwrap();
         if !also.is_empty() {
-            write!(page, " Takes {}.", also.join(", ")).unwrap();
+            write!(page, " Takes {}.", also.join(", ").trim_start_matches("and ")).unwrap();
         }
         page.push_str(if own.is_empty() { "\n" } else { "\n\n" });
-        page.extend(own.into_iter().map(row));
+        page.push_str(&own.concat());
+        described.push((path, own));
     }
     page
 }
