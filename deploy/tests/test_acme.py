@@ -4,6 +4,7 @@ import json
 import socket
 import ssl
 import urllib.request
+from pathlib import Path
 
 from support import WAGGLE, Case, clean_environment, free_address, run, until
 
@@ -58,6 +59,6 @@ class Acme(Case):
     def test_a_failed_challenge_is_explained_and_reported(self):
         directory, _ = self.start_pebble(3600, int(free_address().split(":")[1]))
         self.start_server(directory)
-        until("the cause", lambda: "could not confirm this server" in (self.dir / "waggle.log").read_text())
+        until("the cause", lambda: "could not confirm this server" in (self.dir / f"{Path(WAGGLE).name}.log").read_text())
         key = ["--url", f"http://{self.admin}", "--key-file", self.dir / "data/secrets/operator-key"]
         self.assertIn("HTTPS certificate", run(WAGGLE, "status", *key, env=clean_environment(self.dir)))
