@@ -5,7 +5,7 @@ mod measure;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
@@ -18,6 +18,7 @@ use waggle_domain::state::command::{NewMemory, NewTurn, Remember};
 use waggle_domain::state::tables::typed;
 use waggle_recall::encoder::passages::sentences;
 use waggle_tests::cluster::Cluster;
+use waggle_tests::machine::cpu_seconds;
 use waggle_tests::mcp::Client;
 use waggle_tests::offline::{self, Offline};
 use waggle_tests::workspace;
@@ -31,14 +32,19 @@ const YEAR_EPISODES: u64 = 500_000;
 /// The project `p0` has this many sessions at every size. Project `pN` gets a share of the rest that falls as 1/N.
 const FIXED_SESSIONS: u64 = 100;
 /// Only the leader reads, so its successor starts without any index. The database has the budget of a production node.
-const SETTINGS: [(&str, &str); 2] = [
+/// `make bench-upkeep` measures the verification.
+const SETTINGS: [(&str, &str); 3] = [
+    ("WAGGLE__NODE__VERIFY_INTERVAL", "0s"),
     ("WAGGLE__GATEWAY__FOLLOWER_READS", "never"),
     ("WAGGLE__NODE__STORE_BYTES_MAX", "256MiB"),
 ];
 /// Enough for the whole year.
 const INDEX_BYTES: u64 = 2 << 30;
-/// Leadership returns to the preferred node about 10 s after a start.
-const REBALANCED_AFTER: Duration = Duration::from_secs(15);
+/// Leadership returns to the preferred node about 10 s after a start, and the job that stores indexes runs as often.
+const QUIET_SECONDS: u32 = 15;
+/// A node that builds its indexes pauses after each step for as long as the step took.
+const BUILT_QUIET_SECONDS: u32 = 40;
+const SETTLED_MAX: Duration = Duration::from_secs(3_600);
 
 /// A build, and the cluster that it runs on.
 struct Subject {
@@ -74,7 +80,7 @@ impl Subject {
 
     async fn start(&self, index_bytes: u64) -> Result<Cluster> {
         let budget: &str = format!("{}MiB", index_bytes >> 20).leak();
-        let settings = [SETTINGS[0], SETTINGS[1], ("WAGGLE__RECALL__INDEX_BYTES_MAX", budget)];
+        let settings = [&SETTINGS[..], &[("WAGGLE__RECALL__INDEX_BYTES_MAX", budget)]].concat();
         let cluster = Cluster::start_binary(&self.binary, &self.data, 3, 1, &settings)?;
         cluster.whole().await?;
         Ok(cluster)
@@ -117,6 +123,7 @@ pub(crate) async fn main() -> Result<()> {
         }
         if own.needs_filling()? {
             own.copy_from(&first.data)?;
+            upgrade(&own, &corpus).await?;
             std::fs::write(own.data.with_extension("filled"), "")?;
         }
         filled.push(own);
@@ -135,6 +142,23 @@ pub(crate) async fn main() -> Result<()> {
         let cell = |figures: &BTreeMap<String, Value>| figures.get(&name).map(Value::to_string).unwrap_or_default();
         let cells: String = all.iter().map(|figures| format!("{:>12}", cell(figures))).collect();
         eprintln!("{name:36}{cells}");
+    }
+    Ok(())
+}
+
+/// Of the nodes that are running.
+fn cpu_of(cluster: &Cluster) -> f64 {
+    (1..=3).filter_map(|id| cpu_seconds(cluster.pid(id).ok()?).ok()).sum()
+}
+
+/// Waits until the nodes have been idle for this many seconds in a row.
+async fn settle(cluster: &Cluster, seconds: u32) -> Result<()> {
+    let (began, mut quiet) = (Instant::now(), 0);
+    while quiet < seconds {
+        ensure!(began.elapsed() < SETTLED_MAX, "the cluster does not become idle");
+        let before = cpu_of(cluster);
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        quiet = if cpu_of(cluster) - before < 0.3 { quiet + 1 } else { 0 };
     }
     Ok(())
 }
@@ -169,8 +193,10 @@ fn session(offline: &Offline, corpus: &Corpus, number: u64, project: String, at:
             );
         }
         let vector = VectorDraft::Ready(vector);
+        // As in a UUIDv7, the time comes first. An erasure compacts ranges of IDs.
+        let id = (at.0 as u128) << 80 | u128::from_be_bytes(offline::id(number));
         Ok(NewTurn {
-            id: TurnId::from_bytes(offline::id(number)),
+            id: TurnId::from_bytes(id.to_be_bytes()),
             role,
             text,
             observed_at: at,
@@ -252,7 +278,7 @@ fn fill(nodes: &[PathBuf], corpus: &Corpus, sessions: u64) -> Result<()> {
 async fn compress(subject: &Subject) -> Result<()> {
     eprintln!("compressing the turns");
     let cluster = subject.start(INDEX_BYTES).await?;
-    tokio::time::sleep(REBALANCED_AFTER).await;
+    settle(&cluster, QUIET_SECONDS).await?;
     let url = format!("{}/api/transcripts/sweep", cluster.dev.mcp_url.trim_end_matches("/mcp"));
     let http = reqwest::Client::builder().no_proxy().build()?;
     loop {
@@ -263,7 +289,26 @@ async fn compress(subject: &Subject) -> Result<()> {
             .send()
             .await?;
         if response.error_for_status()?.json::<Value>().await?["more"] != true {
+            settle(&cluster, BUILT_QUIET_SECONDS).await?;
             return cluster.stop();
         }
     }
+}
+
+/// Brings the baseline's data to this release's format, after which every node stores its indexes.
+async fn upgrade(subject: &Subject, corpus: &Corpus) -> Result<()> {
+    eprintln!("upgrading the copy");
+    let cluster = subject.start(INDEX_BYTES).await?;
+    settle(&cluster, QUIET_SECONDS).await?;
+    let (began, before) = (Instant::now(), cpu_of(&cluster));
+    cluster.post("/api/admin/cluster/finalize-upgrade", &json!({})).await?;
+    // A shard takes up the new format with its next write.
+    super::store(&Client::of(&cluster.dev)?, corpus, u64::MAX - 1).await?;
+    settle(&cluster, BUILT_QUIET_SECONDS).await?;
+    let seconds = began.elapsed().as_secs() - u64::from(BUILT_QUIET_SECONDS);
+    eprintln!(
+        "that took {seconds} s, and {:.0} s of CPU time",
+        cpu_of(&cluster) - before
+    );
+    cluster.stop()
 }

@@ -7,9 +7,10 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 use waggle_tests::cluster::Cluster;
-use waggle_tests::machine::{cpu_seconds, disk_bytes, millis, quantile, resident_bytes};
+use waggle_tests::machine::{disk_bytes, millis, quantile, resident_bytes};
+use waggle_tests::operator::Operator;
 
-use super::{INDEX_BYTES, PROJECTS, REBALANCED_AFTER, Subject};
+use super::{INDEX_BYTES, PROJECTS, QUIET_SECONDS, SESSION_EPISODES, Subject, cpu_of, project_of, settle};
 use crate::large::{Corpus, WAIT_MAX, idle};
 
 const CALLS: u64 = 100;
@@ -43,6 +44,7 @@ impl Size<'_> {
                 "prompt-context",
                 json!({"project": project, "prompt": text, "first": true}),
             ),
+            "prime" => post("tools/prime_context", json!({"project": project})),
             "question" => post("tools/query_graph", json!({"project": project, "query": text})),
             _ => {
                 let messages = json!([{"role": "user", "content": text}, {"role": "assistant", "content": self.corpus.text(number, 5..36)?.0}]);
@@ -71,9 +73,9 @@ impl Size<'_> {
 
     async fn time_loads(&mut self, prefix: &str, scopes: &[(&str, &str)]) -> Result<()> {
         for (name, project) in scopes {
-            let before = self.cpu_seconds();
+            let before = cpu_of(&self.cluster);
             let time = millis(self.load(project).await?);
-            let cpu = ((self.cpu_seconds() - before) * 1_000.0).round();
+            let cpu = ((cpu_of(&self.cluster) - before) * 1_000.0).round();
             self.figures.insert(format!("{prefix}{name}_load_cpu_ms"), json!(cpu));
             self.figures.insert(format!("{prefix}{name}_load_ms"), json!(time));
         }
@@ -83,7 +85,7 @@ impl Size<'_> {
     /// Kills the leader, and times the loads of a successor that has no index yet.
     async fn fail_over(&mut self, killed: u64) -> Result<()> {
         let followers = Vec::from_iter((1..=3).filter(|id| *id != killed));
-        // A node that led for a moment at the start has preloaded indexes. Earlier releases preload none.
+        // A node that led for a moment at the start has preloaded indexes. A node restarts with this build.
         for id in followers.iter().filter(|_| !self.subject.is_baseline) {
             self.cluster.stop_node(*id)?;
             self.cluster.start_node(*id)?;
@@ -100,18 +102,42 @@ impl Size<'_> {
         self.figures
             .insert("failover_election_ms".to_owned(), json!(millis(killed_at.elapsed())));
         // The largest is first, so that no preload has a head start.
-        self.time_loads("failover_", &[SCOPES[2], SCOPES[1], SCOPES[0]]).await?;
+        self.time_loads("failover_", &[SCOPES[2]]).await?;
+        self.note_bytes("largest_index", self.index_bytes().await?);
+        self.time_loads("failover_", &[SCOPES[1], SCOPES[0]]).await?;
         for id in followers {
             idle(self.cluster.pid(id)?).await?;
         }
         Ok(())
     }
 
-    /// Of the nodes that are running.
-    fn cpu_seconds(&self) -> f64 {
-        (1..=3)
-            .filter_map(|id| cpu_seconds(self.cluster.pid(id).ok()?).ok())
-            .sum()
+    /// Erases conversations of the middle of the year. The first erasure of a tenant compacts all of it.
+    async fn time_erasures(&mut self) -> Result<()> {
+        let (operator, sessions) = (
+            Operator::of(&self.cluster.dev)?,
+            self.subject.episodes / SESSION_EPISODES,
+        );
+        let mut present = (sessions / 2..sessions).step_by(97);
+        for name in ["first", "later"] {
+            let erase = loop {
+                let number = present.next().context("earlier runs have erased the conversations")?;
+                let erase = format!(
+                    "erase --session session-{number} --project p{}",
+                    project_of(number, sessions)
+                );
+                if operator.run(&format!("{erase} --dry-run")).await?["turns"] != 0 {
+                    break erase;
+                }
+            };
+            let (began, before) = (Instant::now(), cpu_of(&self.cluster));
+            operator.run(&format!("{erase} --wait 3600")).await?;
+            let cpu = ((cpu_of(&self.cluster) - before) * 1_000.0).round();
+            self.figures.insert(format!("erase_{name}_cpu_ms"), json!(cpu));
+            self.figures
+                .insert(format!("erase_{name}_ms"), json!(millis(began.elapsed())));
+            settle(&self.cluster, QUIET_SECONDS).await?;
+        }
+        Ok(())
     }
 
     /// The most that any node's indexes hold.
@@ -162,14 +188,24 @@ async fn time(sizes: &mut [Size<'_>], kind: &str, name: &str, project: &str) -> 
     // New texts each time, so that no query's vector is cached.
     let first = sizes[0].figures.len() as u64 * CALLS;
     let mut times = vec![Vec::new(); sizes.len()];
-    for number in first..=first + CALLS {
+    for size in sizes.iter() {
+        size.call(kind, project, first).await?;
+    }
+    let before = Vec::from_iter(sizes.iter().map(|size| cpu_of(&size.cluster)));
+    for number in first + 1..=first + CALLS {
         for (size, micros) in sizes.iter().zip(&mut times) {
             let sent = Instant::now();
             size.call(kind, project, number).await?;
-            micros.extend((number > first).then(|| sent.elapsed().as_micros() as u64));
+            micros.push(sent.elapsed().as_micros() as u64);
         }
     }
-    for (size, mut micros) in sizes.iter_mut().zip(times) {
+    for ((size, mut micros), before) in sizes.iter_mut().zip(times).zip(before) {
+        if kind == "write" {
+            // Vectors and stored indexes follow the reply.
+            settle(&size.cluster, QUIET_SECONDS).await?;
+        }
+        let cpu = ((cpu_of(&size.cluster) - before) * 10_000.0 / CALLS as f64).round() / 10.0;
+        size.figures.insert(format!("{name}_{kind}_cpu_ms"), json!(cpu));
         micros.sort_unstable();
         size.figures
             .extend([50, 99].map(|share| (format!("{name}_{kind}_p{share}_ms"), json!(quantile(&micros, share)))));
@@ -179,7 +215,7 @@ async fn time(sizes: &mut [Size<'_>], kind: &str, name: &str, project: &str) -> 
 
 async fn time_projects(sizes: &mut [Size<'_>], prefix: &str) -> Result<()> {
     for (name, project) in SCOPES {
-        for kind in ["briefing", "prompt", "question"] {
+        for kind in ["briefing", "prime", "prompt", "question"] {
             time(sizes, kind, &format!("{prefix}{name}"), project).await?;
         }
     }
@@ -212,11 +248,8 @@ pub(super) async fn all(filled: &[Subject], corpus: &Corpus) -> Result<Vec<Figur
             ]),
         });
     }
-    tokio::time::sleep(REBALANCED_AFTER).await;
     for Size { cluster, .. } in &sizes {
-        for id in 1..=3 {
-            idle(cluster.node(id)?.pid).await?;
-        }
+        settle(cluster, QUIET_SECONDS).await?;
         leaders.push(cluster.node(leader(cluster, None).await?)?.clone());
     }
     eprintln!("measuring three projects");
@@ -235,7 +268,7 @@ pub(super) async fn all(filled: &[Subject], corpus: &Corpus) -> Result<Vec<Figur
     }
     time(&mut sizes, "question", "tenant", "").await?;
 
-    eprintln!("killing the leaders");
+    eprintln!("erasing conversations, and killing the leaders");
     for (size, node) in sizes.iter_mut().zip(&leaders) {
         size.note_bytes("resident_with_tenant", resident_bytes(node.pid)?);
         size.note_bytes("indexes", size.index_bytes().await?);
@@ -244,6 +277,7 @@ pub(super) async fn all(filled: &[Subject], corpus: &Corpus) -> Result<Vec<Figur
             "disk_indexes",
             disk_bytes(&node.data_dir.join("store/index")).unwrap_or(0),
         );
+        size.time_erasures().await?;
         size.fail_over(node.id).await?;
     }
     time_projects(&mut sizes, "failover_").await?;
@@ -255,7 +289,7 @@ pub(super) async fn all(filled: &[Subject], corpus: &Corpus) -> Result<Vec<Figur
             eprintln!("calling all projects with a quarter of the budget");
             size.cluster.stop()?;
             size.cluster = size.subject.start(budget).await?;
-            tokio::time::sleep(REBALANCED_AFTER).await;
+            settle(&size.cluster, QUIET_SECONDS).await?;
             size.note_bytes("quarter_budget", budget >> 20 << 20);
             size.call_all_projects().await?;
             let node = size.cluster.node(leader(&size.cluster, None).await?)?;
