@@ -44,7 +44,9 @@ type Offset = fn(usize) -> usize;
 async fn a_flipped_bit_is_found_in_a_cached_block_a_footer_and_the_manifest() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("data");
-    let database = filled(&path).await;
+    // With corruption on record, no compaction replaces the file that is spoiled here.
+    filled(&path).await.damage().record(SHARD, "Corruption: a checksum");
+    let database = Database::open(&path, &StoreOptions::development(Start::Known(OURS))).unwrap();
     let check = || database.check_files(SHARD, &mut || true);
     let places: [(&str, Offset); 3] = [
         (".sst", |size| size / 3),
