@@ -109,7 +109,7 @@ impl Gateway {
             rates: RateLimits::new(&options.limits, options.limits_for_all),
             limits: options.limits,
             sharing: crate::sharing::SharingCache::new(),
-            counting_keys: tokio::sync::Mutex::default(),
+            counting_keys: moka::sync::Cache::new(1_024),
             key_room: moka::sync::Cache::builder()
                 .max_capacity(1_024)
                 .time_to_live(Duration::from_secs(60))

@@ -38,8 +38,8 @@ pub(crate) struct App {
     pub(crate) sharing: crate::sharing::SharingCache,
     /// By tenant, how many keys may be created without counting them again.
     pub(crate) key_room: moka::sync::Cache<String, Arc<std::sync::atomic::AtomicUsize>>,
-    /// Held while keys are counted, so that concurrent calls share one count.
-    pub(crate) counting_keys: tokio::sync::Mutex<()>,
+    /// By tenant, held while its keys are counted, so that concurrent calls share one count.
+    pub(crate) counting_keys: moka::sync::Cache<String, Arc<tokio::sync::Mutex<()>>>,
     pub(crate) audit: Recorder,
     pub(crate) audit_key: AuditKey,
     pub(crate) hooks: Arc<Hooks>,

@@ -311,7 +311,8 @@ async fn check_key_count(cx: &Context<'_>, tenant: &str) -> Result<(), Fault> {
     if has_room() {
         return Ok(());
     }
-    let _counting = cx.app.counting_keys.lock().await;
+    let lock = cx.app.counting_keys.get_with_by_ref(tenant, Arc::default);
+    let _counting = lock.lock().await;
     if has_room() {
         return Ok(());
     }
