@@ -3,6 +3,8 @@
 //! RocksDB keeps deleted values in table files until a compaction, and in recycled write-ahead log files until they are
 //! overwritten. See docs/develop/design/storage.md#scrubbing.
 
+mod compaction;
+
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io;
@@ -162,10 +164,8 @@ impl Database {
         Ok(true)
     }
 
-    /// Rewrites the table files with the tenant's rows and with the shards' logs. Returns whether that finished.
+    /// Rewrites the table files that may have the tenant's old rows or the shards' old entries. Returns whether that finished.
     fn compact(&self, scrub: &Scrub, is_cancelled: &dyn Fn() -> bool) -> Result<bool, Fault> {
-        let mut options = CompactOptions::default();
-        options.set_bottommost_level_compaction(BottommostLevelCompaction::Force);
         // The C API discards the status of a manual compaction, but a failure counts as a background error.
         let errors = || self.property(properties::BACKGROUND_ERRORS.as_str());
         let errors_before = errors()?;
@@ -180,11 +180,9 @@ impl Database {
                 (Family::RaftLog, keys::shard_range(*shard)),
             ];
             for (family, (first, end)) in rows.into_iter().chain(others) {
-                if is_cancelled() {
+                if !self.drop_old_versions(family, (&first, &end), is_cancelled)? {
                     return Ok(false);
                 }
-                self.rocks()
-                    .compact_range_cf_opt(self.family(family)?, Some(first), Some(end), &options);
             }
         }
         // Fails if RocksDB has stopped on an error, in which case it skips compactions.
