@@ -13,8 +13,8 @@ use crate::graph::removal::RemovalKey;
 use crate::query::trash::{FIRST_ID, LAST_ID};
 use crate::state::curation::is_curated;
 use crate::state::recovery::RemovalRow;
-use crate::state::tables::Row;
 use crate::state::tables::typed::TenantRows;
+use crate::state::tables::{Row, TenantKey};
 
 /// Whether what an author wrote in a scope is being removed.
 pub(crate) type Leaves<'a> = &'a dyn Fn(&Scope, &Principal) -> bool;
@@ -131,6 +131,27 @@ impl Sources {
             sources.all.insert(0, edit);
         }
         Some(sources)
+    }
+
+    /// Runs `read` on rows in which [`Self::read`] needs no seek for these memories, which are neighbours in the order of IDs.
+    pub(crate) fn reading_ahead<T>(
+        rows: TenantRows<'_>,
+        ids: &[MemoryId],
+        read: impl FnOnce(TenantRows<'_>) -> T,
+    ) -> T {
+        let (Some(&first), Some(&last)) = (ids.iter().min(), ids.iter().max()) else {
+            return read(rows);
+        };
+        let (from, to) = (TenantKey::Evidence(first, 0), TenantKey::Evidence(last, u32::MAX));
+        let former =
+            |id: MemoryId, number, evidence| TenantKey::Removal(RemovalKey::Former(id.into(), number, evidence));
+        let ranges = [
+            TenantKey::Memory(first)..=TenantKey::Memory(last),
+            from.clone()..=to.clone(),
+            former(first, 0, FIRST_ID)..=former(last, u32::MAX, LAST_ID),
+            TenantKey::Trash(Box::new(from))..=TenantKey::Trash(Box::new(to)),
+        ];
+        rows.reading_ahead(ranges, read)
     }
 
     /// The edit that a conflict copy keeps. The copy's `author` is then only who wrote its original.

@@ -8,13 +8,29 @@ use crate::graph::link::Link;
 use crate::graph::memory::{ChangeReason, Memory, Version};
 use crate::graph::transcript::storage::TranscriptRow;
 use crate::query::approvals;
-use crate::query::erasure::search::{Found, Search};
+use crate::query::erasure::search::{Found, PAGE, Search};
+use crate::query::ownership::Sources;
 use crate::state::federation_rows::FederationRow;
 use crate::state::recovery::RemovalRow;
 use crate::state::tables::Row;
 use crate::state::tables::typed::TenantRows;
 
 impl Search<'_> {
+    /// As [`Self::residue_in`], for each of some rows that were stored next to each other.
+    pub fn residue_among(&self, rows: TenantRows<'_>, stored: &[&Row]) -> Vec<&'static str> {
+        let with_sources = |row: &&Row| match row {
+            Row::Memory(memory) if !self.is_textual() => Some(memory.id),
+            _ => None,
+        };
+        let mut kinds = Vec::new();
+        for page in stored.chunks(PAGE) {
+            Sources::reading_ahead(rows, &Vec::from_iter(page.iter().filter_map(with_sources)), |rows| {
+                kinds.extend(page.iter().filter_map(|row| self.residue_in(rows, row)));
+            });
+        }
+        kinds
+    }
+
     /// The kind of a row that still holds something selected.
     pub fn residue_in(&self, rows: TenantRows<'_>, row: &Row) -> Option<&'static str> {
         if self.is_textual() {

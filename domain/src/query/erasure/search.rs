@@ -30,7 +30,7 @@ use crate::state::recovery::TrashEntry;
 use crate::state::tables::typed::TenantRows;
 use crate::state::tables::{Row, TenantKey};
 
-const PAGE: usize = 64;
+pub(super) const PAGE: usize = 64;
 
 /// What to erase.
 #[non_exhaustive]
@@ -135,7 +135,10 @@ impl Search<'_> {
             }
             Cursor::Memories(after) => {
                 let page = rows.memories_after(after, PAGE);
-                page.iter().for_each(|memory| self.memory(rows, memory.id, found));
+                let ids = Vec::from_iter(page.iter().map(|memory| memory.id));
+                Sources::reading_ahead(rows, &ids, |rows| {
+                    ids.iter().for_each(|id| self.memory(rows, *id, found))
+                });
                 Some(
                     page.last()
                         .map_or(Cursor::Turns(None), |last| Cursor::Memories(Some(last.id))),

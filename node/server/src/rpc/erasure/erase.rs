@@ -245,10 +245,9 @@ async fn search(
                         .filter(|_| page.at_end)
                         .filter_map(|id| rows.turn_row(*id));
                     let turns = Vec::from_iter(turns.map(|turn| Row::Turn(Box::new(turn))));
-                    for row in page.rows.iter().filter_map(|stored| stored.row.as_ref()).chain(&turns) {
-                        if let Some(kind) = selector.residue_in(rows, row) {
-                            *reply.residue.entry(kind.to_owned()).or_default() += 1;
-                        }
+                    let stored = page.rows.iter().filter_map(|stored| stored.row.as_ref()).chain(&turns);
+                    for kind in selector.residue_among(rows, &Vec::from_iter(stored)) {
+                        *reply.residue.entry(kind.to_owned()).or_default() += 1;
                     }
                     place = page.cursor;
                     let is_full = names.note_mentions(&page.rows) >= TARGETS_PER_COMMAND;
