@@ -1,5 +1,6 @@
 //! What retention spares, and what each selector of an erasure takes.
 
+mod dismissal;
 mod restore;
 
 use waggle_domain::apply::apply;

@@ -5,13 +5,17 @@ use super::transaction::Transaction;
 use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, Item};
 use crate::base::kind::Confidence;
-use crate::graph::attributes::Provenance;
+use crate::base::time::Millis;
 use crate::graph::attributes::tags::{rebase, survives_update};
 use crate::graph::memory::{Alias, ChangeReason, Evidence, Memory, Version};
 use crate::query::ownership::Act;
 use crate::state::command::UpdateMemory;
+use crate::state::curation::{is_curated, is_extracted};
 use crate::state::outcome::{Outcome, Rejection};
 use crate::state::tables::{Row, TenantKey};
+
+/// A dismissal ends a memory by the caller's clock, which may be this far ahead.
+const CLOCK_SKEW_MAX: i64 = 300 * Millis::SECOND;
 
 pub(super) fn apply_update(tx: &mut Transaction<'_>, command: &UpdateMemory) -> Result<Outcome, Rejection> {
     let Some(old) = tx.rows().resolved(command.id) else {
@@ -79,9 +83,8 @@ pub(super) fn apply_update(tx: &mut Transaction<'_>, command: &UpdateMemory) -> 
         };
         super::clear::mark(tx, of(old.id, old.version));
     }
-    match unconfirmed(tx, &old, command) {
-        Some(confidence) => new.confidence = confidence,
-        None => confirm(tx, &mut new, &old),
+    if !leaves_unconfirmed(tx, &old, command) {
+        confirm(tx, &mut new, &old);
     }
     tx.change_memory(&old, new, ChangeReason::Update);
     if !command.note.is_empty() {
@@ -108,28 +111,19 @@ pub(super) fn apply_update(tx: &mut Transaction<'_>, command: &UpdateMemory) -> 
     })
 }
 
-/// The confidence after an update that only dismisses an extracted memory, or takes that back. Neither is evidence for it.
-/// A dismissal makes it explicit, which keeps a curator from bringing it back.
-fn unconfirmed(tx: &Transaction<'_>, old: &Memory, command: &UpdateMemory) -> Option<Confidence> {
+/// Whether an update only dismisses an extracted memory, or takes that back. Neither is evidence for it.
+fn leaves_unconfirmed(tx: &Transaction<'_>, old: &Memory, command: &UpdateMemory) -> bool {
     let changes_more = command.label.is_some()
         || command.content.is_some()
         || command.tags.is_some()
         || command.valid_from.is_some()
         || command.metadata.is_some();
-    let attributes = old.attributes();
-    let was_extracted = attributes.has(Provenance::Extracted) && !attributes.has(Provenance::Curated);
-    if tx.format < FormatVersion::SIXTH || changes_more || !was_extracted {
-        return None;
-    }
-    if command.valid_to? != UpdateMemory::NO_END {
-        return (old.confidence != Confidence::Explicit).then_some(Confidence::Explicit);
-    }
-    let evidence = tx.rows().evidence(old.id, usize::MAX);
-    let was_only_said = !evidence.is_empty() && evidence.iter().all(|(_, one)| one.turn.is_some());
-    was_only_said.then_some(match old.confidence {
-        Confidence::Explicit => Confidence::Inferred,
-        other => other,
-    })
+    let ends_or_reopens = |end| end == UpdateMemory::NO_END || end <= tx.now.plus(CLOCK_SKEW_MAX);
+    tx.format >= FormatVersion::SIXTH
+        && !changes_more
+        && command.valid_to.is_some_and(ends_or_reopens)
+        && is_extracted(old)
+        && !is_curated(old)
 }
 
 fn confirm(tx: &mut Transaction<'_>, new: &mut Memory, old: &Memory) {

@@ -11,6 +11,7 @@ use waggle_domain::graph::memory::{Memory, State, VectorDraft};
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::command::{NewEvidence, NewMemory};
 use waggle_domain::state::curation::{DEMOTED, NoteChange, TAG, is_curated};
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::deleted::is_deleted;
 use waggle_language::extract::first_words;
 use waggle_language::extract::secrets::find_secrets;
@@ -53,9 +54,10 @@ pub(super) fn was_corrected(page: &Page, content: &str) -> bool {
 }
 
 /// Whether a memory was retired on purpose, or is a rule that has a successor.
-pub(super) fn was_withdrawn(memory: &Memory, now: Millis) -> bool {
+pub(super) fn was_withdrawn(rows: TenantRows<'_>, memory: &Memory, now: Millis) -> bool {
     let is_replaced = memory.superseded_by.is_some() && is_rule(memory);
-    (memory.confidence == Confidence::Explicit || is_replaced) && memory.state_at(now) == State::Closed
+    (memory.confidence == Confidence::Explicit || is_replaced || rows.was_dismissed(memory))
+        && memory.state_at(now) == State::Closed
 }
 
 /// Refuses a note that brings back a retired line: in its words, or from its passage. What was said after the retirement restates it.
@@ -71,9 +73,9 @@ pub(super) fn check_not_retired(sources: &Sources<'_>, new: &NewMemory, now: Mil
     };
     let cited = turn.memories.iter().filter_map(|id| rows.memory(*id));
     let mut retired = cited
-        .filter(|memory| was_withdrawn(memory, now) && has_passage(memory))
+        .filter(|memory| was_withdrawn(rows, memory, now) && has_passage(memory))
         .chain(retired_twin(rows, &turn.scope.project_key(), &new.statement, now));
-    if retired.any(|memory| was_withdrawn(&memory, now) && memory.valid_to > Some(turn.observed_at)) {
+    if retired.any(|memory| was_withdrawn(rows, &memory, now) && memory.valid_to > Some(turn.observed_at)) {
         return Err("it was retired after this was said");
     }
     Ok(())

@@ -157,7 +157,7 @@ pub(super) async fn next_turns(call: &Call, request: Read) -> Result<CurationRep
             .flat_map(|turn| &turn.memories)
             .filter_map(|id| rows.memory(*id));
         let (cited, mut seen) = (
-            cited.filter(|memory| super::notes::was_withdrawn(memory, now)),
+            cited.filter(|memory| super::notes::was_withdrawn(rows, memory, now)),
             BTreeSet::new(),
         );
         let retired = cited.chain(near).filter(|memory| seen.insert(memory.id));
