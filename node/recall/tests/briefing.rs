@@ -1,6 +1,6 @@
 //! Briefings without a process.
 
-use waggle_recall::briefing::compose;
+use waggle_recall::briefing::{compose, page};
 use waggle_recall::pipeline::Request;
 
 use crate::tenant::{NOW, Tenant};
@@ -18,5 +18,20 @@ fn an_answered_question_stays_out_while_the_index_loads() {
         let briefing = tenant.read(None, is_partial, |source| compose(source, &Request::new("", NOW), &[]));
         let has = |word: &str| briefing.memories.iter().any(|memory| memory.content.contains(word));
         assert_eq!((has("Kafka"), has("Redis")), (false, true), "partial: {is_partial}");
+    }
+}
+
+#[test]
+fn a_sentence_from_a_peers_coding_conversation_is_a_suggestion() {
+    for (agent, is_line) in [("claude-code", false), ("shop", true)] {
+        let mut tenant = Tenant::new();
+        (tenant.author, tenant.agent) = ("site:paris/key:a", agent);
+        tenant.say(1, "Never use emoji in commit messages.", "Understood.");
+        tenant.read(None, false, |source| {
+            let request = Request::new("", NOW);
+            let page = page(source, &request);
+            let counts = (page.lines.len(), page.suggestions(source, &request).len());
+            assert_eq!(counts, (usize::from(is_line), usize::from(!is_line)), "{agent}");
+        });
     }
 }

@@ -3,6 +3,7 @@
 mod analysers;
 mod any_text;
 mod briefing;
+mod briefing_summaries;
 mod embedding;
 mod golden_encoder;
 mod golden_reranker;

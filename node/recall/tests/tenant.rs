@@ -54,11 +54,13 @@ pub(crate) fn texts(entries: &[waggle_recall::pipeline::Entry]) -> Vec<&str> {
 }
 
 pub(crate) struct Tenant {
-    tables: Model,
+    pub(crate) tables: Model,
     id: TenantId,
     ids_used: u128,
     /// Where the next write goes.
     pub(crate) project: &'static str,
+    pub(crate) author: &'static str,
+    pub(crate) agent: &'static str,
 }
 
 impl Tenant {
@@ -68,6 +70,8 @@ impl Tenant {
             id: "acme".parse().expect("a tenant id"),
             ids_used: 0,
             project: "",
+            agent: "",
+            author: "key:a",
         };
         tenant.run(Command::ActivateFormat(FormatRange::SUPPORTED.highest));
         tenant
@@ -81,7 +85,7 @@ impl Tenant {
     fn run(&mut self, command: Command) {
         let entry = Entry {
             stamp: Stamp { wall: NOW, logical: 0 },
-            principal: Principal("key:a".to_owned()),
+            principal: Principal(self.author.to_owned()),
             request: None,
             command,
         };
@@ -129,7 +133,7 @@ impl Tenant {
             scope: Scope {
                 project: self.project.to_owned(),
                 session_id,
-                ..Scope::default()
+                agent_id: self.agent.to_owned(),
             },
             namespace: waggle_domain::base::scope::namespace_of(self.project),
             origin: Origin::Observe,
@@ -146,8 +150,14 @@ impl Tenant {
     }
 
     pub(crate) fn store_valid(&mut self, content: &str, from: Option<i64>, to: Option<i64>) {
+        self.store_with(content, |memory| {
+            (memory.valid_from, memory.valid_to) = (from.map(days_ago), to.map(days_ago))
+        });
+    }
+
+    pub(crate) fn store_with(&mut self, content: &str, change: impl FnOnce(&mut NewMemory)) {
         let mut memory = self.memory(content);
-        (memory.valid_from, memory.valid_to) = (from.map(days_ago), to.map(days_ago));
+        change(&mut memory);
         self.remember(String::new(), Vec::new(), vec![memory]);
     }
 
@@ -214,7 +224,7 @@ impl Tenant {
             let turns = evidence
                 .iter()
                 .filter_map(|(_, evidence)| Some(evidence.turn.as_ref()?.turn));
-            let document = Document::of_memory(&memory, turns.collect(), memory.valid_from);
+            let document = Document::of_memory(&memory, turns.collect(), memory.valid_from).classified(rows, &memory);
             index.upsert(&document.with_vector(rows.vector(Item::Memory(memory.id)), false));
         }
         for turn in rows.turns_after(None, usize::MAX).into_iter().filter(|_| !is_partial) {

@@ -163,3 +163,24 @@ async fn edits_put_no_words_into_a_colleagues_mouth() -> Result<()> {
     assert!(page.contains("[by ben] Hotfixes") && !page.contains("linter"), "{page}");
     world.stop()
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_confirmed_sentence_stays_its_speakers() -> Result<()> {
+    let world = World::start()?;
+    let operator = Member::operator(&world.dev)?;
+    let (ana, ben) = (operator.hire("ana", &GRAPH).await?, operator.hire("ben", &GRAPH).await?);
+    ana.say("shop", "Always give depths in fathoms, not metres.").await?;
+    let page = ben.get("/api/page?project=shop&include_others=true").await?;
+    ben.tool(
+        "update_node",
+        json!({"node_id": page["others"][0]["node_id"], "confirm": true}),
+    )
+    .await?;
+    for briefing in ben.briefings("shop").await? {
+        assert!(
+            briefing.contains("[by ana]") && briefing.contains("fathoms"),
+            "{briefing}"
+        );
+    }
+    world.stop()
+}

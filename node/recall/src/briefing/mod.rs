@@ -1,5 +1,6 @@
 //! A briefing for a new conversation or a task: current memories, most binding first. Pure, like [`crate::pipeline`].
 
+mod candidate;
 mod candidates;
 mod failures;
 mod memo;
@@ -20,12 +21,13 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::{Category, Placement};
 use waggle_domain::graph::link::Link;
 use waggle_domain::graph::memory::{Memory, State, Vector};
-use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::passage::PassageFinder;
 
 use crate::graph::{conflicts_at, similar_names};
 use crate::pipeline::{Body, Empty, Recall, Request, Source, recall};
+use candidate::{Candidate, Class};
 
+pub(crate) use candidate::summary_of;
 pub use failures::{RecurringFailure, recurring_failures};
 pub use nearest::{nearest_lines, nearest_retired};
 pub use page::{Page, page, page_in};
@@ -94,9 +96,10 @@ pub fn compose(source: Source<'_>, request: &Request, quotes: &[(Quote, Vector)]
     let mut everything = request.clone();
     everything.query.clear();
     (everything.intent, everything.as_of) = (Request::new("", request.now).intent, None);
-    let mut rules = page(source, &everything).lines;
+    let mut rules = page_in(source, &everything, "", false).lines;
     let is_pinned = |line: &Memory| line.attributes().placement() == Placement::Pinned;
     rules.retain(|line| is_pinned(line) || line.attributes().is_binding(line.kind));
+    let rules = Vec::from_iter(rules.into_iter().map(|rule| Candidate::of(source, request, rule)));
     let conflicts = open_conflicts(source, request, &memories);
 
     let mut shown: Vec<Memory> = conflicts.iter().flat_map(|(_, a, b)| [a.clone(), b.clone()]).collect();
@@ -113,19 +116,22 @@ pub fn compose(source: Source<'_>, request: &Request, quotes: &[(Quote, Vector)]
     )];
     let passages = PassageFinder::new(&request.query);
     for (title, belongs) in CHAPTERS {
-        let fits = |memory: &&Memory| belongs(memory, request, source.rows);
-        let mut others: Vec<&Memory> = memories.iter().filter(fits).collect();
+        let fits = |memory: &&Candidate| belongs(memory, request, source);
+        let mut others: Vec<&Candidate> = memories.iter().filter(fits).collect();
         if !by_query {
             people::take_turns(&mut others, AUTHOR_SHARE, |memory| &memory.author);
         }
-        let mut is_new = |memory: &&Memory| ids.insert(memory.id) && texts.insert(statements::words(&memory.content));
-        let mut members: Vec<Memory> = rules.iter().filter(fits).filter(&mut is_new).cloned().collect();
+        let mut if_new = |candidate: &Candidate| {
+            let memory = ids.insert(candidate.id).then(|| candidate.read(source, request))??;
+            texts.insert(statements::words(&memory.content)).then_some(memory)
+        };
+        let mut members: Vec<Memory> = rules.iter().filter(fits).filter_map(&mut if_new).collect();
         let room = if by_query {
             LINES_MAX
         } else {
             LINES_MAX.saturating_sub(members.len())
         };
-        members.extend(others.into_iter().filter(is_new).take(room).cloned());
+        members.extend(others.into_iter().filter_map(if_new).take(room));
         sections.push((title, members.iter().map(|memory| line(memory, &passages)).collect()));
         shown.extend(members);
     }
@@ -144,22 +150,22 @@ pub fn compose(source: Source<'_>, request: &Request, quotes: &[(Quote, Vector)]
 }
 
 /// A title, and what belongs under it. A memory goes under the first that fits.
-type Chapter = (&'static str, fn(&Memory, &Request, TenantRows<'_>) -> bool);
+type Chapter = (&'static str, fn(&Candidate, &Request, Source<'_>) -> bool);
 
 const CHAPTERS: [Chapter; 7] = [
     ("Decisions in force", |m, _, _| {
         m.kind == Kind::Decision && m.confidence != Confidence::Weak
     }),
     ("Constraints and requirements", |m, _, _| {
-        m.attributes().is(Category::Rule)
+        m.attributes.is(Category::Rule)
     }),
     ("Preferences", |m, _, _| m.kind == Kind::Preference),
     ("Facts", |m, _, _| m.kind == Kind::Fact),
     ("Open questions and to-dos", |m, _, _| {
-        m.kind == Kind::Question || m.attributes().is(Category::Todo)
+        m.kind == Kind::Question || m.attributes.is(Category::Todo)
     }),
-    ("Changes of the last 7 days", |m, request, rows| {
-        relevance::said_at(rows, m) >= request.now.plus(-RECENT)
+    ("Changes of the last 7 days", |m, request, source| {
+        m.was_said_since(source, request.now.plus(-RECENT))
     }),
     ("Notes and names", |m, request, _| {
         !request.query.trim().is_empty() || matches!(m.kind, Kind::Note | Kind::Concept)
@@ -167,14 +173,14 @@ const CHAPTERS: [Chapter; 7] = [
 ];
 
 /// Current memories in scope: those that the query found in its order, or else the candidates.
-fn memories_for(source: Source<'_>, request: &Request, recall: &Recall) -> Vec<Memory> {
+fn memories_for(source: Source<'_>, request: &Request, recall: &Recall) -> Vec<Candidate> {
     if request.query.trim().is_empty() {
         let weights = candidates::Weights {
-            skips: &[candidates::Class::Suggested],
+            skips: &[Class::Suggested],
             of: relevance::briefing_weight,
         };
         let ranked = candidates::ranked(source, request, &weights).into_iter();
-        return ranked.map(|(_, candidate)| candidate.memory).collect();
+        return ranked.map(|(_, candidate)| candidate).collect();
     }
     let found = recall.entries.iter().filter_map(|entry| match &entry.body {
         Body::Memory(hit) => source.rows.memory(hit.memory.id),
@@ -183,12 +189,13 @@ fn memories_for(source: Source<'_>, request: &Request, recall: &Recall) -> Vec<M
     found
         .filter(|memory| memory.state_at(request.now) == State::Current && !relevance::is_answered(source, memory))
         .filter(|memory| !is_suggestion(source.rows, memory))
+        .map(|memory| Candidate::of(source, request, memory))
         .collect()
 }
 
 /// The open conflicts whose sides are both current and in scope. Without a query that is all of them, and not only those of
 /// the newest memories: they wait for somebody.
-fn open_conflicts(source: Source<'_>, request: &Request, memories: &[Memory]) -> Vec<(Link, Memory, Memory)> {
+fn open_conflicts(source: Source<'_>, request: &Request, memories: &[Candidate]) -> Vec<(Link, Memory, Memory)> {
     let rows = source.rows;
     let links: Vec<Link> = if request.query.trim().is_empty() {
         let open = rows.conflicts_back(false, None, CONFLICTS_LOOKED_THROUGH_MAX);
@@ -196,6 +203,7 @@ fn open_conflicts(source: Source<'_>, request: &Request, memories: &[Memory]) ->
     } else {
         memories
             .iter()
+            .filter_map(Candidate::row)
             .flat_map(|memory| conflicts_at(rows, memory, false))
             .collect()
     };

@@ -8,12 +8,13 @@ use waggle_domain::base::kind::Kind;
 use waggle_domain::graph::attributes::Category;
 use waggle_domain::graph::memory::{Memory, State, Vector};
 
-use super::candidates::{Class, ranked};
+use super::candidate::Class;
+use super::candidates::ranked;
 use super::page::WEIGHTS;
 use super::relevance::is_suggestion;
 use super::statements::words;
 use crate::index::Items;
-use crate::pipeline::{Request, Source, listed};
+use crate::pipeline::{Request, Source, newest};
 use crate::rank::durability::cosine;
 
 const LINES_MAX: usize = 5;
@@ -35,7 +36,7 @@ pub fn nearest_lines(
         .into_iter()
         .filter(|(_, one)| is_line(one.class));
     let lines = lines
-        .map(|(_, one)| one.memory)
+        .filter_map(|(_, one)| one.read(source, request))
         .filter(|line| !except.contains(&line.id));
     let vectors = Vec::from_iter(vector);
     let mut found = by_cosine(source, request, lines, &vectors);
@@ -62,7 +63,7 @@ fn retired(source: Source<'_>, request: &Request, vectors: &[&Vector]) -> Vec<(f
         let mut listing = request.clone();
         (listing.items, listing.kinds, listing.tags) = (Items::Memories, kinds, tags);
         (listing.include_invalidated, listing.limit) = (true, RULES_READ_MAX);
-        items.extend(listed(source, &listing).into_iter().map(|one| one.item));
+        items.extend(newest(source, &listing));
     }
     items.sort_unstable();
     items.dedup();

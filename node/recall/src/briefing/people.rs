@@ -10,6 +10,7 @@ use waggle_domain::graph::memory::{Memory, State};
 use waggle_domain::state::curation::is_curated;
 use waggle_language::dialogue::is_personal_preference;
 
+use super::candidate::Candidate;
 use super::relevance::{evidence_of, is_stated, is_suggestion};
 use crate::pipeline::{Request, Source};
 
@@ -19,7 +20,7 @@ const SHOWN_MAX: usize = 8;
 
 /// The reader's preferences from outside the project, personal ones first. They stay stored where they were said, so permissions,
 /// deletion and erasure need no copy to follow.
-pub(super) fn own_preferences(source: Source<'_>, request: &Request) -> Vec<Memory> {
+pub(super) fn own_preferences(source: Source<'_>, request: &Request) -> Vec<Candidate> {
     let Some((reader, person)) = request
         .reader
         .as_ref()
@@ -63,7 +64,8 @@ pub(super) fn own_preferences(source: Source<'_>, request: &Request) -> Vec<Memo
         Item::Memory(id) => rows.memory(id),
         Item::Turn(_) => None,
     });
-    memories.filter(follows).take(SHOWN_MAX).collect()
+    let shown = memories.filter(follows).take(SHOWN_MAX);
+    shown.map(|memory| Candidate::of(source, request, memory)).collect()
 }
 
 /// Reorders a list so that no author has more than `share` further items before every other author has had as many.

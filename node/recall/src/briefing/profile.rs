@@ -16,7 +16,8 @@ use waggle_domain::state::curation::is_extracted;
 use waggle_language::deleted::without_deleted;
 use waggle_language::standing::{Score, by_subject, own_sentences};
 
-use super::candidates::{self, Candidate, Class, Weights};
+use super::candidate::{Candidate, Class};
+use super::candidates::{self, Weights};
 use super::quotes::{Quote, is_curated_turn};
 use super::relevance::evidence_of;
 use super::{Page, statements};
@@ -105,7 +106,8 @@ pub fn profile(source: Source<'_>, request: &Request) -> Vec<ProfileLine> {
         of: stored_weight,
     };
     let stored = candidates::ranked(source, &listing, &weights).into_iter();
-    let stored = stored.filter_map(|(_, candidate)| reader.admit(ProfileLine::Memory(Box::new(candidate.memory))));
+    let stored = stored
+        .filter_map(|(_, candidate)| reader.admit(ProfileLine::Memory(Box::new(candidate.read(source, &listing)?))));
     let mut others: Vec<ProfileLine> = stored.take(LINES_MAX).collect();
     let (facts, room) = (said.into_iter().filter(is_fact), LINES_MAX - others.len());
     let mut said = reader.best(facts.clone(), |score| score.fact.min(LIKELY), NEWEST_LINES.min(room));
@@ -169,10 +171,9 @@ impl Reader<'_> {
                     .rows
                     .memory(id)
                     .filter(|memory| memory.state_at(request.now) == State::Current)?;
-                let class = candidates::class_of(source, request, &memory);
-                let candidate = Candidate { memory, class };
-                let belongs = stored_weight(source, &candidate).is_some() || self.is_own_statement(&candidate.memory);
-                belongs.then(|| ProfileLine::Memory(Box::new(candidate.memory)))
+                let candidate = Candidate::of(source, request, memory.clone());
+                let belongs = stored_weight(source, &candidate).is_some() || self.is_own_statement(&memory);
+                belongs.then(|| ProfileLine::Memory(Box::new(memory)))
             }
         }
     }
@@ -218,7 +219,7 @@ impl Reader<'_> {
 }
 
 fn stored_weight(source: Source<'_>, candidate: &Candidate) -> Option<f32> {
-    let is_stored = !is_extracted(&candidate.memory) && candidate.class != Class::Demoted;
+    let is_stored = !candidate.row().is_some_and(is_extracted) && candidate.class != Class::Demoted;
     is_stored.then(|| super::page::weight(source, candidate))?
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use waggle_domain::base::kind::{Confidence, Kind, Origin, Role};
 use waggle_domain::base::time::Millis;
+use waggle_domain::federation::site_of;
 use waggle_domain::graph::attributes::{Category, Provenance};
 use waggle_domain::graph::chronology::last_asserted;
 use waggle_domain::graph::episode::CODING_CLIENTS;
@@ -15,10 +16,9 @@ use waggle_language::dialogue::is_standing;
 use waggle_language::extract::RULES_VERSION;
 use waggle_language::extract::secrets::find_secrets;
 use waggle_language::fragment::sentence_around;
-use waggle_language::quotation::{is_mostly_kept, typed};
 use waggle_language::read::{StatementInput, read_statement};
 
-use super::candidates::{Candidate, Class};
+use super::candidate::{Candidate, Class};
 use super::surroundings::{REPLY_BYTES_MAX, WORK_WEIGHT, has_answer, is_during_work, reply_weight, work_weight};
 use crate::durability::is_fragment;
 use crate::episode::{activity_of, is_of_episode, is_plainly_stated};
@@ -31,16 +31,16 @@ const EVIDENCE_MAX: usize = 8;
 
 /// Curated memories, then the user's, then the assistant's by durability.
 pub(super) fn briefing_weight(source: Source<'_>, candidate: &Candidate) -> Option<f32> {
-    let (tuning, memory) = (source.tuning, &candidate.memory);
-    match candidate.class {
-        Class::Suggested => None,
-        Class::Demoted if is_curated(memory) => None,
-        _ if is_curated(memory) => Some(3.0),
-        _ if is_answered(source, memory) => None,
-        _ if is_assistants(memory) => {
+    let tuning = source.tuning;
+    match (candidate.class, candidate.row()) {
+        (Class::Suggested, _) => None,
+        (class, _) if candidate.is_curated() => (class != Class::Demoted).then_some(3.0),
+        (_, None) => Some(2.0),
+        (_, Some(memory)) if is_answered(source, memory) => None,
+        (_, Some(memory)) if is_assistants(memory) => {
             Some(durability(source, memory)).filter(|p| *p >= tuning.assistant_briefing_durability)
         }
-        _ => (durability(source, memory) >= tuning.briefing_durability).then_some(2.0),
+        (_, Some(memory)) => (durability(source, memory) >= tuning.briefing_durability).then_some(2.0),
     }
 }
 
@@ -136,14 +136,16 @@ pub(super) fn branch_of(rows: TenantRows<'_>, memory: &Memory) -> Option<String>
     Some(activity_of(rows, &rows.turn_row(source_turn(rows, memory)?.turn)?)?.branch)
 }
 
-/// Whether the sentence rules took a memory from a coding client's conversation, and nobody has confirmed it.
+/// Whether the sentence rules took a memory from a coding client's conversation, and nobody has confirmed or dismissed it.
 pub fn is_suggestion(rows: TenantRows<'_>, memory: &Memory) -> bool {
     is_extracted(memory)
         && !is_curated(memory)
         && CODING_CLIENTS.contains(&memory.scope.agent_id.as_str())
+        && !rows.was_dismissed(memory)
         && source_turn(rows, memory)
             .and_then(|span| rows.turn_row(span.turn))
-            .is_none_or(|turn| is_of_episode(rows, &turn))
+            // A peer's turn does not say whether a hook stored it.
+            .is_none_or(|turn| site_of(&turn.author).is_some() || is_of_episode(rows, &turn))
 }
 
 /// Whether a memory may be shown to an agent that did not ask. Earlier releases extracted every sentence of an episode.
@@ -172,21 +174,15 @@ pub(super) fn still_conflict(link: &Link, a: &Memory, b: &Memory) -> bool {
 /// Whether a user typed an extracted memory as a rule, a decision or a preference.
 pub(super) fn is_stated(source: Source<'_>, memory: &Memory) -> bool {
     let rating = super::memo::rating(source.rows, memory);
-    is_plainly_stated(memory.kind, &memory.tags, &memory.content, rating) && was_typed(source.rows, memory)
+    is_plainly_stated(memory.kind, &memory.tags, &memory.content, rating) && was_typed(source, memory)
 }
 
 /// Whether an extracted memory is in its user's own words, and not in what they pasted.
-pub(super) fn was_typed(rows: TenantRows<'_>, memory: &Memory) -> bool {
-    let is_typed = |span: TurnSpan| {
-        Some(is_mostly_kept(
-            &typed(&rows.turn(span.turn)?.text),
-            span.start as usize..span.end as usize,
-        ))
-    };
+pub(super) fn was_typed(source: Source<'_>, memory: &Memory) -> bool {
     // The turn may have expired, or be hidden from this reader.
     let was_checked =
         memory.rules_version >= CHECKS_TYPING || !CODING_CLIENTS.contains(&memory.scope.agent_id.as_str());
-    source_turn(rows, memory)
-        .and_then(is_typed)
+    source_turn(source.rows, memory)
+        .and_then(|span| super::memo::is_typed(source, &span))
         .unwrap_or(was_checked && !memory.attributes().has(Provenance::Pasted))
 }

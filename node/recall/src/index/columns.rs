@@ -1,6 +1,7 @@
 //! What the index knows of each slot beside words and vector: one column for each thing that filters or ranking look at.
 
 use std::cmp::Reverse;
+use std::num::NonZeroU64;
 
 use waggle_domain::base::id::{Item, TurnId};
 use waggle_domain::base::kind::Confidence;
@@ -105,6 +106,8 @@ pub(super) struct Lists {
     pub(super) from_turns: Box<[TurnId]>,
     /// Of the few memories that belong to more than one session or agent.
     pub(super) also: Option<Box<Also>>,
+    /// What briefings rank a memory by.
+    pub(super) summary: Option<NonZeroU64>,
 }
 
 /// Sessions and agents of the further evidence of a memory: it belongs to each of them.
@@ -116,7 +119,8 @@ pub(super) struct Also {
 
 impl Lists {
     pub(super) fn boxed(self) -> Option<Box<Self>> {
-        (!self.tags.is_empty() || !self.from_turns.is_empty() || self.also.is_some()).then(|| Box::new(self))
+        (!self.tags.is_empty() || !self.from_turns.is_empty() || self.also.is_some() || self.summary.is_some())
+            .then(|| Box::new(self))
     }
 
     pub(super) fn boxed_bytes(&self) -> usize {
@@ -142,6 +146,10 @@ impl Columns {
 
     pub(super) fn also(&self, slot: usize) -> Option<&Also> {
         self.lists[slot].as_ref()?.also.as_deref()
+    }
+
+    pub(super) fn summary(&self, slot: usize) -> Option<NonZeroU64> {
+        self.lists[slot].as_ref()?.summary
     }
 
     pub(super) fn is_turn(&self, slot: usize) -> bool {

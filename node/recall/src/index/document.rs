@@ -1,5 +1,7 @@
 //! What the index is told about a memory or a turn. It keeps postings, numbers and the vector of it, never its text.
 
+use std::num::NonZeroU64;
+
 use waggle_domain::base::id::{Item, TurnId};
 use waggle_domain::base::kind::{Confidence, Kind, Role};
 use waggle_domain::base::time::Millis;
@@ -12,6 +14,8 @@ use waggle_domain::state::tables::typed::TenantRows;
 const AUTHOR: &str = "\0author:";
 /// The first tag of a suggestion.
 const SUGGESTION: &str = "\0suggestion";
+/// Starts the first tag of a memory that has a summary for briefings.
+const SUMMARY: &str = "\0summary:";
 
 /// A memory or a turn, as the index wants to see it.
 #[derive(Clone, Debug, PartialEq)]
@@ -135,8 +139,14 @@ impl Document {
         let is_placed = matches!(memory.attributes().placement(), Placement::Pinned | Placement::Demoted);
         if !is_placed && crate::briefing::is_suggestion(rows, memory) {
             self.tags.insert(0, SUGGESTION.to_owned());
+        } else if let Some(summary) = crate::briefing::summary_of(rows, memory) {
+            self.tags.insert(0, format!("{SUMMARY}{summary}"));
         }
         self
+    }
+
+    pub(super) fn summary(&self) -> Option<NonZeroU64> {
+        self.tags.first()?.strip_prefix(SUMMARY)?.parse().ok()
     }
 
     pub(super) fn is_suggestion(&self) -> bool {
@@ -166,7 +176,8 @@ impl Document {
     /// The tags that are searched and filtered by.
     pub(super) fn memory_tags(&self) -> &[String] {
         if self.kind.is_some() {
-            &self.tags[usize::from(self.is_suggestion())..self.tags.len() - usize::from(self.author().is_some())]
+            let is_classified = self.is_suggestion() || self.summary().is_some();
+            &self.tags[usize::from(is_classified)..self.tags.len() - usize::from(self.author().is_some())]
         } else {
             &[]
         }

@@ -1,5 +1,7 @@
 //! The slots of an index as a segment file has them.
 
+use std::num::NonZeroU64;
+
 use prost::Message;
 use waggle_domain::base::id::{Item, TurnId};
 use waggle_domain::base::kind::{Confidence, Role};
@@ -81,6 +83,8 @@ struct Slot {
     also_sessions: Vec<u32>,
     #[prost(uint32, repeated, tag = 22)]
     also_agents: Vec<u32>,
+    #[prost(fixed64, tag = 23)]
+    summary: u64,
 }
 
 /// The int8 rows of a segment that is being added.
@@ -173,6 +177,7 @@ impl TenantIndex {
                     .collect(),
                 also_sessions: also.sessions,
                 also_agents: also.agents,
+                summary: self.columns.summary(slot as usize).map_or(0, NonZeroU64::get),
             });
         }
         body.names = self.names.all().map(|names| NameList { names: names.all() }).into();
@@ -238,6 +243,7 @@ impl TenantIndex {
                 .map(TurnId::from_bytes)
                 .collect(),
             also: (!also.sessions.is_empty() || !also.agents.is_empty()).then(|| Box::new(also)),
+            summary: NonZeroU64::new(slot.summary),
         };
         Some(Row {
             item,

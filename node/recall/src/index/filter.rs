@@ -22,9 +22,7 @@ pub(super) struct Compiled {
     items: Items,
     /// Bits by number of the kind.
     kinds: Option<u16>,
-    /// None inside: a tag that nobody has.
-    /// Each as an attribute spells it, and as a caller's tag.
-    tags: Vec<[Option<u32>; 2]>,
+    tags: Vec<TagForms>,
     state: StateFilter,
     known_at: i64,
     period: Option<(i64, i64)>,
@@ -73,12 +71,7 @@ impl Compiled {
                     .iter()
                     .fold(0, |bits, kind: &Kind| bits | 1 << kind.number())
             }),
-            tags: filter
-                .tags
-                .iter()
-                .map(|tag| tag.to_lowercase())
-                .map(|tag| [names.tags.find(&tag), names.tags.find(&of_caller(&tag))])
-                .collect(),
+            tags: filter.tags.iter().map(|tag| tag_forms(tag, names)).collect(),
             state: filter.state,
             known_at: filter.known_at.map_or(NEVER, |at| at.0),
             period: filter.period.map(|(from, to)| (from.0, to.0)),
@@ -174,10 +167,7 @@ impl Compiled {
             Items::Turns => columns.is_turn(slot),
         };
         item && self.kinds.is_none_or(|bits| bits >> columns.kind[slot] & 1 == 1)
-            && self
-                .tags
-                .iter()
-                .all(|forms| forms.iter().flatten().any(|tag| columns.tags(slot).contains(tag)))
+            && (self.tags.is_empty() || has_tags(columns.tags(slot), &self.tags))
     }
 
     fn state(&self, columns: &Columns, slot: usize) -> Verdict {
@@ -219,8 +209,20 @@ impl Compiled {
     /// What passes, for a caller that needs no counts. A search for memories then looks at no turn.
     pub(super) fn passing(&self, index: &TenantIndex) -> Vec<u64> {
         let mut bits = index.alive.clone();
-        if self.items == Items::Memories {
-            keep_memories(index, &mut bits);
+        keep_items(index, self.items, &mut bits);
+        self.narrow(index, &mut bits);
+        bits
+    }
+
+    /// The same among the slots that have a flag.
+    pub(super) fn passing_with(&self, index: &TenantIndex, flag: u16) -> Vec<u64> {
+        let mut bits = index.alive.clone();
+        for (word, flags) in bits.iter_mut().zip(index.columns.flags.chunks(64)) {
+            // This test takes a few vector instructions.
+            *word &= match flags.iter().fold(0, |any, own| any | own) & flag {
+                0 => 0,
+                _ => flags.iter().rfold(0, |set, own| set << 1 | u64::from(own & flag != 0)),
+            };
         }
         self.narrow(index, &mut bits);
         bits
@@ -239,10 +241,8 @@ impl Compiled {
         if self.known_at != NEVER || matches!(self.state, StateFilter::AsOf(_)) {
             keep(bits, |slot| self.recorded(columns, slot));
         }
-        if self.items == Items::Memories {
-            keep_memories(index, bits);
-        }
-        if self.items != Items::Both || self.kinds.is_some() || !self.tags.is_empty() {
+        keep_items(index, self.items, bits);
+        if self.kinds.is_some() || !self.tags.is_empty() {
             keep(bits, |slot| self.of_type(columns, slot));
         }
         // Where nothing ever ended and everything has begun, which is most of the time, nobody need be asked.
@@ -262,9 +262,27 @@ impl Compiled {
     }
 }
 
-fn keep_memories(index: &TenantIndex, bits: &mut [u64]) {
-    let memories = index.memories.iter().chain(std::iter::repeat(&0));
-    bits.iter_mut().zip(memories).for_each(|(word, kept)| *word &= kept);
+/// A tag's number as an attribute spells it, and as a caller's tag. `None` for a form that nobody has.
+type TagForms = [Option<u32>; 2];
+
+pub(super) fn tag_forms(tag: &str, names: &Names) -> TagForms {
+    let tag = tag.to_lowercase();
+    [names.tags.find(&tag), names.tags.find(&of_caller(&tag))]
+}
+
+pub(super) fn has_tags(own: &[u32], wanted: &[TagForms]) -> bool {
+    wanted
+        .iter()
+        .all(|forms| forms.iter().flatten().any(|tag| own.contains(tag)))
+}
+
+fn keep_items(index: &TenantIndex, items: Items, bits: &mut [u64]) {
+    let words = bits.iter_mut().zip(index.memories.iter().chain(std::iter::repeat(&0)));
+    match items {
+        Items::Both => {}
+        Items::Memories => words.for_each(|(word, memories)| *word &= memories),
+        Items::Turns => words.for_each(|(word, memories)| *word &= !memories),
+    }
 }
 
 pub(super) fn keep(bits: &mut [u64], passes: impl Fn(usize) -> bool) {

@@ -49,6 +49,10 @@ impl Interner {
         self.names.get(number as usize).map_or("", |name| name)
     }
 
+    pub(super) fn len(&self) -> usize {
+        self.names.len()
+    }
+
     pub(super) fn all(&self) -> Vec<String> {
         self.names.iter().map(ToString::to_string).collect()
     }

@@ -29,6 +29,7 @@ mod rows;
 mod scoring;
 mod search;
 mod segments;
+mod selection;
 mod statements;
 mod terms;
 mod top;
@@ -55,14 +56,15 @@ pub use document::Document;
 pub(crate) use encoding::{Body, Rows};
 pub use external::{Candidates, External};
 pub use metadata::metadata_tags;
-pub(crate) use newest::{Listed, ListedActivity};
+pub(crate) use newest::ListedActivity;
 pub use query::{Counts, Filter, Hit, IndexAnswer, IndexQuery, Items, Preferences, QueryVector, StateFilter};
+pub(crate) use selection::{Listed, Selection};
 pub(crate) use statements::Statement;
 pub(crate) use turns::IndexedTurn;
 
 /// Number of what the index does to a text. A change of the analysis or of what is indexed is a new version, and indexes
 /// saved under another one are built again.
-pub const INDEX_VERSION: u32 = 2;
+pub const INDEX_VERSION: u32 = 3;
 
 /// Everything that recall knows of one tenant.
 pub struct TenantIndex {
@@ -320,6 +322,7 @@ impl TenantIndex {
                     .collect(),
                 from_turns: document.from_turns.clone().into_boxed_slice(),
                 also: also(document, &mut self.names),
+                summary: document.summary(),
             }
             .boxed(),
         };

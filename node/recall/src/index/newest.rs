@@ -1,25 +1,14 @@
 //! Lists the newest items that pass a filter. A list of memories costs what the memories cost, however many turns there are.
 
 use std::cmp::Reverse;
-use std::sync::Arc;
 
 use waggle_domain::base::id::Item;
-use waggle_domain::base::kind::Confidence;
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::permissions::Permissions;
 
-use super::columns::flag;
-use super::filter::{Compiled, keep};
+use super::columns::{Age, flag};
+use super::filter::Compiled;
 use super::{Filter, IndexedTurn, TenantIndex, each_bit};
-
-/// A memory or turn, with what a briefing chooses by before it reads the row.
-pub(crate) struct Listed {
-    pub(crate) item: Item,
-    pub(crate) is_explicit: bool,
-    /// False also where the document was not classified.
-    pub(crate) is_suggestion: bool,
-    pub(crate) author: Option<Arc<str>>,
-}
 
 pub(crate) struct ListedActivity {
     pub(crate) turn: IndexedTurn,
@@ -29,7 +18,7 @@ pub(crate) struct ListedActivity {
 }
 
 impl TenantIndex {
-    pub(crate) fn newest(&self, filter: &Filter, permissions: Option<&Permissions>, limit: usize) -> Vec<Listed> {
+    pub(crate) fn newest(&self, filter: &Filter, permissions: Option<&Permissions>, limit: usize) -> Vec<Item> {
         self.with_segments(|segments| {
             let passes = segments.iter().map(|index| {
                 let compiled = Compiled::new(filter, &index.names).permitted(permissions, &index.names);
@@ -37,16 +26,7 @@ impl TenantIndex {
             });
             let passes: Vec<Vec<u64>> = passes.collect();
             let passing = segments.iter().copied().zip(passes.iter().map(Vec::as_slice));
-            let listed = |(item, number, slot): (Item, usize, u32)| {
-                let (index, slot) = (segments[number], slot as usize);
-                Listed {
-                    item,
-                    is_explicit: index.columns.confidence[slot] == Confidence::Explicit,
-                    is_suggestion: index.columns.flags[slot] & flag::SUGGESTION != 0,
-                    author: index.names.authors.shared(index.columns.author[slot]),
-                }
-            };
-            self.newest_slots(passing, limit).into_iter().map(listed).collect()
+            self.newest_among(passing, limit)
         })
     }
 
@@ -58,17 +38,14 @@ impl TenantIndex {
         limit: usize,
     ) -> Vec<ListedActivity> {
         self.with_segments(|segments| {
-            let passing = |index: &&Self| {
-                Compiled::new(filter, &index.names)
-                    .permitted(permissions, &index.names)
-                    .passing(index)
-            };
-            let passes: Vec<Vec<u64>> = segments.iter().map(passing).collect();
+            let compile = |index: &&Self| Compiled::new(filter, &index.names).permitted(permissions, &index.names);
+            let filters = Vec::from_iter(segments.iter().map(compile));
             let newest = [flag::HAS_FAILURE, flag::HAS_SUCCESS].map(|wanted| {
-                let mut passes = passes.clone();
-                for (index, bits) in segments.iter().zip(&mut passes) {
-                    keep(bits, |slot| index.columns.flags[slot] & wanted != 0);
-                }
+                let passes = segments
+                    .iter()
+                    .zip(&filters)
+                    .map(|(index, filter)| filter.passing_with(index, wanted));
+                let passes = Vec::from_iter(passes);
                 self.newest_slots(segments.iter().copied().zip(passes.iter().map(Vec::as_slice)), limit)
             });
             let listed = |(_, number, slot): (Item, usize, u32)| {
@@ -103,22 +80,34 @@ impl TenantIndex {
         segments: impl Iterator<Item = (&'a Self, &'a [u64])>,
         limit: usize,
     ) -> Vec<(Item, usize, u32)> {
-        let mut kept = Vec::new();
-        let cut = |kept: &mut Vec<_>| {
-            if kept.len() > limit {
-                kept.select_nth_unstable(limit);
-                kept.truncate(limit);
-            }
+        let (mut kept, mut oldest) = (Vec::new(), i64::MIN);
+        // Returns a time before which nothing can be among the newest.
+        let cut = |kept: &mut Vec<(Age, usize, u32)>| {
+            let ((Reverse(at), _), ..) = *kept.select_nth_unstable(limit).1;
+            kept.truncate(limit);
+            at
         };
         for (number, (index, passes)) in segments.enumerate() {
-            for slot in each_bit(passes) {
-                kept.push((index.columns.age(slot), number, slot));
+            let blocks = passes.iter().zip(index.columns.valid_from.chunks(64)).enumerate();
+            let latest = |(block, (_, times)): (usize, (&u64, &[i64]))| {
+                (Reverse(times.iter().copied().fold(i64::MIN, i64::max)), block)
+            };
+            let mut blocks = Vec::from_iter(blocks.filter(|(_, (word, _))| **word != 0).map(latest));
+            blocks.sort();
+            for (Reverse(latest), block) in blocks {
+                if latest < oldest {
+                    break;
+                }
+                let slots = each_bit(&passes[block..=block]).map(|at| block as u32 * 64 + at);
+                kept.extend(slots.map(|slot| (index.columns.age(slot), number, slot)));
                 if kept.len() > limit.saturating_mul(2).max(1_024) {
-                    cut(&mut kept);
+                    oldest = oldest.max(cut(&mut kept));
                 }
             }
         }
-        cut(&mut kept);
+        if kept.len() > limit {
+            cut(&mut kept);
+        }
         kept.sort_unstable();
         kept.dedup_by_key(|(age, ..)| *age);
         self.note_segments(kept.iter().map(|((_, item), number, _)| (*item, *number)));

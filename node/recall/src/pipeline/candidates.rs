@@ -32,8 +32,14 @@ pub(super) fn search<'a>(cx: &Context<'a>) -> Found<'a> {
         finds_fragments: !request.compact && request.first_prompt.is_none(),
         ..cx.tuning.clone()
     };
+    // A listing without room only counts.
+    let hits_max = if request.limit == 0 && request.query.trim().is_empty() {
+        1
+    } else {
+        HITS_MAX
+    };
     let ask = |query: &'a str, filter: &Filter| Found {
-        answer: ask_index(cx, query, filter, (HITS_MAX, &tuning)),
+        answer: ask_index(cx, query, filter, (hits_max, &tuning)),
         query,
         period_empty: false,
         period_only: false,

@@ -24,7 +24,7 @@ use parking_lot::RwLock;
 use waggle_domain::base::id::Item;
 use waggle_domain::state::tables::typed::TenantRows;
 
-use crate::index::{Candidates, Listed, ListedActivity, TenantIndex};
+use crate::index::{Candidates, Items, Listed, ListedActivity, Selection, TenantIndex};
 use crate::rank::Tuning;
 
 pub use empty::Empty;
@@ -60,14 +60,19 @@ pub struct Source<'a> {
 
 /// What passes a request's filters, newest first and up to its limit.
 pub fn newest(source: Source<'_>, request: &Request) -> Vec<Item> {
-    listed(source, request).into_iter().map(|listed| listed.item).collect()
-}
-
-/// As [`newest`], with their authors.
-pub(crate) fn listed(source: Source<'_>, request: &Request) -> Vec<Listed> {
     let cx = Context::new(source, request);
     let index = source.index.read();
     index.newest(&cx.filter, cx.rows.permissions(), request.limit)
+}
+
+/// The memories in scope that any of the selections has. The request's kinds and limit do not apply.
+pub(crate) fn selected(source: Source<'_>, request: &Request, selections: &[Selection]) -> Vec<Listed> {
+    let mut filter = Context::new(source, request).filter;
+    (filter.items, filter.kinds) = (Items::Memories, Vec::new());
+    source
+        .index
+        .read()
+        .selected(&filter, source.rows.permissions(), selections)
 }
 
 /// The newest activities in scope with a failure, and those with a success, up to the request's limit each.

@@ -118,28 +118,19 @@ fn profile(source: Source<'_>, request: &Request) -> PrimeReply {
 }
 
 fn page(source: Source<'_>, request: &Request, folder: &str, omits_others: bool) -> PrimeReply {
-    let mut page = briefing::page_in(source, request, folder);
-    if omits_others {
-        page.others.clear();
-    } else {
+    let mut page = briefing::page_in(source, request, folder, !omits_others);
+    if !omits_others {
         let suggestions = page.suggestions(source, request);
         page.others.extend(suggestions);
     }
-    let node = |line: &Memory| {
-        // A line may be the whole sentence of which its memory is a clause. That is nobody's edit.
-        let memory = &Memory {
-            tags: line.tags.clone(),
-            ..source.rows.memory(line.id).unwrap_or_else(|| line.clone())
-        };
-        NodeHit {
-            memory: Some(wire::Memory {
-                content: PassageFinder::default().excerpt(&line.content, Page::LINE_BYTES_MAX),
-                metadata: memory.metadata.clone(),
-                said_at: Some(source.rows.last_stated(memory).0),
-                ..views::brief_with(source.rows, memory, request.now, &Page::conflicts(source, line))
-            }),
-            ..NodeHit::default()
-        }
+    let node = |line: &Memory| NodeHit {
+        memory: Some(wire::Memory {
+            content: PassageFinder::default().excerpt(&line.content, Page::LINE_BYTES_MAX),
+            metadata: line.metadata.clone(),
+            said_at: Some(source.rows.last_stated(line).0),
+            ..views::brief_with(source.rows, line, request.now, &Page::conflicts(source, line))
+        }),
+        ..NodeHit::default()
     };
     let is_unknown = source.rows.project(&request.scope.project).is_none();
     let warnings = [(source.is_partial, query::INDEX_WARMING), (is_unknown, "scope_unknown")];

@@ -39,7 +39,10 @@ pub(super) fn brief(rows: TenantRows<'_>, memory: &Memory, at: Millis) -> (wire:
 pub(super) fn brief_with(rows: TenantRows<'_>, memory: &Memory, at: Millis, conflicts: &[Link]) -> wire::Memory {
     let mut view = wire::memory(memory, &[], at);
     hide_absent_winner(rows, memory, &mut view);
-    view.editor = rows.editor_of(memory).map(|editor| editor.0).unwrap_or_default();
+    // A line may be the whole sentence of which its memory is a clause. That is nobody's edit.
+    let stored = (memory.version > 1 && memory.text_version == 1).then(|| rows.memory(memory.id));
+    let editor = rows.editor_of(stored.flatten().as_ref().unwrap_or(memory));
+    view.editor = editor.map(|editor| editor.0).unwrap_or_default();
     view.origin_site = rows
         .origin_site(RecordKey::Memory(memory.id), &memory.author)
         .unwrap_or_default();
