@@ -278,6 +278,12 @@ fn a_dismissed_suggestion_comes_back_unconfirmed_and_a_confirmed_one_as_a_line()
         assert_eq!(team.page()["others"][0]["suggested"], true);
         assert!(!team.briefing().contains("fairway"));
     }
+    team.run(&["page", "retire", &id]);
+    let refused = command(team.home(), &["page", "confirm", &id]).output().expect("run");
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("waggle page restore"));
+    let reopened = team.tool("update_node", json!({"node_id": id, "valid_to": "2099-01-01"}));
+    assert!(reopened.contains("nothing was changed"), "{reopened}");
+    team.run(&["page", "restore", &id]);
     team.run(&["page", "confirm", &id]);
     retire_and_restore();
     assert!(team.briefing().contains("fairway"));

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::MemoryAttributes;
-use waggle_domain::graph::memory::Memory;
+use waggle_domain::graph::memory::{Memory, State};
 use waggle_domain::state::command::{Command, ResolveConflict, UpdateMemory};
 use waggle_domain::state::outcome::Outcome;
 use waggle_language::extract::RULES_VERSION;
@@ -116,7 +116,13 @@ async fn update_once(
     id: MemoryId,
     proven: bool,
 ) -> Result<(Outcome, Vec<plan::Near>, Option<wire::NodeHit>), CallError> {
-    if proven {
+    let only_confirms = [&request.label, &request.content, &request.metadata]
+        .iter()
+        .all(|text| text.is_none())
+        && request.tags.is_none()
+        && request.valid_from.or(request.valid_to).is_none()
+        && !call.is_for_team;
+    if proven || only_confirms {
         call.linearize().await?;
     }
     let mut current = call.read_few(move |_, rows| Ok(rows.resolved(id))).await?;
@@ -131,6 +137,13 @@ async fn update_once(
             None => Err(CallError::not_found("memory", &id.to_string())),
         };
     };
+    if only_confirms
+        && current.state_at(call.engine.clock.wall()) == State::Closed
+        && call.first_outcome().await?.is_none()
+    {
+        let why = "this memory has ended; bring it back first, with `reopen` or `waggle page restore`";
+        return Err(CallError::invalid("confirm", why));
+    }
     let mut overwritten = None;
     if call.is_agent
         && request
