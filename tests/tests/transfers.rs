@@ -5,7 +5,9 @@ use std::os::unix::fs::PermissionsExt as _;
 use anyhow::{Context, Result, ensure};
 use reqwest::StatusCode;
 use serde_json::json;
+use waggle_tests::disk::Disk;
 use waggle_tests::mcp::Client;
+use waggle_tests::operator::Operator;
 use waggle_tests::world::{World, records};
 
 /// `waggle` with these arguments, as somebody would type it.
@@ -411,5 +413,32 @@ async fn a_branch_leaves_out_what_was_erased_here() -> Result<()> {
         revived.iter().all(|node| node["content"] != content),
         "{content} is back"
     );
+    world.dev.stop()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_earlier_export_brings_no_erased_text_back_into_the_database() -> Result<()> {
+    let world = World::start()?;
+    fill(&Client::of(&world.dev)?).await?;
+    let (_, file) = world.export(&world.dev.api_key, "").await?;
+    Operator::of(&world.dev)?
+        .run("erase --session s1 --project ledger --wait 120")
+        .await?;
+    let (status, report) = world.import(&world.dev.api_key, "", file).await?;
+    ensure!(
+        status == StatusCode::OK && report["transcripts_created"] == 0,
+        "{report}"
+    );
+    ensure!(report["conflicts"].to_string().contains("erased_here"), "{report}");
+    let data = std::path::Path::new(world.dev.ready["data_dir"].as_str().context("data_dir")?);
+    let disk = Disk::read(&data.join("store"))?;
+    ensure!(!disk.files_with("kept for 90 days").is_empty());
+    for text in ["postgresql", "cockroachdb", "short branches"] {
+        ensure!(
+            disk.files_with(text).is_empty(),
+            "{text} is in {:?}",
+            disk.files_with(text)
+        );
+    }
     world.dev.stop()
 }

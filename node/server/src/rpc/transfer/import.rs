@@ -2,6 +2,7 @@
 //! repetition goes on where it ended, because what is there already stays as it is.
 
 mod batch;
+mod erased;
 mod records;
 
 use std::sync::Arc;
@@ -24,6 +25,7 @@ use crate::engine::Engine;
 use crate::error::CallError;
 use crate::guards::redaction;
 use batch::Batch;
+use erased::LeftOut;
 use records::Reader;
 
 /// Most records of an import that is only tried out: all of them are held until its end.
@@ -83,8 +85,7 @@ struct Import {
     tried: Vec<ImportRecords>,
     tried_bytes: usize,
     report: Imported,
-    /// What a branch left out because it was erased here.
-    erased: Imported,
+    erased: LeftOut,
     commands: u32,
     renamed: Vec<RenamedMemory>,
     for_end_users: u64,
@@ -107,7 +108,7 @@ impl Import {
             tried: Vec::new(),
             tried_bytes: 0,
             report: Imported::default(),
-            erased: Imported::default(),
+            erased: LeftOut::default(),
             commands: 0,
             renamed: Vec::new(),
             for_end_users: 0,
@@ -130,8 +131,9 @@ impl Import {
             .await?;
         self.renamed.extend(read.renamed);
         for id in read.erased {
-            self.erased.memories.unchanged += 1;
+            self.erased.report.memories.unchanged += 1;
             self.erased
+                .report
                 .conflict(RecordKind::Memory, id.bytes(), ConflictReason::Erased, "");
         }
         for (record, bytes) in read.records {
@@ -164,7 +166,7 @@ impl Import {
         if self.head.dry_run {
             self.report = self.try_out().await?;
         }
-        self.report.add(std::mem::take(&mut self.erased));
+        self.report.add(std::mem::take(&mut self.erased.report));
         Ok(self.reply())
     }
 
@@ -180,6 +182,13 @@ impl Import {
                 .await?;
             batch::refuse_dangling(&dangling, self.commands)?;
         }
+        self.call.linearize().await?;
+        let mut erased = std::mem::take(&mut self.erased);
+        let (records, erased) = self
+            .call
+            .read(move |_, rows| Ok((erased.filter(rows, records), erased)))
+            .await?;
+        self.erased = erased;
         let command = ImportRecords {
             tenant: self.call.tenant.clone(),
             strategy: self.reader.strategy(),

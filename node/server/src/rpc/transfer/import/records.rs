@@ -228,8 +228,7 @@ impl Reader {
         }
     }
 
-    /// A record without what was erased here. Apply leaves that out itself, unless the record gets another id or project
-    /// before.
+    /// A record without what was erased here. That is also left out later, but is not recognised under another ID or project.
     fn still_known(
         &self,
         rows: TenantRows<'_>,
