@@ -29,7 +29,7 @@ pub(crate) struct NewCluster {
     /// The configuration file of the new cluster's first node. Its data directory must be empty.
     #[arg(long, value_name = "FILE", required_unless_present = "data")]
     config: Option<PathBuf>,
-    /// Instead of --config, an empty data directory for `waggle dev`.
+    /// Instead of --config, an empty data directory for `waggle standalone` or `waggle dev`.
     #[arg(long, value_name = "DIR", conflicts_with_all = ["config", "replication"])]
     data: Option<PathBuf>,
     /// The old cluster's pepper, which its API keys need.

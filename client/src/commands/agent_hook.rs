@@ -49,7 +49,7 @@ pub struct Args {
     /// The client whose payload is on the standard input: claude-code, codex, copilot, cursor, gemini, opencode or pi.
     #[arg(value_name = "CLIENT")]
     name: String,
-    /// Default: the project that .waggle.toml names, else the Git remote, else the name of the repository or directory.
+    /// Default: the project that .waggle.toml names, else the Git remote, else a personal one, if the key has a person.
     #[arg(long, env = "WAGGLE_PROJECT")]
     project: Option<String>,
     /// Longest wait for the gateway.
