@@ -111,7 +111,8 @@ impl Size<'_> {
         Ok(())
     }
 
-    /// Erases conversations of the middle of the year. The first erasure of a tenant compacts all of it.
+    /// Erases conversations of the middle of the year. An erasure compacts what has changed since the previous one, so
+    /// episodes are stored between the two: next to each project in the order of keys, because a new leader would preload the project itself.
     async fn time_erasures(&mut self) -> Result<()> {
         let (operator, sessions) = (
             Operator::of(&self.cluster.dev)?,
@@ -135,6 +136,9 @@ impl Size<'_> {
             self.figures.insert(format!("erase_{name}_cpu_ms"), json!(cpu));
             self.figures
                 .insert(format!("erase_{name}_ms"), json!(millis(began.elapsed())));
+            for project in (0..PROJECTS).filter(|_| name == "first") {
+                self.call("write", &format!("p{project}-small"), project).await?;
+            }
             settle(&self.cluster, QUIET_SECONDS).await?;
         }
         Ok(())
