@@ -109,7 +109,6 @@ impl Source {
 
 /// A memory, live or in the trash, with all that it rests on. Both lists are oldest first.
 pub(crate) struct Sources {
-    pub(crate) format: FormatVersion,
     pub(crate) memory: Memory,
     pub(crate) is_trashed: bool,
     pub(crate) all: Vec<Source>,
@@ -205,7 +204,6 @@ impl Sources {
         }
         all.sort_by_key(|source| source.number);
         Some(Self {
-            format: rows.format(),
             memory,
             is_trashed,
             all,

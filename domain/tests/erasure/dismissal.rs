@@ -45,12 +45,17 @@ impl Shard {
         assert!(matches!(outcome, Outcome::Updated { .. }), "{outcome:?}");
     }
 
-    fn erase_author(&mut self, author: &str) {
+    fn find_author(&self, author: &str) -> Found {
         let search = Search::Names([Name::Author(author.to_owned())].into());
         let (mut found, mut cursor) = (Found::default(), Cursor::parse(""));
         while let Some(at) = cursor {
             cursor = search.scan_page(self.rows(), at, &mut found);
         }
+        found
+    }
+
+    fn erase_author(&mut self, author: &str) {
+        let found = self.find_author(author);
         self.author = Principal("key:a".to_owned());
         self.step(Step::Remove(found.targets));
         assert!(!format!("{:?}", self.rows().versions(memory(1), usize::MAX)).contains(author));
@@ -77,7 +82,7 @@ fn erasing_who_undid_or_made_a_dismissal_takes_back_only_their_step() {
 }
 
 #[test]
-fn a_dismissal_is_erased_after_the_memory_has_become_a_note() {
+fn a_dismissal_is_listed_for_review_after_the_memory_has_become_a_note() {
     let mut shard = with_suggestion(FormatVersion::SIXTH);
     shard.set_end("key:b", Some(shard.now));
     let mut row = shard.rows().memory(memory(1)).expect("a stored memory");
@@ -87,8 +92,7 @@ fn a_dismissal_is_erased_after_the_memory_has_become_a_note() {
         Key::Tenant(shard.tenant.clone(), TenantKey::Memory(row.id)),
         Row::Memory(Box::new(row)),
     );
-    shard.erase_author("key:b");
-    assert_eq!(shard.standing(), (Confidence::Weak, false));
+    assert_eq!(shard.find_author("key:b").review, [memory(1)].into());
 }
 
 #[test]

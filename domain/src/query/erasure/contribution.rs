@@ -8,7 +8,6 @@ use std::collections::BTreeSet;
 
 use split::Split;
 
-use crate::base::format::FormatVersion;
 use crate::base::id::{EvidenceId, MemoryId, Principal};
 use crate::base::time::Millis;
 use crate::governance::erasure::{Contribution, ErasedEdits};
@@ -80,13 +79,9 @@ pub(super) fn is_own_change(sources: &Sources, version: &Version, is_author: &dy
             .iter()
             .any(|source| source.act != Act::Statement && source.evidence.observed_at == version.replaced_at)
     };
-    // A dismissal leaves no evidence, and a curator's note may have been merged in since.
-    let was_no_note = sources.format >= FormatVersion::SIXTH && !version.tags.iter().any(|tag| tag == TAG);
     is_author(&version.replaced_by)
         && match version.reason {
-            ChangeReason::Update => {
-                sources.quotation().is_none() || was_no_note || has_evidence() || adds_text(sources, version)
-            }
+            ChangeReason::Update => sources.quotation().is_none() || has_evidence() || adds_text(sources, version),
             ChangeReason::Merge | ChangeReason::Import => true,
             ChangeReason::Resolve | ChangeReason::Reopen | ChangeReason::Ended => {
                 !version.note.is_empty() && version.note != NOTE
