@@ -18,6 +18,9 @@ const MARKER: &str = "<!-- commands: generated -->\n";
 /// An option that so many commands have with the same description is listed once.
 const SHARED_MIN: usize = 3;
 
+/// Shorter descriptions are repeated, because a link to them would be as long.
+const REPEATED_BYTES_MAX: usize = 80;
+
 #[test]
 fn the_command_reference_is_current() {
     let written = fs::read_to_string(PAGE).expect("read docs/reference/cli.md");
@@ -51,6 +54,7 @@ fn the_reference_lists_nested_commands_and_omits_hidden_ones() {
     }
     for shared in [
         "* `--context NAME`",
+        "* `--model-key-file FILE`",
         "* `--identity-file FILE`: The private keys for encrypted backups, one a line.\n",
     ] {
         assert_eq!(page.matches(shared).count(), 1, "{shared}");
@@ -68,7 +72,7 @@ fn render() -> String {
         "\n### Shared options\n\nA command that names one of these without a description takes it in this sense.\n\n",
     );
     page.extend(shared.values().cloned());
-    let mut described: Vec<(&str, Vec<String>)> = Vec::new();
+    let mut described: Vec<Described<'_>> = Vec::new();
     for (path, command) in &commands {
         let about = command.get_about().map(ToString::to_string).unwrap_or_default();
         let rows = Vec::from_iter(listed(command).map(row));
@@ -76,31 +80,43 @@ fn render() -> String {
         let (named, own): (Vec<&Arg>, Vec<&Arg>) = listed(command)
             .filter(|arg| !(is_client && client.contains(&row(arg))))
             .partition(|arg| client.iter().chain(shared.values()).any(|other| *other == row(arg)));
-        let mut own = Vec::from_iter(own.into_iter().map(row));
-        let alike = described
-            .iter()
-            .filter(|(_, rows)| rows.len() > 1 && rows.iter().all(|row| own.contains(row)))
-            .max_by_key(|(_, rows)| rows.len());
+        let alike = most_alike(&described, &own);
+        let (repeated, own): (Vec<&Arg>, Vec<&Arg>) = own
+            .into_iter()
+            .partition(|arg| !arg.is_positional() && alike.is_some_and(|(_, rows)| rows.contains(&row(arg))));
+        let own = Vec::from_iter(own.into_iter().map(row));
         let mut also = Vec::from_iter(is_client.then(|| "client options".to_owned()));
         // The introduction says that `--output` comes with `--json`.
         let flags = named.iter().filter_map(|arg| arg.get_long());
         also.extend(flags.filter(|long| *long != "output").map(|long| format!("`--{long}`")));
-        if let Some((other, rows)) = alike {
-            own.retain(|row| !rows.contains(row));
-            also.push(format!(
-                "and what is listed under [`{other}`](#{})",
-                other.replace(' ', "-")
-            ));
-        }
         write!(page, "\n### `{path}`\n\n{}", sentence(&about)).unwrap();
         if !also.is_empty() {
-            write!(page, " Takes {}.", also.join(", ").trim_start_matches("and ")).unwrap();
+            write!(page, " Takes {}.", also.join(", ")).unwrap();
+        }
+        if let Some((other, _)) = alike {
+            let flags = quoted(repeated.iter().filter_map(|arg| Some(format!("--{}", arg.get_long()?))));
+            write!(page, " See [`{other}`](#{}) for {flags}.", other.replace(' ', "-")).unwrap();
         }
         page.push_str(if own.is_empty() { "\n" } else { "\n\n" });
         page.push_str(&own.concat());
         described.push((path, own));
     }
     page
+}
+
+/// A command's path, and the rows that are printed under it.
+type Described<'a> = (&'a str, Vec<String>);
+
+/// The earlier command that describes the most of these options.
+fn most_alike<'a, 'b>(described: &'a [Described<'b>], args: &[&Arg]) -> Option<&'a Described<'b>> {
+    let options = Vec::from_iter(args.iter().copied().filter(|arg| !arg.is_positional()).map(row));
+    let repeated_bytes = |(_, rows): &&Described<'_>| -> usize {
+        options.iter().filter(|row| rows.contains(row)).map(String::len).sum()
+    };
+    described
+        .iter()
+        .max_by_key(repeated_bytes)
+        .filter(|best| repeated_bytes(best) > REPEATED_BYTES_MAX)
 }
 
 /// Those that can be run, each with its path.

@@ -1,11 +1,12 @@
 //! Says which values hold and where each came from, and writes the reference page from the same registry.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use crate::checked::effective;
-use crate::keys::{self, Default, Key, Role};
+use crate::keys::{self, Default, Key, Kind, Role};
 use crate::limits::{self, Bound, Unit};
-use crate::raw::{Raw, Value, expected, show_bytes, show_time};
+use crate::raw::{Raw, Value, show_bytes, show_time};
 
 /// One key as it holds.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,41 +40,62 @@ pub fn rows(raw: &Raw, role: Role) -> Vec<Row> {
         .collect()
 }
 
-/// The reference of all keys, as a Markdown table.
+/// The reference of all keys, as a Markdown table for each combination of roles.
 pub fn keys_reference() -> String {
-    let mut page = String::from("| Key | Role | Default | Values | Description |\n|---|---|---|---|---|\n");
+    let mut tables: BTreeMap<Vec<&str>, String> = BTreeMap::new();
     for key in keys::ALL {
-        let roles: Vec<_> = key.roles.iter().map(|role| role.word()).collect();
         let default = match key.default {
             Default::Required => "**required**".to_owned(),
-            Default::Nothing => "-".to_owned(),
+            Default::Nothing => String::new(),
             _ => effective(&Raw::default(), key)
-                .map_or_else(String::new, |(value, _)| format!("`{}`", show(key, &value))),
+                .map(|(value, _)| show(key, &value))
+                .filter(|value| !value.is_empty())
+                .map_or_else(String::new, |value| format!("`{value}`")),
         };
+        let rows = tables
+            .entry(key.roles.iter().map(|role| role.word()).collect())
+            .or_default();
         // Writing to a String cannot fail.
         let _ = writeln!(
-            page,
-            "| `{}` | {} | {default} | {} | {} |",
+            rows,
+            "| `{}` | {default} | {} | {} |",
             key.path,
-            roles.join(", "),
-            expected(key.kind),
+            values(key.kind),
             key.doc
         );
+    }
+    let mut page = String::new();
+    for (roles, rows) in tables {
+        let header = "| Key | Default | Values | Description |\n|---|---|---|---|";
+        let _ = write!(page, "\n### For a {}\n\n{header}\n{rows}", roles.join(" or "));
     }
     page
 }
 
+fn values(kind: Kind) -> String {
+    match kind {
+        Kind::Text => "text".to_owned(),
+        Kind::Word(words) => words.join(", "),
+        Kind::Path => "path".to_owned(),
+        Kind::Listen => "IP:port".to_owned(),
+        Kind::Remote => "host:port".to_owned(),
+        Kind::List => "list".to_owned(),
+        Kind::Count { min, max } => format!("{min} to {max}"),
+        Kind::Bytes { min, max } => format!("{} to {}", show_bytes(min), show_bytes(max)),
+        Kind::Time { min, max } => format!("{} to {}", show_time(min), show_time(max)),
+    }
+}
+
 /// The reference of all bounds, as a Markdown table.
 pub fn limits_reference() -> String {
-    let mut page = String::from("| Limit | Value | Description | Cost |\n|---|---|---|---|\n");
+    let mut page = String::from("| Limit | Value | Description |\n|---|---|---|\n");
     for bound in limits::ALL {
         let _ = writeln!(
             page,
-            "| `{}` | {} | {} | {} |",
+            "| `{}` | {} | {} |",
             bound.name,
             show_bound(bound),
-            bound.doc.trim(),
-            bound.cost
+            bound.doc.trim()
         );
     }
     page

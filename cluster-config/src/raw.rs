@@ -252,7 +252,7 @@ fn within(number: Option<u64>, min: u64, max: u64, kind: Kind) -> Result<u64, St
     }
 }
 
-/// What a kind of value looks like, for messages and for the reference page.
+/// What a kind of value looks like, for messages.
 pub fn expected(kind: Kind) -> String {
     match kind {
         Kind::Text => "a text".to_owned(),

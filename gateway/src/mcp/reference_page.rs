@@ -48,6 +48,14 @@ const SHARED: [(&str, &str); 28] = [
     ("max_subqueries", "no effect"),
 ];
 
+/// Runs of fields with which several parts of responses begin: the name of each, and a tool's part that consists of it.
+const GROUPS: [(&str, &str, &str); 4] = [
+    ("MEMORY", "graph_diff", "added_nodes[]"),
+    ("LINK", "resolve_conflict", "edge"),
+    ("EXPORT", "export_graph_html", "fields"),
+    ("DELETION", "clear_all", "fields"),
+];
+
 #[test]
 fn the_page_about_tools_says_what_the_table_says() {
     let page = render();
@@ -115,7 +123,8 @@ fn render() -> String {
         "\n## Shared arguments\n\nA tool that names one of these without a description takes it in this sense.\n\n",
     );
     page.extend(arguments.values().cloned());
-    page.push_str("\n## Shared parts of responses\n\n");
+    page.push_str("\n## Shared parts of responses\n\nA name in capitals stands for its fields.\n\n");
+    page.extend(groups().map(|(name, fields)| format!("* `{name}`: `{fields}`\n")));
     page.extend(parts.values().cloned());
     for tool in registry::tools() {
         describe(&mut page, tool);
@@ -164,9 +173,8 @@ fn describe(page: &mut String, tool: &Entry) {
         .map(ToolSet::path);
     write!(
         page,
-        "\n## {}\n\n{}. {}\n\nOn {}.",
+        "\n## {}\n\n{}\n\nOn {}.",
         tool.name,
-        tool.title,
         tool.description,
         quoted(paths)
     )
@@ -202,23 +210,43 @@ fn arguments_of(tool: &Entry) -> Vec<Item> {
     tool.fields.iter().map(item).collect()
 }
 
-fn parts_of(tool: &Entry) -> Vec<Item> {
+/// Each part of a tool's response, with its fields.
+fn fields_of(tool: &Entry) -> Vec<(String, String)> {
     let parts = match outline(tool.output, tool.is_paginated()) {
         Value::Object(parts) => parts,
         fields => [("fields".to_owned(), fields)].into_iter().collect(),
     };
-    let item = |(part, fields): (String, Value)| {
+    let listed = |(part, fields): (String, Value)| (part, fields.as_str().unwrap().replace(' ', ", "));
+    parts.into_iter().map(listed).collect()
+}
+
+fn groups() -> [(&'static str, String); GROUPS.len()] {
+    GROUPS.map(|(name, tool, part)| {
+        let mut parts = registry::tools().filter(|entry| entry.name == tool).flat_map(fields_of);
+        (
+            name,
+            parts
+                .find(|(other, _)| other == part)
+                .expect("the tool has that part")
+                .1,
+        )
+    })
+}
+
+fn parts_of(tool: &Entry) -> Vec<Item> {
+    let groups = groups();
+    let item = |(part, fields): (String, String)| {
         let title = match part.as_str() {
             "fields" => "Top level".to_owned(),
             "page" => "`page`, at the top level".to_owned(),
             _ => format!("`{part}`"),
         };
-        (
-            part,
-            format!("* {title}: `{}`\n", fields.as_str().unwrap().replace(' ', ", ")),
-        )
+        let grouped = groups
+            .iter()
+            .find_map(|(name, group)| Some(format!("{name}{}", fields.strip_prefix(group.as_str())?)));
+        (part, format!("* {title}: `{}`\n", grouped.unwrap_or(fields)))
     };
-    parts.into_iter().map(item).collect()
+    fields_of(tool).into_iter().map(item).collect()
 }
 
 fn description(field: &Field) -> &str {
