@@ -118,7 +118,12 @@ pub(super) fn person(client: &Client, tenant: &str, person: &Person) -> Result<V
         .credentials
         .first()
         .map(|first| json!({"tenant_id": tenant, "author": first.author}));
-    for body in projects.into_iter().chain(written) {
+    for body in projects {
+        scan(client, PATH, body, &mut report)?;
+    }
+    if let Some(body) = written {
+        // Only the person could copy a personal line, and their copies go now.
+        report["review"] = Value::Null;
         scan(client, PATH, body, &mut report)?;
     }
     add_status(client, tenant, WAIT_SECONDS, &mut report)?;

@@ -9,7 +9,7 @@ use waggle_domain::governance::repositories::ALL;
 use waggle_domain::state::curation::{DEMOTED, PINNED};
 
 use super::agent_hook::context::marks_of;
-use super::memory::{change, label_of};
+use super::memory::change;
 use crate::client::{ClientArgs, percent};
 use crate::output::{OutputArgs, decode, print, print_error, table};
 use crate::project::Project;
@@ -256,7 +256,8 @@ fn move_to(line: &Line, project: &str, kind: &str) -> Result<()> {
         .map(|one| &one.content)
         .filter(|whole| whole.len() > old.content.len());
     let content = content.unwrap_or(&old.content);
-    let new = json!({"label": label_of(content), "content": content, "node_type": kind, "project": project});
+    // An erasure of the original finds the team's copy by its label.
+    let new = json!({"label": old.label, "content": content, "node_type": kind, "project": project});
     let (stored, _) = client.tool("store_node", &new)?;
     let memory: Memory = decode(&stored)?;
     // A suggestion that the page has as a line is no longer listed.

@@ -2,6 +2,7 @@
 
 use anyhow::Result;
 use serde_json::json;
+use waggle_tests::operator::Operator;
 
 use super::team::Team;
 use super::text;
@@ -63,4 +64,59 @@ async fn a_sessions_erasure_names_a_memory_that_a_colleague_has_titled() -> Resu
         .await?;
     assert_eq!(team.erase("--session s", "").await?["removed"], json!([note["id"]]));
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_colleagues_copy_for_every_repository_is_listed_with_its_original() -> Result<()> {
+    let team = Team::start().await?;
+    team.leaver
+        .say("p", "We never anchor near the reef, and we always log the depth.")
+        .await?;
+    let original = team.leaver.memory_with("reef").await?;
+    let confirmed = tokio::process::Command::new(waggle_tests::workspace::binary()?)
+        .args([
+            "page",
+            "confirm",
+            text(&original, "/id"),
+            "--everywhere",
+            "--json",
+            "--url",
+            &team.dev.mcp_url,
+        ])
+        .env("WAGGLE_KEY", &team.stayer.key)
+        .output()
+        .await?;
+    assert!(confirmed.status.success(), "{confirmed:?}");
+    let copy: serde_json::Value = serde_json::from_slice(&confirmed.stdout)?;
+    assert_ne!(copy["content"], original["content"], "the copy is the whole sentence");
+    team.stayer.store(".all", "rule", "Wear a life jacket on deck").await?;
+    for selector in [
+        "--session s",
+        "--project p",
+        &format!("--memory {}", text(&original, "/id")),
+    ] {
+        let report = team.erase(&format!("{selector} --dry-run"), "").await?;
+        assert_eq!(report["review"], json!([copy["id"]]), "{selector}: {report}");
+    }
+
+    // The leaver's own copy goes, so it needs no review.
+    for project in ["p", ".all"] {
+        team.leaver.store(project, "rule", "Rinse the kayak after use").await?;
+    }
+    assert_eq!(team.erase_leaver().await?["review"], json!([copy["id"]]));
+    team.lead.assert_has(&["reef", "life jacket"], &["kayak"]).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn removing_a_person_lists_a_copy_without_a_project_but_not_their_own() -> Result<()> {
+    let team = Team::start().await?;
+    for project in [".personal", ".all"] {
+        team.leaver.store(project, "rule", "Rinse the kayak after use").await?;
+    }
+    team.leaver.store("p", "rule", "Coil every rope clockwise").await?;
+    let copy = team.stayer.store("", "rule", "Coil every rope clockwise").await?;
+    let removal = format!("person remove {} --erase", team.leaver.id());
+    let report = Operator::of(&team.dev)?.run(&removal).await?;
+    assert_eq!(report["erasure"]["review"], json!([copy["id"]]), "{report}");
+    team.lead.assert_has(&["clockwise"], &["kayak"]).await
 }

@@ -12,6 +12,7 @@ use crate::base::owner::person_of;
 use crate::federation::{RecordKey, site_of};
 use crate::governance::erasure::Target;
 use crate::governance::erasure::record::Name;
+use crate::governance::repositories::ALL;
 use crate::graph::attributes::Provenance;
 use crate::graph::memory::{ChangeReason, Memory, Version};
 use crate::graph::removal::RemovalKey;
@@ -19,10 +20,12 @@ use crate::query::erasure::records::stored_at;
 use crate::query::ownership::{Act, Sources, conflict_copy};
 use crate::query::trash::{FIRST_ID, LAST_ID};
 use crate::state::curation::is_curated;
-use crate::state::tables::TenantKey;
 use crate::state::tables::typed::TenantRows;
+use crate::state::tables::{Form, TenantKey};
 
 const PAGE: usize = 64;
+/// The newest memories of one label or text among which copies are sought.
+const ALIKE_MAX: usize = 32;
 
 /// Whether a memory has the evidence that was made together with this ID, if it is a UUIDv7. A conflict copy and a memory that was
 /// split off begin with somebody else's text, and have none. An imported ID is a hash.
@@ -106,6 +109,19 @@ fn linkers(rows: TenantRows<'_>, id: MemoryId) -> impl Iterator<Item = Principal
     })
 }
 
+/// Applying a line to every repository stores it again under its label, in the name of whoever does that.
+fn copies_for_the_team(rows: TenantRows<'_>, original: &Memory) -> BTreeSet<MemoryId> {
+    let (statement, mut copies) = (&original.statement, BTreeSet::new());
+    for key in ["", ALL] {
+        for (form, fingerprint) in [(Form::Label, statement.label), (Form::Exact, statement.exact)] {
+            let alike =
+                rows.newest_with_fingerprint(key, form, fingerprint, ALIKE_MAX, |other| other.id != original.id);
+            copies.extend(alike.iter().map(|other| other.id));
+        }
+    }
+    copies
+}
+
 impl Search<'_> {
     /// Lists a memory if that is due. `is_changed` says that the erasure has found something of its own there.
     pub(super) fn list(&self, rows: TenantRows<'_>, sources: &Sources, is_changed: bool, found: &mut Found) {
@@ -146,6 +162,14 @@ impl Search<'_> {
         let ids: BTreeSet<MemoryId> = found.targets.iter().skip(first).filter_map(id_of).collect();
         for sources in ids.into_iter().filter_map(|id| Sources::read(rows, id)) {
             self.list(rows, &sources, true, found);
+            // A search for a text reads the copies themselves.
+            if !self.is_textual() {
+                let mut copies = copies_for_the_team(rows, &sources.memory);
+                copies.retain(|id| !found.review.contains(id) && !found.targets.contains(&Target::Memory(*id)));
+                found
+                    .review
+                    .extend(copies.into_iter().filter(|id| !self.takes(rows, *id)));
+            }
         }
     }
 

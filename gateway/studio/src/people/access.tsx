@@ -61,7 +61,9 @@ export function RemovePerson({ person, onClose }: Props) {
         else finish();
     };
     if (report) {
-        const rest = report.review.length ? " The command waggle erase --status lists what is left to review." : "";
+        const rest = report.review.length
+            ? " The command waggle erase --status lists what is left to review, except copies for every repository."
+            : "";
         return <Report erased={report} onClose={() => finish(rest)} />;
     }
     return (

@@ -230,7 +230,7 @@ impl Search<'_> {
         }
     }
 
-    fn takes(&self, rows: TenantRows<'_>, id: MemoryId) -> bool {
+    pub(in crate::query::erasure) fn takes(&self, rows: TenantRows<'_>, id: MemoryId) -> bool {
         Sources::read(rows, id).is_some_and(|sources| self.own_targets(rows, &sources).contains(&Target::Memory(id)))
     }
 
