@@ -117,7 +117,7 @@ fn show(key: &Key, value: &Value) -> String {
         Value::Path(path) => path.display().to_string(),
         Value::Listen(address) => address.to_string(),
         Value::List(items) => items.join(", "),
-        Value::Number(number) if matches!(key.kind, keys::Kind::Bytes { .. }) => show_bytes(*number),
+        Value::Number(number) if matches!(key.kind, Kind::Bytes { .. }) => show_bytes(*number),
         Value::Number(number) => number.to_string(),
         Value::Time(time) => show_time(*time),
     }

@@ -6,6 +6,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 
 use toml::{Table, Value};
+use waggle_domain::cluster::placement::repair::is_in_place;
 use waggle_domain::governance::policy::{Pattern, Policies, Policy};
 use waggle_domain::governance::repositories;
 use waggle_domain::graph::transcript::settings;
@@ -390,6 +391,10 @@ pub fn explain(policies: &Policies, namespace: &str) -> Vec<Explained> {
                 let default = settings::ALL.into_iter().find(|setting| setting.name == name);
                 let value = match key.kind {
                     _ if section.name == "trash" => "14 # 0 for a tenant from before release 0.2".to_owned(),
+                    _ if name == "users.refuse_other_case" => {
+                        "true # false for a tenant from before release 0.3".to_owned()
+                    }
+                    _ if name == "repair.in_place" => is_in_place(&policies.cluster).to_string(),
                     Kind::Texts(_) => list_text(&[]),
                     kind => number_text(kind, default.map_or(0, |setting| setting.default)),
                 };

@@ -131,3 +131,18 @@ fn an_explanation_names_the_table_that_decided() {
     );
     assert_eq!(source(settings::REFLECTION_DEPTH.name), "default");
 }
+
+#[test]
+fn an_explanation_gives_the_defaults_that_are_enforced() {
+    let value = |policies: &Policies, name: &str| {
+        let found = explain(policies, "").into_iter().find(|one| one.name == name);
+        found.unwrap().value
+    };
+    let mut all = policies("", "");
+    assert!(value(&all, "users.refuse_other_case").starts_with("true #"));
+    assert_eq!(value(&all, "repair.in_place"), "false");
+    // What a cluster gets that is created with format 6.
+    all.cluster
+        .set("defaults.repair_in_place", Pattern::document(), Some(1));
+    assert_eq!(value(&all, "repair.in_place"), "true");
+}
