@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# usage: scripts/bench-encoder.sh [--kernel NAME]
+# usage: [WAGGLE_PROFILE=release] scripts/bench-encoder.sh [--kernel NAME]
 # The encoder beside ONNX Runtime: same model, same texts, one thread. Downloads Xenova/all-MiniLM-L6-v2 (23 MB).
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -12,6 +12,7 @@ if ! cmp -s scripts/encoder/requirements.txt "$tools/installed.txt"; then
     "$tools/bin/pip" install --quiet --disable-pip-version-check -r scripts/encoder/requirements.txt
     cp scripts/encoder/requirements.txt "$tools/installed.txt"
 fi
-say "building waggle-encoder-bench (release)"
-cargo build --release -p waggle-recall --features tools --bin waggle-encoder-bench >&2
-exec "$tools/bin/python" scripts/encoder/compare.py "$CARGO_TARGET_DIR/release/waggle-encoder-bench" "$@"
+profile=${WAGGLE_PROFILE:-release}
+say "building waggle-encoder-bench ($profile)"
+cargo build --profile "$profile" -p waggle-recall --features tools --bin waggle-encoder-bench >&2
+exec "$tools/bin/python" scripts/encoder/compare.py "$CARGO_TARGET_DIR/$profile/waggle-encoder-bench" "$@"

@@ -2,6 +2,7 @@
 # usage: DATA=FOLDER scripts/eval.sh [options of tests/eval/conversations.py]
 #        DATA=locomo10.json scripts/eval.sh [options of tests/eval/locomo.py]
 # Recall quality on a data set that is not part of this project (docs/reference/benchmarks.md), against a release build.
+# WAGGLE_PROFILE chooses another profile.
 set -euo pipefail
 source "$(dirname "$0")/env.sh"
 source "$(dirname "$0")/steps.sh"
@@ -15,11 +16,8 @@ if [ ! -e "$DATA" ]; then
     exit 2
 fi
 if [ -z "${WAGGLE_URL:-}${WAGGLE_BIN:-}" ]; then
-    scripts/rocksdb.sh > /dev/null
-    source scripts/env.sh
-    say "building waggle (release)"
-    cargo build --release -p waggle >&2
-    export WAGGLE_BIN=$CARGO_TARGET_DIR/release/waggle
+    bin=$(WAGGLE_PROFILE=${WAGGLE_PROFILE:-release} scripts/dist.sh)
+    export WAGGLE_BIN=$bin/waggle
 fi
 if [ -d "$DATA" ] && [ -n "$(find "$DATA/" -name '*.jsonl.gz' -print -quit)" ]; then
     tools=$WAGGLE_CACHE/eval
