@@ -16,7 +16,9 @@ from conversation_sets import Conversation, Record
 from locomo import Mcp, counter, own_server, say, wait_for_vectors
 
 DEPTH = 30
-COLUMNS = ("recall@10", "mrr", "shown", "current_first", "text_share")
+COLUMNS = ("recall@10", "mrr", "shown", "current_first", "text_share", "weak", "unrelated_weak")
+# Invented questions about subjects that everyday conversations leave out.
+UNRELATED = Path(__file__).with_name("unrelated.txt").read_text().splitlines()
 # What precedes the remembered text in a line of the plain-text form.
 LINE_START = re.compile(r"#\w{8} [\d-]+ (\[[^\]]*\] )?")
 
@@ -63,6 +65,14 @@ def measure(conversation: Conversation, question: Record, ranking: list[str]) ->
     return figures
 
 
+def is_weak(response: Record) -> bool:
+    return bool(response.get("weak") or response.get("empty_reason"))
+
+
+def unrelated_weak(mcp: Mcp, conversation: Conversation) -> float:
+    return fmean(is_weak(mcp.call("query_graph", {"query": query, "project": conversation.name})) for query in UNRELATED)
+
+
 def ask(mcp: Mcp, conversation: Conversation, question: Record, source: dict[str, str]) -> dict[str, float]:
     arguments = {"query": question["question"], "project": conversation.name}
     deep = mcp.call("query_graph", arguments | {"max_nodes": 50, "token_budget": 20_000})
@@ -72,10 +82,11 @@ def ask(mcp: Mcp, conversation: Conversation, question: Record, source: dict[str
     return measure(conversation, question, messages(deep, source)) | {
         "shown": measure(conversation, question, messages(default, source))["found"],
         "text_share": len(remembered.encode()) / len(plain.encode()),
+        "weak": is_weak(default),
     }
 
 
-def product(mcp: Mcp, conversations: list[Conversation]) -> list[dict[str, float]]:
+def product(mcp: Mcp, conversations: list[Conversation]) -> Record:
     progress = counter(len(conversations), "conversations stored")
     with ThreadPoolExecutor(2) as pool:
         sources = []
@@ -85,7 +96,9 @@ def product(mcp: Mcp, conversations: list[Conversation]) -> list[dict[str, float
         wait_for_vectors(mcp)
         asked = [(each, question, source) for each, source in zip(conversations, sources) for question in each.questions]
         say(f"asking {len(asked)} questions")
-        return list(pool.map(lambda job: ask(mcp, *job), asked))
+        figures = means(list(pool.map(lambda job: ask(mcp, *job), asked)))
+        say(f"asking {len(UNRELATED)} unrelated questions of each conversation")
+        return figures | {"unrelated_weak": round(fmean(pool.map(lambda each: unrelated_weak(mcp, each), conversations)), 3)}
 
 
 def means(results: list[dict[str, float]]) -> Record:
@@ -120,7 +133,7 @@ def main() -> None:
             rows.append({"set": name, "system": system.__name__, **means(results)})
         say(f"{name}: waggle")
         with own_server(options.binary, ["--admin-listen", "127.0.0.1:0"]) as (url, key):
-            rows.append({"set": name, "system": "waggle", **means(product(Mcp(url, key), conversations))})
+            rows.append({"set": name, "system": "waggle", **product(Mcp(url, key), conversations)})
     if options.json:
         print(*map(json.dumps, rows), sep="\n")
         return
