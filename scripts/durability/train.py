@@ -75,7 +75,7 @@ def train_for_recall() -> None:
     texts, labels = examples([["durable"], ["transient"]])
     model = fit("recall", embed(texts), [1 - label for label in labels], C=10.0)
     lines = [f"{value:.4f}\n" for value in [model.intercept_[0], *model.coef_[0]]]
-    (SOURCES / "memory/src/rank/durability.txt").write_text("".join(lines))
+    (SOURCES / "recall/src/rank/durability.txt").write_text("".join(lines))
 
 
 def train_for_briefings() -> None:
