@@ -130,7 +130,7 @@ impl Nodes {
     }
 
     /// After a call was refused: whoever leads may have changed.
-    async fn answer<T>(&self, answered: Result<tonic::Response<T>, Status>) -> Result<T> {
+    pub(crate) async fn answer<T>(&self, answered: Result<tonic::Response<T>, Status>) -> Result<T> {
         match answered {
             Ok(reply) => Ok(reply.into_inner()),
             Err(status) => {

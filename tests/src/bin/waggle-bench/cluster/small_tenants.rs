@@ -23,21 +23,26 @@ use super::waggle::{Running, start_with_shards};
 const SHARDS: &str = "200";
 const WRITERS: usize = 64;
 const CLIENTS: usize = 16;
-/// All nodes together, in percent of one core: vectors are made and shards sleep.
-const QUIET_PERCENT: f64 = 12.0;
+const RETRIES_MAX: u64 = 30;
+const RETRY_AFTER: Duration = Duration::from_secs(1);
+const PROGRESS_EVERY: u64 = 5_000;
+/// All nodes together, in percent of one core. Embedding takes more, and idle nodes take far less even on a slow machine.
+const QUIET_PERCENT: f64 = 60.0;
 const QUIET_MAX: Duration = Duration::from_secs(1800);
 const LOOK_FOR: Duration = Duration::from_secs(5);
-const IDLE: Duration = Duration::from_secs(30);
+/// As in `make bench-idle`, so that the shards are dormant and the two results can be compared.
+const SETTLE: Duration = Duration::from_secs(90);
+const IDLE: Duration = Duration::from_secs(60);
 
 pub(crate) async fn measure(settings: &Settings, data: &Path, count: u64, report: &mut Report) -> Result<()> {
     let running = start_with_shards(settings, data, SHARDS)?;
     let tenants = Tenants::on(&running).await?;
     let began = Instant::now();
     let filling = futures::stream::iter(0..count).map(|number| tenants.fill(number));
-    filling.buffer_unordered(WRITERS).try_collect::<Vec<()>>().await?;
+    let retries: Vec<u64> = filling.buffer_unordered(WRITERS).try_collect().await?;
     report.line(&json!({
         "tenants": count, "shards": SHARDS, "filled_in_seconds": round(began.elapsed().as_secs_f64()),
-        "disk_bytes": disk_bytes(data)?,
+        "retries": retries.iter().sum::<u64>(), "disk_bytes": disk_bytes(data)?,
     }));
     quiet(&node_pids(&running)).await?;
     report.line(&json!({"when": "idle, after they were made", "cost": cost(&node_pids(&running), IDLE).await?}));
@@ -89,8 +94,25 @@ impl Tenants {
         Ok(Self { nodes, routes })
     }
 
-    /// A tenant with one memory, which no other has.
-    async fn fill(&self, number: u64) -> Result<()> {
+    /// Retries as a gateway does, because a leader's lease can expire on a saturated machine. Returns how often.
+    async fn fill(&self, number: u64) -> Result<u64> {
+        if number.is_multiple_of(PROGRESS_EVERY) {
+            eprintln!("creating tenant {number}");
+        }
+        let mut retries = 0;
+        while let Err(error) = self.create(number).await {
+            if retries == RETRIES_MAX {
+                return Err(error);
+            }
+            eprintln!("retrying tenant {number}: {error:#}");
+            retries += 1;
+            tokio::time::sleep(RETRY_AFTER).await;
+        }
+        Ok(retries)
+    }
+
+    /// A tenant with one memory, which no other has. Both writes are idempotent.
+    async fn create(&self, number: u64) -> Result<()> {
         let client = usize::try_from(number)?;
         let tenant = name(number);
         let made = CreateTenantRequest {
@@ -99,7 +121,8 @@ impl Tenants {
             name: tenant.clone(),
         };
         let mut meta = MetaServiceClient::new(self.routes.to(META, client)?);
-        meta.create_tenant(made).await.context("make a tenant")?;
+        let created = meta.create_tenant(made).await;
+        self.nodes.answer(created).await.context("make a tenant")?;
         let shard = self.nodes.shard_of(&tenant)?;
         let request = StoreMemoryRequest {
             context: Some(self.nodes.context(&tenant, shard, format!("fill-{number}"))),
@@ -110,7 +133,8 @@ impl Tenants {
             ..Default::default()
         };
         let mut memory = MemoryServiceClient::new(self.routes.to(shard, client)?);
-        memory.store_memory(request).await.context("store its memory")?;
+        let stored = memory.store_memory(request).await;
+        self.nodes.answer(stored).await.context("store its memory")?;
         Ok(())
     }
 
@@ -125,7 +149,7 @@ impl Tenants {
             ..Default::default()
         };
         let mut memory = MemoryServiceClient::new(self.routes.to(shard, client)?);
-        let reply = memory.query(request).await?.into_inner();
+        let reply = self.nodes.answer(memory.query(request).await).await?;
         let found: Vec<&str> = reply
             .nodes
             .iter()
@@ -145,6 +169,7 @@ async fn quiet(pids: &[u32]) -> Result<()> {
             "the nodes are still busy after {QUIET_MAX:?}"
         );
     }
+    tokio::time::sleep(SETTLE).await;
     Ok(())
 }
 
