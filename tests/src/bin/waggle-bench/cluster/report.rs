@@ -8,6 +8,7 @@ use waggle_tests::machine::round as rounded;
 
 use super::drive::{Seen, connections};
 use super::etcd::WITH_TLS;
+use crate::workload;
 
 /// One measure.
 #[derive(Clone, Debug)]
@@ -174,11 +175,7 @@ impl Report {
             .map(|point| &point.seen)
             .collect();
         let first = *found.first()?;
-        let median = |of: fn(&Seen) -> f64| {
-            let mut values: Vec<f64> = found.iter().map(|seen| of(seen)).collect();
-            values.sort_by(f64::total_cmp);
-            values.get(values.len() / 2).copied().unwrap_or(0.0)
-        };
+        let median = |of: fn(&Seen) -> f64| workload::median(found.iter().map(|seen| of(seen)).collect());
         Some(Seen {
             ops_s: median(|seen| seen.ops_s),
             p50_ms: median(|seen| seen.p50_ms),
