@@ -1,4 +1,4 @@
-//! A release's data directory and backups, with what that release listed. The recorders of formats 4 and 5 write the same story.
+//! A release's data directory and backups, with what that release listed. The recorders from format 4 on write the same story.
 
 use std::process::Command;
 

@@ -9,7 +9,7 @@ use waggle_tests::server::Dev;
 use crate::fixture::{Fixture, assert_kept};
 
 /// Also checks the list of repositories, its alias, and the peer's memory. Only the last known state has promotions and sign-ins.
-async fn assert_whole(fixture: &Fixture, dev: &Dev, has_access: bool) -> Result<()> {
+pub(crate) async fn assert_whole(fixture: &Fixture, dev: &Dev, has_access: bool) -> Result<()> {
     fixture.assert_whole(dev).await?;
     let (admin, writer) = (fixture.person(dev, "admin_key")?, fixture.person(dev, "writer_key")?);
     let (mut team, grants) = (

@@ -54,3 +54,8 @@ fn format_4_with_people_grants_notes_the_trash_restores_and_erased_authors() {
 fn format_5_with_supported_memories_erasure_records_and_a_peers_notices() {
     assert!(replay(include_bytes!("format-5.bin")) > 2_000);
 }
+
+#[test]
+fn format_6_with_attributes_and_dismissals() {
+    assert!(replay(include_bytes!("format-6.bin")) > 2_500);
+}

@@ -24,7 +24,11 @@ else
     cp -R $random/world.rs $random/removals proto/tests/record
     { sed '/^mod /d; /convergence::/d' $random/mod.rs && echo 'mod removals; mod sites; mod world;'; } > proto/tests/record/main.rs
     sed 's/^use waggle_domain::apply::apply;/use crate::removals::recording as apply;/' $random/sites.rs > proto/tests/record/sites.rs
-    grep -hv '^mod search;' $random/removals.rs "$here/digest.rs" "$here/record_histories.rs" > proto/tests/record/removals.rs
+    if [ "$1" = 5 ]; then
+        grep -hv '^mod search;' $random/removals.rs "$here/digest.rs" "$here/record_histories.rs"
+    else
+        grep -hvE '^mod (lists|search);' $random/removals.rs "$here/digest.rs" "$here/record_histories.rs" "$here/record_attributes.rs"
+    fi > proto/tests/record/removals.rs
     LOG=$here/format-$1.bin exec cargo test --workspace --test record removals:: -- --test-threads 1
 fi
 program=$(cargo rustc -p waggle-proto --test record --message-format json-render-diagnostics -- --cfg "format=\"$1\"" -A warnings |

@@ -1,4 +1,4 @@
-// `record.sh` adds this to the random command tests of format 5's release, so it uses that release's paths. It records the
+// `record.sh` adds this to the random command tests of a release from format 5 on, so it uses their paths. It records the
 // release's own removal tests, and then random histories.
 
 use std::sync::Mutex;
