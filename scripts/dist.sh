@@ -11,5 +11,5 @@ fi
 scripts/setup.sh
 scripts/rocksdb.sh > /dev/null
 source scripts/env.sh
-cargo build --profile "$profile" -p waggle "$@" >&2
+MAKEFLAGS=$WAGGLE_MAKEFLAGS cargo build --profile "$profile" -p waggle "$@" >&2
 echo "$CARGO_TARGET_DIR/$profile"

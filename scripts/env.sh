@@ -16,6 +16,33 @@ export RUSTC_WORKSPACE_WRAPPER=$WAGGLE_ROOT/scripts/rustc-wrapper.sh
 # Code that no ordinary build compiles, and that clippy therefore checks.
 export WAGGLE_CHECKED_FEATURES=tools,waggle-node/planted-bugs,waggle-fuzz/targets
 
+waggle_core_count() {
+    nproc 2> /dev/null || getconf _NPROCESSORS_ONLN 2> /dev/null || echo 1
+}
+
+# How many C++ compilers may run at once: one for each core, as far as each gets 2 GB.
+waggle_compiler_count() {
+    local count bytes machine container
+    count=$(waggle_core_count)
+    machine=$(awk '/^MemAvailable:/ { print $2 "000" }' /proc/meminfo 2> /dev/null || sysctl -n hw.memsize 2> /dev/null || true)
+    container=$(cat /sys/fs/cgroup/memory.max 2> /dev/null || true)
+    for bytes in "$machine" "$container"; do
+        if [[ $bytes =~ ^[0-9]+$ ]] && [ $((bytes / 2000000000)) -lt "$count" ]; then
+            count=$((bytes / 2000000000))
+        fi
+    done
+    echo $((count > 0 ? count : 1))
+}
+
+# One codegen unit for each crate takes the least CPU time. With more than four cores, most would then wait for the node's crate.
+if [ "$(waggle_core_count)" -gt 4 ]; then
+    export CARGO_PROFILE_QUICK_CODEGEN_UNITS=${CARGO_PROFILE_QUICK_CODEGEN_UNITS:-16}
+fi
+
+# The MAKEFLAGS of a first `cargo build`, in which only jemalloc runs make. It would also build a second library that is never
+# linked, lists of headers for later builds, and debug information. Cargo rebuilds nothing when they are absent.
+export WAGGLE_MAKEFLAGS="STATIC_LIBS=lib/libjemalloc_pic.a CC_MM= EXTRA_CFLAGS=-g0"
+
 # How RocksDB is compiled; rocksdb.sh uses the same words, and they name its directory.
 WAGGLE_ROCKSDB_FEATURES="bindgen-runtime lz4 zstd"
 WAGGLE_ROCKSDB_OPT_LEVEL=2

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # usage: scripts/rocksdb.sh
 # Provides RocksDB once for this machine and prints its directory: conda-forge's shared library where micromamba, mamba or
-# conda is on PATH, and otherwise (or with WAGGLE_ROCKSDB=source) a static library, which takes about 20 minutes to compile.
+# conda is on PATH, and otherwise (or with WAGGLE_ROCKSDB=source) a static library, which it compiles.
 # Both live outside cargo's target directory, so they survive `cargo clean`, a change of profile and another checkout.
 # The version comes from Cargo.lock, so an upgrade there leads to a new directory and a new build.
 set -euo pipefail
@@ -79,40 +79,58 @@ cp "$WAGGLE_ROOT/Cargo.lock" "$work/Cargo.lock"
 say "RocksDB: compiling librocksdb-sys $version, once for this machine (log: $work/build.log)"
 unset ROCKSDB_LIB_DIR ROCKSDB_STATIC RUSTFLAGS
 if [ -n "$WAGGLE_ROCKSDB_CXXFLAGS" ]; then export CXXFLAGS=$WAGGLE_ROCKSDB_CXXFLAGS; else unset CXXFLAGS; fi
-cargo build --release --manifest-path "$work/Cargo.toml" --target-dir "$work/target" -p librocksdb-sys \
-    > "$work/build.log" 2>&1 9>&- &
-build=$!
-# Whoever stops this script stops the compilers too.
-trap 'kill "$build" 2> /dev/null || true' EXIT
 
-# How many files there are to compile. On a new machine the package, and cargo's directory of packages, appear only
-# while the build runs: until then nothing is found, which is no failure.
-count_sources() {
-    find "${CARGO_HOME:-$HOME/.cargo}/registry/src" -path "*/librocksdb-sys-$version/rocksdb_lib_sources.txt" \
-        -exec cat {} + 2> /dev/null | wc -l | tr -d ' ' || true
-}
+# A copy of the crate gets another list of files. Its own build script still chooses every flag.
+manifest=$(cargo metadata --format-version 1 --manifest-path "$work/Cargo.toml" |
+    grep -o '"manifest_path":"[^"]*/librocksdb-sys[^"/]*/Cargo.toml"' | cut -d '"' -f 4)
+original=$(dirname "$manifest")
+crate=$work/librocksdb-sys
+rm -rf "$crate"
+cp -R "$original" "$crate"
+chmod -R u+w "$crate"
+printf 'exclude = ["librocksdb-sys"]\n\n[patch.crates-io]\nlibrocksdb-sys = { path = "librocksdb-sys" }\n' >> "$work/Cargo.toml"
+
 count_compiled() {
     find "$work/target/release/build" -path '*librocksdb-sys-*/out/*.o' 2> /dev/null | wc -l | tr -d ' ' || true
 }
 
-sources=0
-shown=-1
-while kill -0 "$build" 2> /dev/null; do
-    [ "$sources" -gt 0 ] || sources=$(count_sources)
-    done_now=$(count_compiled)
-    if [ "$done_now" != "$shown" ]; then
-        say "RocksDB: $done_now of ${sources/#0/about 343} files"
-        shown=$done_now
-    fi
-    sleep 5 # the pace of the messages, not a wait for a result
-done
-if ! wait "$build"; then
+# Compiles the files of the crate's list, and reports the progress at least twice a minute.
+compile() {
+    local total compiled shown=-1 shown_at=0
+    total=$(grep -c . "$crate/rocksdb_lib_sources.txt")
+    rm -rf "$work"/target/release/{build,.fingerprint}/librocksdb-sys-* # what an interrupted build has left
+    # Cargo gets a process group, so that whoever stops this script stops the compilers too.
+    set -m
+    cargo build --release --manifest-path "$work/Cargo.toml" --target-dir "$work/target" -p librocksdb-sys \
+        --jobs "${CARGO_BUILD_JOBS:-$(waggle_compiler_count)}" > "$work/build.log" 2>&1 < /dev/null 9>&- &
+    build=$!
+    set +m
+    trap 'kill -- "-$build" 2> /dev/null || true' EXIT
+    while kill -0 "$build" 2> /dev/null; do
+        compiled=$(count_compiled)
+        if [ "$compiled" != "$shown" ] || [ $((SECONDS - shown_at)) -ge 25 ]; then
+            say "RocksDB: $compiled of $total units"
+            shown=$compiled
+            shown_at=$SECONDS
+        fi
+        sleep 5 # the pace of the messages, not a wait for a result
+    done
     trap - EXIT
-    say "RocksDB: the build failed. The end of $work/build.log:"
-    tail -n 30 "$work/build.log" >&2
-    exit 1
+    wait "$build"
+}
+
+"$WAGGLE_ROOT/scripts/rocksdb-unity.sh" "$crate"
+if ! compile; then
+    # The machine may lack the RAM, or two files may clash under another compiler.
+    say "RocksDB: the large units failed, so each file is compiled alone, which takes three times as long. The first error:"
+    grep -m 1 -E 'error:|Killed' "$work/build.log" >&2 || true
+    cp "$original/rocksdb_lib_sources.txt" "$crate"
+    if ! compile; then
+        say "RocksDB: the build failed. The end of $work/build.log:"
+        tail -n 30 "$work/build.log" >&2
+        exit 1
+    fi
 fi
-trap - EXIT
 
 library=$(find "$work/target/release/build" -path '*librocksdb-sys-*/out/librocksdb.a' | head -n 1)
 mkdir -p "$dir"

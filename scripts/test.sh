@@ -108,7 +108,7 @@ if wants tests || wants docs || wants compatibility || wants mcp || wants studio
     # what it builds, and would build them twice.
     what=(-p waggle)
     wants tests || wants docs && what=(--workspace --bins --tests)
-    step "build" 3600 cargo build ${locked[@]+"${locked[@]}"} "${what[@]}" && built=1
+    step "build" 3600 env MAKEFLAGS="$WAGGLE_MAKEFLAGS" cargo build ${locked[@]+"${locked[@]}"} "${what[@]}" && built=1
     [ -n "$built" ] || skip_step "everything that needs the binary" "the build failed"
     export WAGGLE_BIN=$CARGO_TARGET_DIR/debug/waggle
 fi
@@ -130,7 +130,7 @@ if [ -n "$built" ]; then
 fi
 if wants clippy; then
     step "clippy, with fuzz targets and planted bugs" 3000 \
-        nice cargo clippy ${locked[@]+"${locked[@]}"} --workspace --all-targets --features "$WAGGLE_CHECKED_FEATURES" -- -D warnings
+        nice env MAKEFLAGS="$WAGGLE_MAKEFLAGS" cargo clippy ${locked[@]+"${locked[@]}"} --workspace --all-targets --features "$WAGGLE_CHECKED_FEATURES" -- -D warnings
 fi
 if wants docs && [ -n "$built" ]; then
     rm -f "$CARGO_TARGET_DIR"/doc/waggle*.json
