@@ -8,7 +8,7 @@ use clap::{Command, CommandFactory as _};
 use crate::Cli;
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
-const SEARCHED: &str = "README.md CHANGELOG.md SECURITY.md docs cli/src client/src gateway/src node/server/src node/store/src domain/src \
+const SEARCHED: &str = "README.md CHANGELOG.md SECURITY.md docs cli/src cli/runtime/src client/src gateway/src node/server/src node/store/src domain/src \
     node/federation/src cluster-config/src";
 
 fn files(path: &Path) -> Vec<PathBuf> {

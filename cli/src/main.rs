@@ -1,6 +1,5 @@
 //! The `waggle` binary: every role and every command. Arguments and output only; the work is done by the crates below.
 
-mod allocator;
 mod commands;
 mod config_file;
 #[cfg(test)]
@@ -160,7 +159,7 @@ fn main() -> ExitCode {
         Err(error) => return waggle_client::command::wrong_arguments(&error),
     };
     if matches!(cli.command, Command::Dev(_) | Command::Standalone(_) | Command::Node(_)) {
-        allocator::limit_arenas();
+        waggle_runtime::allocator::limit_arenas();
     }
     let outcome = match cli.command {
         Command::Dev(args) => roles::dev::run(args),

@@ -21,11 +21,12 @@ use waggle_config::runtime::clock::{Clock, System};
 use waggle_config::runtime::tasks::{Reason, Tasks};
 use waggle_gateway::{Connect, Gateway, GatewayOptions, Listen, Secret};
 use waggle_node::{Node, StoreOptions};
+use waggle_runtime::{logging, observe};
 
 use super::banner::Ready;
 use super::dev_cluster::{self, Wanted};
 use super::only_node::Home;
-use super::{logging, node, observe, open_files, prepare, shutdown};
+use super::{node, open_files, prepare, shutdown};
 
 pub(crate) const TENANT: &str = context::DEV_TENANT;
 

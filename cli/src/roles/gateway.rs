@@ -15,8 +15,9 @@ use waggle_config::{GatewayConfig, checked, identity};
 use waggle_domain::cluster::meta::NodeId;
 use waggle_gateway::{Connect, Gateway, GatewayOptions, Listen, Secret};
 use waggle_node::{Dial as _, TlsDial};
+use waggle_runtime::{logging, metrics_listener, observe};
 
-use super::{dev, logging, metrics_listener, observe, shutdown};
+use super::{dev, shutdown};
 
 #[derive(clap::Args)]
 pub(crate) struct Args {

@@ -13,10 +13,11 @@ use waggle_config::{NodeConfig, identity};
 use waggle_domain::cluster::meta::{ClusterId, NodeId, ShardId};
 use waggle_gateway::secret_marks;
 use waggle_node::{ClusterOrigin, NoPeers, Node};
+use waggle_runtime::logging;
 
+use super::dev;
 use super::node::{self, Place};
 use super::prepare::{self, WhenNew};
-use super::{dev, logging};
 
 /// What is there now.
 pub(crate) struct Made {

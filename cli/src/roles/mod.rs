@@ -14,14 +14,10 @@ pub(crate) mod standalone;
 
 mod banner;
 mod bootstrap;
-mod channel;
 mod dev_cluster;
 mod hooks;
 mod listen;
 mod local_socket;
-mod logging;
-mod metrics_listener;
-mod observe;
 mod only_node;
 mod open_files;
 mod rerank;

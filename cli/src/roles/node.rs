@@ -24,10 +24,11 @@ use waggle_node::{
     ClusterOrigin, Dial, Health, JoinError, JoinRequest, Node, NodeOptions, RunningNode, Start, StoreOptions, TlsDial,
 };
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
+use waggle_runtime::{channel, logging, metrics_listener, observe};
 
 use super::bootstrap::Bootstrap;
 use super::prepare::{self, Claimed, WhenNew};
-use super::{channel, dev, listen, logging, metrics_listener, observe, open_files, shutdown};
+use super::{dev, listen, open_files, shutdown};
 
 /// Connections that wait to be accepted.
 const BACKLOG: u32 = 1_024;

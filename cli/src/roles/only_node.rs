@@ -13,9 +13,9 @@ use waggle_domain::cluster::meta::NodeInfo;
 use waggle_gateway::secret_marks;
 use waggle_node::{ClusterOrigin, NoPeers, Node, RunningNode};
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
+use waggle_runtime::channel;
 
 use super::bootstrap::Bootstrap;
-use super::channel;
 use super::node::Place;
 use super::prepare::{self, Claimed, FIRST_NODE, WhenNew};
 

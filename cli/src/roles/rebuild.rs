@@ -19,10 +19,11 @@ use waggle_domain::base::id::TenantId;
 use waggle_domain::cluster::meta::{NodeId, NodeInfo};
 use waggle_gateway::secret_marks;
 use waggle_node::{ClusterOrigin, NoPeers, Node, NodeOptions, Rebuild, Shape, Start, StoreOptions};
+use waggle_runtime::logging;
 
 use super::node::{self, Place};
 use super::prepare::{self, Claimed, FIRST_NODE, WhenNew};
-use super::{dev, logging, standalone};
+use super::{dev, standalone};
 
 #[derive(clap::Args, Default)]
 pub(crate) struct NewCluster {

@@ -23,10 +23,11 @@ use waggle_config::{GatewayConfig, NodeConfig};
 use waggle_domain::base::id::TenantId;
 use waggle_gateway::{Connect, Gateway, GatewayOptions, Secret};
 use waggle_node::Node;
+use waggle_runtime::{logging, metrics_listener, observe};
 
 use self::acme::Acme;
 use super::only_node::Home;
-use super::{dev, gateway, logging, metrics_listener, node, observe, shutdown};
+use super::{dev, gateway, node, shutdown};
 
 #[derive(clap::Args)]
 pub(crate) struct Args {

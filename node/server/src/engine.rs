@@ -17,6 +17,7 @@ pub(crate) mod qdrant;
 pub(crate) mod repair;
 pub(crate) mod reranker;
 pub(crate) mod stalls;
+mod thread_safety;
 pub(crate) mod verifier;
 
 use std::any::Any;

@@ -1,11 +1,12 @@
 //! Which crate may use which, and what may be linked at all.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
 use anyhow::Result;
 
 use super::cargo::{dependencies, metadata, only_for_tests, our_packages, resolved_names};
-use super::repository::report;
+use super::repository::{read, report};
 
 /// Our crates and what each may use of ours. The arrows point down; whoever needs a new one changes the design first.
 const ARROWS: &[(&str, &[&str])] = &[
@@ -83,11 +84,13 @@ const ARROWS: &[(&str, &[&str])] = &[
             "waggle-recall",
         ],
     ),
+    ("waggle-runtime", &["waggle-config"]),
     // Recall for `waggle model`, memory and proto for the admin commands.
     (
         "waggle",
         &[
             "waggle-client",
+            "waggle-runtime",
             "waggle-language",
             "waggle-gateway",
             "waggle-formats",
@@ -275,6 +278,26 @@ fn the_domain_links_no_language_rule_and_the_client_no_server() -> Result<()> {
         assert!(linked.iter().any(|name| name == "uuid"), "{linked:?}");
         let found = linked.iter().filter(|name| banned.contains(&name.as_str()));
         problems.extend(found.map(|name| format!("{package} links {name}")));
+    }
+    report(problems)
+}
+
+#[test]
+fn the_server_links_no_crate_that_the_quick_profile_leaves_unoptimised() -> Result<()> {
+    let manifest: toml::Table = read(Path::new("Cargo.toml"))?.parse()?;
+    let overrides = &manifest["profile"]["quick"]["package"];
+    let is_unoptimised = |name: &str| {
+        let level = overrides.get(name).and_then(|settings| settings.get("opt-level"));
+        level == Some(&toml::Value::Integer(0))
+    };
+    assert!(is_unoptimised("waggle"));
+    let mut problems = Vec::new();
+    for package in ["waggle-node", "waggle-gateway", "waggle-runtime"] {
+        for name in linked(package)? {
+            if is_unoptimised(&name) {
+                problems.push(format!("{package} links {name}, which has opt-level 0"));
+            }
+        }
     }
     report(problems)
 }

@@ -15,10 +15,10 @@ const CONNECTIONS_WAITING_MAX: usize = 16;
 /// What HTTP/2 lets one call send before it waits for the other side.
 const WINDOW_BYTES: u32 = 1024 * 1024;
 
-pub(crate) type Incoming = ReceiverStream<io::Result<DuplexStream>>;
+pub type Incoming = ReceiverStream<io::Result<DuplexStream>>;
 
 /// A channel, and the connections that it will open.
-pub(crate) fn in_memory() -> (Channel, Incoming) {
+pub fn in_memory() -> (Channel, Incoming) {
     let (opened, incoming) = mpsc::channel(CONNECTIONS_WAITING_MAX);
     let connector = tower::service_fn(move |_: Uri| {
         let opened = opened.clone();

@@ -30,12 +30,7 @@ const HEAD_BYTES_MAX: usize = 16 * 1024;
 const ACCEPT_RETRY: Duration = Duration::from_millis(100);
 
 /// Serves the metrics and probes of `routes` until `stop`, if a listener is configured.
-pub(super) async fn serve(
-    config: &MetricsConfig,
-    routes: Router,
-    stop: CancellationToken,
-    tasks: &Tasks,
-) -> Result<()> {
+pub async fn serve(config: &MetricsConfig, routes: Router, stop: CancellationToken, tasks: &Tasks) -> Result<()> {
     let Some(address) = config.listen() else {
         return Ok(());
     };
@@ -48,8 +43,14 @@ pub(super) async fn serve(
         .with_context(|| format!("listen at {address} (metrics.listen)"))?;
     let address = listener.local_addr().context("get the address of metrics.listen")?;
     tracing::info!(%address, needs_token = token.is_some(), "serving metrics");
-    tasks.spawn(Kind::Listener, "metrics", accept(listener, routes, token, stop));
+    spawn(listener, routes, token, stop, tasks);
     Ok(())
+}
+
+// An `async fn` is compiled in the crate that awaits it, and this keeps the server here.
+#[inline(never)]
+fn spawn(listener: TcpListener, routes: Router, token: Option<blake3::Hash>, stop: CancellationToken, tasks: &Tasks) {
+    tasks.spawn(Kind::Listener, "metrics", accept(listener, routes, token, stop));
 }
 
 async fn accept(listener: TcpListener, routes: Router, token: Option<blake3::Hash>, stop: CancellationToken) {

@@ -19,7 +19,7 @@ const GAUGE_AGE_MAX: Duration = Duration::from_secs(300);
 /// How often the runtime is asked to go on with something. More often would wake an idle machine for nothing.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 
-pub(crate) fn start(tasks: &Tasks) -> Result<PrometheusHandle> {
+pub fn start(tasks: &Tasks) -> Result<PrometheusHandle> {
     let handle = PrometheusBuilder::new()
         .set_buckets(BUCKETS)
         .map(|builder| builder.idle_timeout(MetricKindMask::GAUGE, Some(GAUGE_AGE_MAX)))

@@ -16,7 +16,7 @@ static ALLOCATOR_SETTINGS: &[u8] = b"background_thread:true,dirty_decay_ms:1000,
 /// cache would then take several times its budget. Call this before any thread starts. `MALLOC_ARENA_MAX` overrides it.
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 #[expect(unsafe_code, reason = "declares a function of glibc that takes two numbers")]
-pub(crate) fn limit_arenas() {
+pub fn limit_arenas() {
     use std::ffi::c_int;
 
     const M_ARENA_MAX: c_int = -8;
@@ -31,4 +31,4 @@ pub(crate) fn limit_arenas() {
 }
 
 #[cfg(not(all(target_os = "linux", target_env = "gnu")))]
-pub(crate) fn limit_arenas() {}
+pub fn limit_arenas() {}

@@ -7,7 +7,7 @@ use tracing_subscriber::EnvFilter;
 use waggle_config::checked::LogFormat;
 use waggle_config::runtime::clock::{OFFSET_VARIABLE, System};
 
-pub(crate) fn start(filter: &str, format: LogFormat) -> Result<()> {
+pub fn start(filter: &str, format: LogFormat) -> Result<()> {
     let said = std::env::var("WAGGLE_LOG").ok().filter(|text| !text.trim().is_empty());
     let filter = said.as_deref().unwrap_or(filter);
     let names_consensus = filter.contains("openraft");
