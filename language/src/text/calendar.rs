@@ -168,13 +168,13 @@ mod tests {
 
     #[test]
     fn absurd_moments_are_clamped() {
-        let _ = Day::of_millis(i64::MAX)
-            .plus_days(i64::MAX)
-            .plus_months(i64::MAX)
-            .date();
-        let _ = Day::of_millis(i64::MIN)
-            .plus_days(i64::MIN)
-            .plus_months(i64::MIN)
-            .date();
+        for (absurd, sign) in [(i64::MAX, 1), (i64::MIN, -1)] {
+            let day = Day::of_millis(absurd);
+            assert_eq!(day, Day::of_millis(sign * 8_000_000_000_000_000));
+            let later = day.plus_days(absurd);
+            assert_eq!(later.number() - day.number(), sign * 4_000_000);
+            let (year, month, _) = later.date();
+            assert_eq!(later.plus_months(absurd).date(), (year + sign * 10_000, month, 1));
+        }
     }
 }

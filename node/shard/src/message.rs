@@ -1,5 +1,5 @@
-//! Messages between replicas as bytes. They are not kept, so they carry no format byte: nodes agree on a protocol
-//! version when they connect. Only this module and `network.rs` know what is in a frame.
+//! The encoding of messages between replicas. A frame has no version, and nodes negotiate none, so neighbouring releases must be
+//! able to read each other's frames. Only this module and `network.rs` know what is in a frame.
 
 use bytes::Bytes;
 use openraft::raft::{

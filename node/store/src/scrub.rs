@@ -4,6 +4,8 @@
 //! overwritten. See docs/develop/design/storage.md#scrubbing.
 
 mod compaction;
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -25,7 +27,7 @@ use crate::{keys, log_check, snapshot};
 const OPERATION: &str = "scrub erased data";
 /// Deleted to force a write. It never exists.
 const BARRIER_KEY: &[u8] = b"scrub";
-/// A tenant of this size is compacted whole, which costs less than several ranges in the same few files.
+/// The default of [`Scrub::small_bytes_max`].
 const SMALL_BYTES_MAX: u64 = 256 << 20;
 
 /// The progress of scrubbing one tenant's deleted data from this node.
@@ -36,6 +38,8 @@ pub struct Scrub {
     shards: Vec<(ShardId, u64)>,
     /// Of the shards in which the tenant is tracked.
     obsolete: Vec<Obsolete>,
+    /// A tenant of up to this size is compacted whole, which costs less than several ranges in the same few files.
+    small_bytes_max: u64,
     /// A RocksDB sequence number that follows the deletions.
     sequence: u64,
     /// The table files that were not live after the compaction. `None` before it.
@@ -60,6 +64,7 @@ impl Database {
             tenant: tenant.clone(),
             shards,
             obsolete,
+            small_bytes_max: SMALL_BYTES_MAX,
             sequence: self.rocks().latest_sequence_number(),
             replaced: None,
         }
@@ -102,8 +107,8 @@ impl Database {
         Ok(None)
     }
 
-    fn is_small(&self, shard: ShardId, tenant: &TenantId) -> Result<bool, Fault> {
-        Ok(self.size_of(shard, Some(&Unit::Tenant(tenant.clone())))? <= SMALL_BYTES_MAX)
+    fn is_small(&self, shard: ShardId, scrub: &Scrub) -> Result<bool, Fault> {
+        Ok(self.size_of(shard, Some(&Unit::Tenant(scrub.tenant.clone())))? <= scrub.small_bytes_max)
     }
 
     fn has_older_reader(&self, scrub: &Scrub) -> Result<bool, Fault> {
@@ -172,7 +177,7 @@ impl Database {
         for (shard, _) in &scrub.shards {
             let whole = keys::unit_range(*shard, &Unit::Tenant(scrub.tenant.clone()));
             let rows = match scrub.obsolete.iter().find(|marks| marks.shard == *shard) {
-                Some(marks) if !self.is_small(*shard, &scrub.tenant)? => marks.ranges(),
+                Some(marks) if !self.is_small(*shard, scrub)? => marks.ranges(),
                 _ => Family::ROWS.map(|family| (family, whole.clone())).into(),
             };
             let others = [
