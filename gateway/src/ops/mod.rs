@@ -28,6 +28,7 @@ mod delete_node;
 mod download;
 mod export_context_bundle;
 mod export_file;
+mod former_tags;
 mod get_edge;
 mod get_node;
 mod get_node_history;

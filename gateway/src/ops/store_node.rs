@@ -1,5 +1,6 @@
 use waggle_domain::graph::attributes::MemoryAttributes;
 
+use super::former_tags::FormerTags;
 use super::prelude::*;
 use super::related_lines::{self, RelatedLine};
 
@@ -89,7 +90,9 @@ impl Operation for StoreNode {
             cx.require_format_2().await?;
         }
         let attributes = self.node_type.attributes().on_branch(self.branch.0.trim());
-        let (tags, attributes) = tags_with(self.tags.into_strings(), &attributes);
+        let tags = self.tags.into_strings();
+        let former_tags = FormerTags::among(&tags);
+        let (tags, attributes) = tags_with(tags, &attributes);
         let (names_others, placeholders) = (!supersedes.is_empty(), content.matches(PLACEHOLDER).count());
         let request = wire::StoreMemoryRequest {
             attributes,
@@ -116,6 +119,11 @@ impl Operation for StoreNode {
         let nearest = Box::pin(related_lines::of(cx, &reply.nearest)).await;
         let memory = stored.memory.clone().unwrap_or_default();
         let is_masked = stored.created && memory.content.matches(PLACEHOLDER).count() > placeholders;
+        let mut warnings = warnings([
+            (names_others && reply.superseded.is_empty(), NOTHING_SUPERSEDED),
+            (is_masked, MASKED),
+        ]);
+        warnings.extend(former_tags.warnings(&memory));
         Ok(Reply::from(Stored {
             readers: Readers::of_memory(&memory),
             hint: if nearest.iter().all(|line| line.retired) {
@@ -123,10 +131,7 @@ impl Operation for StoreNode {
             } else {
                 ASK_TO_SUPERSEDE
             },
-            warnings: warnings([
-                (names_others && reply.superseded.is_empty(), NOTHING_SUPERSEDED),
-                (is_masked, MASKED),
-            ]),
+            warnings,
             nearest,
             replaced: Box::pin(related_lines::of(cx, &reply.replaced)).await,
             deduplication: (&stored).into(),

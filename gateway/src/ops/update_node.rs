@@ -2,6 +2,7 @@ use waggle_domain::base::format::FormatVersion;
 use waggle_domain::state::command::UpdateMemory;
 use waggle_domain::state::import::check;
 
+use super::former_tags::FormerTags;
 use super::prelude::*;
 use super::related_lines::{self, RelatedLine};
 use super::store_node::{Validity, not_blank};
@@ -42,6 +43,7 @@ output! {
         /// For an agent: the text that it replaced, if that was somebody else's edit.
         overwritten?: Option<RelatedLine>,
         possible_duplicates?: Vec<PossibleDuplicate>,
+        warnings?: Vec<&'static str>,
     }
 }
 
@@ -81,6 +83,7 @@ impl Operation for UpdateNode {
             let what = "nothing to change; give at least one of content, label, tags, valid_from, valid_to";
             return Err(Fault::validation("content", what));
         }
+        let former_tags = FormerTags::among(changes.tags.as_ref().map_or(&[], |list| &list.tags));
         let request = wire::UpdateMemoryRequest {
             id: self.node_id.to_vec(),
             expected_version: self.expected_version.map(|version| version.0),
@@ -92,6 +95,7 @@ impl Operation for UpdateNode {
         let memory = reply.memory.unwrap_or_default();
         Ok(Reply::from(Updated {
             readers: Readers::of_memory(&memory),
+            warnings: former_tags.warnings(&memory),
             overwritten: Box::pin(related_lines::of(cx, reply.overwritten.as_slice()))
                 .await
                 .pop(),

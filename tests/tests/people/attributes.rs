@@ -179,3 +179,34 @@ async fn a_rule_for_all_repositories_reaches_no_end_user() -> Result<()> {
     assert!(colleague.contains("two days"), "{colleague}");
     team.dev.stop()
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_tag_that_once_chose_a_category_gets_a_warning_with_the_kind_to_send() -> Result<()> {
+    let team = Team::start().await?;
+    for (tag, kind) in [
+        ("constraint", "rule"),
+        ("requirement", "rule"),
+        ("trap", "trap"),
+        ("todo", "question"),
+    ] {
+        for sent in ["note", kind] {
+            let project = format!("{tag}-{sent}");
+            let write = json!({"project": project, "label": RULE, "content": RULE, "node_type": sent, "tags": [tag]});
+            let stored = team.leaver.tool("store_node", write).await?;
+            let change = json!({"node_id": stored["id"], "tags": [tag, "kiln"]});
+            let updated = team.leaver.tool("update_node", change).await?;
+            for reply in [stored, updated] {
+                let warning = reply["warnings"][0].as_str().unwrap_or_default();
+                if sent == kind {
+                    assert_eq!(warning, "");
+                } else {
+                    assert!(
+                        warning.starts_with("plain_tag: ") && warning.ends_with(&format!("node_type '{kind}'")),
+                        "{reply}"
+                    );
+                }
+            }
+        }
+    }
+    Ok(())
+}
