@@ -1,4 +1,4 @@
-"""Compares the exported Rust paths with their list, and checks that no type grows in a way that breaks its users.
+"""Compares the exported Rust paths with their list, and checks that no type or constant changes in a way that breaks its users.
 
 usage: rust_api.py FOLDER_OF_RUSTDOC_JSON
 """
@@ -10,11 +10,12 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 import lists
+from rust_types import spelling
 
 Json = dict[str, Any]
 
-# They only serve this repository's tests.
-INTERNAL = ("waggle_tests", "waggle_chaos", "waggle_fuzz", "waggle_launcher")
+# They only serve this repository's tests and its binary.
+INTERNAL = ("waggle_tests", "waggle_chaos", "waggle_fuzz", "waggle_launcher", "waggle_runtime")
 
 
 class Item(NamedTuple):
@@ -119,6 +120,30 @@ def shapes(items: list[tuple[str, Item | None]]) -> set[str]:
     return lines
 
 
+def associated_items(item: Item) -> Iterator[Item]:
+    """Those that a trait declares, or that a type has apart from any trait."""
+    if item.kind == "trait":
+        yield from (Item(item.crate, number) for number in item.inner["items"])
+    elif item.kind in ("struct", "enum", "union"):
+        for block in (Item(item.crate, number) for number in item.inner["impls"]):
+            if block.inner["trait"] is None:
+                yield from (Item(item.crate, number) for number in block.inner["items"])
+
+
+def constants(items: list[tuple[str, Item | None]]) -> set[str]:
+    """A line for each constant, static and type alias, with its type. cargo-semver-checks does not compare those."""
+    lines = set()
+    for path, item in items:
+        if item is None:
+            continue
+        if item.kind in ("constant", "static", "type_alias"):
+            lines.add(f"{path}: {spelling(item.inner['type'], item.crate)}")
+        for member in associated_items(item):
+            if member.kind == "assoc_const":
+                lines.add(f"{path}::{member.json['name']}: {spelling(member.inner['type'], item.crate)}")
+    return lines
+
+
 def main() -> None:
     items = list(Workspace(Path(sys.argv[1])).items())
     released = lists.released("rust-paths")
@@ -130,6 +155,7 @@ def main() -> None:
         for path, item in items
         if released and item and item.is_exhaustive and not item.is_generated and id(item.json) not in known
     ]
+    problems += lists.compare("rust-constants", constants(items), "is gone or has another type; add a new name instead")
     advice = "has changed; add a new type instead, or see docs/develop/compatibility.md"
     lists.finish(problems or lists.compare("rust-exhaustive-types", shapes(items), advice))
 

@@ -9,7 +9,15 @@ import unittest
 from pathlib import Path
 
 SCRIPTS = Path(__file__).resolve().parents[1]
-RELEASED = "mod inner { pub fn run() {} } pub use inner::*; pub struct Options { pub a: u8 } pub enum Step { One }"
+RELEASED = """
+mod inner { pub fn run() {} } pub use inner::*; pub struct Options { pub a: u8 } pub enum Step { One }
+const COUNT: usize = 12;
+pub const ALL: [&str; COUNT] = [""; COUNT];
+pub static FIRST: Option<Step> = None;
+pub type Check = fn(i8) -> bool;
+impl Options { pub const LIMIT: u32 = 7; }
+pub trait Sized32 { const BITS: i16; }
+"""
 
 
 class RustApi(unittest.TestCase):
@@ -18,7 +26,7 @@ class RustApi(unittest.TestCase):
         shutil.copytree(SCRIPTS / "compatibility", self.root / "scripts/compatibility")
         self.lists = self.root / "tests/compatibility"
         self.lists.mkdir(parents=True)
-        for name in ("releases", "rust-paths", "rust-exhaustive-types", "rust-additions"):
+        for name in ("releases", "rust-paths", "rust-exhaustive-types", "rust-additions", "rust-constants"):
             (self.lists / f"{name}.txt").touch()
         self.assertEqual(self.problems(RELEASED), "")
         git = ["git", "-c", "user.name=test", "-c", "user.email=test@example.org", "-c", "commit.gpgsign=false"]
@@ -53,3 +61,17 @@ class RustApi(unittest.TestCase):
         self.assertIn("UPDATE=1", self.problems(added, update=""))
         self.assertEqual(self.problems(added), "")
         self.assertIn("must be #[non_exhaustive]", self.problems(RELEASED + " pub enum New { A }"))
+
+    def test_a_constant_keeps_its_type(self):
+        for old, new, line in (
+            ("= 12", "= 13", "ALL: [&str; 12]"),
+            ("Option<Step>", "Option<Options>", "FIRST: Option<Step>"),
+            ("fn(i8)", "fn(i64)", "Check: fn(i8) -> bool"),
+            ("LIMIT: u32", "LIMIT: u64", "Options::LIMIT: u32"),
+            ("BITS: i16", "BITS: i32", "Sized32::BITS: i16"),
+        ):
+            self.assertIn(f"`waggle_x::{line}` is gone or has another type", self.problems(RELEASED.replace(old, new)))
+
+    def test_a_constant_may_change_its_value_and_the_spelling_of_its_type(self):
+        changed = RELEASED.replace("= 7", "= 8").replace("<Step>", "<crate::Step>").replace("&str; COUNT", "&'static str; 12")
+        self.assertEqual(self.problems(changed, update=""), "")
