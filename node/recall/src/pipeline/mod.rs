@@ -14,6 +14,7 @@ mod request;
 mod rerank;
 mod result;
 mod revisions;
+mod routine;
 mod row_cache;
 mod select;
 mod statement;

@@ -16,11 +16,11 @@ use super::exchange::is_filler;
 use super::order::start_of;
 use super::request::Context;
 use super::result::{Body, Entry, TurnHit};
+use super::routine;
 use super::stretch::Stretch;
 use super::thread::{Outcome, Thread};
 use crate::briefing::is_worth_telling;
 use crate::durability::Rating;
-use crate::episode::activity_of;
 use crate::index::{Filter, Hit, Items};
 use crate::rank::durability::MODEL;
 
@@ -31,8 +31,6 @@ const FIRST_QUESTION: f32 = 0.3;
 const FIRST_ORDER: f32 = 0.4;
 const LATER_QUESTION: f32 = 0.5;
 const LATER_COMMAND: f32 = 0.65;
-/// Two prompts are the same order if they share this part of their terms.
-const SAME_WORDING: f32 = 0.6;
 /// A further line must be almost as close as the best.
 const BEST_SHARE: f32 = 0.7;
 /// A word of this length is rarely a stop word, in any language.
@@ -178,7 +176,7 @@ pub(super) fn keep_useful(cx: &Context<'_>, entries: &mut Vec<Entry>) {
                             || goes_on(cx, hit.turn.id)
                     };
                     is_informative(hit, other)
-                        && !is_routine(cx, hit.turn.id)
+                        && !routine::teaches_nothing(cx, hit.turn.id)
                         && (is_asked || (!is_loose && teaches(hit, other.as_deref())))
                         && episode(cx, entry.hit.item).is_none_or(|episode| shown.insert(episode.start))
                 }
@@ -186,22 +184,6 @@ pub(super) fn keep_useful(cx: &Context<'_>, entries: &mut Vec<Entry>) {
         count += usize::from(is_kept);
         is_kept
     });
-}
-
-/// Whether a follow-up only repeats the order that led to a turn. A request may be put as a question, in any language, so a
-/// question counts if the agent then changed something.
-fn is_routine(cx: &Context<'_>, turn: TurnId) -> bool {
-    let earlier = || cx.turn(episode(cx, Item::Turn(turn))?.prompt?);
-    let Some(earlier) = (cx.request.first_prompt == Some(false)).then(earlier).flatten() else {
-        return false;
-    };
-    // The query is the beginning of the prompt.
-    let own = word_terms(&earlier.text[..earlier.text.floor_char_boundary(2 * cx.request.query.len())]);
-    let asked = word_terms(&cx.request.query);
-    let is_same = own.intersection(&asked).count() as f32 >= SAME_WORDING * asked.len() as f32;
-    let has_acted =
-        || activity_of(cx.rows, &earlier).is_some_and(|done| !done.commits.is_empty() || !done.edited.is_empty());
-    is_same && !cx.request.query.starts_with('/') && (!is_question(&cx.request.query) || has_acted())
 }
 
 /// Whether the person had more to say on the subject of a turn after its answer.
@@ -251,7 +233,7 @@ fn clear_match(cx: &Context<'_>, is_first: bool) -> Option<Stretch> {
     let is_new_subject = is_first || is_question(prompt) || 2.0 * own_score < best.score;
     let stretch = Stretch::around(
         cx,
-        Some(best.turn).filter(|turn| is_clear && is_new_subject && !is_routine(cx, *turn))?,
+        Some(best.turn).filter(|turn| is_clear && is_new_subject && !routine::teaches_nothing(cx, *turn))?,
     )?;
     // In a long conversation, the terms may be spread over unrelated work.
     let is_together = 2 * terms.iter().filter(|term| stretch.subject.has(term)).count() > best.terms;
@@ -306,6 +288,7 @@ pub(super) fn threads(cx: &Context<'_>, is_first: bool, entries: &mut Vec<Entry>
         }
         thread.turns.retain(|hit| !hit.turn.text.trim().is_empty());
     }
+    routine::keep_only_corrections(cx, &mut threads, entries);
     threads.retain(|thread| !thread.turns.is_empty());
     threads
 }

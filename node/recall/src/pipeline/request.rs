@@ -1,5 +1,6 @@
 //! A question, and what follows from it for every stage: the filter, the scope and the moment.
 
+use std::cell::OnceCell;
 use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -193,6 +194,8 @@ pub(super) struct Context<'a> {
     pub(super) memories: RowCache<MemoryId, Memory>,
     pub(super) turns: RowCache<TurnId, Turn>,
     pub(super) turn_terms: RowCache<TurnId, Rc<Terms>>,
+    /// Whether several conversations have had the order that the query gives.
+    pub(super) is_usual_order: OnceCell<bool>,
     strict: Wanted,
 }
 
@@ -230,6 +233,7 @@ impl<'a> Context<'a> {
             memories: RowCache::default(),
             turns: RowCache::default(),
             turn_terms: RowCache::default(),
+            is_usual_order: OnceCell::new(),
             strict: Wanted::new(if request.strict_scope { scope } else { &nowhere }),
         }
     }
