@@ -57,6 +57,7 @@ pub(crate) struct Recall {
     pub(crate) hint: String,
     pub(crate) text: String,
     pub(crate) empty_reason: String,
+    pub(crate) truncated: bool,
 }
 
 #[derive(Default, Deserialize)]

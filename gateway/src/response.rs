@@ -171,6 +171,8 @@ pub(crate) struct Answer {
     pub(crate) attached: Vec<Attached>,
     /// More items exist than are here: the answer is truncated even when all of these are shown.
     pub(crate) more: bool,
+    /// Lines of sections that are beyond the budget, and that the node only counted.
+    pub(crate) lines_unread: usize,
     /// The state that was read; goes into the cursor.
     pub(crate) read_stamp: i64,
     /// Selects what to keep of an item that exceeds the budget.
@@ -332,11 +334,20 @@ impl Answer {
         if has_notice {
             structured.insert("notice".into(), NOTICE.into());
         }
-        let plain = self.plain_text(items, truncated);
+        let rest = self.items.iter().skip(shown);
+        let lines_omitted = self.lines_unread + rest.filter(|item| matches!(item.place, Place::Section(_))).count();
+        let plain = self.plain_text(items).map(|text| match lines_omitted {
+            0 if truncated => text + "(more left out)\n",
+            0 => text,
+            count => format!("{text}({count} more left out)\n"),
+        });
         if let Some(text) = &plain {
             structured.insert("text".into(), text.as_str().into());
         } else if !self.sections.is_empty() {
             structured.insert("sections".into(), self.build_sections(items));
+        }
+        if lines_omitted > 0 {
+            structured.insert("lines_omitted".into(), lines_omitted.into());
         }
         let mut lists: Vec<(&str, Vec<Value>)> = self.lists.iter().map(|list| (list.as_str(), Vec::new())).collect();
         let mut add = |list: &'static str, value: &Value| match lists.iter_mut().find(|(known, _)| *known == list) {

@@ -40,6 +40,7 @@ mod moves;
 mod operations;
 mod people;
 mod pinned;
+mod project_lists;
 mod qdrant;
 mod quotas;
 mod recall;

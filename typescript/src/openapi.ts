@@ -2,10 +2,10 @@
 // e6b1ad5834809637 delete_node
 // 87545ec2ea3f423b get_node
 // c09b72994a992b22 get_node_history
-// 2b5bccbbb4ca993d prime_context
+// 3d1e283f8bb0b969 prime_context
 // 8441bcdfe769caa7 query_graph
 // ccba51f57682a19a store_node
-// ebf8ad95efd2ff1d update_node
+// 8e89bbe8248350f9 update_node
 export interface paths {
     "/api/graph/nodes/{node_id}": {
         parameters: {
@@ -143,6 +143,7 @@ export interface components {
             edges?: components["schemas"]["BriefEdge"][];
             empty_reason?: string;
             hint?: string;
+            lines_omitted?: number;
             nodes: components["schemas"]["NodeHit"][];
             notice?: string;
             project?: string;
@@ -622,6 +623,7 @@ export interface components {
             valid_from?: string;
             valid_to?: string | null;
             version?: number | null;
+            warnings?: string[];
             written_as?: string;
             written_by?: string;
         };

@@ -7,7 +7,6 @@ pub(super) mod background;
 pub(super) mod context;
 mod conversation;
 mod copilot;
-mod failures;
 mod gateway;
 mod log;
 mod notices;

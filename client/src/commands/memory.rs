@@ -8,7 +8,7 @@ use std::io::IsTerminal as _;
 
 use anyhow::Result;
 use serde_json::{Map, Value, json};
-use waggle_config::limits::TOKEN_BUDGET_MAX;
+use waggle_config::limits::{TOKEN_BUDGET_DEFAULT, TOKEN_BUDGET_MAX};
 use waggle_domain::base::owner::person_of;
 
 use crate::client::{ClientArgs, percent};
@@ -176,6 +176,10 @@ pub fn run(verb: Verb) -> Result<()> {
             let mut arguments = Map::new();
             arguments.insert("query".into(), json!(args.query));
             arguments.insert("max_nodes".into(), json!(args.limit));
+            // The default budget holds about ten hits.
+            let budget =
+                (args.limit as usize * TOKEN_BUDGET_DEFAULT / 10).clamp(TOKEN_BUDGET_DEFAULT, TOKEN_BUDGET_MAX);
+            arguments.insert("token_budget".into(), json!(budget));
             args.scope.put_into(&mut arguments);
             let data = args.client.public()?.recall(&Value::Object(arguments))?;
             let recall = decode(&data)?;
@@ -333,6 +337,9 @@ fn found(recall: &Recall) -> String {
                 told.push(&conflict.edge_id);
             }
         }
+    }
+    if recall.truncated {
+        shown += "more matches did not fit; narrow the search, or raise --limit\n";
     }
     shown + &warnings
 }

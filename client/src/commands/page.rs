@@ -44,7 +44,7 @@ pub enum Change {
     Retire(Line),
     /// Bring back a line that was retired or superseded.
     Restore(Line),
-    /// Take a recurring failure off the page.
+    /// Take a recurring failure off the list.
     Hide(failures::Hide),
     /// Replace a recurring failure with a trap in your own words.
     Trap(failures::Trap),

@@ -155,12 +155,12 @@ impl Research<'_> {
                 .collect();
             return Ok(document);
         };
-        let replay = self
-            .run(
-                "memory_replay",
-                json!({"memory_id": turn, "around": 2, "verbose": true}),
-            )
-            .await?;
+        let arguments = |around: u32| json!({"memory_id": turn, "around": around, "verbose": true});
+        let mut replay = self.run("memory_replay", arguments(2)).await?;
+        // Long neighbours must not take the place of the turn itself.
+        if list(&replay, "entries").all(|entry| entry["transcript_id"] != turn) {
+            replay = self.run("memory_replay", arguments(0)).await?;
+        }
         let own = list(&replay, "entries").find(|entry| entry["transcript_id"] == turn);
         let own = own.ok_or_else(|| Fault::new("not_found", "there is no such turn; search again"))?;
         let line = |entry| {

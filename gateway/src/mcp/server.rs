@@ -380,6 +380,7 @@ impl ServerHandler for Mcp {
         request: CompleteRequestParams,
         context: RequestContext<RoleServer>,
     ) -> Result<CompleteResult, ErrorData> {
+        const NAMES_LISTED_MAX: usize = 1_000;
         let asked = asked(&context)?;
         if request.r#ref.as_prompt_name() != Some(policy::PROMPT) {
             return Ok(CompleteResult::new(CompletionInfo::default()));
@@ -393,9 +394,19 @@ impl ServerHandler for Mcp {
             .into_iter()
             .flatten()
             .filter_map(|name| name.as_str());
-        let matching = names.filter(|name| name.to_lowercase().starts_with(&prefix));
-        let values = matching.take(CompletionInfo::MAX_VALUES).map(str::to_owned).collect();
-        let info = CompletionInfo::with_all_values(values).unwrap_or_default();
-        Ok(CompleteResult::new(info))
+        // A node lists only the names that were used last.
+        let is_partial = names.clone().count() >= NAMES_LISTED_MAX;
+        let mut matching = names.filter(|name| name.to_lowercase().starts_with(&prefix));
+        let values = matching
+            .by_ref()
+            .take(CompletionInfo::MAX_VALUES)
+            .map(str::to_owned)
+            .collect();
+        let info = if is_partial || matching.next().is_some() {
+            CompletionInfo::with_pagination(values, None, true)
+        } else {
+            CompletionInfo::with_all_values(values)
+        };
+        Ok(CompleteResult::new(info.unwrap_or_default()))
     }
 }

@@ -54,6 +54,8 @@ output! {
     pub(super) struct PromptContext {
         /// Empty if nothing is known.
         text: String,
+        /// At most so many lines of the profile did not fit.
+        lines_omitted?: u32,
         warnings?: Vec<String>,
     }
 
@@ -95,14 +97,19 @@ impl Operation for GetContext {
             text: PREAMBLE.to_owned(),
             shown: Vec::new(),
         };
-        let (profile, _) = briefing(cx, &scope, true).await?;
+        let profile_bytes = bytes_max * PROFILE_PERCENT / 100;
+        let (profile, found) = briefing(cx, &scope, true, profile_bytes).await?;
+        let lines_known = found.lines_omitted + profile.len() as u32;
         let heading = format!("{PROFILE}{PRECEDENCE}\n");
         let has_room = profile.len() > 1 && bytes_max >= PRECEDENCE_BYTES_MIN;
         let heading = if has_room { heading.as_str() } else { PROFILE };
-        let profile = prompt.choose(heading, profile, bytes_max * PROFILE_PERCENT / 100);
+        let profile = prompt.choose(heading, profile, profile_bytes);
         prompt.add(heading, &grouped(&profile));
         let (related, warnings) = match self.query.0.trim() {
-            "" => briefing(cx, &scope, false).await?,
+            "" => {
+                let (lines, found) = briefing(cx, &scope, false, bytes_max).await?;
+                (lines, found.warnings)
+            }
             query => related(cx, scope, query).await?,
         };
         let related = prompt.choose(RELATED, related, bytes_max);
@@ -112,16 +119,30 @@ impl Operation for GetContext {
         } else {
             prompt.text
         };
-        let mut reply = Reply::from(PromptContext { text, warnings });
+        let lines_omitted = lines_known - profile.len() as u32;
+        let mut reply = Reply::from(PromptContext {
+            text,
+            lines_omitted,
+            warnings,
+        });
         (reply.answer.fitted_with, reply.answer.counts_as_use) = (Some(prompt.shown), true);
         Ok(reply)
     }
 }
 
-async fn briefing(cx: &Context<'_>, scope: &wire::Scope, profile: bool) -> Result<(Vec<Item>, Vec<String>), Fault> {
+async fn briefing(
+    cx: &Context<'_>,
+    scope: &wire::Scope,
+    profile: bool,
+    bytes: usize,
+) -> Result<(Vec<Item>, wire::PrimeReply), Fault> {
     let request = |bounded, read_after_index| wire::PrimeRequest {
         scope: Some(scope.clone()),
         profile,
+        budget: Some(wire::PrimeBudget {
+            bytes: bytes as u32,
+            ..Default::default()
+        }),
         personal: true,
         shows_warnings: true,
         bounded,
@@ -152,7 +173,7 @@ async fn briefing(cx: &Context<'_>, scope: &wire::Scope, profile: bool) -> Resul
         };
         line.sort_key = Order::Newest.key(memory.map(said_at).or_else(quote).unwrap_or_default(), 0);
     }
-    Ok((lines, found.warnings))
+    Ok((lines, found))
 }
 
 async fn related(cx: &Context<'_>, scope: wire::Scope, query: &str) -> Result<(Vec<Item>, Vec<String>), Fault> {

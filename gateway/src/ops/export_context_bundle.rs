@@ -95,6 +95,7 @@ impl Operation for ExportContextBundle {
             ..self.target.describe(cx, Format::Bundle)
         };
         let mut warnings = Vec::new();
+        let mut has_unread = false;
         let (mode, retrieval_mode, hits, turns) = match self.mode {
             Mode::Graph => ("graph", "", None, Vec::new()),
             Mode::Prime => {
@@ -102,10 +103,15 @@ impl Operation for ExportContextBundle {
                     scope: Some(export.scope()),
                     query: query.clone(),
                     include_evidence: true,
+                    budget: Some(wire::PrimeBudget {
+                        bytes: (tokens * crate::response::BYTES_PER_TOKEN) as u32,
+                        ..Default::default()
+                    }),
                     ..Default::default()
                 };
                 let found = cx.send(request).await?;
                 warnings = found.warnings;
+                has_unread = found.lines_omitted > 0;
                 ("prime", "", Some(found.nodes), found.turns)
             }
             Mode::Query => {
@@ -133,7 +139,7 @@ impl Operation for ExportContextBundle {
         let turns: Vec<TurnId> = turns.map(TurnId::from_bytes).collect();
         let hits: Option<Vec<MemoryId>> = hits.map(|hits| {
             let ids = hits.into_iter().filter_map(|hit| hit.memory?.id.try_into().ok());
-            ids.map(MemoryId::from_bytes).take(nodes_max).collect()
+            ids.map(MemoryId::from_bytes).take(nodes_max + 1).collect()
         });
         let selection = hits.as_ref().map(|memories| wire::ExportSelection {
             memory_ids: memories.iter().map(|id| id.bytes().to_vec()).collect(),
@@ -152,7 +158,9 @@ impl Operation for ExportContextBundle {
         let (tenant, generated_at) = (cx.caller.tenant.clone(), cx.now);
         blocking(move || {
             let graph = collect(&mut incoming, &turns)?;
-            let memories = hits.unwrap_or_else(|| best_connected(&graph, nodes_max));
+            let mut memories = hits.unwrap_or_else(|| best_connected(&graph, generated_at, nodes_max + 1));
+            let has_more = has_unread || memories.len() > nodes_max;
+            memories.truncate(nodes_max);
             let mut output = ContextBundle::default();
             for attempt in 0..ATTEMPTS {
                 let request = BundleRequest {
@@ -188,7 +196,12 @@ impl Operation for ExportContextBundle {
                     node_count: bundle.node_count,
                     edge_count: bundle.edge_count,
                     token_estimate: bundle.token_estimate,
-                    truncation_flags: bundle.truncation_flags.into_iter().chain(cut).collect(),
+                    truncation_flags: bundle
+                        .truncation_flags
+                        .into_iter()
+                        .chain(cut)
+                        .chain(has_more.then_some("max_nodes"))
+                        .collect(),
                     redactions: bundle.redactions,
                     content: contents.next(),
                     content_json: contents.next(),

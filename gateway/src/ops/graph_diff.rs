@@ -2,6 +2,9 @@ use waggle_domain::base::time::Millis;
 
 use super::prelude::*;
 
+/// The least that an entry takes of a budget.
+const ENTRY_BYTES_MIN: u32 = 80;
+
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct GraphDiff {
     /// Default 24h
@@ -11,7 +14,7 @@ pub(super) struct GraphDiff {
     #[serde(flatten)]
     scope: Scope,
     #[serde(flatten)]
-    _paging: Paging,
+    paging: Paging,
 }
 
 output! {
@@ -60,15 +63,22 @@ impl Operation for GraphDiff {
             return Err(Fault::validation("until", what));
         }
         let scope = Some(self.scope.into_wire());
+        // With more than a page can show, the cursor continues through a long list.
+        let listed_max = cx.shown_count() + self.paging.bytes() / ENTRY_BYTES_MIN;
         let found = cx
             .send(wire::DiffRequest {
                 context: None,
                 scope,
                 since: since.0,
                 until,
+                listed_max,
             })
             .await?;
         let counts = found.counts.unwrap_or_default();
+        let memories = [&found.added, &found.updated, &found.closed].map(Vec::len);
+        let links = [&found.links, &found.contradictions, &found.resolved].map(Vec::len);
+        let longest = memories.into_iter().chain(links).fold(found.deleted.len(), usize::max);
+        let is_cut = found.more && longest < listed_max as usize;
         let output = Diff {
             since: time(found.since),
             until: time(found.until),
@@ -82,7 +92,7 @@ impl Operation for GraphDiff {
                 contradiction_edges: counts.contradictions,
                 resolved_conflicts: counts.resolved,
             },
-            warnings: warnings([(found.more, "list_cut"), (found.incomplete, "period_cut")]),
+            warnings: warnings([(is_cut, "list_cut"), (found.incomplete, "period_cut")]),
             ..Diff::default()
         };
         // What needs attention comes first: conflicts, then removals, then additions.

@@ -154,11 +154,16 @@ impl Operation for MemoryReplay {
         };
         let more = found.rows_left as usize > found.entries.len();
         if cx.surface == Surface::Agent {
-            let notes = [output
-                .empty_reason
-                .filter(|_| !found.found)
-                .unwrap_or_default()
-                .to_owned()];
+            let mut notes = vec![
+                output
+                    .empty_reason
+                    .filter(|_| !found.found)
+                    .unwrap_or_default()
+                    .to_owned(),
+            ];
+            if more || found.walk_truncated {
+                notes.push("list_cut: it has more sources than these".to_owned());
+            }
             let threads = match self.around {
                 Some(_) => Vec::new(),
                 None => threads(cx, &found, self.paging.bytes() as usize).await?,

@@ -33,6 +33,8 @@ pub(super) struct GetPage {
     include_others: bool,
     /// Start with the caller's own preferences from other projects
     personal: bool,
+    /// Leave out the recurring failures, which saves computing them
+    omit_failures: bool,
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -73,7 +75,7 @@ output! {
     }
 
     pub(super) struct RecurringFailure {
-        /// A memory with the metadata `replaces_failures` and `failure_ID`, both true, takes it off the page.
+        /// A memory with the metadata `replaces_failures` and `failure_ID`, both true, hides it.
         id: String,
         /// The activity that is quoted.
         turn_id: String,
@@ -296,6 +298,7 @@ impl Operation for GetPage {
             page: true,
             folder: self.folder.0.clone(),
             omits_others: !self.include_others,
+            omits_failures: self.omit_failures,
             personal: self.personal,
             shows_warnings: true,
             bounded,

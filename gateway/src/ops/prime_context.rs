@@ -1,7 +1,13 @@
+use std::collections::BTreeMap;
+
 use waggle_language::passage::PassageFinder;
 
 use super::prelude::*;
 use crate::response::Place;
+
+/// The least that a line takes beside its text: its handle and date, or in JSON its ID and its entry in `nodes`.
+const TEXT_OVERHEAD_BYTES: u32 = 20;
+const JSON_OVERHEAD_BYTES: u32 = 160;
 
 #[derive(Deserialize, JsonSchema)]
 #[expect(
@@ -40,6 +46,8 @@ output! {
         /// With `format: text`, the sections as lines; the lists are then empty.
         text?: String,
         sections?: Vec<Section>,
+        /// How many lines are left for later pages or a larger budget.
+        lines_omitted?: u32,
         /// A memory that a section quotes has no `content` here.
         nodes: Vec<NodeHit>,
         conflicts: Vec<Conflict>,
@@ -80,6 +88,15 @@ impl Operation for PrimeContext {
             include_evidence: self.include_evidence,
             page: false,
             omits_others: false,
+            omits_failures: false,
+            budget: Some(wire::PrimeBudget {
+                bytes: self.paging.bytes(),
+                line_overhead: match self.format {
+                    RecallFormat::Json => JSON_OVERHEAD_BYTES,
+                    RecallFormat::Text => TEXT_OVERHEAD_BYTES,
+                },
+                lines_shown: cx.shown_count(),
+            }),
             folder: String::new(),
             profile: false,
             personal: true,
@@ -119,6 +136,9 @@ impl Operation for PrimeContext {
         for link in &found.links {
             reply.attach(list!(Briefing.edges), link.into(), Needs::both(link));
         }
+        reply.answer.lines_unread = found.lines_omitted as usize;
+        // A node gives a walk only so many lines, and a cursor must not lead to the same empty page for ever.
+        reply.answer.more = found.lines_omitted > 0 && !reply.answer.items.is_empty();
         reply.answer.sections = found.sections.into_iter().map(|section| section.title).collect();
         reply.answer.read_stamp = found.read_at.map_or(0, |point| point.stamp);
         reply.answer.passages = passages;
@@ -137,6 +157,8 @@ fn summary(found: &wire::PrimeReply) -> String {
         .collect();
     if parts.is_empty() {
         "nothing is known in this scope yet".to_owned()
+    } else if found.lines_omitted > 0 {
+        format!("{}, and {} more", parts.join(", "), found.lines_omitted)
     } else {
         parts.join(", ")
     }
@@ -149,18 +171,68 @@ fn rules_of(found: &wire::PrimeReply) -> Vec<&[u8]> {
     rules.map(|rule| rule.id.as_slice()).collect()
 }
 
-/// A budget keeps the first line of each section, then the rules, and then the other lines in turn.
-fn priority(rank: usize, line: &wire::PrimeItem, rules: &[&[u8]]) -> (bool, usize) {
-    (rank > 0 && !rules.contains(&line.memory_id.as_slice()), rank)
+/// The order in which a budget keeps items: by stage, then the project's own, and then by each field that follows.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Priority {
+    stage: Stage,
+    is_background: bool,
+    /// False for the first line of each section, and for the rules.
+    is_routine: bool,
+    rank: usize,
 }
 
-/// Every section's best line, then conflicts, rules, further lines, memories and turns.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+enum Stage {
+    #[default]
+    FirstLines,
+    /// The memories of those lines, and the turns.
+    Sources,
+    FurtherLines,
+}
+
+impl Priority {
+    const SOURCES: Self = Self {
+        stage: Stage::Sources,
+        is_background: false,
+        is_routine: false,
+        rank: 0,
+    };
+
+    fn of(rank: usize, line: &wire::PrimeItem, rules: &[&[u8]]) -> Self {
+        Self {
+            stage: if line.is_further {
+                Stage::FurtherLines
+            } else {
+                Stage::FirstLines
+            },
+            is_background: line.is_background,
+            // Further lines keep the order in which the node reads them, which is then the same on every page.
+            is_routine: line.is_further || (rank > 0 && !rules.contains(&line.memory_id.as_slice())),
+            rank,
+        }
+    }
+}
+
+fn in_order(mut ranked: Vec<(Priority, Item)>) -> Vec<Item> {
+    ranked.sort_by_key(|(priority, _)| *priority);
+    ranked.into_iter().map(|(_, item)| item).collect()
+}
+
+fn memories(found: &wire::PrimeReply) -> impl Iterator<Item = (&[u8], (&wire::NodeHit, &wire::Memory))> {
+    found
+        .nodes
+        .iter()
+        .filter_map(|hit| hit.memory.as_ref().map(|memory| (memory.id.as_slice(), (hit, memory))))
+}
+
+/// The lines, conflicts, memories and turns by their priority. The memory of a further line follows it.
 fn items(found: &wire::PrimeReply, rules: &[&[u8]], passages: &PassageFinder, names: &Names<'_>) -> Vec<Item> {
-    let memories = || found.nodes.iter().filter_map(|hit| Some((hit, hit.memory.as_ref()?)));
-    let mut lines = Vec::new();
+    let by_id: BTreeMap<_, _> = memories(found).collect();
+    let mut quoted = BTreeMap::new();
+    let mut ranked = Vec::new();
     for (number, section) in found.sections.iter().enumerate() {
         for (rank, line) in section.items.iter().enumerate() {
-            let memory = memories().find(|(_, memory)| memory.id == line.memory_id);
+            let memory = by_id.get(line.memory_id.as_slice()).copied();
             let origin = memory.map(|(_, memory)| RemoteOrigin::new(&memory.origin_site, &memory.author));
             let quote = found
                 .quotes
@@ -183,58 +255,48 @@ fn items(found: &wire::PrimeReply, rules: &[&[u8]], passages: &PassageFinder, na
                     .unwrap_or_default(),
             };
             let identity = [section.title.as_bytes(), b"\0", &line.memory_id, line.text.as_bytes()].concat();
-            let item = Item::new(list!(Section.items), value, identity);
-            lines.push((
-                priority(rank, line, rules),
-                Item {
-                    place: Place::Section(number),
-                    ..item
-                },
-            ));
+            let mut item = Item::new(list!(Section.items), value, identity);
+            item.place = Place::Section(number);
+            let priority = Priority::of(rank, line, rules);
+            quoted.insert(line.memory_id.as_slice(), priority);
+            ranked.push((priority, item));
         }
     }
-    lines.extend(
-        found
-            .conflicts
-            .iter()
-            .map(|link| ((false, 0), Item::new(list!(Briefing.conflicts), link.into(), &link.id))),
-    );
-    lines.sort_by_key(|(rank, _)| *rank);
-    let mut items: Vec<Item> = lines.into_iter().map(|(_, item)| item).collect();
-    for (hit, memory) in memories() {
+    for link in &found.conflicts {
+        ranked.push((
+            Priority::default(),
+            Item::new(list!(Briefing.conflicts), link.into(), &link.id),
+        ));
+    }
+    for (id, (hit, memory)) in memories(found) {
         let mut hit = NodeHit::new(hit, memory, passages);
-        if found
-            .sections
-            .iter()
-            .flat_map(|section| &section.items)
-            .any(|line| line.memory_id == memory.id)
-        {
+        let mut priority = Priority::SOURCES;
+        if let Some(of_line) = quoted.get(id) {
             (hit.node.content, hit.node.content_truncated) = Default::default();
+            priority = priority.max(*of_line);
         }
-        items.push(Item::memory(list!(Briefing.nodes), hit, &memory.id));
+        ranked.push((priority, Item::memory(list!(Briefing.nodes), hit, id)));
     }
-    items.extend(
-        found
-            .turns
-            .iter()
-            .map(|turn| Item::new(list!(Briefing.replay_hits), turn.into(), &turn.turn_id)),
-    );
-    items
+    for turn in &found.turns {
+        ranked.push((
+            Priority::SOURCES,
+            Item::new(list!(Briefing.replay_hits), turn.into(), &turn.turn_id),
+        ));
+    }
+    in_order(ranked)
 }
 
-/// Every section's best line, then rules, further lines and turns.
+/// The lines and turns by their priority.
 pub(super) fn lines(found: &wire::PrimeReply, rules: &[&[u8]], names: &Names<'_>) -> Vec<Item> {
     let lines = Lines { names, weak: false };
-    let line_of = |line: &wire::PrimeItem| {
-        let mut memories = found.nodes.iter().filter_map(|hit| Some((hit, hit.memory.as_ref()?)));
-        match memories.find(|(_, memory)| memory.id == line.memory_id) {
-            Some((hit, memory)) => Some(lines.memory(hit, memory, &line.text)),
-            None => found
-                .quotes
-                .iter()
-                .find(|quote| quote.text == line.text)
-                .map(|quote| lines.turn(quote)),
-        }
+    let by_id: BTreeMap<_, _> = memories(found).collect();
+    let line_of = |line: &wire::PrimeItem| match by_id.get(line.memory_id.as_slice()) {
+        Some((hit, memory)) => Some(lines.memory(hit, memory, &line.text)),
+        None => found
+            .quotes
+            .iter()
+            .find(|quote| quote.text == line.text)
+            .map(|quote| lines.turn(quote)),
     };
     let mut ranked = Vec::new();
     for (number, section) in found.sections.iter().enumerate() {
@@ -243,13 +305,12 @@ pub(super) fn lines(found: &wire::PrimeReply, rules: &[&[u8]], names: &Names<'_>
             let text = line_of(line).unwrap_or_else(|| line.text.replace(char::is_control, " "));
             let mut item = Item::new(list!(Section.items), SectionLine::default(), &text).into_line(text);
             (item.place, item.id) = (Place::Section(number), line.memory_id.as_slice().try_into().ok());
-            ranked.push((priority(rank, line, rules), item));
+            ranked.push((Priority::of(rank, line, rules), item));
         }
     }
-    ranked.sort_by_key(|(rank, _)| *rank);
-    let turns = found.turns.iter().map(|turn| {
+    for turn in &found.turns {
         let item = Item::new(list!(Briefing.replay_hits), TurnHit::default(), &turn.turn_id);
-        item.into_line(lines.turn(turn))
-    });
-    ranked.into_iter().map(|(_, item)| item).chain(turns).collect()
+        ranked.push((Priority::SOURCES, item.into_line(lines.turn(turn))));
+    }
+    in_order(ranked)
 }

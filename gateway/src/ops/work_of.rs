@@ -31,7 +31,8 @@ pub(super) async fn conversations(
         said_to: read.period_to,
         ..Default::default()
     };
-    let mut sessions = cx.send(listing).await?.sessions;
+    let scopes = cx.send(listing).await?;
+    let mut sessions = scopes.sessions;
     let names = cx
         .names(sessions.iter().map(|session| &session.author).collect::<BTreeSet<_>>())
         .await;
@@ -46,6 +47,11 @@ pub(super) async fn conversations(
         read_at: found.read_at,
         ..Default::default()
     };
+    if scopes.truncated {
+        listed
+            .warnings
+            .push("list_cut: only the newest conversations were searched; name a project or a period".to_owned());
+    }
     for session in sessions.into_iter().take(request.max_nodes as usize) {
         listed.ranking.push(wire::FusionHit {
             is_turn: true,

@@ -74,9 +74,9 @@ impl Answer {
             fits
         });
         let (shown, rest) = self.items.split_at(fitting.count());
-        let mut text = self.plain_text(&sorted(shown), false).unwrap_or_default();
-        let more = if self.more { "+" } else { "" };
-        match rest.iter().map(|item| item.line().lines().count()).sum::<usize>() {
+        let mut text = self.plain_text(&sorted(shown)).unwrap_or_default();
+        let more = if self.more && self.lines_unread == 0 { "+" } else { "" };
+        match self.lines_unread + rest.iter().map(|item| item.line().lines().count()).sum::<usize>() {
             0 if shown.is_empty() => {}
             0 => text += &format!("({NOTICE})"),
             left if self.is_weak => text += &format!("({NOTICE}; {left}{more} more weak lines left out)"),
@@ -96,7 +96,7 @@ impl Answer {
         }
     }
 
-    pub(super) fn plain_text(&self, items: &[Item], truncated: bool) -> Option<String> {
+    pub(super) fn plain_text(&self, items: &[Item]) -> Option<String> {
         let mut text = self.plain.clone()?;
         let lines = |section: Option<usize>| -> String {
             let is_there = |item: &&Item| match item.place {
@@ -118,9 +118,6 @@ impl Answer {
             text.push_str("## Turns\n");
         }
         text.push_str(&rest);
-        if truncated {
-            text.push_str("(more left out)\n");
-        }
         Some(text)
     }
 }

@@ -6,6 +6,7 @@ use std::io::{Read, Seek, Write};
 use serde_json::{Map, Value};
 use waggle_domain::base::id::{MemoryId, TenantId, TurnId};
 use waggle_domain::base::time::Millis;
+use waggle_domain::graph::memory::State;
 use waggle_domain::graph::record::Record;
 use waggle_formats::bundle::{self, Audience, BundleFormat, BundleRequest, WeakLinks};
 use waggle_formats::graph::{Graph, TooManyRecords};
@@ -41,10 +42,11 @@ pub(crate) fn collect(incoming: &mut Incoming, turns: &[TurnId]) -> Result<Graph
     }
 }
 
-/// The memories with the most links, most first.
-pub(crate) fn best_connected(graph: &Graph, nodes_max: usize) -> Vec<MemoryId> {
+/// The current memories with the most links, most first.
+pub(crate) fn best_connected(graph: &Graph, now: Millis, nodes_max: usize) -> Vec<MemoryId> {
     let mut ranked: Vec<(usize, MemoryId)> = graph
         .memories()
+        .filter(|record| record.memory.state_at(now) == State::Current)
         .map(|record| (graph.links_of(record.memory.id).count(), record.memory.id))
         .collect();
     ranked.sort_by(|a, b| b.0.cmp(&a.0).then(a.1.cmp(&b.1)));
@@ -88,7 +90,7 @@ impl Writing<'_> {
             retrieval_mode: "",
             query: "",
             generated_at: Millis(self.export.exported_at),
-            memories: &best_connected(&graph, BUNDLE_NODES),
+            memories: &best_connected(&graph, Millis(self.export.exported_at), BUNDLE_NODES),
             turns: &[],
             weak_links: if self.export.weak_links {
                 WeakLinks::Shown

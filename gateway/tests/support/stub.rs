@@ -345,6 +345,7 @@ impl MemoryService for Shared {
         let item = |number: u64| PrimeItem {
             memory_id: uuid_bytes(number),
             text: format!("line {number} {}", "x".repeat(150)),
+            ..PrimeItem::default()
         };
         let known = self.0.memories.lock().expect("memories").clone();
         Ok(Response::new(PrimeReply {

@@ -22,11 +22,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use parking_lot::{Condvar, Mutex, RwLock};
+use parking_lot::{Condvar, Mutex, RwLock, RwLockWriteGuard};
 use waggle_domain::base::id::{Item, TenantId};
 use waggle_domain::cluster::meta::ShardId;
 
 use crate::index::{Document, TenantIndex};
+use crate::project::Summaries;
 use entries::{Entries, Entry};
 
 /// Where documents come from: the applied state of the replica.
@@ -40,6 +41,11 @@ pub trait Source {
 
     /// The item as it is now; None if it is no more.
     fn document(&self, tenant: &TenantId, item: Item) -> Result<Option<Document>, Self::Error>;
+
+    /// The summaries of documents that it has just given. Lists read the rows of any memory that lacks one.
+    fn summaries(&self, _tenant: &TenantId, _documents: &[Document]) -> Summaries {
+        Summaries::default()
+    }
 }
 
 /// A tenant in a shard. While a tenant moves a node may hold its rows twice, at different points of time: the index of one
@@ -258,13 +264,14 @@ impl IndexCache {
 
     /// Opens its files, or reads all rows. The index is locked only to add a page that has been analysed.
     fn fill<S: Scan>(&self, place: &Place, source: &S, index: &Arc<RwLock<TenantIndex>>) -> Result<(), S::Error> {
-        let add = |page: &[Document]| {
+        let add = |page: &[Document], summaries: Summaries| {
             let mut analyzer = index.read().analyzer();
             let words: Vec<_> = page.iter().map(|document| analyzer.words(document)).collect();
             let mut writing = index.write();
             for (document, words) in page.iter().zip(&words) {
                 writing.upsert_analyzed(document, Some(words));
             }
+            writing.add_summaries(summaries);
             let bytes = self.count(place, index, &writing);
             drop(writing);
             self.evict(place);
@@ -276,7 +283,7 @@ impl IndexCache {
                 *index.write() = opened;
                 is_complete
             }
-            None => source.scan(&place.0.tenant, &add)?,
+            None => source.scan_summarized(&place.0.tenant, &add)?,
         };
         let mut writing = index.write();
         writing.shrink();
@@ -301,13 +308,24 @@ impl IndexCache {
         missed: BTreeSet<Item>,
     ) -> Result<Option<Handle>, S::Error> {
         let mut writing = index.write();
+        let mut memories = Vec::new();
         for item in missed {
             match source.document(&place.0.tenant, item)? {
-                Some(document) => writing.upsert(&document),
+                Some(document) => {
+                    writing.upsert(&document);
+                    if document.kind.is_some() {
+                        memories.push(document);
+                    }
+                }
                 None => {
                     writing.remove(item);
                 }
             }
+        }
+        if !memories.is_empty() {
+            // Searches need no summaries, so they go on meanwhile. The entry is busy, so nobody else writes.
+            let summaries = RwLockWriteGuard::unlocked(&mut writing, || source.summaries(&place.0.tenant, &memories));
+            writing.add_summaries(summaries);
         }
         if writing.compact_if_needed() {
             self.compactions.fetch_add(1, Ordering::Relaxed);

@@ -9,6 +9,7 @@ pub mod graph;
 pub mod index;
 mod lexical;
 pub mod pipeline;
+pub mod project;
 pub mod rank;
 pub mod stored;
 pub mod topics;

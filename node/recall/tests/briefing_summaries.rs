@@ -14,6 +14,7 @@ use waggle_domain::state::tables::{Key, ReadTables, Row, TenantKey};
 use waggle_recall::briefing::{compose, page_in};
 use waggle_recall::index::{Document, Items, TenantIndex};
 use waggle_recall::pipeline::{Request, Source, newest};
+use waggle_recall::project::Summaries;
 use waggle_recall::stored::{Layout, StoredIndex};
 
 use crate::index_equals_rebuild::Random;
@@ -38,20 +39,14 @@ const TAGS: [&str; 8] = [
     "\0folder=api",
 ];
 
-fn documents(rows: TenantRows<'_>, classifies: bool) -> Vec<Document> {
-    let memories = rows.memories_after(None, usize::MAX).into_iter();
-    Vec::from_iter(memories.map(|memory| {
-        let document = Document::of_memory(&memory, Vec::new(), memory.valid_from);
-        if classifies {
-            document.classified(rows, &memory)
-        } else {
-            document
-        }
-    }))
-}
-
-/// An index that has been written to files and opened again.
-fn reopened(documents: &[Document]) -> RwLock<TenantIndex> {
+/// An index of the memories that has been written to files and opened again.
+fn reopened(rows: TenantRows<'_>, has_summaries: bool) -> RwLock<TenantIndex> {
+    let memories = rows.memories_after(None, usize::MAX);
+    let documents = Vec::from_iter(
+        memories
+            .iter()
+            .map(|memory| Document::of_memory(memory, Vec::new(), memory.valid_from)),
+    );
     let folder = tempfile::tempdir().unwrap();
     let layout = Layout::new(folder.path().to_owned(), ("test", 32), &[]);
     let (mut stored, mut items) = (
@@ -65,7 +60,8 @@ fn reopened(documents: &[Document]) -> RwLock<TenantIndex> {
             .cloned()
             .collect())
     };
-    stored.build(&mut items, &mut read).unwrap();
+    let summarize = |page: &[Document]| Summaries::of_documents(rows, if has_summaries { page } else { &[] });
+    stored.build_summarized(&mut items, &mut read, &summarize).unwrap();
     let opened = stored.open((&BTreeSet::new(), &[]), (usize::MAX, usize::MAX), Arc::new(|_| None));
     RwLock::new(opened.unwrap().0)
 }
@@ -93,7 +89,7 @@ fn summaries_change_no_page_and_no_briefing() {
             });
         }
         tenant.read(None, false, |source| {
-            let indexes = [false, true].map(|classifies| reopened(&documents(source.rows, classifies)));
+            let indexes = [false, true].map(|has_summaries| reopened(source.rows, has_summaries));
             for (now, folder) in [(NOW, ""), (NOW.plus(1), "api"), (days_ago(-6), "docs")] {
                 let [from_rows, from_summaries] = indexes.each_ref().map(|index| {
                     let (source, request) = (Source { index, ..source }, Request::new("", now));
@@ -127,7 +123,7 @@ impl ReadTables for Counting<'_> {
 }
 
 #[test]
-fn a_page_reads_only_the_memories_on_it() {
+fn a_page_and_a_briefing_read_only_the_memories_that_they_show() {
     let mut tenant = Tenant::new();
     for crane in 0..60 {
         tenant.store_with(&format!("Grease crane{crane}."), |memory| {
@@ -135,10 +131,7 @@ fn a_page_reads_only_the_memories_on_it() {
         });
     }
     tenant.read(None, false, |source| {
-        let (index, tables) = (
-            &reopened(&documents(source.rows, true)),
-            Counting(&tenant.tables, Cell::new(0)),
-        );
+        let (index, tables) = (&reopened(source.rows, true), Counting(&tenant.tables, Cell::new(0)));
         let rows = TenantRows::new(&tables, source.rows.tenant());
         let page = page_in(Source { rows, index, ..source }, &Request::new("", NOW), "", false);
         assert!(page.omitted > 20);
@@ -146,6 +139,10 @@ fn a_page_reads_only_the_memories_on_it() {
             (tables.1.get(), page.omitted),
             (page.lines.len(), 60 - page.lines.len())
         );
+        tables.1.set(0);
+        let briefing = compose(Source { rows, index, ..source }, &Request::new("", NOW), &[]);
+        assert!(briefing.memories.len() < 60);
+        assert_eq!(tables.1.get(), briefing.memories.len());
     });
 }
 

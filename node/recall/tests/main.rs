@@ -13,4 +13,5 @@ mod index_large;
 mod index_search;
 mod index_stored;
 mod pipeline;
+mod project;
 mod tenant;

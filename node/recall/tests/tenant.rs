@@ -19,6 +19,7 @@ use waggle_language::read::{StatementInput, read_statement};
 use waggle_recall::encoder::Encoder;
 use waggle_recall::index::{Document, TenantIndex};
 use waggle_recall::pipeline::{Body, Recall, Request, Source, recall};
+use waggle_recall::project::Summaries;
 use waggle_recall::rank::Tuning;
 
 pub(crate) const NOW: Millis = Millis(1_800_000_000_000);
@@ -61,6 +62,8 @@ pub(crate) struct Tenant {
     pub(crate) project: &'static str,
     pub(crate) author: &'static str,
     pub(crate) agent: &'static str,
+    /// Whether the next memory gets a vector, which is most of its cost.
+    pub(crate) embeds: bool,
 }
 
 impl Tenant {
@@ -71,6 +74,7 @@ impl Tenant {
             ids_used: 0,
             project: "",
             agent: "",
+            embeds: true,
             author: "key:a",
         };
         tenant.run(Command::ActivateFormat(FormatRange::SUPPORTED.highest));
@@ -122,7 +126,11 @@ impl Tenant {
                 text: content.to_owned(),
                 observed_at: None,
             },
-            vector: VectorDraft::Ready(embed(content)),
+            vector: if self.embeds {
+                VectorDraft::Ready(embed(content))
+            } else {
+                VectorDraft::None
+            },
             similar: None,
         }
     }
@@ -224,8 +232,10 @@ impl Tenant {
             let turns = evidence
                 .iter()
                 .filter_map(|(_, evidence)| Some(evidence.turn.as_ref()?.turn));
-            let document = Document::of_memory(&memory, turns.collect(), memory.valid_from).classified(rows, &memory);
-            index.upsert(&document.with_vector(rows.vector(Item::Memory(memory.id)), false));
+            let document = Document::of_memory(&memory, turns.collect(), memory.valid_from);
+            let document = document.with_vector(rows.vector(Item::Memory(memory.id)), false);
+            index.upsert(&document);
+            index.add_summaries(Summaries::of_documents(rows, &[document]));
         }
         for turn in rows.turns_after(None, usize::MAX).into_iter().filter(|_| !is_partial) {
             let document = Document::of_turn(&turn, &waggle_domain::base::scope::namespace_of(&turn.scope.project));

@@ -146,7 +146,7 @@ impl Running {
             context: self.context(""),
             scope: Some(scope),
             since,
-            until: None,
+            ..DiffRequest::default()
         };
         self.history.diff(request).await.unwrap().into_inner()
     }

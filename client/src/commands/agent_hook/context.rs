@@ -1,7 +1,7 @@
 //! The text that a hook adds to the model's context.
 
 use anyhow::Result;
-use serde_json::json;
+use serde_json::{Value, json};
 use waggle_formats::redaction::redact;
 use waggle_language::dialogue::{is_explicit, is_for_now, is_question};
 use waggle_language::quotation::typed;
@@ -43,22 +43,36 @@ pub(super) fn recall(client: &Client, project: &str, folder: &str, prompt: Optio
             "/api/prompt-context",
             &json!({"project": project, "prompt": text, "first": is_first, "exclude_session": session}),
         ),
-        None if folder.is_empty() => client.get(&format!("/api/page?personal=true&project={}", percent(project))),
-        None => client.get(&format!(
-            "/api/page?personal=true&project={}&folder={}",
-            percent(project),
-            percent(folder)
-        )),
+        None => read_page(client, project, folder),
     };
     match response {
-        // A gateway before release 0.4 knows no folders.
-        Err(error) if !folder.is_empty() && Failure::from_error(&error).is_about("folder") => {
-            recall(client, project, "", prompt)
-        }
         Err(error) if Failure::from_error(&error).exit == failure::NOT_FOUND => {
             recall_with_tools(client, project, prompt)
         }
         response => decode(&response?),
+    }
+}
+
+/// A gateway refuses an argument that it does not know: `folder` before release 0.4, and `omit_failures` before 0.5.
+fn read_page(client: &Client, project: &str, folder: &str) -> Result<Value> {
+    let mut optional = vec![("omit_failures", "true")];
+    if !folder.is_empty() {
+        optional.push(("folder", folder));
+    }
+    loop {
+        let mut path = format!("/api/page?personal=true&project={}", percent(project));
+        for (name, value) in &optional {
+            path += &format!("&{name}={}", percent(value));
+        }
+        let error = match client.get(&path) {
+            Ok(page) => return Ok(page),
+            Err(error) => error,
+        };
+        let failure = Failure::from_error(&error);
+        match optional.iter().position(|(name, _)| failure.is_about(name)) {
+            Some(refused) => optional.remove(refused),
+            None => return Err(error),
+        };
     }
 }
 
@@ -199,8 +213,6 @@ pub(super) fn page(recalled: &[AgentContext], conversation: &mut Conversation, m
         lines.insert(0, PRECEDENCE.to_owned());
         lines.extend((omitted > 0).then(|| format!("(Lines that did not fit: {omitted}. query_graph finds them.)")));
     }
-    let failures = recalled.iter().flat_map(|context| &context.failures);
-    lines.extend(super::failures::section(failures, conversation));
     lines.extend(earlier_work);
     if recalled.iter().any(|context| warns(context, "index_warming")) {
         lines.push("(index_warming: this briefing is incomplete)".to_owned());

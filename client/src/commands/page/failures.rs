@@ -1,4 +1,4 @@
-//! The recurring failures of `waggle page`. A memory whose metadata names one takes it off the page.
+//! The recurring failures of `waggle page`. A memory whose metadata names one hides it.
 
 use anyhow::Result;
 use serde_json::{Value, json};
@@ -91,7 +91,7 @@ pub(super) fn describe(page: &AgentContext) -> String {
             "THE AGENT SAID",
         ];
         text += &format!("\n{}", table(&head, &Vec::from_iter(page.failures.iter().map(row))));
-        text += "\n`waggle page hide ID` takes a failure off the page, and `waggle page trap ID TEXT` replaces it.\n";
+        text += "\nAgents are not told of these. `waggle page trap ID TEXT` tells them, and `waggle page hide ID` hides one.\n";
     }
     if !page.hidden_failures.is_empty() {
         let row = |one: &RecurringFailure| {

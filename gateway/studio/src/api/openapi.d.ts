@@ -15,7 +15,7 @@
 // bf45f0ad29bde4ba get_me
 // 87545ec2ea3f423b get_node
 // c09b72994a992b22 get_node_history
-// 8c7e3d517bdf7636 get_page
+// c9ca11effc6c1933 get_page
 // 6da1e767bc3c18a1 get_stats
 // 01949bbee3bdc9d1 get_team
 // a8da51e2adab05ec get_usage
@@ -40,7 +40,7 @@
 // ea57bc28d5ba0c16 memory_capabilities
 // 238917442732ff13 memory_replay
 // 5e3fceb504234426 name_authors
-// 2b5bccbbb4ca993d prime_context
+// 3d1e283f8bb0b969 prime_context
 // 8441bcdfe769caa7 query_graph
 // cbf27528e262029a read_audit_chain
 // 92993994dd2a1a26 recall_for_prompt
@@ -945,6 +945,7 @@ export interface components {
             edges?: components["schemas"]["BriefEdge"][];
             empty_reason?: string;
             hint?: string;
+            lines_omitted?: number;
             nodes: components["schemas"]["NodeHit"][];
             notice?: string;
             project?: string;
@@ -2942,6 +2943,7 @@ export interface operations {
             query?: {
                 folder?: string;
                 include_others?: boolean;
+                omit_failures?: boolean;
                 personal?: boolean;
                 project?: string;
             };

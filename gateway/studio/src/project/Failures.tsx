@@ -39,7 +39,7 @@ function Item({ project, failure }: { project: string; failure: Failure }) {
         // The note has none of the failure's text, which goes when its conversations do. It has ended, so no search finds it.
         const ended = { node_type: "note", valid_from: "2000-01-01", valid_to: "now" };
         const note = await replaceWith(`The page hides the recurring failure ${id}.`, ended);
-        changed("Agents are no longer told of that failure.", async () => {
+        changed("That failure is hidden.", async () => {
             await request("DELETE", memoryPath(note.id));
             changed("It is back.");
         });

@@ -23,7 +23,7 @@ export function Waiting({ project, page }: { project: string; page: Context }) {
             </Queue>
             <Queue
                 title="Recurring failures"
-                hint="Agents are told of these. A trap also tells them the fix."
+                hint="Agents are not told of these. Make a trap of one that they should avoid."
                 items={failures}
             >
                 {(shown) => <Failures project={project} failures={shown} />}
@@ -35,6 +35,9 @@ export function Waiting({ project, page }: { project: string; page: Context }) {
             >
                 {(lines) => <Lines lines={lines} isWaiting />}
             </Queue>
+            {page.warnings?.some((warning) => warning.startsWith("others_cut")) && (
+                <p class="muted">There is more than is listed here. Search finds the rest.</p>
+            )}
             {hidden_failures.length > 0 && (
                 <details>
                     <summary>Failures that are hidden or have a trap ({hidden_failures.length})</summary>

@@ -16,10 +16,8 @@ pub(super) use attempt::Attempt;
 
 /// Activities with a failure that are examined, and as many with a success.
 const ACTIVITIES_MAX: usize = 400;
-/// Failures on the page, and as many hidden ones.
+/// Failures that are listed, and as many hidden ones.
 const SHOWN_MAX: usize = 8;
-/// Memories that stand for failures.
-const REPLACEMENTS_MAX: usize = 500;
 
 /// An error that several conversations have met.
 #[derive(Debug)]
@@ -98,7 +96,7 @@ pub fn recurring_failures(source: Source<'_>, request: &Request) -> Vec<Recurrin
 /// The memories that stand for failures, also ended ones, with their metadata.
 fn replacements(source: Source<'_>, request: &Request) -> Vec<(MemoryId, Map<String, Value>)> {
     let mut listing = request.clone();
-    (listing.items, listing.limit, listing.include_invalidated) = (Items::Memories, REPLACEMENTS_MAX, true);
+    (listing.items, listing.limit, listing.include_invalidated) = (Items::Memories, usize::MAX, true);
     listing.tags = metadata_tags(&json!({REPLACES_FAILURES: true}).to_string());
     let read = |item| match item {
         Item::Memory(id) => Some((id, serde_json::from_str(&source.rows.memory(id)?.metadata).ok()?)),

@@ -8,18 +8,17 @@ use std::sync::{Arc, LazyLock};
 use moka::sync::Cache;
 use waggle_domain::base::id::Item;
 use waggle_domain::base::kind::Role;
-use waggle_domain::graph::memory::{Memory, TurnSpan};
+use waggle_domain::graph::memory::Memory;
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::extract::unextracted_sentences;
-use waggle_language::quotation::{is_mostly_kept, typed, unquoted};
+use waggle_language::quotation::{is_mostly_kept, unquoted};
 
 use super::failures::Attempt;
 use super::quotes::MESSAGE_BYTES_MAX;
 use super::surroundings::Reply;
 use crate::durability::{Rating, is_fragment};
 use crate::index::IndexedTurn;
-use crate::pipeline::Source;
 use crate::rank::durability::MODEL;
 
 /// Entries of each cache, of about 200 bytes, or a few times that for an activity.
@@ -52,22 +51,6 @@ pub(super) fn reply(rows: TenantRows<'_>, turn: IndexedTurn) -> Option<Reply> {
         let turn = read(rows, turn)?;
         Some((turn.role == Role::Assistant).then(|| Reply::of(&turn)))
     })?
-}
-
-/// Whether a span is in its user's own words. `None` if the caller cannot read its turn.
-pub(super) fn is_typed(source: Source<'_>, span: &TurnSpan) -> Option<bool> {
-    static TYPED: LazyLock<Cache<Key, bool>> = LazyLock::new(|| Cache::new(ENTRIES_MAX));
-    let (rows, range) = (source.rows, span.start as usize..span.end as usize);
-    let derive = |turn: Turn| is_mostly_kept(&typed(&turn.text), range.clone());
-    rows.turn_row(span.turn)?;
-    let indexed = source.index.read().turn(span.turn);
-    let known = indexed.and_then(|turn| {
-        let fingerprint = HASHER.hash_one((turn.fingerprint, &range));
-        cached(&TYPED, IndexedTurn { fingerprint, ..turn }, || {
-            read(rows, turn).map(derive)
-        })
-    });
-    known.or_else(|| rows.turn(span.turn).map(derive))
 }
 
 /// `None` is not kept, and not shared with concurrent callers, whose rows may be newer.

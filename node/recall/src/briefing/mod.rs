@@ -1,7 +1,5 @@
 //! A briefing for a new conversation or a task: current memories, most binding first. Pure, like [`crate::pipeline`].
 
-mod candidate;
-mod candidates;
 mod failures;
 mod memo;
 mod nearest;
@@ -10,44 +8,41 @@ mod people;
 mod profile;
 mod quotes;
 mod relevance;
+mod sections;
 mod statements;
+mod summary;
 mod surroundings;
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
-use waggle_domain::base::id::MemoryId;
-use waggle_domain::base::kind::{Confidence, Kind};
-use waggle_domain::base::time::Millis;
-use waggle_domain::graph::attributes::{Category, Placement};
+use waggle_domain::base::id::{LinkId, MemoryId};
+use waggle_domain::graph::attributes::Placement;
 use waggle_domain::graph::link::Link;
 use waggle_domain::graph::memory::{Memory, State, Vector};
 use waggle_language::passage::PassageFinder;
 
-use crate::graph::{conflicts_at, similar_names};
-use crate::pipeline::{Body, Empty, Recall, Request, Source, recall};
-use candidate::{Candidate, Class};
+use crate::graph::similar_names;
+use crate::pipeline::{Body, Empty, Recall, Request, Source, current_in_scope, recall};
+use crate::project::{Candidate, ranked, select};
+use sections::Sections;
+use summary::Class;
 
-pub(crate) use candidate::summary_of;
 pub use failures::{RecurringFailure, recurring_failures};
 pub use nearest::{nearest_lines, nearest_retired};
 pub use page::{Page, page, page_in};
-pub use profile::{ProfileLine, profile};
+pub use profile::{ProfileLine, profile, profile_within};
 pub use quotes::{Quote, quotable};
 pub use relevance::is_suggestion;
 pub(crate) use relevance::is_worth_telling;
+pub use sections::{Budget, Precedence};
+pub(crate) use summary::Summary;
 
 /// Longest line of a brief in bytes.
 const LINE_BYTES_MAX: usize = 200;
 /// Longest side of a conflict in its line.
 const SIDE_BYTES_MAX: usize = 60;
-/// Most lines of one section, unless the project page has more of its rules.
-const LINES_MAX: usize = 12;
-/// Lines of one author before the others get their turn.
-const AUTHOR_SHARE: usize = 4;
-/// Open conflicts that are looked through for a brief.
-const CONFLICTS_LOOKED_THROUGH_MAX: usize = 1_000;
-/// Changes younger than this are told.
-const RECENT: i64 = 7 * Millis::DAY;
+/// Lines of a section that are given whatever the budget is. Only so many conflicts are listed.
+const FIRST_LINES: usize = 12;
 
 /// A briefing.
 #[derive(Debug)]
@@ -84,104 +79,103 @@ pub enum Subject {
     Quote(Quote),
 }
 
+/// A briefing that fills a budget.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Composed {
+    /// The first lines of each section, and as many further ones as the budget can show.
+    pub briefing: Briefing,
+    /// Of each line of each section.
+    pub precedence: Vec<Vec<Precedence>>,
+    /// The memories that did not get a line. Their rows were not read, so a few may repeat a line or turn out not to last.
+    pub omitted: usize,
+    /// Whether there are further open conflicts.
+    pub has_more_conflicts: bool,
+}
+
+/// The current memories in a request's scope.
+fn candidates(source: Source<'_>, request: &Request, is_wanted: &dyn Fn(&Summary) -> bool) -> Vec<Candidate> {
+    select(source.rows, source.index, &current_in_scope(source, request), is_wanted)
+}
+
 /// `quotes` are those of [`quotable`] with their vectors.
 pub fn compose(source: Source<'_>, request: &Request, quotes: &[(Quote, Vector)]) -> Briefing {
+    compose_within(source, request, quotes, Budget::default()).briefing
+}
+
+/// As [`compose`], for another budget than the default.
+pub fn compose_within(source: Source<'_>, request: &Request, quotes: &[(Quote, Vector)], budget: Budget) -> Composed {
     let by_query = !request.query.trim().is_empty();
     let mut question = request.clone();
-    (question.limit, question.depth) = if by_query { (request.limit, 1) } else { (0, 0) };
+    question.limit = if by_query { request.limit } else { 0 };
+    question.depth = by_query.into();
     let recall = recall(source, &question);
-    let mut memories = people::own_preferences(source, request);
-    memories.extend(memories_for(source, request, &recall));
-    // The rules hold whatever the task is.
-    let mut everything = request.clone();
-    everything.query.clear();
-    (everything.intent, everything.as_of) = (Request::new("", request.now).intent, None);
-    let mut rules = page_in(source, &everything, "", false).lines;
-    let is_pinned = |line: &Memory| line.attributes().placement() == Placement::Pinned;
-    rules.retain(|line| is_pinned(line) || line.attributes().is_binding(line.kind));
-    let rules = Vec::from_iter(rules.into_iter().map(|rule| Candidate::of(source, request, rule)));
-    let conflicts = open_conflicts(source, request, &memories);
-
-    let mut shown: Vec<Memory> = conflicts.iter().flat_map(|(_, a, b)| [a.clone(), b.clone()]).collect();
-    // A conflict's line has only the start of a long rule, and no mark for a pin.
-    let needs_line = |side: &Memory| {
-        (side.content.len() > SIDE_BYTES_MAX || is_pinned(side)) && rules.iter().any(|rule| rule.id == side.id)
+    let preferences = people::own_preferences(source, request);
+    let all = candidates(source, request, &|summary| {
+        summary.class() != Class::Suggested && (!by_query || page::is_needed(summary))
+    });
+    let rules = rules_of_page(source, request, &all, &preferences);
+    let memories = if by_query {
+        found_by(source, request, &recall)
+    } else {
+        all
     };
-    let whole = shown.iter().filter(|side| !needs_line(side));
-    let (mut ids, mut texts): (BTreeSet<MemoryId>, BTreeSet<String>) =
-        whole.map(|side| (side.id, statements::words(&side.content))).unzip();
-    let mut sections = vec![(
-        "Open conflicts",
-        conflicts.iter().map(conflict_line).collect::<Vec<_>>(),
-    )];
-    let passages = PassageFinder::new(&request.query);
-    for (title, belongs) in CHAPTERS {
-        let fits = |memory: &&Candidate| belongs(memory, request, source);
-        let mut others: Vec<&Candidate> = memories.iter().filter(fits).collect();
-        if !by_query {
-            people::take_turns(&mut others, AUTHOR_SHARE, |memory| &memory.author);
-        }
-        let mut if_new = |candidate: &Candidate| {
-            let memory = ids.insert(candidate.id).then(|| candidate.read(source, request))??;
-            texts.insert(statements::words(&memory.content)).then_some(memory)
-        };
-        let mut members: Vec<Memory> = rules.iter().filter(fits).filter_map(&mut if_new).collect();
-        let room = if by_query {
-            LINES_MAX
-        } else {
-            LINES_MAX.saturating_sub(members.len())
-        };
-        members.extend(others.into_iter().filter_map(if_new).take(room));
-        sections.push((title, members.iter().map(|memory| line(memory, &passages)).collect()));
-        shown.extend(members);
-    }
-    sections.push(("Also said by the user", quotes::lines(source, quotes, &shown)));
-    sections.retain(|(_, lines)| !lines.is_empty());
-    let mut seen = BTreeSet::new();
-    shown.retain(|memory| seen.insert(memory.id));
-    Briefing {
-        sections,
-        memories: shown,
+    let mut conflicts = open_conflicts(source, request, &memories, by_query);
+    let has_more_conflicts = conflicts.len() > FIRST_LINES;
+    conflicts.truncate(FIRST_LINES);
+
+    let mut sections = Sections::new(source, request, budget);
+    sections.add_conflicts(&conflicts, &rules);
+    sections.add_rules(rules);
+    let omitted = sections.add_ranked(&preferences, &memories);
+    sections.add_quotes(quotes);
+    let mut briefing = Briefing {
+        sections: Vec::new(),
+        memories: sections.memories(),
         conflicts: conflicts.into_iter().map(|(link, ..)| link).collect(),
         empty: why_empty(&recall, by_query),
         unknown_project: unknown_project(source, &request.scope.project),
         recall,
+    };
+    let mut precedence = Vec::new();
+    for section in sections.into_filled() {
+        briefing.sections.push((section.title, section.lines));
+        precedence.push(section.precedence);
+    }
+    Composed {
+        briefing,
+        precedence,
+        omitted,
+        has_more_conflicts,
     }
 }
 
-/// A title, and what belongs under it. A memory goes under the first that fits.
-type Chapter = (&'static str, fn(&Candidate, &Request, Source<'_>) -> bool);
-
-const CHAPTERS: [Chapter; 7] = [
-    ("Decisions in force", |m, _, _| {
-        m.kind == Kind::Decision && m.confidence != Confidence::Weak
-    }),
-    ("Constraints and requirements", |m, _, _| {
-        m.attributes.is(Category::Rule)
-    }),
-    ("Preferences", |m, _, _| m.kind == Kind::Preference),
-    ("Facts", |m, _, _| m.kind == Kind::Fact),
-    ("Open questions and to-dos", |m, _, _| {
-        m.kind == Kind::Question || m.attributes.is(Category::Todo)
-    }),
-    ("Changes of the last 7 days", |m, request, source| {
-        m.was_said_since(source, request.now.plus(-RECENT))
-    }),
-    ("Notes and names", |m, request, _| {
-        !request.query.trim().is_empty() || matches!(m.kind, Kind::Note | Kind::Concept)
-    }),
-];
-
-/// Current memories in scope: those that the query found in its order, or else the candidates.
-fn memories_for(source: Source<'_>, request: &Request, recall: &Recall) -> Vec<Candidate> {
-    if request.query.trim().is_empty() {
-        let weights = candidates::Weights {
-            skips: &[Class::Suggested],
-            of: relevance::briefing_weight,
-        };
-        let ranked = candidates::ranked(source, request, &weights).into_iter();
-        return ranked.map(|(_, candidate)| candidate).collect();
+/// The pinned lines and the rules of the project page, which hold whatever the task is. No routine line can displace them there.
+fn rules_of_page(
+    source: Source<'_>,
+    request: &Request,
+    all: &[Candidate],
+    preferences: &[Candidate],
+) -> Vec<(Candidate, Memory)> {
+    let needed = ranked(all, &|summary| page::rank(summary).filter(|_| page::is_needed(summary)));
+    let page = page::lay_out(source, request, needed.clone(), preferences, "", false);
+    let mut rules = Vec::new();
+    for line in page.lines {
+        let attributes = line.attributes();
+        if (attributes.placement() == Placement::Pinned || attributes.is_binding(line.kind))
+            && let Some(candidate) = preferences
+                .iter()
+                .chain(needed.iter().copied())
+                .find(|one| one.id == line.id)
+        {
+            rules.push((candidate.clone(), line));
+        }
     }
+    rules
+}
+
+/// The current memories that the query found, in its order.
+fn found_by(source: Source<'_>, request: &Request, recall: &Recall) -> Vec<Candidate> {
     let found = recall.entries.iter().filter_map(|entry| match &entry.body {
         Body::Memory(hit) => source.rows.memory(hit.memory.id),
         Body::Turn(..) => None,
@@ -189,24 +183,30 @@ fn memories_for(source: Source<'_>, request: &Request, recall: &Recall) -> Vec<C
     found
         .filter(|memory| memory.state_at(request.now) == State::Current && !relevance::is_answered(source, memory))
         .filter(|memory| !is_suggestion(source.rows, memory))
-        .map(|memory| Candidate::of(source, request, memory))
+        .map(|memory| Candidate::of(source.rows, &memory))
         .collect()
 }
 
-/// The open conflicts whose sides are both current and in scope. Without a query that is all of them, and not only those of
-/// the newest memories: they wait for somebody.
-fn open_conflicts(source: Source<'_>, request: &Request, memories: &[Candidate]) -> Vec<(Link, Memory, Memory)> {
+/// The newest open conflicts of these memories whose sides are both current and in scope, with one more than are listed.
+fn open_conflicts(
+    source: Source<'_>,
+    request: &Request,
+    memories: &[Candidate],
+    by_query: bool,
+) -> Vec<(Link, Memory, Memory)> {
     let rows = source.rows;
-    let links: Vec<Link> = if request.query.trim().is_empty() {
-        let open = rows.conflicts_back(false, None, CONFLICTS_LOOKED_THROUGH_MAX);
-        open.into_iter().filter_map(|id| rows.link(id)).collect()
-    } else {
-        memories
-            .iter()
-            .filter_map(Candidate::row)
-            .flat_map(|memory| conflicts_at(rows, memory, false))
-            .collect()
-    };
+    let mut sides: BTreeMap<LinkId, usize> = BTreeMap::new();
+    for Candidate { summary, .. } in memories {
+        for id in summary.conflicts(true) {
+            let durability = summary
+                .durability
+                .probability(source.tuning)
+                .max(summary.durability.rating);
+            *sides.entry(id).or_default() += usize::from(durability >= source.tuning.task_durability);
+        }
+    }
+    // Without a query, the summaries of both sides are here, which spares reading the conflicts of passing remarks.
+    sides.retain(|_, lasting| by_query || *lasting == 2);
     let project_key = request.scope.project_key();
     let others = rows.searched_with(&project_key);
     let side = |id: MemoryId| {
@@ -216,14 +216,17 @@ fn open_conflicts(source: Source<'_>, request: &Request, memories: &[Candidate])
             in_scope && memory.state_at(request.now) == State::Current
         })
     };
-    let mut seen = BTreeSet::new();
-    let distinct = links.into_iter().filter(|link| seen.insert(link.id));
-    let with_sides = distinct.filter_map(|link| side(link.source).zip(side(link.target)).map(|(a, b)| (link, a, b)));
+    let links = sides
+        .into_keys()
+        .rev()
+        .filter_map(|id| rows.link(id))
+        .filter(Link::is_open_conflict);
+    let with_sides = links.filter_map(|link| side(link.source).zip(side(link.target)).map(|(a, b)| (link, a, b)));
     // A remark about one task must not push a decision out of its section.
     let is_lasting = |memory: &Memory| !is_suggestion(rows, memory) && is_worth_telling(source, memory);
     with_sides
         .filter(|(link, a, b)| is_lasting(a) && is_lasting(b) && relevance::still_conflict(link, a, b))
-        .take(LINES_MAX)
+        .take(FIRST_LINES + 1)
         .collect()
 }
 

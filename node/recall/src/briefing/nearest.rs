@@ -4,22 +4,17 @@
 use std::collections::BTreeSet;
 
 use waggle_domain::base::id::{Item, MemoryId};
-use waggle_domain::base::kind::Kind;
-use waggle_domain::graph::attributes::Category;
-use waggle_domain::graph::memory::{Memory, State, Vector};
+use waggle_domain::graph::memory::{Memory, Vector};
 
-use super::candidate::Class;
-use super::candidates::ranked;
-use super::page::WEIGHTS;
-use super::relevance::is_suggestion;
-use super::statements::words;
-use crate::index::Items;
-use crate::pipeline::{Request, Source, newest};
+use super::candidates;
+use super::relevance::read_line;
+use super::summary::{Class, Summary};
+use crate::index::{Filter, StateFilter};
+use crate::pipeline::{Request, Source};
+use crate::project::{Candidate, ranked, select};
 use crate::rank::durability::cosine;
 
 const LINES_MAX: usize = 5;
-/// The newest rules, and as many preferences, among which retired ones are looked for.
-const RULES_READ_MAX: usize = 1_000;
 /// Below this, a retired rule is on another subject, however few lines the project has.
 const RETIRED_COSINE_MIN: f32 = 0.35;
 
@@ -31,76 +26,86 @@ pub fn nearest_lines(
     vector: Option<&Vector>,
     except: &[MemoryId],
 ) -> Vec<Memory> {
-    let is_line = |class: Class| matches!(class, Class::Pinned | Class::Stored | Class::Note | Class::Stated);
-    let lines = ranked(source, request, &WEIGHTS)
-        .into_iter()
-        .filter(|(_, one)| is_line(one.class));
-    let lines = lines
-        .filter_map(|(_, one)| one.read(source, request))
-        .filter(|line| !except.contains(&line.id));
+    let all = select(source.rows, source.index, &own_project(request), &|summary| {
+        summary.weight > 0 && summary.class_at(request.now) != Class::Demoted
+    });
+    let mut lines = ranked(&all, &|summary| Some((summary.weight, summary.valid_from)));
+    lines.retain(|line| !except.contains(&line.id));
     let vectors = Vec::from_iter(vector);
-    let mut found = by_cosine(source, request, lines, &vectors);
-    found.truncate(LINES_MAX);
-    let floor = found.get(LINES_MAX - 1).map_or(0.0, |(cosine, _)| *cosine);
-    let mut retired = retired(source, request, &vectors).into_iter();
-    found.extend(retired.find(|(cosine, rule)| *cosine >= floor && !except.contains(&rule.id)));
-    found.into_iter().map(|(_, memory)| memory).collect()
+    let mut found: Vec<Memory> = Vec::new();
+    let mut floor = 0.0;
+    for (cosine, candidate) in by_cosine(source, lines, &vectors) {
+        // Two clauses of one sentence are one line.
+        let line = read_line(source, request, candidate);
+        let is_new = line
+            .as_ref()
+            .is_some_and(|line| found.iter().all(|known| known.content != line.content));
+        if is_new {
+            found.extend(line);
+        }
+        if found.len() == LINES_MAX {
+            floor = cosine;
+            break;
+        }
+    }
+    let rule = retired(source, request, &vectors, floor)
+        .into_iter()
+        .find(|id| !except.contains(id));
+    found.extend(rule.and_then(|id| source.rows.memory(id)));
+    found
 }
 
 /// The five retired rules of the project that are nearest to any of `vectors`.
 pub fn nearest_retired(source: Source<'_>, request: &Request, vectors: &[&Vector]) -> Vec<Memory> {
-    let found = retired(source, request, vectors).into_iter();
-    found.take(LINES_MAX).map(|(_, rule)| rule).collect()
+    let found = retired(source, request, vectors, 0.0).into_iter();
+    found.filter_map(|id| source.rows.memory(id)).take(LINES_MAX).collect()
 }
 
-fn retired(source: Source<'_>, request: &Request, vectors: &[&Vector]) -> Vec<(f32, Memory)> {
-    let groups = [
-        (Vec::new(), vec![Category::Rule.tag().to_owned()]),
-        (vec![Kind::Preference], Vec::new()),
-    ];
-    let mut items: Vec<Item> = Vec::new();
-    for (kinds, tags) in groups {
-        let mut listing = request.clone();
-        (listing.items, listing.kinds, listing.tags) = (Items::Memories, kinds, tags);
-        (listing.include_invalidated, listing.limit) = (true, RULES_READ_MAX);
-        items.extend(newest(source, &listing));
-    }
-    items.sort_unstable();
-    items.dedup();
-    let rules = items.into_iter().filter_map(|item| match item {
-        Item::Memory(id) => source.rows.memory(id),
-        Item::Turn(_) => None,
-    });
-    let rules = rules.filter(|rule| rule.attributes().is_binding(rule.kind) && !is_suggestion(source.rows, rule));
-    let (retired, current): (Vec<Memory>, Vec<Memory>) =
-        rules.partition(|rule| rule.state_at(request.now) == State::Closed);
-    // It may have been stated again, or moved to every repository.
-    let current: BTreeSet<String> = current.iter().map(|rule| words(&rule.content)).collect();
-    let retired = retired
-        .into_iter()
-        .filter(|rule| !current.contains(&words(&rule.content)));
-    let mut found = by_cosine(source, request, retired, vectors);
-    found.retain(|(cosine, _)| *cosine >= RETIRED_COSINE_MIN);
-    found
-}
-
-/// Those of the project itself, nearest first. A write cannot supersede what belongs to every project.
-fn by_cosine(
-    source: Source<'_>,
-    request: &Request,
-    memories: impl Iterator<Item = Memory>,
-    vectors: &[&Vector],
-) -> Vec<(f32, Memory)> {
+/// A write cannot supersede what belongs to every project.
+fn own_project(request: &Request) -> Filter {
     let project = request.scope.project_key();
-    let with_cosine = |memory: Memory| {
-        let stored = source.rows.vector(Item::Memory(memory.id));
-        let cosines = stored
-            .iter()
-            .flat_map(|stored| vectors.iter().map(move |vector| cosine(stored, vector)));
-        (cosines.reduce(f32::max).unwrap_or(0.0), memory)
+    Filter {
+        tenant_wide: project.is_empty(),
+        projects: Some(vec![project]),
+        ..Filter::current(request.now)
+    }
+}
+
+fn retired(source: Source<'_>, request: &Request, vectors: &[&Vector], floor: f32) -> Vec<MemoryId> {
+    let is_rule = |summary: &Summary| summary.is_binding() && summary.class() != Class::Suggested;
+    // It may have been stated again, or moved to every repository.
+    let current = candidates(source, request, &is_rule);
+    let current: BTreeSet<u64> = current.iter().map(|rule| rule.summary.wording).collect();
+    let mut filter = own_project(request);
+    filter.state = StateFilter::At {
+        at: request.now,
+        closed: true,
+        scheduled: false,
     };
-    let own = memories.filter(|memory| memory.scope.project_key() == project);
-    let mut found: Vec<(f32, Memory)> = own.map(with_cosine).collect();
+    let all = select(source.rows, source.index, &filter, &|summary| {
+        summary.has_ended(request.now) && is_rule(summary) && !current.contains(&summary.wording)
+    });
+    let mut found = by_cosine(source, ranked(&all, &|summary| Some((0, summary.valid_from))), vectors);
+    found.retain(|(cosine, _)| *cosine >= floor.max(RETIRED_COSINE_MIN));
+    found.into_iter().map(|(_, rule)| rule.id).collect()
+}
+
+/// Nearest first. Those without a vector come last, in their given order.
+fn by_cosine<'a>(source: Source<'_>, lines: Vec<&'a Candidate>, vectors: &[&Vector]) -> Vec<(f32, &'a Candidate)> {
+    let mut scored: Vec<(f32, MemoryId)> = lines.iter().map(|line| (0.0, line.id)).collect();
+    if source.index.read().is_external() {
+        // With Qdrant, only the rows have the vectors here.
+        for (score, id) in &mut scored {
+            if let Some(stored) = source.rows.vector(Item::Memory(*id)) {
+                *score = vectors.iter().map(|vector| cosine(&stored, vector)).fold(0.0, f32::max);
+            }
+        }
+    } else {
+        for vector in vectors {
+            source.index.read().raise_to_cosines(vector, &mut scored);
+        }
+    }
+    let mut found = Vec::from_iter(scored.into_iter().map(|(score, _)| score).zip(lines));
     found.sort_by(|a, b| b.0.total_cmp(&a.0));
     found
 }

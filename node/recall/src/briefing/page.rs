@@ -1,23 +1,26 @@
 //! The project page: the few lines that a coding agent reads before every conversation.
 
-use std::cmp::Reverse;
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use waggle_domain::base::kind::{Confidence, Kind, Relationship};
+use waggle_domain::base::owner::is_end_user;
+use waggle_domain::base::statement::Fingerprint;
+use waggle_domain::governance::repositories::ALL;
 use waggle_domain::graph::attributes::{Category, MemoryAttributes, Provenance};
 use waggle_domain::graph::link::Link;
 use waggle_domain::graph::memory::Memory;
 
-use super::AUTHOR_SHARE;
-use super::candidate::{CATEGORIES, Candidate, Class};
-use super::candidates::{Weights, ranked};
+use super::candidates;
 use super::people::{own_preferences, take_turns};
-use super::relevance::{branch_of, is_suggestion, is_worth_telling, still_conflict, was_typed, whole_sentence};
+use super::relevance::{
+    branch_of, is_confirmed, is_suggestion, is_worth_telling, read_line, still_conflict, was_typed, whole_sentence,
+};
 use super::statements::words;
+use super::summary::{Class, Summary};
 use crate::episode::may_be_rule;
 use crate::graph::conflicts_at;
 use crate::pipeline::{Request, Source};
+use crate::project::{Candidate, ranked};
 
 /// With a hook's introduction and its other remarks, this is 1,200 tokens of four bytes.
 const BYTES_MAX: usize = 4_100;
@@ -34,25 +37,6 @@ const MARKED: [Provenance; 4] = [
 /// Memories beyond the page that are returned, and as many suggestions.
 const OTHERS_MAX: usize = 200;
 
-pub(super) const WEIGHTS: Weights = Weights {
-    skips: &[Class::Suggested, Class::Said],
-    of: weight,
-};
-const SUGGESTIONS: Weights = Weights {
-    skips: &[Class::Pinned, Class::Stored, Class::Note, Class::Stated, Class::Said],
-    of: |_, candidate| (candidate.class == Class::Suggested).then_some(0.0),
-};
-
-/// What lines with one heading have in common.
-type Group = (
-    Arc<str>,
-    u8,
-    bool,
-    [bool; CATEGORIES.len()],
-    [bool; MARKED.len()],
-    String,
-);
-
 /// The page of a project.
 #[derive(Debug)]
 #[non_exhaustive]
@@ -65,8 +49,8 @@ pub struct Page {
     pub omitted: usize,
     /// The room for further lines.
     pub bytes_left: usize,
-    /// The suggestions that the index did not know as such.
-    suggested: Vec<Memory>,
+    /// Whether there are more than [`Self::others`] lists.
+    pub has_more_others: bool,
 }
 
 impl Page {
@@ -90,35 +74,51 @@ impl Page {
 
     /// The sentences that were typed in coding conversations and wait for a confirmation, newest first.
     pub fn suggestions(&self, source: Source<'_>, request: &Request) -> Vec<Memory> {
-        let mut known: Vec<String> = self
-            .lines
-            .iter()
-            .chain(&self.others)
-            .map(|line| words(&line.content))
-            .collect();
-        let known_as_such = ranked(source, request, &SUGGESTIONS);
-        let mut all: Vec<&Memory> = known_as_such
-            .iter()
-            .filter_map(|(_, one)| one.row())
-            .chain(&self.suggested)
-            .collect();
-        all.sort_by_key(|memory| Reverse((memory.valid_from, memory.id)));
-        // Earlier releases extracted every sentence of an episode.
-        let typed = all
-            .into_iter()
-            .filter(|one| may_be_rule(one.kind, &one.tags, &one.content) && was_typed(source, one));
-        let whole = typed.filter_map(|memory| {
-            let content = whole_sentence(source, request, memory).unwrap_or_else(|| memory.content.clone());
-            let own = words(&content);
-            let is_new = !known.contains(&own);
-            known.push(own);
-            is_new.then(|| Memory {
-                content,
-                ..memory.clone()
-            })
-        });
-        whole.take(OTHERS_MAX).collect()
+        self.suggestions_and_more(source, request).0
     }
+
+    /// The same, and whether there are older ones.
+    pub fn suggestions_and_more(&self, source: Source<'_>, request: &Request) -> (Vec<Memory>, bool) {
+        let lines = self.lines.iter().chain(&self.others);
+        let mut known: BTreeSet<String> = lines.map(|line| words(&line.content)).collect();
+        let all = candidates(source, request, &|summary| {
+            summary.class() == Class::Suggested && (summary.is_binding() || summary.is(Kind::Decision))
+        });
+        let mut found = Vec::new();
+        for candidate in ranked(&all, &|summary| Some((0, summary.valid_from))) {
+            let Some(mut memory) = candidate.read(source.rows, request.now) else {
+                continue;
+            };
+            // Earlier releases extracted every sentence of an episode.
+            if !may_be_rule(memory.kind, &memory.tags, &memory.content) || !was_typed(source.rows, &memory) {
+                continue;
+            }
+            if let Some(sentence) = whole_sentence(source, request, &memory) {
+                memory.content = sentence;
+            }
+            if known.insert(words(&memory.content)) {
+                if found.len() == OTHERS_MAX {
+                    return (found, true);
+                }
+                found.push(memory);
+            }
+        }
+        (found, false)
+    }
+}
+
+/// A hash of what lines with one heading have in common.
+pub(super) fn heading_of(memory: &Memory) -> u64 {
+    let attributes = memory.attributes();
+    let shared = (
+        &memory.author,
+        memory.kind,
+        attributes.placement(),
+        [Category::Rule, Category::Trap, Category::Todo].map(|category| attributes.is(category)),
+        MARKED.map(|provenance| attributes.has(provenance)),
+        Vec::from_iter(attributes.folders()),
+    );
+    Fingerprint::of("heading", &format!("{shared:?}")).0
 }
 
 /// The room that a memory takes on the page, without a heading.
@@ -133,47 +133,81 @@ pub(super) fn line_bytes(memory: &Memory) -> usize {
 }
 
 /// A page that is being filled.
-struct Draft {
-    lines: Vec<Candidate>,
+struct Draft<'a> {
+    source: Source<'a>,
+    request: &'a Request,
+    lines: Vec<Memory>,
     bytes_left: usize,
-    /// The groups that have a heading.
-    groups: BTreeSet<Group>,
+    headings: BTreeSet<u64>,
 }
 
-impl Draft {
+impl Draft<'_> {
     /// Moves the memories that fit into at most `share` bytes onto the page. No rule passes one that does not fit, so that a
     /// short rule cannot outlast its longer successor.
-    fn fill(&mut self, from: &mut Vec<Candidate>, share: usize) {
-        let (reserved, mut is_rule_left) = (self.bytes_left.saturating_sub(share), false);
-        self.lines.extend(from.extract_if(.., |line| {
-            let (attributes, is_rule, bytes) = (&line.attributes, line.is_binding(), line.line_bytes());
-            if reserved + bytes > self.bytes_left || (is_rule && is_rule_left) {
-                is_rule_left |= is_rule;
-                return false;
-            }
-            let folders = attributes.folders().collect::<Vec<_>>().join(" and ");
-            let heading = HEADING_BYTES + folders.len();
-            let group = (
-                line.author.clone(),
-                line.kind.number(),
-                line.class == Class::Pinned,
-                CATEGORIES.map(|category| attributes.is(category)),
-                MARKED.map(|provenance| attributes.has(provenance)),
-                folders,
-            );
-            let size = bytes + if self.groups.contains(&group) { 0 } else { heading };
-            let fits = reserved + size <= self.bytes_left;
-            if fits {
-                self.bytes_left -= size;
-                self.groups.insert(group);
-            }
-            is_rule_left |= is_rule && !fits;
-            fits
-        }));
+    fn fill(&mut self, from: &mut Vec<&Candidate>, share: usize) {
+        let reserved = self.bytes_left.saturating_sub(share);
+        if reserved > 0 {
+            // A short line that took the end of a share would leave less room for the better ones that wait.
+            let count = from
+                .iter()
+                .take_while(|line| self.add(line, self.bytes_left - reserved))
+                .count();
+            from.drain(..count);
+            return;
+        }
+        let mut is_rule_left = false;
+        from.retain(|line| {
+            let is_rule = line.summary.is_binding();
+            let stays = (is_rule && is_rule_left) || !self.add(line, self.bytes_left);
+            is_rule_left |= is_rule && stays;
+            stays
+        });
+    }
+
+    /// Returns false if the line needs more room.
+    fn add(&mut self, candidate: &Candidate, room: usize) -> bool {
+        let summary = &candidate.summary;
+        if summary.line_bytes as usize > room {
+            return false;
+        }
+        let mut heading = 0;
+        if !self.headings.contains(&summary.heading) {
+            heading = HEADING_BYTES + summary.folders.join(" and ").len();
+        }
+        if heading + summary.line_bytes as usize > room {
+            return false;
+        }
+        let Some(mut line) = self.read_new(candidate) else {
+            return true;
+        };
+        // A whole sentence is longer than its summary says.
+        let bytes = heading + line_bytes(&line);
+        if bytes > room {
+            return false;
+        }
+        self.bytes_left -= bytes;
+        self.headings.insert(summary.heading);
+        add_branch(self.source, &mut line);
+        self.lines.push(line);
+        true
+    }
+
+    /// Two clauses of one sentence are one line.
+    fn read_new(&self, candidate: &Candidate) -> Option<Memory> {
+        let line = read_line(self.source, self.request, candidate)?;
+        let is_repeated = self
+            .lines
+            .iter()
+            .any(|known| known.content == line.content && is_confirmed(known));
+        if is_repeated && is_confirmed(&line) {
+            None
+        } else {
+            Some(line)
+        }
     }
 
     /// What people stored and what they stated each get a share. The rest goes to further pinned lines, then to the notes.
-    fn fill_tier(&mut self, tier: &mut Tier, pinned: &mut Vec<Candidate>) {
+    fn fill_tier<'c>(&mut self, tier: &mut Tier<'c>, pinned: &mut Vec<&'c Candidate>) {
         self.fill(&mut tier.stored, self.bytes_left / 2);
         self.fill(&mut tier.stated, BYTES_MAX / 10);
         for group in [pinned, &mut tier.notes, &mut tier.stored, &mut tier.stated] {
@@ -184,10 +218,10 @@ impl Draft {
 
 /// Lines of one importance, by how they came to be.
 #[derive(Default)]
-struct Tier {
-    stored: Vec<Candidate>,
-    stated: Vec<Candidate>,
-    notes: Vec<Candidate>,
+struct Tier<'a> {
+    stored: Vec<&'a Candidate>,
+    stated: Vec<&'a Candidate>,
+    notes: Vec<&'a Candidate>,
 }
 
 /// How a line's folders relate to where the agent works.
@@ -199,8 +233,8 @@ enum Distance {
     Elsewhere,
 }
 
-fn distance(attributes: &MemoryAttributes, folder: &str) -> Distance {
-    let of_pattern = |pattern: &str| {
+fn distance(patterns: &[String], folder: &str) -> Distance {
+    let of_pattern = |pattern: &String| {
         let mut wanted = pattern.split('/').take_while(|part| !part.contains(['*', '?', '{']));
         let mut here = folder.split('/').filter(|part| !part.is_empty());
         loop {
@@ -212,7 +246,7 @@ fn distance(attributes: &MemoryAttributes, folder: &str) -> Distance {
             }
         }
     };
-    attributes.folders().map(of_pattern).min().unwrap_or(Distance::Here)
+    patterns.iter().map(of_pattern).min().unwrap_or(Distance::Here)
 }
 
 /// The page of an agent at the root of the repository.
@@ -221,84 +255,121 @@ pub fn page(source: Source<'_>, request: &Request) -> Page {
 }
 
 /// The page of an agent that works in `folder`. The reader's preferences and pinned lines get a share each. Then come rules and
-/// traps, rules for the folders below, all other lines, and last the rules for other folders. [`Page::others`] is empty
-/// unless `with_others` is set.
+/// traps, rules for the folders below, the project's other lines, the rules for other folders, and last the organisation's facts.
+/// [`Page::others`] is empty unless `with_others` is set.
 pub fn page_in(source: Source<'_>, request: &Request, folder: &str, with_others: bool) -> Page {
-    let mut candidates: Vec<Candidate> = ranked(source, request, &WEIGHTS)
-        .into_iter()
-        .map(|(_, one)| one)
-        .collect();
-    // Rules go by when they were last stated, however often. The other lines keep their order.
-    candidates.sort_by_cached_key(|line| {
-        Reverse((line.class != Class::Suggested && line.is_binding()).then(|| (line.last_stated(source), line.id)))
-    });
-    let [mut pinned, mut demoted, mut suggested] = <[Vec<Candidate>; 3]>::default();
-    let mut tiers = <[Tier; 4]>::default();
-    for line in candidates {
-        let is_needed = line.is_binding() || line.attributes.is(Category::Trap);
-        let [needed, below, routine, elsewhere] = &mut tiers;
-        let tier = match distance(&line.attributes, folder) {
+    let all = candidates(source, request, &|summary| summary.weight > 0);
+    let preferences = own_preferences(source, request);
+    lay_out(source, request, ranked(&all, &rank), &preferences, folder, with_others)
+}
+
+/// Rules go by when they were last stated, however often.
+pub(super) fn rank(summary: &Summary) -> Option<(u32, i64)> {
+    match summary.weight {
+        0 => None,
+        _ if summary.is_binding() => Some((u32::MAX, summary.said_at)),
+        weight => Some((weight, summary.valid_from)),
+    }
+}
+
+/// Whether an agent needs a line to avoid a mistake.
+pub(super) fn is_needed(summary: &Summary) -> bool {
+    summary.is_binding() || summary.is_trap || summary.class() == Class::Pinned
+}
+
+/// Whether a request is for a project whose own lines precede the facts of every project. What an application tells all of its
+/// end users keeps its place.
+pub(super) fn prefers_own_lines(request: &Request) -> bool {
+    let project = request.scope.project_key();
+    !project.is_empty() && project != ALL && !is_end_user(&project)
+}
+
+pub(super) fn lay_out(
+    source: Source<'_>,
+    request: &Request,
+    ranking: Vec<&Candidate>,
+    preferences: &[Candidate],
+    folder: &str,
+    with_others: bool,
+) -> Page {
+    let prefers_own = prefers_own_lines(request);
+    let mut pinned = Vec::new();
+    let mut demoted = Vec::new();
+    let mut tiers = <[Tier<'_>; 5]>::default();
+    for line in ranking {
+        let summary = &line.summary;
+        let [needed, below, routine, elsewhere, organisation] = &mut tiers;
+        let tier = match distance(&summary.folders, folder) {
+            _ if prefers_own && summary.is_everywhere && !is_needed(summary) => organisation,
             Distance::Elsewhere => elsewhere,
-            _ if !is_needed => routine,
+            _ if !is_needed(summary) => routine,
             Distance::Below => below,
             Distance::Here => needed,
         };
-        match line.class {
+        match summary.class_at(request.now) {
             Class::Pinned => pinned.push(line),
             Class::Stored => tier.stored.push(line),
             Class::Note => tier.notes.push(line),
             Class::Stated => tier.stated.push(line),
-            Class::Suggested => suggested.push(line),
-            Class::Demoted | Class::Said => demoted.push(line),
+            Class::Demoted | Class::Suggested | Class::Said => demoted.push(line),
         }
     }
-    // An imported file takes turns with its importer's own lines, as a colleague would.
-    let groups = tiers
-        .iter_mut()
-        .flat_map(|tier| [&mut tier.stored, &mut tier.stated, &mut tier.notes]);
-    for group in groups.chain([&mut pinned]) {
-        take_turns(group, AUTHOR_SHARE, |line| {
-            (line.author.clone(), line.attributes.has(Provenance::Imported))
-        });
+    take_turns(&mut pinned);
+    for tier in &mut tiers {
+        for group in [&mut tier.stored, &mut tier.stated, &mut tier.notes] {
+            take_turns(group);
+        }
     }
     let mut page = Draft {
+        source,
+        request,
         lines: Vec::new(),
         bytes_left: BYTES_MAX,
-        groups: BTreeSet::new(),
+        headings: BTreeSet::new(),
     };
-    page.fill(&mut own_preferences(source, request), BYTES_MAX / 6);
+    let mut preferences = Vec::from_iter(preferences);
+    page.fill(&mut preferences, BYTES_MAX / 6);
     page.fill(&mut pinned, BYTES_MAX / 2);
     // However many rules there are, the mistakes that recur keep some room.
     let [needed, ..] = &mut tiers;
-    let recurs = |line: &mut Candidate| line.evidence_count > 1 && !line.is_binding();
-    let (mut traps, mut share) = (Vec::new(), BYTES_MAX / 6);
+    let mut share = BYTES_MAX / 6;
     for group in [&mut needed.stored, &mut needed.notes] {
-        traps.extend(group.extract_if(.., recurs));
+        let mut traps =
+            Vec::from_iter(group.extract_if(.., |line| line.summary.has_recurred && !line.summary.is_binding()));
         let before = page.bytes_left;
         page.fill(&mut traps, share);
         share -= before - page.bytes_left;
-        group.append(&mut traps);
+        // They still outrank the other traps.
+        let position = group
+            .iter()
+            .position(|line| !line.summary.is_binding())
+            .unwrap_or(group.len());
+        group.splice(position..position, traps);
     }
     for tier in &mut tiers {
         page.fill_tier(tier, &mut pinned);
     }
-    let read = |lines: &[Candidate]| Vec::from_iter(lines.iter().filter_map(|line| line.read(source, request)));
-    let mut lines = read(&page.lines);
-    lines.iter_mut().for_each(|line| add_branch(source, line));
-    let left = tiers
-        .into_iter()
-        .flat_map(|tier| [tier.notes, tier.stored, tier.stated]);
-    let mut others = Vec::from_iter(pinned.into_iter().chain(left.flatten()));
-    let omitted = others.len();
-    others.truncate(OTHERS_MAX - demoted.len().min(OTHERS_MAX / 2));
-    others.extend(demoted);
-    others.truncate(if with_others { OTHERS_MAX } else { 0 });
+    let mut left = pinned;
+    for tier in tiers {
+        left.extend([tier.notes, tier.stored, tier.stated].into_iter().flatten());
+    }
+    left.extend(preferences);
+    let omitted = left.len();
+    let has_more_others = omitted + demoted.len() > OTHERS_MAX;
+    left.truncate(OTHERS_MAX - demoted.len().min(OTHERS_MAX / 2));
+    left.extend(demoted);
+    left.truncate(if with_others { OTHERS_MAX } else { 0 });
+    let length = page.lines.len();
+    for candidate in left {
+        let line = page.read_new(candidate);
+        page.lines.extend(line);
+    }
     Page {
-        lines,
-        others: read(&others),
+        others: page.lines.split_off(length),
+        lines: page.lines,
         omitted,
         bytes_left: page.bytes_left,
-        suggested: read(&suggested),
+        has_more_others,
     }
 }
 
@@ -312,22 +383,22 @@ fn add_branch(source: Source<'_>, line: &mut Memory) {
     }
 }
 
-/// What has recurred comes first, whatever its kind. Among equals, a plain fact or note comes last.
-pub(super) fn weight(source: Source<'_>, candidate: &Candidate) -> Option<f32> {
+/// What has recurred comes first, whatever its kind. Among equals, a plain fact or note comes last. 0 keeps it off the page.
+pub(super) fn weight_of(memory: &Memory, class: Class, replaces_others: bool) -> u32 {
+    let attributes = memory.attributes();
     // Pinning and unpinning makes pasted text explicit.
-    let was_only_pinned = candidate.attributes.has(Provenance::Pasted)
-        && candidate.confidence == Confidence::Explicit
-        && candidate
-            .row()
-            .is_some_and(|memory| memory.version > 1 && memory.text_version == 1);
-    let is_left_out = candidate.class == Class::Said || candidate.kind == Kind::Entity || was_only_pinned;
-    if candidate.class == Class::Suggested {
-        return Some(0.0);
+    let was_only_pinned = attributes.has(Provenance::Pasted)
+        && memory.confidence == Confidence::Explicit
+        && memory.version > 1
+        && memory.text_version == 1;
+    let is_left_out = matches!(class, Class::Suggested | Class::Said) || memory.kind == Kind::Entity || was_only_pinned;
+    if is_left_out && class != Class::Pinned {
+        return 0;
     }
-    let is_plain =
-        matches!(candidate.kind, Kind::Fact | Kind::Note | Kind::Question) && !candidate.attributes.has_category();
-    (candidate.class == Class::Pinned || !is_left_out)
-        .then(|| candidate.confirmations(source) as f32 + if is_plain { 0.0 } else { 0.5 })
+    // A note that replaces others has been needed before.
+    let confirmations = memory.evidence_count.max(1).saturating_add(replaces_others.into());
+    let is_plain = matches!(memory.kind, Kind::Fact | Kind::Note | Kind::Question) && !attributes.has_category();
+    confirmations.saturating_mul(2).saturating_add(u32::from(!is_plain))
 }
 
 #[cfg(test)]
@@ -344,8 +415,8 @@ mod tests {
             ("crates/api", "", Distance::Below),
             ("crates/api", "crates/api-tests", Distance::Elsewhere),
         ] {
-            let attributes = MemoryAttributes::default().in_folder(pattern);
-            assert_eq!(distance(&attributes, folder), expected, "{pattern} from {folder}");
+            let patterns = Vec::from_iter(pattern.split_whitespace().map(str::to_owned));
+            assert_eq!(distance(&patterns, folder), expected, "{pattern} from {folder}");
         }
     }
 }

@@ -10,13 +10,14 @@ use waggle_domain::graph::memory::{Memory, State};
 use waggle_domain::state::curation::is_curated;
 use waggle_language::dialogue::is_personal_preference;
 
-use super::candidate::Candidate;
 use super::relevance::{evidence_of, is_stated, is_suggestion};
 use crate::pipeline::{Request, Source};
+use crate::project::Candidate;
 
-/// The reader's newest preferences that are read, and those of them that are shown.
-const READ_MAX: usize = 100;
-const SHOWN_MAX: usize = 8;
+/// Several times what the page has room for, so that it always reports a cut.
+const PREFERENCES_MAX: usize = 100;
+/// Lines of one author before the others get their turn.
+const AUTHOR_SHARE: usize = 4;
 
 /// The reader's preferences from outside the project, personal ones first. They stay stored where they were said, so permissions,
 /// deletion and erasure need no copy to follow.
@@ -29,11 +30,6 @@ pub(super) fn own_preferences(source: Source<'_>, request: &Request) -> Vec<Cand
         return Vec::new();
     };
     let (rows, personal, here) = (source.rows, person.project(), request.scope.project_key());
-    // The index of one project lacks the turns around them.
-    let source = Source {
-        is_partial: source.is_partial || request.preferences.is_some(),
-        ..source
-    };
     let follows = |memory: &Memory| {
         let project = memory.scope.project_key();
         let is_elsewhere = project != here && !project.is_empty() && !here.is_empty() && !is_end_user(&project);
@@ -50,7 +46,7 @@ pub(super) fn own_preferences(source: Source<'_>, request: &Request) -> Vec<Cand
                 () if memory.confidence == Confidence::Explicit => project == personal,
                 () if is_curated(memory) => is_said_by_reader(),
                 () if is_suggestion(rows, memory) => false,
-                () => is_personal_preference(&memory.content) && is_stated(source, memory),
+                () => is_personal_preference(&memory.content) && is_stated(rows, memory),
             }
             && rows
                 .editor_of(memory)
@@ -60,23 +56,29 @@ pub(super) fn own_preferences(source: Source<'_>, request: &Request) -> Vec<Cand
         .preferences
         .clone()
         .unwrap_or_else(|| source.index.read().preferences_of(&reader.authors, &personal));
-    let memories = items.into_iter().take(READ_MAX).filter_map(|item| match item {
+    let memories = items.into_iter().filter_map(|item| match item {
         Item::Memory(id) => rows.memory(id),
         Item::Turn(_) => None,
     });
-    let shown = memories.filter(follows).take(SHOWN_MAX);
-    shown.map(|memory| Candidate::of(source, request, memory)).collect()
+    memories
+        .filter(follows)
+        .take(PREFERENCES_MAX)
+        .map(|memory| Candidate::of(rows, &memory))
+        .collect()
 }
 
-/// Reorders a list so that no author has more than `share` further items before every other author has had as many.
-pub(super) fn take_turns<T, A: Ord>(items: &mut Vec<T>, share: usize, author: impl Fn(&T) -> A) {
-    let mut counts: BTreeMap<A, usize> = BTreeMap::new();
-    let with_round = |item: T| {
-        let count = counts.entry(author(&item)).or_default();
+/// Reorders a list so that no author has more than a share of further lines before every other author has had as many. An imported
+/// file takes turns with its importer's own lines, as a colleague would.
+pub(super) fn take_turns(lines: &mut Vec<&Candidate>) {
+    let mut counts: BTreeMap<(u64, bool), usize> = BTreeMap::new();
+    let mut rounds = Vec::with_capacity(lines.len());
+    for line in lines.drain(..) {
+        let count = counts
+            .entry((line.summary.author, line.summary.is_imported))
+            .or_default();
+        rounds.push((*count / AUTHOR_SHARE, line));
         *count += 1;
-        ((*count - 1) / share, item)
-    };
-    let mut rounds: Vec<(usize, T)> = items.drain(..).map(with_round).collect();
+    }
     rounds.sort_by_key(|(round, _)| *round);
-    items.extend(rounds.into_iter().map(|(_, item)| item));
+    lines.extend(rounds.into_iter().map(|(_, line)| line));
 }

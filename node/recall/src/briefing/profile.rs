@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeSet, VecDeque};
 use std::ops::Range;
 
-use waggle_domain::base::id::{Item, Principal};
+use waggle_domain::base::id::{Item, MemoryId, Principal};
 use waggle_domain::base::kind::Kind;
 use waggle_domain::base::owner::is_end_user;
 use waggle_domain::base::time::Millis;
@@ -16,19 +16,18 @@ use waggle_domain::state::curation::is_extracted;
 use waggle_language::deleted::without_deleted;
 use waggle_language::standing::{Score, by_subject, own_sentences};
 
-use super::candidate::{Candidate, Class};
-use super::candidates::{self, Weights};
 use super::quotes::{Quote, is_curated_turn};
-use super::relevance::evidence_of;
-use super::{Page, statements};
+use super::relevance::{evidence_of, read_line};
+use super::summary::{Class, Summary};
+use super::{Page, candidates, statements};
 use crate::index::Statement;
 use crate::pipeline::{Request, Source};
+use crate::project::ranked;
 
-/// Lines of a profile before a budget is applied, and those of them that are reserved for health and safety.
-const LINES_MAX: usize = 150;
-const HEALTH_LINES_MAX: usize = LINES_MAX / 3;
-/// Statements that are read in the search for the lines of one list.
-const READS_MAX: usize = 2_000;
+/// Lines that are read however small the budget is, because a later one may change an earlier one.
+const LINES_MIN: usize = 150;
+/// Statements that may turn out to be no lines in the search for one list. Further ones count as omitted.
+const MISSES_MAX: usize = 2_000;
 /// Log odds above which facts are equally certain, so that the newest come first.
 const CERTAIN: f32 = 6.0;
 /// The newest facts need less to come first, because languages differ in how high their facts score.
@@ -69,51 +68,62 @@ impl ProfileLine {
 /// What was stored or curated, and the user's own statements that no curator has read, most important first. Up to a third of
 /// any beginning of the list is about health and safety. In both parts, what was stored precedes what was said.
 pub fn profile(source: Source<'_>, request: &Request) -> Vec<ProfileLine> {
+    profile_within(source, request, 0).0
+}
+
+/// As [`profile`], with enough lines to fill a budget. Also returns how many further ones there may be.
+pub fn profile_within(source: Source<'_>, request: &Request, budget_bytes: usize) -> (Vec<ProfileLine>, usize) {
+    let lines_max = LINES_MIN.max(budget_bytes / LINE_OVERHEAD_BYTES);
     let mut listing = request.clone();
     (listing.strict_scope, listing.reader) = (true, None);
-    let items = statements::in_scope(source, &listing);
-    let all = || {
-        items
-            .iter()
-            .flat_map(|(item, statements)| statements.iter().map(|statement| (*item, statement)))
-    };
+    let (items, unscored) = statements::in_scope(source, &listing);
     let mut reader = Reader {
         source,
         request,
         project: request.scope.project_key(),
         shown: Vec::new(),
         hashes: BTreeSet::new(),
+        memories: BTreeSet::new(),
+        unread: 0,
     };
 
-    let (explicit, said): (Vec<_>, Vec<_>) = {
-        let index = source.index.read();
-        all().partition(|(item, _)| matches!(item, Item::Memory(_)) && index.is_explicit(*item))
-    };
-    let of_health = |(_, statement): &(Item, &Statement)| statement.score.is_health();
-    let is_fact = |(_, statement): &(Item, &Statement)| statement.score.is_fact();
-    let mut health = reader.best(
-        explicit.into_iter().filter(of_health),
-        |score| score.health,
-        HEALTH_LINES_MAX,
-    );
-    let said_health = said.iter().copied().filter(of_health).filter(is_fact);
-    let said_health = reader.best(said_health, |score| score.health + score.fact, HEALTH_LINES_MAX);
+    let mut stored_health = Vec::new();
+    let mut facts = Vec::new();
+    for one in &items {
+        for statement in one.statements.iter().flat_map(|all| all.iter()) {
+            if one.is_explicit_memory && statement.score.is_health() {
+                stored_health.push((one.item, statement));
+            } else if !one.is_explicit_memory && statement.score.is_fact() {
+                facts.push((one.item, statement));
+            }
+        }
+    }
+    let mut health = reader.best(stored_health, |score| score.health, lines_max / 3);
+    let mut said_health = facts.clone();
+    said_health.retain(|(_, statement)| statement.score.is_health());
+    let said_health = reader.best(said_health, |score| score.health + score.fact, lines_max / 3);
     health.extend(with_changes(said_health));
     health.sort_by_key(|line| !line.is_stored());
 
-    let weights = Weights {
-        skips: &[Class::Stated, Class::Suggested, Class::Said],
-        of: stored_weight,
-    };
-    let stored = candidates::ranked(source, &listing, &weights).into_iter();
-    let stored = stored
-        .filter_map(|(_, candidate)| reader.admit(ProfileLine::Memory(Box::new(candidate.read(source, &listing)?))));
-    let mut others: Vec<ProfileLine> = stored.take(LINES_MAX).collect();
-    let (facts, room) = (said.into_iter().filter(is_fact), LINES_MAX - others.len());
+    let mut all = candidates(source, &listing, &|summary| is_stored(summary, request.now));
+    all.retain(|candidate| !reader.memories.contains(&candidate.id));
+    let mut stored = ranked(&all, &|summary| Some((summary.weight, summary.valid_from))).into_iter();
+    let mut others = Vec::new();
+    while others.len() < lines_max
+        && let Some(candidate) = stored.next()
+    {
+        if let Some(memory) = read_line(source, &listing, candidate) {
+            others.extend(reader.admit(ProfileLine::Memory(Box::new(memory))));
+        }
+    }
+    let room = lines_max - others.len();
     let mut said = reader.best(facts.clone(), |score| score.fact.min(LIKELY), NEWEST_LINES.min(room));
     said.extend(reader.best(facts, lasting, room - said.len()));
     others.extend(with_changes(said));
-    interleave(health.into(), others.into())
+    let mut lines = interleave(health.into(), others.into());
+    let omitted = unscored + stored.len() + reader.unread + lines.len().saturating_sub(lines_max);
+    lines.truncate(lines_max);
+    (lines, omitted)
 }
 
 /// Among equally certain facts a preference comes first, because a later request seldom has words that would find it.
@@ -126,25 +136,30 @@ struct Reader<'a> {
     source: Source<'a>,
     request: &'a Request,
     project: String,
-    /// The words of the lines so far, and the hashes of their statements.
+    /// The words of the lines so far, the hashes of their statements, and their memories.
     shown: Vec<String>,
     hashes: BTreeSet<u64>,
+    memories: BTreeSet<MemoryId>,
+    /// The statements that the last search did not get to.
+    unread: usize,
 }
 
 impl Reader<'_> {
-    fn best<'s>(
+    fn best(
         &mut self,
-        statements: impl Iterator<Item = (Item, &'s Statement)>,
+        mut statements: Vec<(Item, &Statement)>,
         rank: fn(Score) -> f32,
         limit: usize,
     ) -> Vec<ProfileLine> {
-        let mut ranked: Vec<_> = statements.collect();
-        ranked.sort_by(|(_, a), (_, b)| rank(b.score).total_cmp(&rank(a.score)));
-        let (mut lines, mut reads) = (Vec::new(), 0);
-        for (item, statement) in ranked {
-            if lines.len() == limit || reads == READS_MAX {
+        statements.sort_by(|(_, a), (_, b)| rank(b.score).total_cmp(&rank(a.score)));
+        self.unread = statements.len();
+        let mut lines = Vec::new();
+        let mut reads = 0;
+        for (item, statement) in statements {
+            if lines.len() == limit || reads == lines.len() + MISSES_MAX {
                 break;
             }
+            self.unread -= 1;
             if self.hashes.contains(&statement.hash) {
                 continue;
             }
@@ -171,8 +186,11 @@ impl Reader<'_> {
                     .rows
                     .memory(id)
                     .filter(|memory| memory.state_at(request.now) == State::Current)?;
-                let candidate = Candidate::of(source, request, memory.clone());
-                let belongs = stored_weight(source, &candidate).is_some() || self.is_own_statement(&memory);
+                let belongs = if is_extracted(&memory) {
+                    self.is_own_statement(&memory)
+                } else {
+                    is_stored(&Summary::of(source.rows, &memory), request.now)
+                };
                 belongs.then(|| ProfileLine::Memory(Box::new(memory)))
             }
         }
@@ -180,8 +198,7 @@ impl Reader<'_> {
 
     /// Of extracted memories, a profile has only the user's own facts and preferences.
     fn is_own_statement(&self, memory: &Memory) -> bool {
-        is_extracted(memory)
-            && matches!(memory.kind, Kind::Fact | Kind::Preference)
+        matches!(memory.kind, Kind::Fact | Kind::Preference)
             && memory.attributes().has(Provenance::User)
             && !memory.attributes().has(Provenance::Pasted)
             && self.is_users(&memory.author)
@@ -214,13 +231,15 @@ impl Reader<'_> {
             return None;
         }
         self.shown.push(words);
+        if let ProfileLine::Memory(memory) = &line {
+            self.memories.insert(memory.id);
+        }
         Some(line)
     }
 }
 
-fn stored_weight(source: Source<'_>, candidate: &Candidate) -> Option<f32> {
-    let is_stored = !candidate.row().is_some_and(is_extracted) && candidate.class != Class::Demoted;
-    is_stored.then(|| super::page::weight(source, candidate))?
+fn is_stored(summary: &Summary, now: Millis) -> bool {
+    summary.weight > 0 && !summary.is_extracted && summary.class_at(now) != Class::Demoted
 }
 
 /// Puts the statements on one subject together, the latest first, so that no budget leaves only an outdated one.
@@ -253,7 +272,7 @@ fn interleave(mut health: VecDeque<ProfileLine>, mut others: VecDeque<ProfileLin
             others.pop_front().inspect(|line| other_bytes += size(line))
         }
     };
-    std::iter::from_fn(next).take(LINES_MAX).collect()
+    std::iter::from_fn(next).collect()
 }
 
 /// False if what was taken from a part of a turn has since been deleted, corrected or ended.

@@ -12,7 +12,7 @@ use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::revision::shows_change;
 
 use super::surroundings::{reply_weight, work_weight};
-use super::{LINES_MAX, Line, Subject, one_line};
+use super::{FIRST_LINES, Line, Subject, one_line};
 use crate::durability::Rating;
 use crate::index::Items;
 use crate::pipeline::{Request, Source, is_statement, newest};
@@ -88,8 +88,8 @@ pub(super) fn is_curated_turn(rows: TenantRows<'_>, turn: &Turn) -> bool {
     session.is_some_and(|session| turn.turn_index < session.curated_turns)
 }
 
-/// The most durable quotes, newest first, marked where a later quote or one of `memories` shows a change.
-pub(super) fn lines(source: Source<'_>, quotes: &[(Quote, Vector)], memories: &[Memory]) -> Vec<Line> {
+/// The most durable quotes, newest first, and then the others. Each is marked where a later quote or one of `memories` shows a change.
+pub(super) fn lines(source: Source<'_>, quotes: &[(Quote, Vector)], memories: &[&Memory]) -> Vec<Line> {
     let (rows, tuning) = (source.rows, source.tuning);
     let rating = |quote: &Quote, vector: &Vector| {
         Some(Rating::of(&quote.text, Some(vector)).durable_with(quote.odds))
@@ -103,8 +103,8 @@ pub(super) fn lines(source: Source<'_>, quotes: &[(Quote, Vector)], memories: &[
         .filter(|(_, quote, _)| rows.turn_row(quote.turn).is_some())
         .collect();
     rated.sort_by(|a, b| b.0.total_cmp(&a.0));
-    rated.truncate(LINES_MAX);
-    rated.sort_by_key(|(_, quote, _)| Reverse(quote.at));
+    let first = rated.len().min(FIRST_LINES);
+    rated[..first].sort_by_key(|(_, quote, _)| Reverse(quote.at));
 
     let mut statements: Vec<(Millis, &str, Vector)> = rated
         .iter()

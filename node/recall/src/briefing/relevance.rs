@@ -2,46 +2,53 @@
 
 use std::collections::BTreeSet;
 
+use prost::Message;
 use waggle_domain::base::kind::{Confidence, Kind, Origin, Role};
-use waggle_domain::base::time::Millis;
 use waggle_domain::federation::site_of;
-use waggle_domain::graph::attributes::{Category, Provenance};
-use waggle_domain::graph::chronology::last_asserted;
+use waggle_domain::graph::attributes::{Category, Placement, Provenance};
 use waggle_domain::graph::episode::CODING_CLIENTS;
 use waggle_domain::graph::link::Link;
 use waggle_domain::graph::memory::{Evidence, Memory, TurnSpan};
+use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::curation::{is_curated, is_extracted};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::dialogue::is_standing;
 use waggle_language::extract::RULES_VERSION;
 use waggle_language::extract::secrets::find_secrets;
 use waggle_language::fragment::sentence_around;
+use waggle_language::quotation::{is_mostly_kept, typed};
 use waggle_language::read::{StatementInput, read_statement};
 
-use super::candidate::{Candidate, Class};
-use super::surroundings::{REPLY_BYTES_MAX, WORK_WEIGHT, has_answer, is_during_work, reply_weight, work_weight};
-use crate::durability::is_fragment;
+use super::surroundings::{
+    REPLY_BYTES_MAX, WORK_WEIGHT, answer_to, is_during_work, may_be_promised, reply_weight, work_weight,
+};
+use crate::durability::{Rating, is_fragment};
 use crate::episode::{activity_of, is_of_episode, is_plainly_stated};
 use crate::pipeline::{Request, Source};
+use crate::project::Candidate;
+use crate::rank::Tuning;
 
 /// From this version of the rules, nothing is extracted from what a user pasted into a coding client.
 const CHECKS_TYPING: u32 = 6;
 /// Evidence records examined per memory.
 const EVIDENCE_MAX: usize = 8;
 
-/// Curated memories, then the user's, then the assistant's by durability.
-pub(super) fn briefing_weight(source: Source<'_>, candidate: &Candidate) -> Option<f32> {
-    let tuning = source.tuning;
-    match (candidate.class, candidate.row()) {
-        (Class::Suggested, _) => None,
-        (class, _) if candidate.is_curated() => (class != Class::Demoted).then_some(3.0),
-        (_, None) => Some(2.0),
-        (_, Some(memory)) if is_answered(source, memory) => None,
-        (_, Some(memory)) if is_assistants(memory) => {
-            Some(durability(source, memory)).filter(|p| *p >= tuning.assistant_briefing_durability)
-        }
-        (_, Some(memory)) => (durability(source, memory) >= tuning.briefing_durability).then_some(2.0),
+/// A memory as a line. A confirmed suggestion is shown as the whole sentence of which it is a clause.
+pub(super) fn read_line(source: Source<'_>, request: &Request, candidate: &Candidate) -> Option<Memory> {
+    let mut memory = candidate.read(source.rows, request.now)?;
+    if is_confirmed(&memory)
+        && let Some(sentence) = whole_sentence(source, request, &memory)
+    {
+        memory.content = sentence;
     }
+    Some(memory)
+}
+
+pub(super) fn is_confirmed(memory: &Memory) -> bool {
+    let attributes = memory.attributes();
+    memory.confidence == Confidence::Explicit
+        && attributes.has(Provenance::Extracted)
+        && attributes.placement() != Placement::Demoted
 }
 
 /// The sentence in which a user typed a memory of an episode. A clause may make no sense alone. `None` if the memory was
@@ -57,46 +64,91 @@ pub(super) fn whole_sentence(source: Source<'_>, request: &Request, memory: &Mem
         .then(|| sentence.to_owned())
 }
 
-/// 1 for what was stored on purpose, and for the user's questions and dated plans, which the classifier does not know.
-pub(super) fn durability(source: Source<'_>, memory: &Memory) -> f32 {
-    let (rows, tuning) = (source.rows, source.tuning);
-    let is_open_item = memory.kind == Kind::Question || memory.due.is_some() || memory.attributes().is(Category::Todo);
-    match memory.kind {
-        Kind::Entity if memory.confidence != Confidence::Explicit => return 0.0,
-        _ if is_extracted(memory) && memory.evidence_count <= 1 && memory.attributes().has(Provenance::Pasted) => {
-            return 0.0;
-        }
-        _ if is_suggestion(rows, memory) => return f32::from(is_stated(source, memory)),
-        _ if !is_extracted(memory) || is_curated(memory) || (is_open_item && !is_assistants(memory)) => return 1.0,
-        _ if is_fragment(&memory.content) => return 0.0,
-        _ => {}
+/// The probability that a memory will matter next week.
+#[derive(Clone, Copy, Message)]
+pub(super) struct Durability {
+    /// By its words. It is 1 for what was stored on purpose, and for the user's questions and dated plans, which the classifier
+    /// does not know.
+    #[prost(float, tag = 1)]
+    pub(super) rating: f32,
+    /// Each step multiplies its odds by [`Tuning::context_odds`].
+    #[prost(sint32, tag = 2)]
+    context: i32,
+}
+
+impl Durability {
+    /// By a memory's own exchange. Other turns can only lower it, so a summary need not change when they arrive.
+    pub(super) fn at_most(rows: TenantRows<'_>, memory: &Memory) -> Self {
+        Self::of_words(rows, memory).in_context(rows, memory, &|_| 0, &|turn| may_be_promised(rows, turn).into())
     }
-    let rating = super::memo::rating(rows, memory);
-    // Reading turns is the expensive part, and most memories are far from the threshold.
-    if memory.evidence_count <= 1 && rating.durable_with(tuning.context_odds) < tuning.briefing_durability {
-        return rating.durable;
-    }
-    let evidence = evidence_of(rows, memory);
-    let sessions: BTreeSet<&str> = evidence.iter().map(|one| one.scope.session_id.as_str()).collect();
-    let turn = evidence
-        .first()
-        .and_then(|newest| rows.turn_without_body(newest.turn.as_ref()?.turn));
-    let by_reply = turn.map_or(0, |(turn, info)| {
-        let is_report = turn.role == Role::Assistant && info.original_size > REPLY_BYTES_MAX as u64;
-        let is_pasted = info.original_size > super::quotes::MESSAGE_BYTES_MAX;
-        let by_work = match memory.kind {
-            _ if is_report => WORK_WEIGHT,
-            Kind::Decision if turn.role == Role::User && !is_pasted => 0,
-            _ if is_pasted && !is_standing(&memory.content) => WORK_WEIGHT,
-            _ => work_weight(source, &turn, &memory.content),
+
+    fn of_words(rows: TenantRows<'_>, memory: &Memory) -> Self {
+        let attributes = memory.attributes();
+        let is_open_item = memory.kind == Kind::Question || memory.due.is_some() || attributes.is(Category::Todo);
+        let rating = match memory.kind {
+            Kind::Entity if memory.confidence != Confidence::Explicit => 0.0,
+            _ if is_extracted(memory) && memory.evidence_count <= 1 && attributes.has(Provenance::Pasted) => 0.0,
+            _ if is_suggestion(rows, memory) => f32::from(is_stated(rows, memory)),
+            _ if !is_extracted(memory) || is_curated(memory) || (is_open_item && !is_assistants(memory)) => 1.0,
+            _ if is_fragment(&memory.content) => 0.0,
+            _ => super::memo::rating(rows, memory).durable,
         };
-        by_work + reply_weight(source, &turn, memory.kind == Kind::Fact)
-    });
-    rating.durable_with(
-        tuning
-            .context_odds
-            .powi(sessions.len().saturating_sub(1) as i32 + by_reply),
-    )
+        Self { rating, context: 0 }
+    }
+
+    /// Adds the steps for repetitions, and for the work and the replies around its newest turn.
+    fn in_context(
+        mut self,
+        rows: TenantRows<'_>,
+        memory: &Memory,
+        by_work: &dyn Fn(&Turn) -> i32,
+        by_reply: &dyn Fn(&Turn) -> i32,
+    ) -> Self {
+        // No odds change a certainty.
+        if self.rating <= 0.0 || self.rating >= 1.0 {
+            return self;
+        }
+        let evidence = evidence_of(rows, memory);
+        let sessions: BTreeSet<&str> = evidence.iter().map(|one| one.scope.session_id.as_str()).collect();
+        self.context = sessions.len().saturating_sub(1) as i32;
+        let span = evidence.first().and_then(|newest| newest.turn.as_ref());
+        if let Some((turn, info)) = span.and_then(|span| rows.turn_without_body(span.turn)) {
+            let is_report = turn.role == Role::Assistant && info.original_size > REPLY_BYTES_MAX as u64;
+            let is_pasted = info.original_size > super::quotes::MESSAGE_BYTES_MAX;
+            self.context += by_reply(&turn);
+            self.context += match memory.kind {
+                _ if is_report => WORK_WEIGHT,
+                Kind::Decision if turn.role == Role::User && !is_pasted => 0,
+                _ if is_pasted && !is_standing(&memory.content) => WORK_WEIGHT,
+                _ => by_work(&turn),
+            };
+        }
+        self
+    }
+
+    pub(super) fn probability(self, tuning: &Tuning) -> f32 {
+        if self.context == 0 {
+            return self.rating;
+        }
+        let rating = Rating {
+            durable: self.rating,
+            task: 0.0,
+        };
+        rating.durable_with(tuning.context_odds.powi(self.context))
+    }
+}
+
+pub(super) fn durability(source: Source<'_>, memory: &Memory) -> f32 {
+    let own = Durability::of_words(source.rows, memory);
+    let if_promised = Durability { context: 1, ..own };
+    // Reading turns is the expensive part, and most memories are far from the threshold.
+    if memory.evidence_count <= 1 && if_promised.probability(source.tuning) < source.tuning.briefing_durability {
+        return own.rating;
+    }
+    let by_work = |turn: &Turn| work_weight(source, turn, &memory.content);
+    let by_reply = |turn: &Turn| reply_weight(source, turn, memory.kind == Kind::Fact);
+    own.in_context(source.rows, memory, &by_work, &by_reply)
+        .probability(source.tuning)
 }
 
 pub(super) fn evidence_of(rows: TenantRows<'_>, memory: &Memory) -> Vec<Evidence> {
@@ -106,25 +158,28 @@ pub(super) fn evidence_of(rows: TenantRows<'_>, memory: &Memory) -> Vec<Evidence
         .collect()
 }
 
-/// When it was last said or edited, however late it was imported.
-pub(super) fn said_at(rows: TenantRows<'_>, memory: &Memory) -> Millis {
-    last_asserted(memory, &evidence_of(rows, memory))
-}
-
 /// Whether a memory was extracted from the assistant's words alone.
-fn is_assistants(memory: &Memory) -> bool {
+pub(super) fn is_assistants(memory: &Memory) -> bool {
     memory.confidence != Confidence::Explicit && memory.attributes().is_only_assistants()
 }
 
 /// Whether a memory is an extracted question that the assistant answered in the same exchange, or that came up during its work.
 pub(super) fn is_answered(source: Source<'_>, memory: &Memory) -> bool {
+    let asked = questions(source.rows, memory);
+    asked
+        .iter()
+        .any(|asked| answer_to(source.rows, asked).is_some() || is_during_work(source, asked))
+}
+
+/// The turns of an extracted question.
+pub(super) fn questions(rows: TenantRows<'_>, memory: &Memory) -> Vec<Turn> {
     if memory.kind != Kind::Question || memory.confidence == Confidence::Explicit {
-        return false;
+        return Vec::new();
     }
-    let evidence = source.rows.evidence_of(memory, EVIDENCE_MAX);
-    let spans = evidence.iter().filter_map(|(_, evidence)| evidence.turn.as_ref());
-    let mut asked = spans.filter_map(|span| source.rows.turn_row(span.turn));
-    asked.any(|asked| has_answer(source, &asked) || is_during_work(source, &asked))
+    let spans = evidence_of(rows, memory)
+        .into_iter()
+        .filter_map(|evidence| evidence.turn);
+    spans.filter_map(|span| rows.turn_row(span.turn)).collect()
 }
 
 fn source_turn(rows: TenantRows<'_>, memory: &Memory) -> Option<TurnSpan> {
@@ -172,17 +227,20 @@ pub(super) fn still_conflict(link: &Link, a: &Memory, b: &Memory) -> bool {
 }
 
 /// Whether a user typed an extracted memory as a rule, a decision or a preference.
-pub(super) fn is_stated(source: Source<'_>, memory: &Memory) -> bool {
-    let rating = super::memo::rating(source.rows, memory);
-    is_plainly_stated(memory.kind, &memory.tags, &memory.content, rating) && was_typed(source, memory)
+pub(super) fn is_stated(rows: TenantRows<'_>, memory: &Memory) -> bool {
+    let rating = super::memo::rating(rows, memory);
+    is_plainly_stated(memory.kind, &memory.tags, &memory.content, rating) && was_typed(rows, memory)
 }
 
 /// Whether an extracted memory is in its user's own words, and not in what they pasted.
-pub(super) fn was_typed(source: Source<'_>, memory: &Memory) -> bool {
+pub(super) fn was_typed(rows: TenantRows<'_>, memory: &Memory) -> bool {
+    if let Some(span) = source_turn(rows, memory)
+        && let Some(turn) = rows.turn(span.turn)
+    {
+        return is_mostly_kept(&typed(&turn.text), span.start as usize..span.end as usize);
+    }
     // The turn may have expired, or be hidden from this reader.
     let was_checked =
         memory.rules_version >= CHECKS_TYPING || !CODING_CLIENTS.contains(&memory.scope.agent_id.as_str());
-    source_turn(source.rows, memory)
-        .and_then(|span| super::memo::is_typed(source, &span))
-        .unwrap_or(was_checked && !memory.attributes().has(Provenance::Pasted))
+    was_checked && !memory.attributes().has(Provenance::Pasted)
 }

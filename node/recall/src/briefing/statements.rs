@@ -9,35 +9,25 @@ use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::standing::{Score, own_sentences};
 
 use super::quotes::MESSAGE_BYTES_MAX;
-use crate::index::{Items, Statement};
-use crate::pipeline::{Request, Source, newest};
+use crate::index::{Scored, Statement};
+use crate::pipeline::{Request, Source, current_in_scope};
 
-/// The newest turns that are scored, and as many memories.
-const ITEMS_MAX: usize = 50_000;
+/// Items that one call scores, newest first. The next call goes on with the rest.
+const SCORED_MAX: usize = 100_000;
 
 static HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::new);
 
-/// Turns and then memories, each newest first, with their statements.
-pub(super) fn in_scope(source: Source<'_>, request: &Request) -> Vec<(Item, Arc<[Statement]>)> {
-    let mut listing = request.clone();
-    let list = |items| {
-        (listing.items, listing.limit) = (items, ITEMS_MAX);
-        newest(source, &listing)
-    };
-    let items = [Items::Turns, Items::Memories].map(list).concat();
-    let known = source.index.read().statements(&items);
-    let complete = |(item, fingerprint, known): (Item, u64, Option<Arc<[Statement]>>)| {
-        let derive = || {
-            let statements = read(source.rows, item)?;
-            source
-                .index
-                .read()
-                .keep_statements(item, fingerprint, Arc::clone(&statements));
-            Some(statements)
-        };
-        Some((item, known.or_else(derive)?))
-    };
-    known.into_iter().filter_map(complete).collect()
+/// Turns and then memories, each newest first, with their statements. Also returns how many are still to be scored.
+pub(super) fn in_scope(source: Source<'_>, request: &Request) -> (Vec<Scored>, usize) {
+    let filter = current_in_scope(source, request);
+    let mut items = source.index.read().statements(&filter, source.rows.permissions());
+    let mut unscored = items.iter_mut().filter(|one| one.statements.is_none());
+    for one in unscored.by_ref().take(SCORED_MAX) {
+        one.statements = read(source.rows, one.item);
+        source.index.read().keep_statements(one);
+    }
+    let left = unscored.count();
+    (items, left)
 }
 
 /// A text's words in lower case, each between spaces.
@@ -64,7 +54,11 @@ fn read(rows: TenantRows<'_>, item: Item) -> Option<Arc<[Statement]>> {
         Item::Turn(id) => id,
         Item::Memory(id) => {
             let text = rows.memory(id)?.content;
-            return Some([statement(&text, 0..text.len(), Score::of_stored(&text))].into());
+            let score = Score::of_stored(&text);
+            if !score.is_fact() && !score.is_health() {
+                return Some(Arc::default());
+            }
+            return Some([statement(&text, 0..text.len(), score)].into());
         }
     };
     if rows.turn_without_body(id)?.1.original_size > 2 * MESSAGE_BYTES_MAX {

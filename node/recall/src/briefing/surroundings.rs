@@ -2,9 +2,10 @@
 
 use std::ops::RangeInclusive;
 
-use waggle_domain::base::id::PairId;
+use waggle_domain::base::id::TurnId;
 use waggle_domain::base::kind::Role;
 use waggle_domain::graph::transcript::Turn;
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::dialogue::{is_answer, is_standing, promises, repairs};
 
 use super::memo;
@@ -22,20 +23,16 @@ const WORK_DISTANCE_MAX: i32 = 6;
 /// What a turn of the assistant says about the turns before it.
 #[derive(Clone, Copy)]
 pub(super) struct Reply {
-    pair: PairId,
     promises: bool,
     repairs: bool,
-    answers: bool,
 }
 
 impl Reply {
     pub(super) fn of(turn: &Turn) -> Self {
         let start = turn.text[..turn.text.floor_char_boundary(REPLY_BYTES_MAX)].to_lowercase();
         Self {
-            pair: turn.pair,
             promises: promises(&start),
             repairs: repairs(&start),
-            answers: is_answer(&turn.text),
         }
     }
 }
@@ -90,7 +87,21 @@ pub(super) fn reply_weight(source: Source<'_>, turn: &Turn, may_be_fault: bool) 
     0
 }
 
-/// Whether the assistant answered in the same exchange.
-pub(super) fn has_answer(source: Source<'_>, question: &Turn) -> bool {
-    replies(source, question, 1).any(|(_, reply)| reply.pair == question.pair && reply.answers)
+fn next_turn(rows: TenantRows<'_>, turn: &Turn) -> Option<Turn> {
+    let next = turn.turn_index.checked_add(1)?;
+    let (position, id) = rows
+        .turns_from(&turn.scope.project_key(), &turn.scope.session_id, next, 1)
+        .pop()?;
+    rows.turn(id).filter(|_| position == next)
+}
+
+/// Whether the reply promises to keep to what a user said, or is still to come.
+pub(super) fn may_be_promised(rows: TenantRows<'_>, turn: &Turn) -> bool {
+    turn.role == Role::User && next_turn(rows, turn).is_none_or(|reply| Reply::of(&reply).promises)
+}
+
+/// The assistant's answer in the same exchange.
+pub(super) fn answer_to(rows: TenantRows<'_>, question: &Turn) -> Option<TurnId> {
+    let reply = next_turn(rows, question)?;
+    (reply.role == Role::Assistant && reply.pair == question.pair && is_answer(&reply.text)).then_some(reply.id)
 }

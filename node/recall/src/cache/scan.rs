@@ -4,6 +4,7 @@ use waggle_domain::base::id::{Item, TenantId};
 
 use super::Source;
 use crate::index::{Document, TenantIndex};
+use crate::project::Summaries;
 
 /// Few enough that a page of the longest turns, of 1 MiB each, fits into memory beside everything else.
 const PAGE: usize = 64;
@@ -23,8 +24,22 @@ pub trait Scan {
     /// Passes pages of documents to `add`, which returns whether there is room for more. Returns whether it passed all.
     fn scan(&self, tenant: &TenantId, add: &(dyn Fn(&[Document]) -> bool + Sync)) -> Result<bool, Self::Error>;
 
+    /// As [`Self::scan`], with the summaries of each page. The cache calls this one.
+    fn scan_summarized(
+        &self,
+        tenant: &TenantId,
+        add: &(dyn Fn(&[Document], Summaries) -> bool + Sync),
+    ) -> Result<bool, Self::Error> {
+        self.scan(tenant, &|page| add(page, Summaries::default()))
+    }
+
     /// As [`Source::document`].
     fn document(&self, tenant: &TenantId, item: Item) -> Result<Option<Document>, Self::Error>;
+
+    /// As [`Source::summaries`].
+    fn summaries(&self, _tenant: &TenantId, _documents: &[Document]) -> Summaries {
+        Summaries::default()
+    }
 }
 
 /// Reads a source page by page, to its end.
@@ -35,18 +50,30 @@ impl<S: Source> Scan for Paged<'_, S> {
     const CAN_BE_CUT: bool = false;
 
     fn scan(&self, tenant: &TenantId, add: &(dyn Fn(&[Document]) -> bool + Sync)) -> Result<bool, S::Error> {
+        self.scan_summarized(tenant, &|page, _| add(page))
+    }
+
+    fn scan_summarized(
+        &self,
+        tenant: &TenantId,
+        add: &(dyn Fn(&[Document], Summaries) -> bool + Sync),
+    ) -> Result<bool, S::Error> {
         let mut last: Option<Document> = None;
         loop {
             let page = self.0.page(tenant, last.as_ref(), PAGE)?;
             if page.is_empty() {
                 return Ok(true);
             }
-            add(&page);
+            add(&page, self.summaries(tenant, &page));
             last = page.into_iter().next_back();
         }
     }
 
     fn document(&self, tenant: &TenantId, item: Item) -> Result<Option<Document>, S::Error> {
         self.0.document(tenant, item)
+    }
+
+    fn summaries(&self, tenant: &TenantId, documents: &[Document]) -> Summaries {
+        self.0.summaries(tenant, documents)
     }
 }

@@ -8,7 +8,7 @@ use waggle_domain::state::tables::typed::TenantRows;
 
 use super::LINKS_READ_MAX;
 
-/// Most conflicts shown at one memory.
+/// Open conflicts that mark a memory in a list. The whole memory and its history have all.
 const CONFLICTS_SHOWN_MAX: usize = 16;
 
 /// The conflicts at a memory; none costs nothing, because a memory counts its open ones.
@@ -21,7 +21,7 @@ pub fn conflicts_at(rows: TenantRows<'_>, memory: &Memory, with_resolved: bool) 
         .into_iter()
         .flat_map(|relationship| rows.links_of_kind(memory.id, relationship, LINKS_READ_MAX))
         .filter(|link| with_resolved || link.is_open_conflict())
-        .take(CONFLICTS_SHOWN_MAX)
+        .take(if with_resolved { usize::MAX } else { CONFLICTS_SHOWN_MAX })
         .collect()
 }
 

@@ -4,9 +4,6 @@ use waggle_domain::base::scope::Scope;
 use waggle_domain::graph::memory::Memory;
 use waggle_domain::state::tables::typed::TenantRows;
 
-/// Evidence of one memory that is looked through for its agents and sessions.
-const EVIDENCE_READ_MAX: usize = 100;
-
 /// A scope of which every given field filters.
 pub struct Wanted {
     project_key: String,
@@ -41,7 +38,7 @@ impl Wanted {
         }
         self.has_voice(&memory.scope)
             || rows
-                .evidence_of(memory, EVIDENCE_READ_MAX)
+                .evidence_of(memory, Memory::EVIDENCE_KEPT_MAX as usize)
                 .iter()
                 .any(|(_, evidence)| self.has_voice(&evidence.scope))
     }

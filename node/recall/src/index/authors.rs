@@ -5,10 +5,12 @@ use waggle_domain::base::kind::Kind;
 
 use super::columns::Age;
 use super::{TenantIndex, each_bit};
+use crate::briefing::Summary;
 use crate::lexical::bit;
 
 impl TenantIndex {
     /// The preferences that these authors gave a coding client in any project, after all of one project. Newest first.
+    /// Those are left out whose summary shows that they stay in their project.
     pub fn preferences_of(&self, authors: &[Principal], project_key: &str) -> Vec<Item> {
         let mut found = self.gather(|index| index.own_preferences_of(authors, project_key));
         found.sort_unstable();
@@ -28,6 +30,7 @@ impl TenantIndex {
         }
         let is_wanted = |slot: usize| {
             columns.kind[slot] == Kind::Preference.number()
+                && columns.summary[slot].as_deref().is_none_or(Summary::may_follow_author)
                 && (Some(columns.project[slot]) == project
                     || (authors.contains(&columns.author[slot]) && agents.contains(&columns.agent[slot])))
         };

@@ -1,11 +1,13 @@
 //! What the index knows of each slot beside words and vector: one column for each thing that filters or ranking look at.
 
 use std::cmp::Reverse;
-use std::num::NonZeroU64;
+use std::sync::Arc;
 
 use waggle_domain::base::id::{Item, TurnId};
 use waggle_domain::base::kind::Confidence;
 use waggle_domain::base::time::Millis;
+
+use crate::briefing::Summary;
 
 /// Bits of a slot.
 pub(super) mod flag {
@@ -24,7 +26,6 @@ pub(super) mod flag {
     /// An activity with a failed command, and one with a command that passed.
     pub(in crate::index) const HAS_FAILURE: u16 = 512;
     pub(in crate::index) const HAS_SUCCESS: u16 = 1024;
-    pub(in crate::index) const SUGGESTION: u16 = 2048;
     /// A user's turn that was embedded without its sentences. Only segment files note it.
     pub(in crate::index) const LACKS_SENTENCES: u16 = 4096;
 }
@@ -98,6 +99,8 @@ columns! {
     vector_row: u32,
     /// `None` if all are empty, as for every turn.
     lists: Option<Box<Lists>>,
+    /// `None` for a turn.
+    summary: Option<Arc<Summary>>,
 }
 
 #[derive(Clone, Debug)]
@@ -106,8 +109,6 @@ pub(super) struct Lists {
     pub(super) from_turns: Box<[TurnId]>,
     /// Of the few memories that belong to more than one session or agent.
     pub(super) also: Option<Box<Also>>,
-    /// What briefings rank a memory by.
-    pub(super) summary: Option<NonZeroU64>,
 }
 
 /// Sessions and agents of the further evidence of a memory: it belongs to each of them.
@@ -119,8 +120,7 @@ pub(super) struct Also {
 
 impl Lists {
     pub(super) fn boxed(self) -> Option<Box<Self>> {
-        (!self.tags.is_empty() || !self.from_turns.is_empty() || self.also.is_some() || self.summary.is_some())
-            .then(|| Box::new(self))
+        (!self.tags.is_empty() || !self.from_turns.is_empty() || self.also.is_some()).then(|| Box::new(self))
     }
 
     pub(super) fn boxed_bytes(&self) -> usize {
@@ -146,10 +146,6 @@ impl Columns {
 
     pub(super) fn also(&self, slot: usize) -> Option<&Also> {
         self.lists[slot].as_ref()?.also.as_deref()
-    }
-
-    pub(super) fn summary(&self, slot: usize) -> Option<NonZeroU64> {
-        self.lists[slot].as_ref()?.summary
     }
 
     pub(super) fn is_turn(&self, slot: usize) -> bool {

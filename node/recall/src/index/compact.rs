@@ -75,6 +75,7 @@ impl TenantIndex {
         let slot = self.columns.len() as u32;
         self.speakers.add(row.speaker, self.names.speakers.name(row.speaker));
         self.link(slot, &mut row);
+        self.boxed += row.summary.as_ref().map_or(0, |summary| summary.resident_bytes());
         self.total_length += u64::from(row.length);
         self.ended += usize::from(row.valid_to != NEVER);
         if row.valid_to != NEVER {

@@ -1,21 +1,15 @@
 //! What the index is told about a memory or a turn. It keeps postings, numbers and the vector of it, never its text.
 
-use std::num::NonZeroU64;
-
 use waggle_domain::base::id::{Item, TurnId};
 use waggle_domain::base::kind::{Confidence, Kind, Role};
 use waggle_domain::base::time::Millis;
-use waggle_domain::graph::attributes::{Placement, tags};
+use waggle_domain::graph::attributes::tags;
 use waggle_domain::graph::memory::{Memory, Vector};
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::tables::typed::TenantRows;
 
-/// Starts the last tag of a memory's document. No stored tag has a NUL.
+/// Starts the last tag of a memory's document. A stored attribute has the form `\0key=value`, so it never starts like this.
 const AUTHOR: &str = "\0author:";
-/// The first tag of a suggestion.
-const SUGGESTION: &str = "\0suggestion";
-/// Starts the first tag of a memory that has a summary for briefings.
-const SUMMARY: &str = "\0summary:";
 
 /// A memory or a turn, as the index wants to see it.
 #[derive(Clone, Debug, PartialEq)]
@@ -133,24 +127,10 @@ impl Document {
         }
     }
 
-    /// The same with what briefings would otherwise find out about its memory again and again. `rows` are unrestricted.
+    /// Changes nothing, and is kept for released programs. [`super::TenantIndex::add_summaries`] spares briefings their reads.
     #[must_use]
-    pub fn classified(mut self, rows: TenantRows<'_>, memory: &Memory) -> Self {
-        let is_placed = matches!(memory.attributes().placement(), Placement::Pinned | Placement::Demoted);
-        if !is_placed && crate::briefing::is_suggestion(rows, memory) {
-            self.tags.insert(0, SUGGESTION.to_owned());
-        } else if let Some(summary) = crate::briefing::summary_of(rows, memory) {
-            self.tags.insert(0, format!("{SUMMARY}{summary}"));
-        }
+    pub fn classified(self, _rows: TenantRows<'_>, _memory: &Memory) -> Self {
         self
-    }
-
-    pub(super) fn summary(&self) -> Option<NonZeroU64> {
-        self.tags.first()?.strip_prefix(SUMMARY)?.parse().ok()
-    }
-
-    pub(super) fn is_suggestion(&self) -> bool {
-        self.tags.first().is_some_and(|tag| tag == SUGGESTION)
     }
 
     /// The time that a period is compared with.
@@ -176,8 +156,7 @@ impl Document {
     /// The tags that are searched and filtered by.
     pub(super) fn memory_tags(&self) -> &[String] {
         if self.kind.is_some() {
-            let is_classified = self.is_suggestion() || self.summary().is_some();
-            &self.tags[usize::from(is_classified)..self.tags.len() - usize::from(self.author().is_some())]
+            &self.tags[..self.tags.len() - usize::from(self.author().is_some())]
         } else {
             &[]
         }

@@ -1,6 +1,6 @@
 //! The slots of an index as a segment file has them.
 
-use std::num::NonZeroU64;
+use std::sync::Arc;
 
 use prost::Message;
 use waggle_domain::base::id::{Item, TurnId};
@@ -10,6 +10,7 @@ use super::chains::NO_CHAIN;
 use super::columns::{Also, Lists, NEVER, Row, flag};
 use super::interner::Interner;
 use super::{Document, TenantIndex, each_bit, handle_of};
+use crate::briefing::Summary;
 use crate::encoder::passages::sentences;
 use crate::lexical::{EncodedLexicon, HashKey};
 use crate::vectors::{Components, NO_ROW};
@@ -83,8 +84,8 @@ struct Slot {
     also_sessions: Vec<u32>,
     #[prost(uint32, repeated, tag = 22)]
     also_agents: Vec<u32>,
-    #[prost(fixed64, tag = 23)]
-    summary: u64,
+    #[prost(message, optional, boxed, tag = 24)]
+    summary: Option<Box<Summary>>,
 }
 
 /// The int8 rows of a segment that is being added.
@@ -177,7 +178,7 @@ impl TenantIndex {
                     .collect(),
                 also_sessions: also.sessions,
                 also_agents: also.agents,
-                summary: self.columns.summary(slot as usize).map_or(0, NonZeroU64::get),
+                summary: row.summary.as_deref().cloned().map(Box::new),
             });
         }
         body.names = self.names.all().map(|names| NameList { names: names.all() }).into();
@@ -243,7 +244,6 @@ impl TenantIndex {
                 .map(TurnId::from_bytes)
                 .collect(),
             also: (!also.sessions.is_empty() || !also.agents.is_empty()).then(|| Box::new(also)),
-            summary: NonZeroU64::new(slot.summary),
         };
         Some(Row {
             item,
@@ -267,6 +267,7 @@ impl TenantIndex {
             chain: NO_CHAIN,
             vector_row: NO_ROW,
             lists: lists.boxed(),
+            summary: slot.summary.clone().map(Arc::from),
         })
     }
 }

@@ -265,12 +265,12 @@ impl Compiled {
 /// A tag's number as an attribute spells it, and as a caller's tag. `None` for a form that nobody has.
 type TagForms = [Option<u32>; 2];
 
-pub(super) fn tag_forms(tag: &str, names: &Names) -> TagForms {
+fn tag_forms(tag: &str, names: &Names) -> TagForms {
     let tag = tag.to_lowercase();
     [names.tags.find(&tag), names.tags.find(&of_caller(&tag))]
 }
 
-pub(super) fn has_tags(own: &[u32], wanted: &[TagForms]) -> bool {
+fn has_tags(own: &[u32], wanted: &[TagForms]) -> bool {
     wanted
         .iter()
         .all(|forms| forms.iter().flatten().any(|tag| own.contains(tag)))

@@ -49,16 +49,8 @@ impl Interner {
         self.names.get(number as usize).map_or("", |name| name)
     }
 
-    pub(super) fn len(&self) -> usize {
-        self.names.len()
-    }
-
     pub(super) fn all(&self) -> Vec<String> {
         self.names.iter().map(ToString::to_string).collect()
-    }
-
-    pub(super) fn shared(&self, number: u32) -> Option<Arc<str>> {
-        self.names.get(number as usize).cloned()
     }
 
     /// For each number, whether its name passes.

@@ -40,7 +40,6 @@ use std::hash::BuildHasher as _;
 
 use waggle_domain::base::handle::Handle;
 use waggle_domain::base::id::{Item, TurnId};
-use waggle_domain::base::kind::Confidence;
 use waggle_language::text;
 
 use crate::lexical::{Lexicon, each_bit};
@@ -58,13 +57,12 @@ pub use external::{Candidates, External};
 pub use metadata::metadata_tags;
 pub(crate) use newest::ListedActivity;
 pub use query::{Counts, Filter, Hit, IndexAnswer, IndexQuery, Items, Preferences, QueryVector, StateFilter};
-pub(crate) use selection::{Listed, Selection};
-pub(crate) use statements::Statement;
+pub(crate) use statements::{Scored, Statement};
 pub(crate) use turns::IndexedTurn;
 
 /// Number of what the index does to a text. A change of the analysis or of what is indexed is a new version, and indexes
 /// saved under another one are built again.
-pub const INDEX_VERSION: u32 = 3;
+pub const INDEX_VERSION: u32 = 4;
 
 /// Everything that recall knows of one tenant.
 pub struct TenantIndex {
@@ -111,10 +109,6 @@ pub struct TenantIndex {
 }
 
 impl TenantIndex {
-    pub(crate) fn is_explicit(&self, item: Item) -> bool {
-        self.with_slot(item, |index, slot| index.columns.confidence[slot]) == Some(Confidence::Explicit)
-    }
-
     /// An empty index for the vectors of one model. Vectors of another model, or of other dimensions, are treated as
     /// absent: two models are never compared.
     pub fn new(model: &str, dimensions: usize) -> Self {
@@ -256,6 +250,7 @@ impl TenantIndex {
     /// What changes without touching the words: validity, kind, confidence, vector.
     fn set_changeable(&mut self, slot: u32, document: &Document) {
         let at = slot as usize;
+        self.set_summary(at, None);
         self.columns.kind[at] = document.kind.map_or(0, |kind| kind.number());
         self.columns.confidence[at] = document.confidence;
         self.columns.valid_from[at] = document.valid_from.0;
@@ -322,9 +317,9 @@ impl TenantIndex {
                     .collect(),
                 from_turns: document.from_turns.clone().into_boxed_slice(),
                 also: also(document, &mut self.names),
-                summary: document.summary(),
             }
             .boxed(),
+            summary: None,
         };
         self.speakers.add(row.speaker, speaker);
         self.link(slot, &mut row);
@@ -361,6 +356,7 @@ impl TenantIndex {
             *word &= !(1 << (slot % 64));
         }
         self.dead += 1;
+        self.set_summary(at, None);
         self.statements.get_mut().remove(&self.columns.fingerprint[at]);
         self.total_length -= u64::from(self.columns.length[at]);
         self.set_vectors(slot, &[], 0.0);

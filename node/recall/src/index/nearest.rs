@@ -1,8 +1,9 @@
 //! Nearest by meaning: what duplicate detection asks before a write.
 
-use waggle_domain::base::id::Item;
+use waggle_domain::base::id::{Item, MemoryId};
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::permissions::Permissions;
+use waggle_domain::graph::memory::Vector;
 use waggle_language::text;
 
 use super::TenantIndex;
@@ -11,6 +12,7 @@ use super::filter::{Compiled, Verdict};
 use super::query::Filter;
 use super::top::Top;
 use crate::lexical::bit;
+use crate::vectors::stored::RowBuffer;
 
 /// Up to so many documents all are compared; above, those that share a rare word. So a write costs about the same in a
 /// large tenant as in a small one. What is lost: near duplicates without any rare word in common, which no rule merges
@@ -72,6 +74,25 @@ impl TenantIndex {
             .take(limit)
             .filter_map(|(cosine, slot)| Some((*self.columns.item.get(slot as usize)?, cosine)))
             .collect()
+    }
+
+    /// Raises each memory's score to its cosine with a vector. A memory without a vector of that model keeps its score.
+    pub(crate) fn raise_to_cosines(&self, vector: &Vector, scored: &mut [(f32, MemoryId)]) {
+        if vector.model != self.model || !vector.has_rows_of(self.dimensions) {
+            return;
+        }
+        let query = self
+            .vectors
+            .query(&vector.components[..self.dimensions], f32::from_bits(vector.scale_bits));
+        let mut buffer = RowBuffer::default();
+        for (score, id) in scored {
+            let dots = self.with_slot(Item::Memory(*id), |index, slot| {
+                index.dots(&query, slot as u32, &mut buffer)
+            });
+            if let Some((whole, _)) = dots.flatten() {
+                *score = score.max(whole);
+            }
+        }
     }
 
     /// The user's short statements after a moment that contain `term`, newest first and at most `limit`. None if the term

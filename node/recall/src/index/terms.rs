@@ -145,7 +145,6 @@ impl Analyzer {
             ),
             (is_by_tool && document.text.contains("\ncommand: "), flag::HAS_SUCCESS),
             (document.is_turn_of(Role::System), flag::BY_SYSTEM),
-            (document.is_suggestion(), flag::SUGGESTION),
         ] {
             words.flags |= if holds { bit } else { 0 };
         }

@@ -25,7 +25,7 @@ use parking_lot::RwLock;
 use waggle_domain::base::id::Item;
 use waggle_domain::state::tables::typed::TenantRows;
 
-use crate::index::{Candidates, Items, Listed, ListedActivity, Selection, TenantIndex};
+use crate::index::{Candidates, Filter, ListedActivity, TenantIndex};
 use crate::rank::Tuning;
 
 pub use empty::Empty;
@@ -66,14 +66,14 @@ pub fn newest(source: Source<'_>, request: &Request) -> Vec<Item> {
     index.newest(&cx.filter, cx.rows.permissions(), request.limit)
 }
 
-/// The memories in scope that any of the selections has. The request's kinds and limit do not apply.
-pub(crate) fn selected(source: Source<'_>, request: &Request, selections: &[Selection]) -> Vec<Listed> {
-    let mut filter = Context::new(source, request).filter;
-    (filter.items, filter.kinds) = (Items::Memories, Vec::new());
-    source
-        .index
-        .read()
-        .selected(&filter, source.rows.permissions(), selections)
+/// The filter of what is current in a request's scope, whatever its query asks for.
+pub(crate) fn current_in_scope(source: Source<'_>, request: &Request) -> Filter {
+    Filter {
+        kinds: Vec::new(),
+        period: None,
+        state: Filter::current(request.now).state,
+        ..Context::new(source, request).filter
+    }
 }
 
 /// The newest activities in scope with a failure, and those with a success, up to the request's limit each.

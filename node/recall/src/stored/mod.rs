@@ -16,6 +16,7 @@ use waggle_domain::base::id::Item;
 
 use crate::index::{Document, INDEX_VERSION, TenantIndex};
 use crate::lexical::HashKey;
+use crate::project::Summaries;
 pub use crate::vectors::stored::Fallback;
 use segment::{Segment, id_of, item_of};
 
@@ -26,6 +27,8 @@ const PAGE: usize = 128;
 
 /// Reads the documents of those items that belong to the index.
 pub type ReadDocuments<'a> = &'a mut dyn FnMut(&[Item]) -> io::Result<Vec<Document>>;
+
+type Summarize<'a> = &'a dyn Fn(&[Document]) -> Summaries;
 
 /// What the stored indexes of one tenant have in common.
 #[derive(Clone, Debug)]
@@ -192,8 +195,18 @@ impl<'a> StoredIndex<'a> {
 
     /// Writes one segment of the first `missing` items, and takes them off that list. Changes may be noted between two calls.
     pub fn build(&mut self, missing: &mut Vec<Item>, read: ReadDocuments<'_>) -> io::Result<()> {
+        self.build_summarized(missing, read, &|_| Summaries::default())
+    }
+
+    /// As [`Self::build`], and stores the summaries of the documents too.
+    pub fn build_summarized(
+        &mut self,
+        missing: &mut Vec<Item>,
+        read: ReadDocuments<'_>,
+        summarize: Summarize<'_>,
+    ) -> io::Result<()> {
         missing.retain(|item| !self.tail.contains(item));
-        let taken = self.write_first(missing, read)?;
+        let taken = self.write_first(missing, read, summarize)?;
         missing.drain(..taken);
         self.is_complete = missing.is_empty();
         Ok(())
@@ -201,10 +214,15 @@ impl<'a> StoredIndex<'a> {
 
     /// Moves a long tail into segments, and merges the small ones.
     pub fn flush(&mut self, read: ReadDocuments<'_>) -> io::Result<()> {
+        self.flush_summarized(read, &|_| Summaries::default())
+    }
+
+    /// As [`Self::flush`], and stores the summaries of the documents too.
+    pub fn flush_summarized(&mut self, read: ReadDocuments<'_>, summarize: Summarize<'_>) -> io::Result<()> {
         if self.is_complete && self.tail.len() >= self.layout.tail_items {
             let (tail, mut taken) = (Vec::from_iter(std::mem::take(&mut self.tail)), 0);
             while taken < tail.len() {
-                taken += self.write_first(&tail[taken..], read)?;
+                taken += self.write_first(&tail[taken..], read, summarize)?;
             }
         }
         for has_turns in [false, true] {
@@ -261,12 +279,14 @@ impl<'a> StoredIndex<'a> {
     }
 
     /// Writes a segment of the first of these sorted items, and returns how many it took.
-    fn write_first(&mut self, items: &[Item], read: ReadDocuments<'_>) -> io::Result<usize> {
+    fn write_first(&mut self, items: &[Item], read: ReadDocuments<'_>, summarize: Summarize<'_>) -> io::Result<usize> {
         let memories = items.partition_point(|item| matches!(item, Item::Memory(_)));
         let alike = if memories > 0 { memories } else { items.len() };
         let (mut index, mut taken) = (self.empty(0), 0);
         for page in items[..alike.min(self.layout.segment_slots)].chunks(PAGE) {
-            read(page)?.iter().for_each(|document| index.add_for_segment(document));
+            let documents = read(page)?;
+            documents.iter().for_each(|document| index.add_for_segment(document));
+            index.add_summaries(summarize(&documents));
             taken += page.len();
             if index.resident_bytes() >= SEGMENT_BYTES_MAX {
                 break;

@@ -110,7 +110,7 @@ impl Segment {
 
     /// An upper estimate of the RAM that it takes in an index.
     pub(super) fn resident_bytes(&self, resident_dimensions: usize) -> usize {
-        self.slots as usize * 170 + 2 * self.body_bytes as usize + self.rows as usize * resident_dimensions
+        self.slots as usize * 180 + 2 * self.body_bytes as usize + self.rows as usize * resident_dimensions
     }
 
     /// By slot; `None` for a dead one.

@@ -21,6 +21,7 @@ use waggle_domain::state::outcome::Effects;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_recall::cache::{Home, IndexCache, Source};
 use waggle_recall::index::Document;
+use waggle_recall::project::Summaries;
 use waggle_shard::ApplyObserver;
 use waggle_store::{Database, Fault};
 
@@ -80,13 +81,14 @@ impl<'a> RowSource<'a> {
     }
 }
 
-fn of_memory(rows: TenantRows<'_>, memory: &Memory, evidence: &[Evidence]) -> Document {
+fn of_memory(memory: &Memory, evidence: &[Evidence]) -> Document {
     let observed_at = evidence
         .first()
         .map_or(memory.recorded_at, |evidence| evidence.observed_at);
     let from_turns = evidence
         .iter()
         .filter_map(|evidence| evidence.turn.as_ref().map(|span| span.turn))
+        .take(TURNS_OF_A_MEMORY_MAX)
         .collect();
     let (session, agent_key) = (&memory.scope.session_id, memory.scope.agent_key());
     let further = |other: &dyn Fn(&Evidence) -> String, own: &str| -> Vec<String> {
@@ -99,15 +101,15 @@ fn of_memory(rows: TenantRows<'_>, memory: &Memory, evidence: &[Evidence]) -> Do
     Document {
         also_sessions: further(&|evidence| evidence.scope.session_id.clone(), session),
         also_agent_keys: further(&|evidence| evidence.scope.agent_key(), &agent_key),
-        ..Document::of_memory(memory, from_turns, observed_at).classified(rows, memory)
+        ..Document::of_memory(memory, from_turns, observed_at)
     }
 }
 
 /// One memory, as a change of it is indexed.
 fn of_one_memory(rows: TenantRows<'_>, memory: &Memory) -> Document {
-    let evidence = rows.evidence_of(memory, TURNS_OF_A_MEMORY_MAX);
+    let evidence = rows.evidence_of(memory, Memory::EVIDENCE_KEPT_MAX as usize);
     let evidence: Vec<Evidence> = evidence.into_iter().map(|(_, evidence)| evidence).collect();
-    with_vector(rows, of_memory(rows, memory, &evidence))
+    with_vector(rows, of_memory(memory, &evidence))
 }
 
 fn with_vector(rows: TenantRows<'_>, document: Document) -> Document {
@@ -148,12 +150,12 @@ impl RowSource<'_> {
             };
             let memories_after = |after: Option<MemoryId>| {
                 let memories = rows.memories_after(after, limit);
-                let evidence = rows.evidence_of_neighbours(&memories, TURNS_OF_A_MEMORY_MAX);
+                let evidence = rows.evidence_of_neighbours(&memories, Memory::EVIDENCE_KEPT_MAX as usize);
                 let documents = memories.iter().zip(&evidence);
                 with_vectors(
                     rows,
                     documents
-                        .map(|(memory, evidence)| of_memory(rows, memory, evidence))
+                        .map(|(memory, evidence)| of_memory(memory, evidence))
                         .collect(),
                 )
             };
@@ -188,6 +190,19 @@ impl Source for RowSource<'_> {
         self.database.read(self.shard, |tables| {
             self.of_item(TenantRows::new(tables, tenant), item, false)
         })
+    }
+
+    fn summaries(&self, tenant: &TenantId, documents: &[Document]) -> Summaries {
+        let mut summaries = Summaries::default();
+        let read = self.database.read(self.shard, |tables| {
+            summaries = Summaries::of_documents(TenantRows::new(tables, tenant), documents);
+        });
+        match read {
+            // A corrupt turn counts as absent, as in the rest of the index.
+            Ok(()) | Err(Fault::MalformedRow { .. }) => summaries,
+            // Each list then reads these rows itself, and reports the fault if it lasts.
+            Err(_) => Summaries::default(),
+        }
     }
 }
 

@@ -142,6 +142,10 @@ pub(crate) fn count_links(
         }
     }
     let mut connected: Vec<(MemoryId, u32)> = degrees.into_iter().collect();
+    connected.retain(|(id, _)| {
+        rows.memory(*id)
+            .is_some_and(|memory| is_chosen(&memory.scope.project_key()))
+    });
     connected.sort_by_key(|(_, degree)| Reverse(*degree));
     connected.truncate(TenantState::CONNECTED_MAX);
     connected

@@ -1,4 +1,4 @@
-//! list_conflicts: contradictions and replacements, newest first, from the two lists that apply keeps.
+//! list_conflicts: contradictions and replacements, newest first, from a project's summaries or the tenant's two lists.
 
 use std::sync::Arc;
 
@@ -7,16 +7,17 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::graph::link::Link;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::{self, Conflict, ListConflictsReply, ListConflictsRequest};
+use waggle_recall::project::Summaries;
 
-use super::feed::{self, Wanted};
+use super::feed;
+use super::scoped::{Also, Scoped, paged};
 use crate::call::Call;
 use crate::engine::Engine;
 use crate::error::CallError;
 
 /// Most conflicts of one answer.
 const LISTED_MAX: u32 = 200;
-/// Conflicts of one state that are looked at for one answer, and how many are read at once.
-const LOOKED_AT_MAX: usize = 5_000;
+/// Conflicts that are read at once.
 const PAGE: usize = 200;
 
 pub(super) async fn handle(
@@ -24,7 +25,7 @@ pub(super) async fn handle(
     request: ListConflictsRequest,
 ) -> Result<ListConflictsReply, CallError> {
     let call = Call::new(engine, request.context)?;
-    let wanted = Wanted::new(&wire::scope_of(request.scope)?);
+    let scope = Scoped::of(&wire::scope_of(request.scope)?);
     if !(1..=LISTED_MAX).contains(&request.limit) {
         return Err(CallError::invalid(
             "limit",
@@ -32,18 +33,19 @@ pub(super) async fn handle(
         ));
     }
     call.linearize().await?;
+    scope.warm(&call).await?;
+    let shard = call.shard;
     call.read(move |engine, rows| {
         let now = engine.now(rows);
         let until = request.until.map_or(now, Millis);
         let limit = usize::try_from(request.limit).unwrap_or(0);
-        let (mut links, mut more) = of_state(rows, &wanted, false, until, limit);
+        let project = scope.select(engine, shard, rows, Also::ScheduledAndClosed)?;
+        let mut links = of_state(rows, &scope, project.as_ref(), true, until, limit + 1);
         if request.include_resolved {
-            let (settled, more_settled) = of_state(rows, &wanted, true, until, limit);
-            links.extend(settled);
-            more |= more_settled;
+            links.extend(of_state(rows, &scope, project.as_ref(), false, until, limit + 1));
         }
         links.sort_by(|a, b| b.created_at.cmp(&a.created_at).then(b.id.cmp(&a.id)));
-        more |= links.len() > limit;
+        let more = links.len() > limit;
         links.truncate(limit);
         let end = |id| rows.memory(id).map(|memory| feed::listed(rows, &memory, now));
         let conflicts = links
@@ -63,32 +65,28 @@ pub(super) async fn handle(
     .await
 }
 
-/// The newest conflicts of a state that have an end in the wanted scope; whether there may be more.
-fn of_state(rows: TenantRows<'_>, wanted: &Wanted, settled: bool, until: Millis, limit: usize) -> (Vec<Link>, bool) {
-    let mut found = Vec::new();
-    let mut before: Option<LinkId> = None;
-    for _ in 0..LOOKED_AT_MAX / PAGE {
-        let page = rows.conflicts_back(settled, before, PAGE);
-        let is_last = page.len() < PAGE;
-        before = page.last().copied();
-        for link in page.into_iter().filter_map(|id| rows.link(id)) {
-            if found.len() >= limit {
-                return (found, true);
-            }
-            if link.created_at <= until && has_end(rows, wanted, &link) {
-                found.push(link);
-            }
-        }
-        if is_last {
-            return (found, false);
-        }
-    }
-    (found, true)
+/// The newest open or settled conflicts that have an end in the scope.
+fn of_state(
+    rows: TenantRows<'_>,
+    scope: &Scoped,
+    project: Option<&Summaries>,
+    are_open: bool,
+    until: Millis,
+    limit: usize,
+) -> Vec<Link> {
+    let ids: Box<dyn Iterator<Item = LinkId>> = match project {
+        Some(memories) => Box::new(memories.conflicts(are_open).into_iter()),
+        None => Box::new(paged(|last| rows.conflicts_back(!are_open, last.copied(), PAGE))),
+    };
+    ids.filter_map(|id| rows.link(id))
+        .filter(|link| link.is_open_conflict() == are_open && link.created_at <= until && has_end(rows, scope, link))
+        .take(limit)
+        .collect()
 }
 
-fn has_end(rows: TenantRows<'_>, wanted: &Wanted, link: &Link) -> bool {
+fn has_end(rows: TenantRows<'_>, scope: &Scoped, link: &Link) -> bool {
     [link.source, link.target]
         .into_iter()
         .filter_map(|id| rows.memory(id))
-        .any(|memory| wanted.has_memory(rows, &memory))
+        .any(|memory| scope.holds(rows, &memory))
 }

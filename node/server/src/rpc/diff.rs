@@ -14,11 +14,11 @@ use crate::call::Call;
 use crate::engine::Engine;
 use crate::error::CallError;
 
-/// Changes of the feed that are looked at for one answer, and how many are read at once.
+/// Changes in the wanted scope that one answer covers. It reports a cut.
 const CHANGES_MAX: usize = 50_000;
-const PAGE: usize = 500;
-/// Most entries of each list; the counts go on.
-const LISTED_MAX: usize = 500;
+/// The bounds of a request's entries for each list; the counts go on.
+const LISTED_MIN: usize = 500;
+const LISTED_MAX: usize = 5_000;
 
 pub(super) async fn handle(engine: &Arc<Engine>, request: DiffRequest) -> Result<DiffReply, CallError> {
     let call = Call::new(engine, request.context)?;
@@ -34,7 +34,8 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: DiffRequest) -> Result
                 format!("must not be before since ({since})"),
             ));
         }
-        Ok(Gathered::read(rows, &wanted, since, until).reply(rows, since, until, now))
+        let listed_max = (request.listed_max as usize).clamp(LISTED_MIN, LISTED_MAX);
+        Ok(Gathered::read(rows, &wanted, since, until).reply(rows, since, until, now, listed_max))
     })
     .await
 }
@@ -63,30 +64,12 @@ struct Gathered {
 impl Gathered {
     fn read(rows: TenantRows<'_>, wanted: &Wanted, since: Millis, until: Millis) -> Self {
         let mut gathered = Self::default();
-        let mut newest = rows.last_change_by(until);
-        let mut looked_at = 0;
-        while newest > 0 {
-            let page = rows.changes_back(newest, PAGE);
-            if page.is_empty() {
-                // The feed begins later than the period does.
-                gathered.incomplete = true;
-                break;
-            }
-            for (number, change) in page {
-                if change.at < since {
-                    return gathered;
-                }
-                if looked_at >= CHANGES_MAX {
-                    gathered.incomplete = true;
-                    return gathered;
-                }
-                looked_at += 1;
-                newest = number.saturating_sub(1);
-                if wanted.has(&change.scope) {
-                    gathered.add(&change);
-                }
-            }
+        let period = feed::changes_back(rows, rows.last_change_by(until)).take_while(|(_, change)| change.at >= since);
+        let mut own = period.filter(|(_, change)| wanted.has(&change.scope)).fuse();
+        for (_, change) in own.by_ref().take(CHANGES_MAX) {
+            gathered.add(&change);
         }
+        gathered.incomplete = own.next().is_some() || feed::begins_after(rows, since);
         gathered
     }
 
@@ -119,7 +102,7 @@ impl Gathered {
 
     /// From what happened to what is there now: an erased memory is a tombstone whatever else befell it, and what was
     /// ended and taken up again is not closed.
-    fn reply(self, rows: TenantRows<'_>, since: Millis, until: Millis, now: Millis) -> DiffReply {
+    fn reply(self, rows: TenantRows<'_>, since: Millis, until: Millis, now: Millis, listed_max: usize) -> DiffReply {
         let mut counts = DiffCounts::default();
         let mut reply = DiffReply {
             since: since.0,
@@ -131,7 +114,12 @@ impl Gathered {
             let Some(memory) = rows.memory(*id) else {
                 if let Some(tombstone) = rows.tombstone(*id) {
                     counts.deleted += 1;
-                    push(&mut reply.deleted, feed::tombstone(*id, &tombstone), &mut reply.more);
+                    push(
+                        &mut reply.deleted,
+                        feed::tombstone(*id, &tombstone),
+                        listed_max,
+                        &mut reply.more,
+                    );
                 }
                 continue;
             };
@@ -142,7 +130,7 @@ impl Gathered {
                 _ => (&mut reply.updated, &mut counts.updated),
             };
             *count += 1;
-            push(list, feed::listed(rows, &memory, now), &mut reply.more);
+            push(list, feed::listed(rows, &memory, now), listed_max, &mut reply.more);
         }
         for link in self.links.iter().filter_map(|id| rows.link(*id)) {
             let (list, count) = if link.relationship.is_conflict() {
@@ -151,12 +139,12 @@ impl Gathered {
                 (&mut reply.links, &mut counts.links)
             };
             *count += 1;
-            push(list, wire::link(&link), &mut reply.more);
+            push(list, wire::link(&link), listed_max, &mut reply.more);
         }
         for link in self.resolved.iter().filter_map(|id| rows.link(*id)) {
             if !link.is_open_conflict() {
                 counts.resolved += 1;
-                push(&mut reply.resolved, wire::link(&link), &mut reply.more);
+                push(&mut reply.resolved, wire::link(&link), listed_max, &mut reply.more);
             }
         }
         reply.counts = Some(counts);
@@ -164,8 +152,8 @@ impl Gathered {
     }
 }
 
-fn push<T>(list: &mut Vec<T>, entry: T, more: &mut bool) {
-    if list.len() < LISTED_MAX {
+fn push<T>(list: &mut Vec<T>, entry: T, listed_max: usize, more: &mut bool) {
+    if list.len() < listed_max {
         list.push(entry);
     } else {
         *more = true;

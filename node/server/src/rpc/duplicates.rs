@@ -13,15 +13,13 @@ use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::read::{Gate, StatementInput, blocking_gates};
 use waggle_proto::wire::{self, DuplicatePair, DuplicatesReply, DuplicatesRequest};
 
-use super::scoped::Scoped;
+use super::scoped::{Also, Scoped};
 use super::views;
 use crate::call::Call;
 use crate::engine::Engine;
 use crate::error::CallError;
 use crate::plan;
 
-/// Memories of the tenant that are looked through for those of the scope.
-const LOOKED_THROUGH_MAX: usize = 50_000;
 /// Memories whose neighbours are looked up; the newest.
 const SCANNED_MAX: usize = 2_000;
 /// Pairs that are kept; the nearest.
@@ -63,7 +61,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: DuplicatesRequest) -> 
         let mut scanned: Vec<Memory> = Vec::new();
         let walked = scope.newest(
             rows,
-            LOOKED_THROUGH_MAX,
+            scope.select(engine, shard, rows, Also::Nothing)?.as_ref(),
             SCANNED_MAX,
             |memory| memory.state_at(now) == State::Current,
             |memory| scanned.push(memory),

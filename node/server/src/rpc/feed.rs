@@ -2,15 +2,35 @@
 
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::time::Millis;
+use waggle_domain::graph::change::Change;
 use waggle_domain::graph::memory::{Memory, Tombstone};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire;
 pub(super) use waggle_recall::graph::Wanted;
 
+use super::scoped::paged;
 use super::views;
 
 /// Content of a memory in a list: gateways show less.
 const CONTENT_BYTES_MAX: usize = 1_024;
+/// Changes that are read at once.
+const PAGE: usize = 256;
+
+/// The tenant's changes from a number back, with their numbers. The feed keeps at most [`Change::KEPT_MAX`].
+pub(super) fn changes_back(rows: TenantRows<'_>, newest: u64) -> impl Iterator<Item = (u64, Change)> {
+    paged(
+        move |last: Option<&(u64, Change)>| match last.map_or(newest, |(number, _)| number - 1) {
+            0 => Vec::new(),
+            next => rows.changes_back(next, PAGE),
+        },
+    )
+}
+
+/// Whether the feed has dropped changes that may have been made since a moment.
+pub(super) fn begins_after(rows: TenantRows<'_>, since: Millis) -> bool {
+    let before = rows.last_change_by(since);
+    rows.state().changes > 0 && rows.change(before.max(1)).is_none()
+}
 
 /// A memory in a list about the past.
 pub(super) fn listed(rows: TenantRows<'_>, memory: &Memory, at: Millis) -> wire::Memory {

@@ -68,7 +68,9 @@ fn of_memory(engine: &Engine, rows: TenantRows<'_>, memory: &Memory, depth_max: 
         .into_iter()
         .map(|reached| reached.memory)
         .collect();
-    let more = related.len() > RELATED_MAX;
+    let more = related.len() > RELATED_MAX
+        || memory.version as usize > VERSIONS_MAX + 1
+        || views::has_more_links(rows, memory, views::LINKS_READ_MAX);
     related.truncate(RELATED_MAX);
     let mut shown = related.clone();
     shown.push(memory.clone());

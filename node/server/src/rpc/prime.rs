@@ -2,13 +2,16 @@
 
 use std::sync::Arc;
 
+use waggle_config::limits::NODES_MAX;
 use waggle_domain::base::id::Principal;
 use waggle_domain::base::kind::Role;
 use waggle_domain::graph::memory::{Memory, Vector};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::passage::PassageFinder;
 use waggle_proto::wire::{self, NodeHit, PrimeItem, PrimeReply, PrimeRequest, PrimeSection, QueryRequest, ReadPoint};
-use waggle_recall::briefing::{self, Briefing, Line, Page, ProfileLine, Quote, RecurringFailure, Subject};
+use waggle_recall::briefing::{
+    self, Budget, Composed, Line, Page, Precedence, ProfileLine, Quote, RecurringFailure, Subject,
+};
 use waggle_recall::pipeline::{Request, Source};
 use waggle_recall::rank::durability::MODEL;
 
@@ -20,15 +23,25 @@ use crate::engine::Engine;
 use crate::engine::indexes::Reach;
 use crate::error::CallError;
 
-/// Memories, and turns, that a briefing's query finds.
-const HITS_MAX: u32 = 20;
+/// Memories, and turns, that a briefing's query finds for the default budget. A larger one gets more.
+const HITS_MIN: usize = 20;
+const CONFLICTS_CUT: &str = "conflicts_cut: there are more open conflicts; list_conflicts has them";
+const OTHERS_CUT: &str =
+    "others_cut: more is off the page than is listed here; a search or the list of memories has the rest";
 
 pub(super) async fn handle(engine: &Arc<Engine>, message: PrimeRequest) -> Result<PrimeReply, CallError> {
     let call = Call::new(engine, message.context)?;
+    let mut budget = Budget::default();
+    if let Some(given) = message.budget {
+        budget.bytes = given.bytes as usize;
+        budget.line_overhead = given.line_overhead as usize;
+        budget.lines_shown = given.lines_shown as usize;
+    }
+    let hits = (HITS_MIN * budget.bytes / Budget::default().bytes).clamp(HITS_MIN, NODES_MAX);
     let question = QueryRequest {
         scope: message.scope,
         query: message.query,
-        max_nodes: HITS_MAX,
+        max_nodes: hits as u32,
         excerpt_bytes: message.excerpt_bytes,
         shows_warnings: message.shows_warnings,
         bounded: message.bounded,
@@ -49,20 +62,30 @@ pub(super) async fn handle(engine: &Arc<Engine>, message: PrimeRequest) -> Resul
         request.now = engine.now(rows);
         let index = fetched.index(engine)?;
         if message.profile {
-            return Ok(profile(fetched.source(engine, rows, &index), &request));
+            return Ok(profile(fetched.source(engine, rows, &index), &request, budget.bytes));
         }
         if message.page {
             let source = fetched.source(engine, rows, &index);
             let mut page = page(source, &request, &message.folder, message.omits_others);
+            if !message.omits_failures {
+                page.failures = briefing::recurring_failures(source, &request)
+                    .into_iter()
+                    .map(failure)
+                    .collect();
+            }
             page.warnings.extend(fetched.earlier_work.clone());
             return Ok(page);
         }
-        let mut briefing = briefing::compose(fetched.source(engine, rows, &index), &request, &quotes);
+        let mut composed = briefing::compose_within(fetched.source(engine, rows, &index), &request, &quotes, budget);
+        let briefing = &mut composed.briefing;
         let mut warnings = fetched.warnings(&request, &briefing.recall, &index);
         // Without a query nothing is sought by meaning, and texts without vectors are found like any other.
         if request.query.trim().is_empty() {
             warnings.retain(|warning| [query::INDEX_WARMING, query::INDEX_INCOMPLETE].contains(&warning.as_str()));
             warnings.extend(fetched.earlier_work.clone());
+        }
+        if composed.has_more_conflicts {
+            warnings.push(CONFLICTS_CUT.to_owned());
         }
         briefing.recall.entries.retain(|_| message.include_evidence);
         Ok(PrimeReply {
@@ -71,7 +94,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, message: PrimeRequest) -> Resul
                 applied_index: engine.applied_index(fetched.shard)?,
                 stamp: request.now.0,
             }),
-            ..reply(rows, &request, briefing, warnings)
+            ..reply(rows, &request, composed, warnings)
         })
     })
     .await
@@ -91,9 +114,11 @@ async fn preferences(call: &Call) -> Result<Option<Vec<waggle_domain::base::id::
     .await
 }
 
-fn profile(source: Source<'_>, request: &Request) -> PrimeReply {
+fn profile(source: Source<'_>, request: &Request, budget_bytes: usize) -> PrimeReply {
     let (mut reply, mut section) = (PrimeReply::default(), PrimeSection::default());
-    for line in briefing::profile(source, request) {
+    let (lines, omitted) = briefing::profile_within(source, request, budget_bytes);
+    reply.lines_omitted = omitted as u32;
+    for line in lines {
         let line = match line {
             ProfileLine::Quote(quote) => Line {
                 text: quote.text.clone(),
@@ -110,7 +135,7 @@ fn profile(source: Source<'_>, request: &Request) -> PrimeReply {
                 }
             }
         };
-        section.items.push(item(&line));
+        section.items.push(item(&line, Precedence::default()));
         reply.quotes.extend(quote(source.rows, &line));
     }
     reply.sections.push(section);
@@ -119,8 +144,10 @@ fn profile(source: Source<'_>, request: &Request) -> PrimeReply {
 
 fn page(source: Source<'_>, request: &Request, folder: &str, omits_others: bool) -> PrimeReply {
     let mut page = briefing::page_in(source, request, folder, !omits_others);
+    let mut is_cut = false;
     if !omits_others {
-        let suggestions = page.suggestions(source, request);
+        let (suggestions, has_more) = page.suggestions_and_more(source, request);
+        is_cut = has_more || page.has_more_others;
         page.others.extend(suggestions);
     }
     let node = |line: &Memory| NodeHit {
@@ -133,15 +160,15 @@ fn page(source: Source<'_>, request: &Request, folder: &str, omits_others: bool)
         ..NodeHit::default()
     };
     let is_unknown = source.rows.project(&request.scope.project).is_none();
-    let warnings = [(source.is_partial, query::INDEX_WARMING), (is_unknown, "scope_unknown")];
+    let warnings = [
+        (source.is_partial, query::INDEX_WARMING),
+        (is_unknown, "scope_unknown"),
+        (is_cut, OTHERS_CUT),
+    ];
     PrimeReply {
         nodes: page.lines.iter().chain(&page.others).map(node).collect(),
         page_length: Some(page.lines.len() as u32),
         lines_omitted: page.omitted as u32,
-        failures: briefing::recurring_failures(source, request)
-            .into_iter()
-            .map(failure)
-            .collect(),
         warnings: warnings
             .iter()
             .filter(|(holds, _)| *holds)
@@ -185,12 +212,20 @@ async fn quotes(call: &Call, request: &Request, fetched: &Arc<Fetched>) -> Resul
     Ok(embedded.into_iter().flatten().collect())
 }
 
-fn reply(rows: TenantRows<'_>, request: &Request, briefing: Briefing, warnings: Vec<String>) -> PrimeReply {
+fn reply(rows: TenantRows<'_>, request: &Request, composed: Composed, warnings: Vec<String>) -> PrimeReply {
     let view = View { rows, request };
-    let section = |(title, lines): &(&str, Vec<Line>)| PrimeSection {
-        title: (*title).to_owned(),
-        items: lines.iter().map(item).collect(),
-    };
+    let briefing = composed.briefing;
+    let mut sections = Vec::new();
+    for ((title, lines), precedence) in briefing.sections.iter().zip(composed.precedence) {
+        sections.push(PrimeSection {
+            title: (*title).to_owned(),
+            items: lines
+                .iter()
+                .zip(precedence)
+                .map(|(line, own)| item(line, own))
+                .collect(),
+        });
+    }
     let nodes = briefing.memories.iter().map(|memory| NodeHit {
         memory: Some(views::brief(rows, memory, request.now).0),
         ..NodeHit::default()
@@ -198,7 +233,8 @@ fn reply(rows: TenantRows<'_>, request: &Request, briefing: Briefing, warnings: 
     let mut reply = PrimeReply {
         project: request.scope.project.clone(),
         nodes: nodes.collect(),
-        sections: briefing.sections.iter().map(section).collect(),
+        sections,
+        lines_omitted: composed.omitted as u32,
         quotes: briefing
             .sections
             .iter()
@@ -233,13 +269,17 @@ fn reply(rows: TenantRows<'_>, request: &Request, briefing: Briefing, warnings: 
     reply
 }
 
-fn item(line: &Line) -> PrimeItem {
+fn item(line: &Line, precedence: Precedence) -> PrimeItem {
     let memory_id = match line.subject {
         Subject::Memory(id) => id.bytes().to_vec(),
         Subject::Quote(_) => Vec::new(),
     };
-    let text = line.text.clone();
-    PrimeItem { memory_id, text }
+    PrimeItem {
+        memory_id,
+        text: line.text.clone(),
+        is_further: precedence.is_further,
+        is_background: precedence.is_background,
+    }
 }
 
 fn quote(rows: TenantRows<'_>, line: &Line) -> Option<wire::TurnHit> {

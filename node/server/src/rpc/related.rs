@@ -58,7 +58,7 @@ fn answer(
         memory: start,
     }];
     reached.extend(walk.from(rows, &[start_id]));
-    let more = reached.len() > limit;
+    let more = reached.len() > limit || views::has_more_links(rows, &reached[0].memory, views::LINKS_READ_MAX);
     reached.truncate(limit);
     let memories: Vec<Memory> = reached.iter().map(|reached| reached.memory.clone()).collect();
     let nodes = reached

@@ -1,34 +1,54 @@
-//! get_stats: from counters that apply keeps, at the same cost for any size.
+//! get_stats: from counters that apply keeps. A project's two lists come from its summaries.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::kind::{Confidence, Relationship};
+use waggle_domain::base::scope::Scope;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::graph::memory::{Memory, State};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::{ConnectedMemory, LinkCount, StatsReply, StatsRequest};
+use waggle_recall::project::Summaries;
 
-use super::views;
+use super::scoped::{Also, Scoped, paged};
+use super::{feed, views};
 use crate::call::Call;
 use crate::engine::Engine;
 use crate::error::CallError;
 
 /// Memories in the lists of the most recent and the best connected.
 const LISTED: usize = 10;
-/// Newest changes that are looked through for current memories.
-const LOOKED_THROUGH_MAX: usize = 500;
+/// The newest changes of a tenant that order its recent memories. If they name too few, the newest IDs follow.
+const CHANGES_MAX: usize = 500;
 
 pub(super) async fn handle(engine: &Arc<Engine>, request: StatsRequest) -> Result<StatsReply, CallError> {
     let call = Call::new(engine, request.context)?;
     call.linearize().await?;
     let shard = call.shard;
-    call.read(move |engine, rows| Ok(counted(engine, shard, rows, &request.project)))
-        .await
+    // The feed is shared with all other end users.
+    let listed = call.viewer.end_user.clone().unwrap_or_else(|| request.project.clone());
+    let scope = Scoped::of(&Scope {
+        project: listed,
+        ..Scope::default()
+    });
+    scope.warm(&call).await?;
+    call.read(move |engine, rows| {
+        let memories = scope.select(engine, shard, rows, Also::ScheduledAndClosed)?;
+        Ok(counted(engine, shard, rows, &request.project, memories.as_ref()))
+    })
+    .await
 }
 
-fn counted(engine: &Engine, shard: ShardId, rows: TenantRows<'_>, project: &str) -> StatsReply {
+fn counted(
+    engine: &Engine,
+    shard: ShardId,
+    rows: TenantRows<'_>,
+    project: &str,
+    memories: Option<&Summaries>,
+) -> StatsReply {
     let now = engine.now(rows);
     let mut state = rows.state();
     let project_row = rows.project(project);
@@ -42,8 +62,10 @@ fn counted(engine: &Engine, shard: ShardId, rows: TenantRows<'_>, project: &str)
     let in_project = |key: &str| all || key == project_key;
     if rows.permissions().is_some_and(|permissions| permissions.has_rules()) {
         state.most_connected = crate::guards::permissions::count_links(rows, in_project, &mut counters);
+    } else if let Some(memories) = memories {
+        state.most_connected = most_linked(rows, memories);
     }
-    let recent = recently_changed(rows, now, in_project);
+    let recent = recently_changed(rows, now, memories);
     let links_by_kind = Relationship::ALL.iter().flat_map(|relationship| {
         let counters = &counters;
         Confidence::ALL.iter().filter_map(move |confidence| {
@@ -91,24 +113,42 @@ fn counted(engine: &Engine, shard: ShardId, rows: TenantRows<'_>, project: &str)
     }
 }
 
-/// Current memories that were stored or changed last, newest first, from the feed of changes.
-fn recently_changed(rows: TenantRows<'_>, now: Millis, in_project: impl Fn(&str) -> bool) -> Vec<Memory> {
-    if let Some(user) = rows.permissions().and_then(|view| view.end_user()) {
-        // The feed is shared with all other users.
-        let own = rows.memories_of_project(user, None, usize::MAX).into_iter();
-        let mut own: Vec<Memory> = own.filter_map(|(_, id)| rows.memory(id)).collect();
-        own.retain(|memory| memory.state_at(now) == State::Current);
-        own.sort_by_key(|memory| std::cmp::Reverse(memory.updated_at));
-        own.truncate(LISTED);
-        return own;
+/// With the number of their links that the caller can read.
+fn most_linked(rows: TenantRows<'_>, project: &Summaries) -> Vec<(MemoryId, u32)> {
+    let mut linked = Vec::new();
+    for memory in project.most_linked().into_iter().filter_map(|id| rows.memory(id)) {
+        if linked.len() == LISTED {
+            break;
+        }
+        let count = match rows.permissions() {
+            Some(_) => rows.links_at(memory.id, memory.link_count as usize).len() as u32,
+            None => memory.link_count,
+        };
+        if count > 0 {
+            linked.push((memory.id, count));
+        }
     }
+    linked.sort_by_key(|(id, count)| (std::cmp::Reverse(*count), *id));
+    linked
+}
+
+/// The current memories of a project or the tenant that were stored or changed last, newest first.
+fn recently_changed(rows: TenantRows<'_>, now: Millis, project: Option<&Summaries>) -> Vec<Memory> {
+    let ids: Box<dyn Iterator<Item = MemoryId>> = match project {
+        Some(memories) => Box::new(memories.last_changed().into_iter()),
+        None => {
+            let changes = feed::changes_back(rows, rows.state().changes).take(CHANGES_MAX);
+            let changed = changes
+                .filter(|(_, change)| change.link.is_none())
+                .map(|(_, change)| change.memory);
+            let newest = paged(|last: Option<&Memory>| rows.memories_before(last.map(|one| one.id), LISTED));
+            Box::new(changed.chain(newest.map(|memory| memory.id)))
+        }
+    };
     let mut seen = BTreeSet::new();
-    let changes = rows.changes_back(rows.state().changes, LOOKED_THROUGH_MAX);
-    changes
-        .into_iter()
-        .filter(|(_, change)| change.link.is_none() && seen.insert(change.memory))
-        .filter_map(|(_, change)| rows.memory(change.memory))
-        .filter(|memory| memory.state_at(now) == State::Current && in_project(&memory.scope.project_key()))
+    ids.filter(|id| seen.insert(*id))
+        .filter_map(|id| rows.memory(id))
+        .filter(|memory| memory.state_at(now) == State::Current)
         .take(LISTED)
         .collect()
 }

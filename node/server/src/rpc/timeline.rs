@@ -16,7 +16,7 @@ use waggle_proto::wire::{self, QueryRequest, TimelineItem, TimelineReply, Timeli
 use waggle_recall::graph::{Projects, Walk};
 
 use super::feed::{self, Wanted};
-use super::query;
+use super::{query, views};
 use crate::call::Call;
 use crate::engine::Engine;
 use crate::error::CallError;
@@ -29,9 +29,6 @@ const DEPTH_MAX: u32 = waggle_config::limits::DEPTH_MAX as u32;
 const MEMORIES_MAX: usize = 200;
 /// Rows of each sort that are read of one memory.
 const ROWS_MAX: usize = 200;
-/// Changes of the feed that are looked at for one answer, and how many are read at once.
-const CHANGES_MAX: usize = 50_000;
-const PAGE: usize = 500;
 /// Longest summary in bytes.
 const SUMMARY_BYTES_MAX: usize = 200;
 
@@ -132,7 +129,7 @@ fn around(
         may_cross: true,
     };
     let reached = walk.from(rows, &[id]).into_iter().map(|reached| reached.memory.id);
-    Ok(std::iter::once(id).chain(reached).take(MEMORIES_MAX).collect())
+    Ok(std::iter::once(id).chain(reached).collect())
 }
 
 struct Asked {
@@ -147,37 +144,30 @@ struct Asked {
 impl Asked {
     fn of_scope(&self, rows: TenantRows<'_>) -> (Vec<TimelineItem>, bool) {
         let mut items = Vec::new();
-        let mut newest = rows.last_change_by(self.until);
-        let mut looked_at = 0;
-        while newest > 0 {
-            let page = rows.changes_back(newest, PAGE);
-            if page.is_empty() {
-                break;
+        for (number, change) in feed::changes_back(rows, rows.last_change_by(self.until)) {
+            if change.at < self.since {
+                return (items, false);
             }
-            for (number, change) in page {
-                if change.at < self.since {
-                    return (items, false);
-                }
-                if looked_at >= CHANGES_MAX || items.len() >= self.limit {
+            let counts = self.evidence || change.kind != ChangeKind::Evidence;
+            if counts && self.wanted.has(&change.scope) {
+                if items.len() == self.limit {
                     return (items, true);
                 }
-                looked_at += 1;
-                newest = number.saturating_sub(1);
-                let counts = self.evidence || change.kind != ChangeKind::Evidence;
-                if counts && self.wanted.has(&change.scope) {
-                    items.push(of_change(rows, number, &change));
-                }
+                items.push(of_change(rows, number, &change));
             }
         }
-        (items, false)
+        (items, feed::begins_after(rows, self.since))
     }
 
     fn of_memories(&self, rows: TenantRows<'_>, ids: &[MemoryId]) -> (Vec<TimelineItem>, bool) {
         let mut items = Vec::new();
         let mut links: BTreeSet<LinkId> = BTreeSet::new();
-        for id in ids {
+        let mut is_cut = ids.len() > MEMORIES_MAX;
+        for id in ids.iter().take(MEMORIES_MAX) {
             if let Some(memory) = rows.memory(*id) {
                 if self.wanted.has_memory(rows, &memory) {
+                    is_cut |= memory.version.max(memory.evidence_count) as usize > ROWS_MAX
+                        || views::has_more_links(rows, &memory, ROWS_MAX);
                     self.of_memory(rows, &memory, &mut links, &mut items);
                 }
             } else if let Some(tombstone) = rows.tombstone(*id) {
@@ -194,7 +184,7 @@ impl Asked {
         items.retain(|item| item.at >= self.since.0 && item.at <= self.until.0);
         // Of one moment, what was written later stands first.
         items.sort_by(|a, b| b.at.cmp(&a.at).then(b.number.cmp(&a.number)));
-        let more = items.len() > self.limit;
+        let more = is_cut || items.len() > self.limit;
         items.truncate(self.limit);
         (items, more)
     }

@@ -16,14 +16,11 @@ use waggle_language::content_words::words_of;
 use waggle_proto::wire::{self, Topic, TopicMemory, TopicsReply, TopicsRequest};
 use waggle_recall::topics::{Group, Tie, groups};
 
-use super::scoped::Scoped;
-use super::views::LINKS_READ_MAX;
+use super::scoped::{Also, Scoped};
 use crate::call::Call;
 use crate::engine::Engine;
 use crate::error::CallError;
 
-/// Memories of the tenant that are looked through for those of the scope.
-const LOOKED_THROUGH_MAX: usize = 50_000;
 /// Memories that topics are made of; the newest.
 const MEMORIES_MAX: usize = 10_000;
 /// Links between them that are used.
@@ -72,6 +69,7 @@ pub(super) async fn handle(
     let given = wire::scope_of(request.scope)?;
     let scope = Scoped::of(&given);
     let applied_index = call.linearize().await?;
+    scope.warm(&call).await?;
     let asked = Asked {
         shard: call.shard,
         tenant: call.tenant.clone(),
@@ -99,7 +97,7 @@ pub(super) async fn handle(
     // This also checks that the tenant is here and open, which a kept response does not.
     if is_private.await? {
         // The cache is shared by all callers of a tenant.
-        let uncached = call.read(move |engine, rows| Ok(found(rows, &asked.scope, engine.now(rows))));
+        let uncached = call.read(move |engine, rows| found(engine, asked.shard, rows, &asked.scope));
         let mut reply = uncached.await?;
         reply.topics.truncate(shown);
         return Ok(reply);
@@ -111,9 +109,7 @@ pub(super) async fn handle(
         let scope = asked.scope.clone();
         let make = || {
             engine.with_rows(shard, &tenant, |rows| {
-                rows.permitted(Some(&shared), |rows| {
-                    Ok(Arc::new(found(rows, &scope, engine.now(rows))))
-                })
+                rows.permitted(Some(&shared), |rows| found(engine, shard, rows, &scope).map(Arc::new))
             })
         };
         let answer = cache.answers.try_get_with(asked, make);
@@ -134,12 +130,14 @@ struct Seen {
     links: u32,
 }
 
-fn found(rows: TenantRows<'_>, scope: &Scoped, now: Millis) -> TopicsReply {
+fn found(engine: &Engine, shard: ShardId, rows: TenantRows<'_>, scope: &Scoped) -> Result<TopicsReply, CallError> {
+    let now = engine.now(rows);
+    let project = scope.select(engine, shard, rows, Also::Scheduled)?;
     let mut seen: Vec<Seen> = Vec::new();
     let mut words: Vec<Vec<String>> = Vec::new();
     let walked = scope.newest(
         rows,
-        LOOKED_THROUGH_MAX,
+        project.as_ref(),
         MEMORIES_MAX,
         |memory| memory.state_at(now) != State::Closed,
         |memory| {
@@ -158,7 +156,7 @@ fn found(rows: TenantRows<'_>, scope: &Scoped, now: Millis) -> TopicsReply {
     words.reverse();
     let (ties, all_ties) = ties(rows, &seen);
     let groups = groups(&words, &ties);
-    TopicsReply {
+    Ok(TopicsReply {
         topics_total: u32::try_from(groups.len()).unwrap_or(u32::MAX),
         topics: groups
             .iter()
@@ -168,7 +166,7 @@ fn found(rows: TenantRows<'_>, scope: &Scoped, now: Millis) -> TopicsReply {
         computed_at: now.0,
         looked_at: u32::try_from(walked.taken).unwrap_or(u32::MAX),
         cut: walked.cut || !all_ties,
-    }
+    })
 }
 
 /// Links among the memories, each once, and whether those are all.
@@ -176,7 +174,7 @@ fn ties(rows: TenantRows<'_>, seen: &[Seen]) -> (Vec<Tie>, bool) {
     let numbers: BTreeMap<MemoryId, usize> = seen.iter().enumerate().map(|(at, seen)| (seen.id, at)).collect();
     let mut ties = Vec::new();
     for (a, from) in seen.iter().enumerate().filter(|(_, from)| from.links > 0) {
-        for link in rows.links_from(from.id, LINKS_READ_MAX) {
+        for link in rows.links_from(from.id, from.links as usize) {
             if let Some(b) = numbers.get(&link.target) {
                 if ties.len() == TIES_MAX {
                     return (ties, false);

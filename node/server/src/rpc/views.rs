@@ -140,6 +140,11 @@ pub(super) fn links(rows: TenantRows<'_>, ids: &[LinkId]) -> Vec<wire::Link> {
         .collect()
 }
 
+/// Whether the caller can read more than `limit` links of a memory. Its own count includes hidden ones.
+pub(super) fn has_more_links(rows: TenantRows<'_>, memory: &Memory, limit: usize) -> bool {
+    memory.link_count as usize > limit && rows.links_at(memory.id, limit + 1).len() > limit
+}
+
 /// Links whose both ends are shown, each once.
 pub(super) fn links_among(rows: TenantRows<'_>, memories: &[Memory]) -> Vec<wire::Link> {
     let shown: BTreeSet<MemoryId> = memories.iter().map(|memory| memory.id).collect();

@@ -145,7 +145,8 @@ impl TenantRows<'_> {
             .collect()
     }
 
-    pub(crate) fn turns_of_project(&self, project_key: &str) -> impl Iterator<Item = TurnId> {
+    /// All turns of a project, by session and position.
+    pub fn turns_of_project(&self, project_key: &str) -> impl Iterator<Item = TurnId> {
         // No key has a NUL, so the second ends the project's range.
         let [from, to] =
             [project_key.to_owned(), format!("{project_key}\0")].map(|key| TenantKey::TurnAt(key, String::new(), 0));

@@ -11,8 +11,9 @@ use waggle_domain::graph::memory::Memory;
 use waggle_domain::graph::transcript::storage::TranscriptKey;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_domain::state::tables::{Key, ReadTables, Row, TenantKey};
-use waggle_recall::cache::{Part, Scan};
+use waggle_recall::cache::{Part, Scan, Source as _};
 use waggle_recall::index::{Document, TenantIndex};
+use waggle_recall::project::Summaries;
 
 use super::{Fault, RowSource};
 use crate::engine::Engine;
@@ -43,8 +44,24 @@ impl Scan for PartScan<'_> {
         super::stored::open(self, tenant, bytes_max)
     }
 
-    /// Every memory, then the turns from the newest back, while there is room.
     fn scan(&self, tenant: &TenantId, add: &(dyn Fn(&[Document]) -> bool + Sync)) -> Result<bool, Fault> {
+        self.scan_summarized(tenant, &|documents, _| add(documents))
+    }
+
+    fn summaries(&self, tenant: &TenantId, documents: &[Document]) -> Summaries {
+        // That index only lists by time.
+        if *self.part == Part::listing() {
+            return Summaries::default();
+        }
+        RowSource::new(&self.engine.database, self.shard).summaries(tenant, documents)
+    }
+
+    /// Every memory, then the turns from the newest back, while there is room.
+    fn scan_summarized(
+        &self,
+        tenant: &TenantId,
+        add: &(dyn Fn(&[Document], Summaries) -> bool + Sync),
+    ) -> Result<bool, Fault> {
         let database = &self.engine.database;
         let mut items = database.read(self.shard, |tables| items_of(tables, tenant, self.part))?;
         items.sort_unstable_by_key(|item| (matches!(item, Item::Turn(_)), std::cmp::Reverse(*item)));
@@ -61,7 +78,7 @@ impl Scan for PartScan<'_> {
                 }
                 let documents = self.read_page(&rows, tenant, page);
                 let documents = documents.inspect_err(|_| next.store(pages.len(), Ordering::Relaxed))?;
-                is_full.fetch_or(!add(&documents), Ordering::Relaxed);
+                is_full.fetch_or(!add(&documents, self.summaries(tenant, &documents)), Ordering::Relaxed);
             }
             self.lacks_sentences
                 .fetch_or(rows.lacks_sentences.get(), Ordering::Relaxed);

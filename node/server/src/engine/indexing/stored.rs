@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering;
 use parking_lot::{Mutex, RwLock};
 use waggle_domain::base::id::{Item, TenantId};
 use waggle_domain::state::tables::typed::TenantRows;
-use waggle_recall::cache::{Home, Part};
+use waggle_recall::cache::{Home, Part, Scan as _};
 use waggle_recall::index::TenantIndex;
 use waggle_recall::stored::{Layout, StoredIndex};
 use waggle_store::Fault;
@@ -130,10 +130,9 @@ pub(super) fn open(scan: &PartScan<'_>, tenant: &TenantId, bytes_max: usize) -> 
         .ok()?;
     let rows = RowSource::new(&engine.database, home.shard);
     for page in tail.chunks(PAGE) {
-        scan.read_page(&rows, tenant, page)
-            .ok()?
-            .iter()
-            .for_each(|document| index.upsert(document));
+        let documents = scan.read_page(&rows, tenant, page).ok()?;
+        documents.iter().for_each(|document| index.upsert(document));
+        index.add_summaries(scan.summaries(tenant, &documents));
     }
     scan.lacks_sentences
         .fetch_or(rows.lacks_sentences.get() || index.lacks_sentences(), Ordering::Relaxed);

@@ -7,7 +7,8 @@ use std::io;
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{Item, TenantId};
 use waggle_domain::state::tables::typed::TenantRows;
-use waggle_recall::cache::{Home, Part};
+use waggle_recall::cache::{Home, Part, Scan as _};
+use waggle_recall::index::Document;
 use waggle_recall::stored::{Layout, StoredIndex};
 use waggle_store::{Fault, Journal};
 
@@ -301,6 +302,7 @@ impl<'a> Upkeep<'a> {
             }
             scan.read_page(&rows, tenant, items).map_err(interrupted)
         };
+        let summarize = |documents: &[Document]| scan.summaries(tenant, documents);
         if self.step == Step::Survey {
             index.verify()?;
         }
@@ -326,7 +328,7 @@ impl<'a> Upkeep<'a> {
                         .map_err(interrupted)?,
                 )?,
             };
-            index.build(&mut missing, &mut read)?;
+            index.build_summarized(&mut missing, &mut read, &summarize)?;
             if index.is_complete() {
                 tracing::info!(%tenant, segments = index.files().count(), "stored a recall index");
             }
@@ -337,7 +339,11 @@ impl<'a> Upkeep<'a> {
             .filter(|build| build.of.3.is_some() && !index.is_complete());
             return Ok(());
         }
-        if has_room { index.flush(&mut read) } else { Ok(()) }
+        if has_room {
+            index.flush_summarized(&mut read, &summarize)
+        } else {
+            Ok(())
+        }
     }
 
     /// The record of [`EMBEDDED`], if it still holds.

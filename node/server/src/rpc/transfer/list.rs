@@ -15,24 +15,25 @@ use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::list_request::{Order, What};
 use waggle_proto::wire::{self, ListReply, ListRequest, ReadPoint, StoredTurn};
-use waggle_recall::index::{Filter, Items, StateFilter, TenantIndex};
+use waggle_recall::index::{Filter, Items, TenantIndex};
+use waggle_recall::project::Summaries;
 
 use crate::call::Call;
 use crate::engine::Engine;
 use crate::engine::indexes::Reach;
 use crate::error::CallError;
-use crate::rpc::scoped::Scoped;
+use crate::rpc::scoped::{Also, Scoped, paged};
 use crate::rpc::store_memory::kind_of;
 use crate::rpc::views;
 
 /// Most items of one page.
 const LISTED_MAX: u32 = 200;
-/// Rows that are looked at for one page, and how many are read at once.
+/// Rows that are looked at for one page, after which a cursor continues, and how many are read at once.
 const LOOKED_AT_MAX: usize = 5_000;
 const ROWS_AT_ONCE: usize = 200;
 /// Turns are long: with 1 MiB each, so many are a lot to hold at once.
 const TURNS_AT_ONCE: usize = 20;
-/// A longer session is found by walking over all turns.
+/// A longer session or project is found by walking over all turns.
 const SESSION_TURNS_MAX: usize = 20_000;
 /// Projects that are looked through for an end user.
 const PROJECTS_MAX: usize = 100_000;
@@ -65,6 +66,8 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ListRequest) -> Result
     };
     if is_by_time {
         call.warm_for(reach.clone()).await?;
+    } else if what != What::Turns {
+        scoped.warm(&call).await?;
     }
     call.read(move |engine, rows| {
         let now = engine.now(rows);
@@ -77,13 +80,14 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ListRequest) -> Result
             request: &request,
             now,
         };
+        let project = || page.scoped.select(engine, shard, rows, page.also());
         let mut reply = match what {
             _ if is_by_time => page.memories_by_time(
                 &*engine.index_for(shard, rows.tenant(), &reach)?,
                 after.map(u128::from_be_bytes),
             ),
-            What::Memories => page.memories(after.map(MemoryId::from_bytes)),
-            What::Links => page.links(after.map(LinkId::from_bytes)),
+            What::Memories => page.memories(project()?, after.map(MemoryId::from_bytes)),
+            What::Links => page.links(project()?, after.map(LinkId::from_bytes)),
             What::Turns => page.turns(after.map(TurnId::from_bytes)),
         };
         reply.read_at = Some(ReadPoint {
@@ -104,29 +108,57 @@ struct Page<'a> {
 }
 
 impl Page<'_> {
-    fn memories(&self, mut after: Option<MemoryId>) -> ListReply {
+    fn also(&self) -> Also {
+        if self.request.include_invalidated {
+            Also::ScheduledAndClosed
+        } else {
+            Also::Scheduled
+        }
+    }
+
+    /// Offers rows to `add` until the page is full. It returns the size of a row that it has listed.
+    fn fill<T>(
+        &self,
+        rows: Box<dyn Iterator<Item = T> + '_>,
+        id_of: fn(&T) -> [u8; 16],
+        add: impl Fn(T, &mut ListReply) -> Option<usize>,
+    ) -> ListReply {
         let mut reply = ListReply::default();
+        let mut count = 0;
         let mut bytes = 0;
-        for _ in 0..LOOKED_AT_MAX / ROWS_AT_ONCE {
-            let rows = self.rows.memories_after(after, ROWS_AT_ONCE);
-            let is_last = rows.len() < ROWS_AT_ONCE;
-            for memory in rows {
-                if self.is_full(reply.memories.len(), bytes) {
-                    reply.next = after.map(|id| id.bytes().to_vec()).unwrap_or_default();
-                    return reply;
-                }
-                after = Some(memory.id);
-                if self.wants(memory.kind.number()) && self.has(&memory) {
-                    bytes += memory.content.len() + memory.source_prompt.len();
-                    reply.memories.push(views::full(self.rows, &memory, self.now));
-                }
+        let mut last = [0; 16];
+        for (looked_at, row) in rows.enumerate() {
+            if self.is_full(count, bytes) || looked_at == LOOKED_AT_MAX {
+                reply.next = last.to_vec();
+                break;
             }
-            if is_last {
-                return reply;
+            last = id_of(&row);
+            if let Some(size) = add(row, &mut reply) {
+                count += 1;
+                bytes += size;
             }
         }
-        reply.next = after.map(|id| id.bytes().to_vec()).unwrap_or_default();
         reply
+    }
+
+    fn memories(&self, project: Option<Summaries>, after: Option<MemoryId>) -> ListReply {
+        let rows: Box<dyn Iterator<Item = Memory>> = match project {
+            Some(all) => {
+                let later = all.newest().into_iter().rev().filter(|id| Some(*id) > after);
+                Box::new(later.filter_map(|id| self.rows.memory(id)))
+            }
+            None => Box::new(paged(|last: Option<&Memory>| {
+                self.rows.memories_after(last.map(|one| one.id).or(after), ROWS_AT_ONCE)
+            })),
+        };
+        let add = |memory: Memory, reply: &mut ListReply| {
+            if !self.wants(memory.kind.number()) || !self.has(&memory) {
+                return None;
+            }
+            reply.memories.push(views::full(self.rows, &memory, self.now));
+            Some(memory.content.len() + memory.source_prompt.len())
+        };
+        self.fill(rows, |memory| memory.id.bytes(), add)
     }
 
     fn memories_by_time(&self, index: &RwLock<TenantIndex>, mut after: Option<u128>) -> ListReply {
@@ -144,11 +176,7 @@ impl Page<'_> {
                 .iter()
                 .filter_map(|kind| kind_of(*kind).ok())
                 .collect(),
-            state: StateFilter::At {
-                at: self.now,
-                closed: self.request.include_invalidated,
-                scheduled: true,
-            },
+            state: self.also().at(self.now),
             ..Filter::current(self.now)
         };
         let (newest_first, limit) = (self.request.order() == Order::Newest, self.request.limit as usize);
@@ -176,61 +204,76 @@ impl Page<'_> {
         reply
     }
 
-    fn links(&self, mut after: Option<LinkId>) -> ListReply {
-        let mut reply = ListReply::default();
-        let mut bytes = 0;
-        for _ in 0..LOOKED_AT_MAX / ROWS_AT_ONCE {
-            let rows = self.rows.links_after(after, ROWS_AT_ONCE);
-            let is_last = rows.len() < ROWS_AT_ONCE;
-            for link in rows {
-                if self.is_full(reply.links.len(), bytes) {
-                    reply.next = after.map(|id| id.bytes().to_vec()).unwrap_or_default();
-                    return reply;
-                }
-                after = Some(link.id);
-                if self.wants(link.relationship.number()) && self.joins(&link) {
-                    bytes += link.reason.len();
-                    reply.links.push(wire::link(&link));
-                }
+    fn links(&self, project: Option<Summaries>, after: Option<LinkId>) -> ListReply {
+        let rows: Box<dyn Iterator<Item = Link>> = match project.and_then(|all| self.links_of(&all)) {
+            Some(ids) => Box::new(
+                ids.into_iter()
+                    .filter(|id| Some(*id) > after)
+                    .filter_map(|id| self.rows.link(id)),
+            ),
+            None => Box::new(paged(|last: Option<&Link>| {
+                self.rows.links_after(last.map(|one| one.id).or(after), ROWS_AT_ONCE)
+            })),
+        };
+        let add = |link: Link, reply: &mut ListReply| {
+            if !self.wants(link.relationship.number()) || !self.joins(&link) {
+                return None;
             }
-            if is_last {
-                return reply;
-            }
-        }
-        reply.next = after.map(|id| id.bytes().to_vec()).unwrap_or_default();
-        reply
+            reply.links.push(wire::link(&link));
+            Some(link.reason.len())
+        };
+        self.fill(rows, |link| link.id.bytes(), add)
     }
 
-    fn turns(&self, mut after: Option<TurnId>) -> ListReply {
-        let mut reply = ListReply::default();
-        let mut bytes = 0;
-        let of_session = self.turns_of_session();
-        for _ in 0..LOOKED_AT_MAX / TURNS_AT_ONCE {
-            let rows = match &of_session {
-                Some(ids) => {
-                    let later = ids.iter().skip(ids.partition_point(|id| Some(*id) <= after));
-                    later.filter_map(|id| self.rows.turn(*id)).take(TURNS_AT_ONCE).collect()
-                }
-                None => self.rows.turns_after(after, TURNS_AT_ONCE),
-            };
-            let is_last = rows.len() < TURNS_AT_ONCE;
-            for turn in rows {
-                if self.is_full(reply.turns.len(), bytes) {
-                    reply.next = after.map(|id| id.bytes().to_vec()).unwrap_or_default();
-                    return reply;
-                }
-                after = Some(turn.id);
-                if self.scoped.is_of(&turn.scope) && self.is_by(&turn.author.0) {
-                    bytes += turn.text.len();
-                    reply.turns.push(stored(turn));
-                }
-            }
-            if is_last {
-                return reply;
+    /// `None` if they are so many that collecting them for each page would cost more than the walk over all links.
+    fn links_of(&self, project: &Summaries) -> Option<BTreeSet<LinkId>> {
+        let mut ids = BTreeSet::new();
+        for source in project.most_linked() {
+            ids.extend(self.rows.links_from(source, usize::MAX).iter().map(|link| link.id));
+            if ids.len() > LOOKED_AT_MAX {
+                return None;
             }
         }
-        reply.next = after.map(|id| id.bytes().to_vec()).unwrap_or_default();
-        reply
+        Some(ids)
+    }
+
+    fn turns(&self, after: Option<TurnId>) -> ListReply {
+        let rows: Box<dyn Iterator<Item = Turn>> = match self.turns_of_session().or_else(|| self.turns_of_project()) {
+            Some(ids) => Box::new(
+                ids.into_iter()
+                    .filter(|id| Some(*id) > after)
+                    .filter_map(|id| self.rows.turn(id)),
+            ),
+            None => Box::new(paged(|last: Option<&Turn>| {
+                self.rows.turns_after(last.map(|one| one.id).or(after), TURNS_AT_ONCE)
+            })),
+        };
+        let add = |turn: Turn, reply: &mut ListReply| {
+            if !self.scoped.is_of(&turn.scope) || !self.is_by(&turn.author.0) {
+                return None;
+            }
+            let bytes = turn.text.len();
+            reply.turns.push(stored(turn));
+            Some(bytes)
+        };
+        self.fill(rows, |turn| turn.id.bytes(), add)
+    }
+
+    /// In id order. `None` if no project was named, or it has too many to list at once.
+    fn turns_of_project(&self) -> Option<Vec<TurnId>> {
+        let mut ids = Vec::new();
+        for key in self.scoped.projects()? {
+            if self
+                .rows
+                .project(key)
+                .is_some_and(|project| project.counters.turns > SESSION_TURNS_MAX as u64)
+            {
+                return None;
+            }
+            ids.extend(self.rows.turns_of_project(key));
+        }
+        ids.sort_unstable();
+        Some(ids)
     }
 
     /// In id order. `None` if no session was named, or it is too long to list at once.
