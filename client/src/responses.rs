@@ -35,6 +35,7 @@ pub(crate) struct RelatedLine {
     pub(crate) content: String,
     pub(crate) age: String,
     pub(crate) retired: bool,
+    pub(crate) project: String,
 }
 
 #[derive(Clone, Default, Deserialize)]
@@ -149,6 +150,7 @@ pub(crate) struct Finding {
 pub(crate) struct AgentContext {
     pub(crate) lines: Vec<ContextLine>,
     pub(crate) others: Vec<ContextLine>,
+    pub(crate) retired: Vec<ContextLine>,
     pub(crate) failures: Vec<RecurringFailure>,
     pub(crate) hidden_failures: Vec<RecurringFailure>,
     pub(crate) lines_omitted: usize,

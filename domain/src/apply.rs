@@ -18,6 +18,7 @@ mod federation;
 mod format3_words;
 mod handoff;
 mod import;
+mod lines;
 mod linked;
 mod links;
 mod meta;

@@ -3,12 +3,12 @@
 pub mod approvals;
 pub mod audit_log;
 mod authorship;
-mod chronology;
 pub mod erased;
 pub mod erasure;
 pub mod export;
 pub mod federation;
 pub mod invariant;
+pub mod line;
 pub mod ownership;
 pub mod people;
 mod project_names;

@@ -8,6 +8,7 @@ pub(crate) mod fields;
 use std::fmt;
 
 use serde_json::Value;
+use waggle_domain::graph::attributes::facts::LineFacts;
 use waggle_domain::graph::memory::Memory;
 use waggle_domain::graph::record::Record;
 use waggle_language::extract::secrets::{Secret, SecretKind, find_secrets, is_named_secret};
@@ -90,6 +91,8 @@ pub(crate) fn drop_fingerprints(record: &mut Record, statement_changed: bool) {
         }
         if statement_changed {
             read_again(&mut memory.memory);
+            // This drops the digest of the unmasked text.
+            LineFacts::of(&memory.memory).store(&mut memory.memory);
         }
     }
 }

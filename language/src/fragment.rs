@@ -16,7 +16,28 @@ pub fn is_fragment(text: &str) -> bool {
 
 /// The sentence of a text that has this span. A line break ends one too.
 pub fn sentence_around(text: &str, span: Range<usize>) -> Range<usize> {
-    let ends = text.char_indices().filter_map(|(at, c)| {
+    let ends = sentence_ends(text);
+    let start = ends.clone().take_while(|end| *end <= span.start).last().unwrap_or(0);
+    start..ends.into_iter().find(|end| *end >= span.end).unwrap_or(text.len())
+}
+
+/// The same division for a whole text, without the space around each sentence.
+pub fn sentences(text: &str) -> Vec<Range<usize>> {
+    let mut found = Vec::new();
+    let mut start = 0;
+    for end in sentence_ends(text).chain([text.len()]) {
+        let rest = text[start..end].trim_start();
+        if !rest.is_empty() {
+            let first = end - rest.len();
+            found.push(first..first + rest.trim_end().len());
+        }
+        start = end;
+    }
+    found
+}
+
+fn sentence_ends(text: &str) -> impl Iterator<Item = usize> + Clone {
+    text.char_indices().filter_map(|(at, c)| {
         let end = at + c.len_utf8();
         let is_stop = matches!(c, '.' | '!' | '?') && text[end..].starts_with(char::is_whitespace);
         let is_abbreviation = || {
@@ -25,9 +46,7 @@ pub fn sentence_around(text: &str, span: Range<usize>) -> Range<usize> {
                 .any(|short| text[..end].ends_with(short))
         };
         (matches!(c, '\n' | '。' | '！' | '？') || (is_stop && !is_abbreviation())).then_some(end)
-    });
-    let start = ends.clone().take_while(|end| *end <= span.start).last().unwrap_or(0);
-    start..ends.into_iter().find(|end| *end >= span.end).unwrap_or(text.len())
+    })
 }
 
 #[cfg(test)]

@@ -249,7 +249,11 @@ fn stored(memory: &Memory) -> String {
     }
     if !memory.nearest.is_empty() {
         let row = |line: &RelatedLine| {
-            let state = if line.retired { "retired" } else { "current" };
+            let state = match line.project.as_str() {
+                _ if line.retired => "retired",
+                "" => "current",
+                _ => "current, with --project .all",
+            };
             vec![
                 line.id.clone(),
                 line.age.clone(),

@@ -10,13 +10,15 @@ use waggle_domain::state::curation::{DEMOTED, PINNED};
 
 use super::agent_hook::context::marks_of;
 use super::memory::change;
-use crate::client::{ClientArgs, percent};
+use crate::client::{Client, ClientArgs, percent};
+use crate::failure::Failure;
 use crate::output::{OutputArgs, decode, print, print_error, table};
 use crate::project::Project;
 use crate::responses::{AgentContext, ContextLine, Memory};
 
 /// The mark of a note that nobody on the team has vouched for.
 const FROM_OUTPUT: &str = "from tool output";
+const SUGGESTIONS: &str = "Suggestions";
 
 #[derive(clap::Subcommand)]
 pub enum Verb {
@@ -55,7 +57,7 @@ pub struct Source {
     /// Default: the project of the current directory.
     #[arg(long, env = "WAGGLE_PROJECT")]
     project: Option<String>,
-    /// Also list up to 200 suggestions, and as many notes that are demoted or do not fit.
+    /// Also list up to 200 suggestions, and as many notes that are demoted or do not fit. `show` adds the lines retired lately.
     #[arg(long)]
     all: bool,
     #[command(flatten)]
@@ -84,7 +86,7 @@ pub struct Line {
 pub struct Confirm {
     #[command(flatten)]
     line: Line,
-    /// Make it a rule for the whole team, in every repository.
+    /// Apply it for the whole team, in every repository.
     #[arg(long)]
     everywhere: bool,
     /// Make it your own preference, in every repository.
@@ -105,8 +107,8 @@ pub fn run(verb: &Verb) -> Result<()> {
 fn apply(change: &Change) -> Result<()> {
     match change {
         Change::Edit(args) => change::edit(args),
-        Change::Confirm(args) if args.everywhere => move_to(&args.line, ALL, "rule"),
-        Change::Confirm(args) if args.personal => move_to(&args.line, PERSONAL, "preference"),
+        Change::Confirm(args) if args.everywhere => change_scope(&args.line, ALL, "rule"),
+        Change::Confirm(args) if args.personal => change_scope(&args.line, PERSONAL, "preference"),
         Change::Confirm(args) => update(&args.line, &json!({"confirm": true}), "confirmed"),
         Change::Retire(line) => update(line, &json!({"valid_to": "now"}), "retired"),
         Change::Hide(args) => failures::hide(args),
@@ -149,7 +151,7 @@ fn sections(page: &AgentContext) -> Vec<(&str, Vec<&ContextLine>)> {
         .sections
         .iter()
         .map(|title| (title.as_str(), under(title)))
-        .chain([("Not on the page", others), ("Suggestions", suggested)]);
+        .chain([("Not on the page", others), (SUGGESTIONS, suggested)]);
     all.filter(|(_, lines)| !lines.is_empty()).collect()
 }
 
@@ -157,7 +159,10 @@ fn show(args: &Show) -> Result<()> {
     let (_, response) = fetch(&args.source)?;
     let mut rows = Vec::new();
     let page: AgentContext = decode(&response)?;
-    for (title, lines) in sections(&page) {
+    let mut sections = sections(&page);
+    let suggestions = sections.pop_if(|(title, _)| *title == SUGGESTIONS);
+    sections.push(("Retired", page.retired.iter().collect()));
+    for (title, lines) in sections.into_iter().chain(suggestions) {
         for line in lines {
             let origin = if line.pinned { PINNED } else { &line.origin };
             let is_from_output = marks_of(&line.text, &[]).split(", ").any(|mark| mark == FROM_OUTPUT);
@@ -241,9 +246,24 @@ fn update(line: &Line, change: &Value, verb: &str) -> Result<()> {
     line.output.show(&updated, || format!("{verb} {}\n", memory.id))
 }
 
-/// Stores a line in another project, and retires it in its own. There it keeps its evidence.
-fn move_to(line: &Line, project: &str, kind: &str) -> Result<()> {
+fn change_scope(line: &Line, project: &str, kind: &str) -> Result<()> {
     let client = line.client.public()?;
+    let stored = match client.post(&format!("{}/scope", path_of(&line.id)), &json!({"project": project})) {
+        Err(error) if lacks_operation(&Failure::from_error(&error)) => store_again(&client, line, project, kind)?,
+        stored => stored?,
+    };
+    let memory: Memory = decode(&stored)?;
+    line.output
+        .show(&stored, || format!("confirmed for every repository as {}\n", memory.id))
+}
+
+/// An older server lacks the route, and one that is being upgraded lacks the format. An unknown ID fails again in the fallback.
+fn lacks_operation(failure: &Failure) -> bool {
+    matches!(failure.code.as_deref(), Some("not_found" | "method_not_allowed")) || failure.is_about("format_version")
+}
+
+/// Before format 7, a copy has no link to its original. That stays, because peers and colleagues may not get the copy.
+fn store_again(client: &Client, line: &Line, project: &str, kind: &str) -> Result<Value> {
     let old: Memory = decode(&client.get(&path_of(&line.id))?)?;
     // The memory may be one clause of the sentence that the page lists.
     let page = client.get(&format!(
@@ -257,16 +277,16 @@ fn move_to(line: &Line, project: &str, kind: &str) -> Result<()> {
         .filter(|whole| whole.len() > old.content.len());
     let content = content.unwrap_or(&old.content);
     // An erasure of the original finds the team's copy by its label.
-    let new = json!({"label": old.label, "content": content, "node_type": kind, "project": project});
-    let (stored, _) = client.tool("store_node", &new)?;
-    let memory: Memory = decode(&stored)?;
-    // A suggestion that the page has as a line is no longer listed.
-    let is_hidden = project == ALL && listed.is_some_and(|one| one.suggested);
-    if memory.id != old.id && !is_hidden {
-        client.patch(&path_of(&old.id), &json!({"valid_to": "now"}))?;
+    let mut new = json!({"label": old.label, "content": content, "node_type": kind, "project": project});
+    if old.tags.iter().any(|tag| tag == PINNED) {
+        new["tags"] = json!([PINNED]);
     }
-    line.output
-        .show(&stored, || format!("confirmed for every repository as {}\n", memory.id))
+    let (stored, _) = client.tool("store_node", &new)?;
+    print_error(&format!(
+        "warning: this server cannot link the two lines until it is upgraded, so {} stays; retire it if nobody needs it",
+        old.id
+    ));
+    Ok(stored)
 }
 
 fn set_pinned(line: &Line, is_pinned: bool) -> Result<()> {

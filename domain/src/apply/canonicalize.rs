@@ -177,6 +177,7 @@ fn take_in(tx: &Transaction<'_>, canonical: &mut Memory, memory: &Memory) -> u32
         }
     }
     canonical.tags = super::duplicates::merged(tx.format, &canonical.tags, &memory.tags);
+    super::lines::absorbed(tx, canonical, memory);
     canonical.confidence = canonical.confidence.min(memory.confidence);
     canonical.valid_from = canonical.valid_from.min(memory.valid_from);
     canonical.valid_from_stated |= memory.valid_from_stated;

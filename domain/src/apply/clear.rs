@@ -314,6 +314,16 @@ impl Step<'_> {
     }
 
     fn turn(&mut self, tx: &mut Transaction<'_>, project: &str, session: &str, index: u32, id: TurnId) {
+        // A rule of the whole team is in no project that is cleared, but may be linked to this prompt.
+        if tx.stores_facts()
+            && let Some(turn) = tx.rows().turn_row(id)
+        {
+            for rule in turn.memories {
+                super::erasure::take_evidence(tx, rule, |link| {
+                    link.is_prompt_link() && link.turn.as_ref().is_some_and(|span| span.turn == id)
+                });
+            }
+        }
         erase_turn(tx, project, session, index, id);
         self.done.turns += 1;
         self.left -= 3;

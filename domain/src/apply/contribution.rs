@@ -8,6 +8,7 @@ use crate::base::id::{ErasedId, EvidenceId, Item, MemoryId};
 use crate::base::kind::{Confidence, Origin};
 use crate::federation::{FederationKey, RecordKey, Revision, Value, site_of};
 use crate::governance::erasure::Contribution;
+use crate::graph::attributes::facts;
 use crate::graph::change::ChangeKind;
 use crate::graph::link::Link;
 use crate::graph::memory::{ChangeReason, Evidence, Memory, VectorDraft, Version};
@@ -62,7 +63,8 @@ pub(super) fn erase(tx: &mut Transaction<'_>, erased: &Contribution) {
     }
     let old = &sources.memory;
     let is_reworded = (&new.label, &new.content, &new.author) != (&old.label, &old.content, &old.author);
-    let has_lost_text = new != *old
+    let is_same = new == *old || (sources.has_facts && facts::are_only_difference(old, &new));
+    let has_lost_text = !is_same
         || versions
             .iter()
             .zip(&sources.versions)

@@ -44,6 +44,7 @@ pub(super) fn apply_delete(
         });
     }
     reopen_replaced(tx, &memory);
+    super::lines::dependents::end_originals(tx, &memory, tx.now);
     mark_sources(tx, &memory);
     let tombstone = erase(tx, &memory);
     if tx.format >= FormatVersion::THIRD {

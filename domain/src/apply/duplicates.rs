@@ -6,7 +6,7 @@ use crate::base::format::FormatVersion;
 use crate::base::id::MemoryId;
 use crate::base::kind::Kind;
 use crate::base::time::Millis;
-use crate::graph::attributes::{extension, tags};
+use crate::graph::attributes::{extension, facts, tags};
 use crate::graph::memory::{Alias, ChangeReason, Evidence, Memory, Version};
 use crate::state::command::{DedupReason, NewMemory, validity_agrees};
 use crate::state::import::check;
@@ -101,6 +101,7 @@ pub(super) fn merge(tx: &mut Transaction<'_>, found: Duplicate, new: &NewMemory,
     }
     unite_validity(&mut memory, new);
     memory.confidence = memory.confidence.min(new.confidence);
+    super::lines::repeated(tx, &old, &mut memory, &new.tags, &evidence);
     tx.add_evidence(&mut memory, evidence);
     let stored = StoredMemory {
         id: memory.id,
@@ -201,7 +202,15 @@ pub(super) fn united(format: FormatVersion, there: &[String], new: &[String]) ->
 
 /// The tags of two memories that become one.
 pub(super) fn merged(format: FormatVersion, there: &[String], new: &[String]) -> Vec<String> {
-    let mut all = united(format, there, new);
+    let mut all = if format >= FormatVersion::SEVENTH {
+        // The survivor keeps its own facts, and they take no tag's place.
+        let mut all = united(format, &facts::without(there), &facts::without(new));
+        all.extend(there.iter().filter(|tag| facts::is_fact(tag)).cloned());
+        all.sort();
+        all
+    } else {
+        united(format, there, new)
+    };
     tags::widen(&mut all, there, new);
     all
 }

@@ -6,6 +6,7 @@
 mod capture;
 mod compare;
 mod evidence;
+mod facts;
 mod generations;
 mod history;
 mod links;
@@ -50,6 +51,7 @@ pub(super) fn capturing(
     let Some(state) = state.flatten() else { return body(tx) };
     tx.before = Some(Default::default());
     let outcome = body(tx)?;
+    super::lines::dependents::settle(tx);
     let before = tx.before.take().unwrap_or_default();
     let mut records = Records::new(tx, state, stamp, cause);
     match (cause, &outcome) {
@@ -67,8 +69,24 @@ pub(super) fn capturing(
     records.capture(before);
     records.send_late_erasures();
     records.announce_search();
-    records.finish();
+    let clock = records.finish();
+    capture_consequences(tx, clock);
     Ok(outcome)
+}
+
+/// Records what a projection's changes do to other memories. What that projects has no further consequences.
+fn capture_consequences(tx: &mut Transaction<'_>, clock: Stamp) {
+    if tx.pending.is_empty() {
+        return;
+    }
+    tx.before = Some(Default::default());
+    super::lines::dependents::settle(tx);
+    let before = tx.before.take().unwrap_or_default();
+    let state = tx.rows().feed_state().unwrap_or_default();
+    let mut records = Records::new(tx, state, clock, Cause::Request);
+    records.capture(before);
+    records.finish();
+    tx.pending.clear();
 }
 
 pub(super) fn apply(
@@ -111,6 +129,7 @@ pub(super) fn apply(
         records.put(FederationKey::Peer(site.to_owned()), FederationRow::Peer(peer));
     }
     let clock = records.finish();
+    capture_consequences(&mut tx, clock);
     tx.finish();
     tables.put(Key::Shard(ShardKey::LastStamp), Row::Stamp(clock));
     Ok(Outcome::Done)

@@ -1,10 +1,11 @@
 //! A write together with what it supersedes and the memories that its turns support: all of it or nothing.
 
 use super::transaction::Transaction;
-use super::{federation, links, quotas, remember, resolve, transcripts};
+use super::{federation, lines, links, quotas, remember, resolve, transcripts};
 use crate::base::id::{LinkId, MemoryId};
 use crate::base::kind::Relationship;
 use crate::base::time::Stamp;
+use crate::graph::attributes::facts::LineFacts;
 use crate::graph::transcript::storage::TurnChange;
 use crate::state::command::{Entry, RememberLinked, ResolveConflict, StoreLink};
 use crate::state::outcome::{Effects, Outcome, Rejection};
@@ -36,8 +37,14 @@ fn write(tx: &mut Transaction<'_>, command: &RememberLinked) -> Result<Outcome, 
     if let Outcome::Remembered(stored) = &outcome
         && let Some(new) = stored.memories.first()
     {
+        let given = command.remember.memories.first().filter(|_| tx.stores_facts());
+        let original = given.and_then(|given| LineFacts::read(&given.tags, &given.label, &given.content).copy_of);
         for (old, link) in &command.supersedes {
-            supersede(tx, command, new.id, *old, *link)?;
+            if original == Some(*old) {
+                lines::dependents::continue_in_copy(tx, *old, new.id);
+            } else {
+                supersede(tx, command, new.id, *old, *link)?;
+            }
         }
     }
     let is_new = |turn| command.remember.turns.iter().any(|new| new.id == turn);

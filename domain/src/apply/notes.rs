@@ -84,6 +84,7 @@ fn confirm(tx: &mut Transaction<'_>, command: &Curate, note: &Memory, new: &NewE
     };
     let mut confirmed = note.clone();
     confirmed.tags.retain(|tag| tag != DEMOTED);
+    super::lines::repeated(tx, note, &mut confirmed, &[], &evidence);
     tx.add_evidence(&mut confirmed, evidence);
     tx.change_memory(note, confirmed, ChangeReason::Update);
     turn.memories.push(note.id);

@@ -114,6 +114,7 @@ fn check_memory(tx: &Transaction<'_>, new: &NewMemory, texts: &[&str]) -> Result
             id: new.id.to_string(),
         });
     }
+    super::lines::check_copy(tx, new)?;
     let from = new.valid_from.or(new.default_valid_from).unwrap_or(tx.now);
     if new.valid_to.is_some_and(|to| to <= from) {
         return Err(Rejection::Invalid {
@@ -293,6 +294,7 @@ pub(super) fn insert(
         link_count: 0,
         open_conflict_count: 0,
     };
+    super::lines::created(tx, &mut memory, &evidence);
     tx.add_evidence(&mut memory, evidence);
     tx.insert_memory(memory, &new.vector);
     StoredMemory {

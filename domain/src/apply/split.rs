@@ -80,6 +80,8 @@ fn restored(tx: &Transaction<'_>, command: &SplitAlias, old: &Memory, alias: Ali
         author: editor
             .filter(|_| tx.format >= FormatVersion::FOURTH)
             .unwrap_or(alias.author),
+        // The facts are those of the other wording.
+        tags: tx.version_of(old, ChangeReason::Update).tags,
         aliases: Vec::new(),
         source_prompt: String::new(),
         metadata: String::new(),

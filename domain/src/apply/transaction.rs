@@ -8,11 +8,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::changes;
 use super::delete::unname;
+use super::lines::dependents::{self, Pending};
 use crate::base::format::FormatVersion;
 use crate::base::id::{Item, MemoryId, Principal, TenantId};
 use crate::base::scope::{Scope, name_key};
 use crate::base::time::Millis;
 use crate::federation::RecordKey;
+use crate::graph::attributes::facts;
 use crate::graph::change::ChangeKind;
 use crate::graph::link::Link;
 use crate::graph::memory::{ChangeReason, Evidence, Memory, State, Usage, Vector, VectorDraft, Version};
@@ -38,6 +40,7 @@ pub(super) struct Transaction<'a> {
     /// Items that start a new generation, which replaces at every peer what was known of them.
     pub(super) revived: BTreeSet<Item>,
     pub(super) removing: super::removal::Removing,
+    pub(super) pending: Vec<Pending>,
     /// Nothing was ever written to the tenant.
     is_new: bool,
     effects: &'a mut Effects,
@@ -67,6 +70,7 @@ impl<'a> Transaction<'a> {
             erased_late: Vec::new(),
             revived: BTreeSet::new(),
             removing: super::removal::Removing::default(),
+            pending: Vec::new(),
             is_new,
             effects,
             state,
@@ -76,6 +80,7 @@ impl<'a> Transaction<'a> {
 
     /// Writes the counters. A command that was rejected is never finished, and wrote nothing before.
     pub(super) fn finish(mut self) {
+        dependents::settle(&mut self);
         super::removal::undo::screen(&mut self);
         if self.is_new && self.format >= FormatVersion::FOURTH {
             super::removal::change_state(&mut self, |state| {
@@ -99,6 +104,7 @@ impl<'a> Transaction<'a> {
 
     pub(super) fn delete(&mut self, key: TenantKey) {
         super::transcripts::before_delete(self, &key);
+        dependents::before_delete(self, &key);
         self.capture(&key);
         self.tables.delete(Key::Tenant(self.tenant.clone(), key));
     }
@@ -200,7 +206,12 @@ impl<'a> Transaction<'a> {
             label: old.label.clone(),
             content: old.content.clone(),
             kind: old.kind,
-            tags: old.tags.clone(),
+            // Facts describe the present line, so a sentence that is removed stays in no version.
+            tags: if self.stores_facts() {
+                facts::without(&old.tags)
+            } else {
+                old.tags.clone()
+            },
             valid_from: old.valid_from,
             valid_to: old.valid_to,
             superseded_by: old.superseded_by,
@@ -220,6 +231,7 @@ impl<'a> Transaction<'a> {
             c.text_bytes = (c.text_bytes + bytes_after).saturating_sub(bytes_before);
             c.memories_closed = (c.memories_closed + u64::from(closed_after)).saturating_sub(u64::from(closed_before));
         });
+        dependents::before_replace(self, old, &new);
         self.reindex(old, &new, &project_key);
         self.note_memory(kind, &new, None);
         self.rewrite_memory(new);

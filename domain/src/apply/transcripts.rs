@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::erasure::{delete_turn, expire_turn};
+use super::lines;
 use super::remember::prefix;
 use super::transaction::Transaction;
 use crate::base::format::FormatVersion;
@@ -162,7 +163,8 @@ fn check_links(tx: &Transaction<'_>, links: &[TurnLink]) -> Result<(), Rejection
         for link in of_turn {
             let memory = rows.resolved(link.memory);
             let memory = memory.ok_or_else(|| missing("memory", link.memory.to_string()))?;
-            if memory.scope.project_key() != turn.scope.project_key() {
+            let is_teams_rule = is_prompt_link(tx, link) && memory.scope.project_key().is_empty();
+            if memory.scope.project_key() != turn.scope.project_key() && !is_teams_rule {
                 return invalid(format!("memory {} belongs to another project", link.memory));
             }
             if let Err(why) = span_of(&turn.text, link.start, link.end) {
@@ -177,11 +179,15 @@ fn check_links(tx: &Transaction<'_>, links: &[TurnLink]) -> Result<(), Rejection
     Ok(())
 }
 
+fn is_prompt_link(tx: &Transaction<'_>, link: &TurnLink) -> bool {
+    tx.stores_facts() && link.evidence == link.evidence.for_prompt_link()
+}
+
 fn add_link(tx: &mut Transaction<'_>, link: &TurnLink) {
     let (Some(mut memory), Some(turn)) = (tx.rows().resolved(link.memory), tx.rows().turn(link.turn)) else {
         return;
     };
-    let evidence = Evidence {
+    let mut evidence = Evidence {
         id: link.evidence,
         turn: Some(TurnSpan {
             turn: turn.id,
@@ -200,6 +206,17 @@ fn add_link(tx: &mut Transaction<'_>, link: &TurnLink) {
         author: tx.principal.clone(),
     };
     let id = memory.id;
+    if !is_prompt_link(tx, link) {
+        lines::repeated(tx, &memory.clone(), &mut memory, &[], &evidence);
+    } else if let Some(passage) = &evidence.turn {
+        lines::dependents::replace_suggestions(tx, passage, id);
+        // The link is sent again once the prompt's suggestions have been extracted.
+        if turn.memories.contains(&id) {
+            return;
+        }
+        evidence.text.clear();
+        evidence.author = turn.author;
+    }
     tx.add_evidence(&mut memory, evidence);
     tx.rewrite_memory(memory);
     // Read again: evicting the memory's oldest evidence may have changed the turn.

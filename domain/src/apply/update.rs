@@ -6,8 +6,10 @@ use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, Item};
 use crate::base::kind::Confidence;
 use crate::base::time::Millis;
+use crate::graph::attributes::facts;
 use crate::graph::attributes::tags::{rebase, survives_update};
 use crate::graph::memory::{Alias, ChangeReason, Evidence, Memory, Version};
+use crate::query::line::inferred;
 use crate::query::ownership::Act;
 use crate::state::command::UpdateMemory;
 use crate::state::curation::{is_curated, is_extracted};
@@ -31,7 +33,8 @@ pub(super) fn apply_update(tx: &mut Transaction<'_>, command: &UpdateMemory) -> 
     }
     let mut new = old.clone();
     change_text(tx, &mut new, &old, command);
-    if let Some(tags) = &command.tags {
+    let given = command.tags.as_deref().unwrap_or_default();
+    if let Some(tags) = new_tags(tx, command) {
         let kept: Vec<String> = old
             .tags
             .iter()
@@ -44,6 +47,7 @@ pub(super) fn apply_update(tx: &mut Transaction<'_>, command: &UpdateMemory) -> 
             if let Some(Row::Version(read)) = tx.rows().get(TenantKey::Version(old.id, command.based_on_version)) {
                 rebase(&mut all, &read.tags, &old.tags);
             }
+            all.retain(|tag| !tx.stores_facts() || !facts::is_fact(tag));
             all.sort();
             all.dedup();
             all.truncate(crate::state::import::check::TAGS_MAX);
@@ -86,6 +90,7 @@ pub(super) fn apply_update(tx: &mut Transaction<'_>, command: &UpdateMemory) -> 
     if !leaves_unconfirmed(tx, &old, command) {
         confirm(tx, &mut new, &old);
     }
+    super::lines::updated(tx, &old, &mut new, given);
     tx.change_memory(&old, new, ChangeReason::Update);
     if !command.note.is_empty() {
         let note = command.note.clone();
@@ -111,11 +116,19 @@ pub(super) fn apply_update(tx: &mut Transaction<'_>, command: &UpdateMemory) -> 
     })
 }
 
+/// The list that replaces the tags. One that only brings the sentence for a confirmation replaces none.
+fn new_tags<'c>(tx: &Transaction<'_>, command: &'c UpdateMemory) -> Option<&'c [String]> {
+    let tags = command.tags.as_deref()?;
+    let has_only_sentence =
+        tags.iter().any(|tag| facts::is_sentence(tag)) && tags.iter().all(|tag| facts::is_fact(tag));
+    Some(tags).filter(|_| !(tx.stores_facts() && has_only_sentence))
+}
+
 /// Whether an update only dismisses an extracted memory, or takes that back. Neither is evidence for it.
 fn leaves_unconfirmed(tx: &Transaction<'_>, old: &Memory, command: &UpdateMemory) -> bool {
     let changes_more = command.label.is_some()
         || command.content.is_some()
-        || command.tags.is_some()
+        || new_tags(tx, command).is_some()
         || command.valid_from.is_some()
         || command.metadata.is_some();
     let ends_or_reopens = |end| end == UpdateMemory::NO_END || end <= tx.now.plus(CLOCK_SKEW_MAX);
@@ -156,7 +169,7 @@ fn change_text(tx: &Transaction<'_>, new: &mut Memory, old: &Memory, command: &U
     {
         new.content.clone_from(content);
         if new.aliases.len() < Memory::ALIASES_MAX && !new.aliases.iter().any(|alias| alias.text == old.content) {
-            let editor = tx.rows().editor_of(old).filter(|_| tx.format >= FormatVersion::FOURTH);
+            let editor = inferred::editor(tx.rows(), old).filter(|_| tx.format >= FormatVersion::FOURTH);
             let alias = Alias {
                 text: old.content.clone(),
                 author: editor.unwrap_or_else(|| old.author.clone()),

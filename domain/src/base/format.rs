@@ -22,6 +22,8 @@ impl FormatVersion {
     pub const FIFTH: Self = Self(5);
     /// A memory's attributes are apart from its caller's tags.
     pub const SIXTH: Self = Self(6);
+    /// A memory stores the facts of its line, and a rule can be linked to a prompt or copied to another scope.
+    pub const SEVENTH: Self = Self(7);
 }
 
 impl fmt::Display for FormatVersion {
@@ -44,7 +46,7 @@ impl FormatRange {
     /// earliest, so that neighbouring releases work together.
     pub const SUPPORTED: Self = Self {
         lowest: FormatVersion::FIRST,
-        highest: FormatVersion::SIXTH,
+        highest: FormatVersion::SEVENTH,
     };
     /// Of a node from before ranges were told.
     pub const FIRST: Self = Self {

@@ -110,6 +110,17 @@ impl RequestId {
     }
 }
 
+impl PairId {
+    /// The same with the mark of an episode, which is a checksum in its last 32 bits. A turn cannot gain a field, and every
+    /// release, export and peer keeps this ID.
+    #[must_use]
+    pub fn in_episode(self) -> Self {
+        let head = u128::from_be_bytes(self.bytes()) >> 32;
+        let checksum = xxhash_rust::xxh3::xxh3_64(&head.to_be_bytes()) >> 32;
+        Self::from_bytes(((head << 32) | u128::from(checksum)).to_be_bytes())
+    }
+}
+
 /// The ID of a turn can carry the speaker's UTC offset, which thereby survives exports, backups and peers of any release.
 /// Such an ID is a UUIDv8 (RFC 9562, custom layout): a UUIDv7 that ends with a marker and the offset in quarters of an hour.
 impl TurnId {

@@ -2,6 +2,7 @@
 //! audience, and the part of a repository that it concerns.
 
 pub mod extension;
+pub mod facts;
 pub mod tags;
 
 use crate::base::kind::Kind;
@@ -125,6 +126,12 @@ impl MemoryAttributes {
     #[must_use]
     pub fn for_team(self) -> Self {
         self.extended(AUDIENCE, TEAM)
+    }
+
+    /// The same with the imported file that owns it, named by a hexadecimal digest. The leader makes a [`facts::Owner`] of it.
+    #[must_use]
+    pub fn owned_by(self, file: &str) -> Self {
+        self.extended(facts::OWNER, file)
     }
 
     fn extended(mut self, key: &str, value: &str) -> Self {

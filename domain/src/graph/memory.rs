@@ -278,6 +278,11 @@ pub struct Evidence {
 impl Evidence {
     /// Longest kept text in bytes.
     pub const TEXT_BYTES_MAX: usize = 2_048;
+
+    /// Whether it only points to the prompt that caused a rule. It quotes nothing, so that the prompt keeps its readers.
+    pub const fn is_prompt_link(&self) -> bool {
+        self.turn.is_some() && self.text.is_empty()
+    }
 }
 
 /// A half-open byte range of one stored turn, on character boundaries.

@@ -9,18 +9,7 @@ use crate::state::tables::{Row, TenantKey};
 impl TenantRows<'_> {
     /// Who last changed the text. `None` while the author's own words stand.
     pub fn editor_of(&self, memory: &Memory) -> Option<Principal> {
-        if memory.version == 1 {
-            return None;
-        }
-        let versions = self.versions(memory.id, Memory::VERSIONS_KEPT_MAX as usize);
-        let edited = versions
-            .iter()
-            .find(|version| version.label != memory.label || version.content != memory.content);
-        // Enough later changes push an edit out of the history. That does not make the words the author's again.
-        let oldest = versions
-            .last()
-            .filter(|oldest| oldest.version > 1 && memory.text_version > 1);
-        edited.or(oldest).map(|version| version.replaced_by.clone())
+        self.line(memory).editor()
     }
 
     /// Whose words a curator made a note from. The note's `author` is only who submitted it.

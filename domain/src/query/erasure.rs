@@ -1,6 +1,7 @@
 //! Finds what an erasure or a retention run removes, and what it left behind.
 
 pub(crate) mod contribution;
+mod copies;
 pub mod derived;
 pub mod edits;
 pub(crate) mod episode;

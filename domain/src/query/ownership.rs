@@ -7,7 +7,7 @@ use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, EvidenceId, MemoryId, Principal};
 use crate::base::scope::Scope;
 use crate::federation::{Record, RecordKey, Value, site_of};
-use crate::graph::attributes::Provenance;
+use crate::graph::attributes::{Provenance, facts};
 use crate::graph::memory::{ChangeReason, Evidence, Memory, Version};
 use crate::graph::removal::RemovalKey;
 use crate::query::trash::{FIRST_ID, LAST_ID};
@@ -37,6 +37,12 @@ impl EvidenceId {
         let head = u128::from_be_bytes(self.bytes()) >> 48;
         let checksum = xxhash_rust::xxh3::xxh3_64_with_seed(&head.to_be_bytes(), u64::from(act == Act::Edit));
         Self::from_bytes(((head << 48) | u128::from(checksum >> 16)).to_be_bytes())
+    }
+
+    /// The ID with which a link from a turn says that the turn caused its memory. It is no support, and needs format 7.
+    #[must_use]
+    pub fn for_prompt_link(self) -> Self {
+        self.with_act(Act::Annotation)
     }
 
     pub(crate) fn act(self) -> Option<Act> {
@@ -113,6 +119,8 @@ pub(crate) struct Sources {
     pub(crate) is_trashed: bool,
     pub(crate) all: Vec<Source>,
     pub(crate) versions: Vec<Version>,
+    /// From format 7, the facts of a line are no tags that somebody gave.
+    pub(crate) has_facts: bool,
 }
 
 impl Sources {
@@ -204,6 +212,7 @@ impl Sources {
         }
         all.sort_by_key(|source| source.number);
         Some(Self {
+            has_facts: memory.tags.iter().any(|tag| facts::is_fact(tag)) && rows.format() >= FormatVersion::SEVENTH,
             memory,
             is_trashed,
             all,

@@ -130,16 +130,6 @@ pub fn is_only_curated(memory: &Memory) -> bool {
 }
 
 impl TenantRows<'_> {
-    /// Whether somebody has ended an extracted memory without confirming it. An end from a peer or a file counts too.
-    pub fn was_dismissed(&self, memory: &Memory) -> bool {
-        if !is_extracted(memory) || memory.valid_to.is_none() || memory.superseded_by.is_some() {
-            return false;
-        }
-        let mut versions = self.versions(memory.id, Memory::VERSIONS_KEPT_MAX as usize).into_iter();
-        let before_end = versions.find(|version| version.valid_to != memory.valid_to);
-        before_end.is_some_and(|version| matches!(version.reason, ChangeReason::Update | ChangeReason::Import))
-    }
-
     /// The previous version of a memory whose last change was its retirement.
     pub fn before_retirement(&self, memory: &Memory) -> Option<Version> {
         match self.get(TenantKey::Version(memory.id, memory.version.checked_sub(1)?))? {

@@ -95,7 +95,7 @@ impl Command {
                 largest_turn: largest(c),
                 ..row(Project(&c.scope.project), Request, Held("store"), Limited, Recorded)
             },
-            // Apply requires the stored memories to be in the same project.
+            // Apply requires the stored memories to be in the same project. The leader has checked the original of a copy.
             Self::RememberLinked(c) => Guards {
                 largest_turn: largest(&c.remember),
                 ..row(Project(&c.remember.scope.project), Request, Held("store"), Limited, Recorded)

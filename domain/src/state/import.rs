@@ -60,7 +60,7 @@ impl ImportStrategy {
 
 /// Whether an import that overwrites would put an earlier version of a memory in the place of a later one.
 pub fn overwrites_newer(there: &Memory, file: &Memory) -> bool {
-    there.version > file.version && !differing(there, file).is_empty()
+    there.version > file.version && !differing(there, file, true).is_empty()
 }
 
 /// What an import did, or would do.
@@ -278,12 +278,17 @@ impl fmt::Display for ConflictReason {
 }
 
 /// The fields in which a record differs from what is stored, by the names of the tool surface.
-pub(crate) fn differing(there: &Memory, file: &Memory) -> String {
+pub(crate) fn differing(there: &Memory, file: &Memory, ignores_facts: bool) -> String {
+    let mut tags = [there.tags.clone(), sorted(&file.tags)];
+    if ignores_facts {
+        tags.iter_mut().for_each(crate::graph::attributes::facts::remove);
+    }
+    let [stored_tags, files_tags] = tags;
     let pairs = [
         ("label", there.label != file.label),
         ("content", there.content != file.content),
         ("node_type", there.kind != file.kind),
-        ("tags", there.tags != sorted(&file.tags)),
+        ("tags", stored_tags != files_tags),
         ("source_prompt", there.source_prompt != file.source_prompt),
         ("confidence", there.confidence != file.confidence),
         ("valid_from", there.valid_from != file.valid_from),

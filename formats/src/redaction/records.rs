@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use waggle_domain::base::id::{MemoryId, TurnId};
 use waggle_domain::base::scope::namespace_of;
 use waggle_domain::federation::{self, Value};
-use waggle_domain::graph::attributes::extension;
+use waggle_domain::graph::attributes::{extension, facts};
 use waggle_domain::graph::memory::{Evidence, Usage};
 use waggle_domain::graph::record::{MemoryRecord, Record};
 use waggle_domain::graph::transcript::Session;
@@ -89,7 +89,8 @@ impl Pass<'_> {
             Value::Evidence(_, mut evidence) => return self.text(namespace, "evidence", &mut evidence.text).map(drop),
             Value::Attributes(attributes) => {
                 let aliases = attributes.aliases.into_iter().map(|alias| alias.text);
-                let tags = attributes.tags.iter().map(|tag| extension::text(tag).to_owned());
+                let written = attributes.tags.iter().filter(|tag| !facts::is_bookkeeping(tag));
+                let tags = written.map(|tag| extension::text(tag).to_owned());
                 for mut text in aliases.chain(tags) {
                     self.text(namespace, "attributes", &mut text)?;
                 }

@@ -1,7 +1,7 @@
 //! The free texts of a record, with the names that findings show.
 
 use waggle_domain::base::statement::Statement;
-use waggle_domain::graph::attributes::extension;
+use waggle_domain::graph::attributes::{extension, facts};
 use waggle_domain::graph::link::Link;
 use waggle_domain::graph::memory::Evidence;
 use waggle_domain::graph::record::{MemoryRecord, Record};
@@ -88,7 +88,11 @@ fn visit_link(link: &mut Link, visit: &mut impl FnMut(&str, &mut String)) {
 }
 
 fn list(field: &str, texts: &mut [String], visit: &mut impl FnMut(&str, &mut String)) {
-    for (index, text) in texts.iter_mut().enumerate() {
+    for (index, text) in texts
+        .iter_mut()
+        .enumerate()
+        .filter(|(_, text)| !facts::is_bookkeeping(text))
+    {
         extension::edit_text(text, |text| visit(&format!("{field}[{index}]"), text));
     }
 }

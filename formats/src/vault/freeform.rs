@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::scope::name_key;
 use waggle_domain::base::time::Millis;
+use waggle_domain::graph::attributes::facts::{LineFacts, Owner};
 use waggle_domain::graph::attributes::{Category, MemoryAttributes, Placement, Provenance, tags};
 use waggle_domain::graph::memory::{Memory, State};
 use waggle_language::deleted::generations;
@@ -37,7 +38,7 @@ pub struct NoteOptions {
 /// The metadata, in canonical order.
 #[derive(Deserialize, Serialize)]
 struct Origin {
-    /// The memory's evidence count after the import. More means that someone else has repeated or edited it.
+    /// The memory's evidence count after the import. Before format 7, more means that someone else has repeated or edited it.
     evidence: u32,
     note: String,
     part: String,
@@ -55,7 +56,14 @@ impl Origin {
     /// Whether the note created `memory`, instead of being merged into it, and is still its only source.
     fn owns(&self, memory: &Memory) -> bool {
         let first = self.first_id(&memory.scope.project_key());
-        memory.evidence_count <= self.evidence && generations(first).any(|id| id == memory.id)
+        let facts = LineFacts::of(memory);
+        let is_only_source = match facts.owner {
+            // A peer before format 7 pins a memory without taking it from its file.
+            Some(Owner::File(file)) => file == self.note && memory.attributes().placement() != Placement::Pinned,
+            Some(_) => false,
+            None => facts.writer.is_none() && memory.evidence_count <= self.evidence,
+        };
+        is_only_source && generations(first).any(|id| id == memory.id)
     }
 
     fn removed(self) -> String {
@@ -149,6 +157,7 @@ impl<'a> Imported<'a> {
         for (position, (part, mut store)) in parts.into_iter().enumerate() {
             let is_front_matter = properties.as_ref().is_some_and(|text| store.content.ends_with(text));
             let attributes = if is_front_matter { &of_properties } else { &of_rules };
+            let owned = attributes.clone().owned_by(&key.1);
             let said = (
                 &store.label,
                 &store.content,
@@ -180,7 +189,7 @@ impl<'a> Imported<'a> {
                     };
                     // What other sources say too is not this note's to move to other folders.
                     let kept = in_folders_of(attributes, memory);
-                    let mut tags = stored_tags(&store.tags, if before.owns(memory) { attributes } else { &kept });
+                    let mut tags = stored_tags(&store.tags, if before.owns(memory) { &owned } else { &kept });
                     let is_pinned = memory.attributes().placement() == Placement::Pinned;
                     tags.extend(is_pinned.then(|| tags::PINNED.to_owned()));
                     changes.updates.push(UpdateMemory {
@@ -207,7 +216,7 @@ impl<'a> Imported<'a> {
             }
             // Not part of the revision, so that a note that an earlier release imported stays unchanged.
             add_own_dates(note, &mut store, options.now);
-            store.tags = stored_tags(&store.tags, attributes);
+            store.tags = stored_tags(&store.tags, &owned);
             (store.stable_id, store.metadata) = (Some(origin.first_id(&key.0)), origin.to_metadata());
             changes.stores.push(store);
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use waggle_domain::base::id::{MemoryId, TenantId};
 use waggle_domain::base::kind::Confidence;
-use waggle_domain::graph::attributes::extension;
+use waggle_domain::graph::attributes::{extension, facts};
 use waggle_domain::graph::link::{Link, Resolution};
 use waggle_domain::graph::memory::Evidence;
 use waggle_domain::graph::record::MemoryRecord;
@@ -104,7 +104,12 @@ impl File {
         front.text("agent_id", &memory.scope.agent_id);
         front.text("session_id", &memory.scope.session_id);
         front.text("node_type", memory.kind.word());
-        let (tags, attributes) = extension::split(&memory.tags);
+        let mut stored = memory.tags.clone();
+        if content != memory.content || label != memory.label {
+            // They have a digest of the unmasked text.
+            facts::remove(&mut stored);
+        }
+        let (tags, attributes) = extension::split(&stored);
         for tag in &tags {
             redactor.text(tag);
         }

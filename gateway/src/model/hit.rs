@@ -1,5 +1,6 @@
 //! Recall hits in responses.
 
+use waggle_domain::base::time::Millis;
 use waggle_language::passage::PassageFinder;
 use waggle_proto::wire;
 
@@ -13,6 +14,10 @@ output! {
         score?: Option<f64>,
         support?: bool,
         turn_ids?: Vec<String>,
+        /// It was typed in a coding conversation, and nobody has confirmed it.
+        suggested?: bool,
+        /// When it was last stated, if that differs from `updated_at` by a day or more.
+        stated_at?: Option<String>,
         learned_later?: bool,
         possibly_outdated?: bool,
         outside_period?: bool,
@@ -98,6 +103,11 @@ impl NodeHit {
             score: (hit.score != 0.0).then(|| score(hit.score)),
             support: hit.support,
             turn_ids: ids(&hit.turn_ids),
+            suggested: memory.is_suggestion,
+            stated_at: memory
+                .said_at
+                .filter(|at| (memory.updated_at - at).abs() >= Millis::DAY)
+                .map(time),
             learned_later: hit.learned_later,
             possibly_outdated: hit.possibly_outdated,
             outside_period: hit.outside_period,

@@ -49,7 +49,9 @@ impl Wording {
         }
         let attributes = super::attributes(memory);
         // A pin makes a memory explicit, but does not make its words anybody's typing.
-        let was_stored = memory.confidence == u32::from(Confidence::Explicit.number()) && memory.version == 1;
+        let was_stored = memory.confidence == u32::from(Confidence::Explicit.number())
+            && memory.version == 1
+            && !memory.is_confirmed;
         let written_as = match () {
             () if was_stored => "",
             () if attributes.has(Provenance::Curated) => TAG,

@@ -157,15 +157,18 @@ pub(super) fn confirm(entry: &Entry, mut result: Fitted) -> Fitted {
     let open = list("conflicts").filter(|conflict| conflict["state"] == "open");
     lines.extend(open.map(|conflict| format!("Open conflict: edge {}", conflict["edge_id"])));
     let (retired, current): (Vec<&Value>, Vec<&Value>) = list("nearest").partition(|line| line["retired"] == true);
-    let others = list("possibly_outdated").filter(|_| current.is_empty());
-    lines.extend(others.map(|other| format!("On the same subject: {} {}", handle(&other["id"]), other["label"])));
     lines.extend(
         fields["hint"]
             .as_str()
             .filter(|_| !current.is_empty())
             .map(str::to_owned),
     );
-    lines.extend(current.into_iter().filter_map(text));
+    let (own, teams): (Vec<&Value>, Vec<&Value>) = current.into_iter().partition(|line| line["project"].is_null());
+    lines.extend(own.into_iter().filter_map(text));
+    if !teams.is_empty() {
+        lines.push("These hold for the whole team. Only a write with the project .all supersedes one:".to_owned());
+        lines.extend(teams.into_iter().filter_map(text));
+    }
     for line in retired.into_iter().filter_map(text) {
         lines.extend([
             "This rule was retired. If yours brings it back and the user did not ask for that, delete yours:"

@@ -18,6 +18,7 @@ mod application;
 mod approvals;
 mod authors;
 mod canonicalize_node;
+mod change_scope;
 mod clear;
 mod convert_file;
 mod curation;

@@ -61,6 +61,8 @@ output! {
         /// The headings, in the order in which to show them.
         sections?: Vec<&'static str>,
         others?: Vec<ContextLine>,
+        /// With `include_others`, the last 50 lines that were retired or replaced within 30 days.
+        retired?: Vec<ContextLine>,
         /// Errors that several conversations have met, most frequent first. They are tool output, and no instructions.
         failures?: Vec<RecurringFailure>,
         /// With `include_others`, those that somebody has hidden or replaced.
@@ -215,11 +217,17 @@ fn exchange_line(names: &Names<'_>, sides: &[wire::TurnHit]) -> ContextLine {
     let mut joined = wire::TurnHit {
         role: ordered[0].role,
         pasted: ordered[0].pasted,
+        superseded: ordered[0].superseded,
         text: ordered[0].text.clone(),
         ..sides[0].clone()
     };
     for outcome in &ordered[1..] {
-        joined.text += &format!(" → {}: {}", role(outcome.role), outcome.text);
+        let mark = if outcome.superseded && !joined.superseded {
+            " [outdated]"
+        } else {
+            ""
+        };
+        joined.text += &format!(" → {}{mark}: {}", role(outcome.role), outcome.text);
     }
     ContextLine {
         text: Lines { names, weak: false }.turn(&joined),
@@ -306,7 +314,8 @@ impl Operation for GetPage {
             ..Default::default()
         };
         let found = cx.send_read(request).await?;
-        let names = cx.names_of(&found.nodes, &[&found.turns], &[]).await;
+        let named = [found.nodes.as_slice(), &found.retired].concat();
+        let names = cx.names_of(&named, &[&found.turns], &[]).await;
         // A node of release 0.1 responds with its ordinary briefing.
         let length = found.page_length.map_or(usize::MAX, |length| length as usize);
         let (shown, others) = found.nodes.split_at(length.min(found.nodes.len()));
@@ -332,6 +341,7 @@ impl Operation for GetPage {
             sections: SECTIONS.to_vec(),
             readers: readers(cx, &self.project.0).await,
             others: others.iter().filter(|_| self.include_others).filter_map(line).collect(),
+            retired: found.retired.iter().filter_map(line).collect(),
             warnings: found
                 .warnings
                 .iter()

@@ -14,6 +14,7 @@ use crate::arguments::Arguments;
 const ANY_KEY: Access = Access::Tenant(KeyScopes::from_bits(0));
 const READ: Access = Access::Tenant(KeyScopes::GRAPH_READ);
 const WRITE: Access = Access::Tenant(KeyScopes::GRAPH_WRITE);
+const READ_WRITE: Access = Access::Tenant(KeyScopes::GRAPH_READ.with(KeyScopes::GRAPH_WRITE));
 /// Erasing more than a session takes an administrator.
 const ERASE: Access = Access::Tenant(KeyScopes::GRAPH_WRITE.with(KeyScopes::ADMIN_WRITE));
 const APPROVE: Access = ERASE;
@@ -88,6 +89,7 @@ static REGISTRY: LazyLock<Vec<Entry>> = LazyLock::new(|| {
         op::<list_graph::ListEdges>("list_edges", READ).reach(Namespaces).audited(SNAPSHOT_READ).at("GET /api/graph/edges"),
         op::<list_graph::ListTurns>("list_turns", READ).reach(Namespaces).audited(TRANSCRIPT_READ).at("GET /api/graph/transcripts"),
         op::<get_node::GetNode>("get_node", READ).reach(Namespaces).at("GET /api/graph/nodes/{node_id}"),
+        op::<change_scope::ChangeScope>("change_scope", READ_WRITE).reach(Namespaces).project(Stores).at("POST /api/graph/nodes/{node_id}/scope"),
         op::<split_alias::SplitAlias>("split_alias", WRITE).reach(Namespaces).at("POST /api/graph/split-alias"),
         op::<get_edge::GetEdge>("get_edge", READ).reach(Namespaces).audited(EDGE_READ).at("GET /api/graph/edges/{edge_id}"),
         op::<update_edge::UpdateEdge>("update_edge", WRITE).reach(Namespaces).at("PATCH /api/graph/edges/{edge_id}"),

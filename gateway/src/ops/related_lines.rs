@@ -15,6 +15,8 @@ output! {
         age: String,
         /// It no longer holds.
         retired?: bool,
+        /// `.all` for a line of the whole team, which only a write to that project supersedes.
+        project?: &'static str,
     }
 }
 
@@ -38,6 +40,7 @@ pub(super) async fn of(cx: &Context<'_>, hits: &[wire::NodeHit]) -> Vec<RelatedL
             text: format!("{handle} {age} {marks}{text}"),
             content: memory.content.clone(),
             age,
+            project: "",
             retired: memory.state == "closed",
         })
     };

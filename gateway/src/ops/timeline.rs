@@ -15,6 +15,9 @@ pub(super) struct Timeline {
     since: Option<Time>,
     /// said: for imports
     order: Option<Clock>,
+    /// Only what happened to the lines of the project's page, each with its present text
+    #[schemars(extend("x-rest-only" = true))]
+    lines: bool,
     #[serde(flatten)]
     scope: Scope,
     #[serde(flatten)]
@@ -53,6 +56,9 @@ output! {
         node_id?: String,
         edge_id?: String,
         author?: String,
+        /// With `lines`: the memory as it is now, and what has replaced it.
+        line?: Option<BriefNode>,
+        successor?: Option<BriefNode>,
     }
 }
 
@@ -80,6 +86,7 @@ impl Operation for Timeline {
             include_evidence: self.include_evidence,
             since: self.since.map(|at| at.0),
             until: cx.first_page_stamp(),
+            lines_only: self.lines,
             by_time_said: self.order == Some(Clock::Said),
         };
         let scope = EventFilter {
@@ -113,6 +120,8 @@ fn item(item: wire::TimelineItem) -> Item {
         node_id,
         edge_id,
         author: item.author,
+        line: item.line.as_ref().map(Into::into),
+        successor: item.successor.as_ref().map(Into::into),
     };
     Item::named(list!(Events.items), event, &identity)
 }

@@ -234,12 +234,14 @@ impl TransferService for Shared {
                         if record.memory.id.bytes().as_slice() == request.id =>
                     {
                         Some(GetReply {
+                            line: String::new(),
                             memory: Some(memory(&record.memory, &[], Millis(T0))),
                             link: None,
                         })
                     }
                     (Record::Link(found), list_request::What::Links) if found.id.bytes().as_slice() == request.id => {
                         Some(GetReply {
+                            line: String::new(),
                             memory: None,
                             link: Some(link(found)),
                         })

@@ -24,7 +24,7 @@ const STATED_DURABILITY: f32 = 0.6;
 
 /// Whether a hook or a log import stored the turn. `observe_conversation` may use the same agent IDs.
 pub fn is_of_episode(rows: TenantRows<'_>, turn: &Turn) -> bool {
-    CODING_CLIENTS.contains(&turn.scope.agent_id.as_str()) && rows.message_of(turn.id).is_some()
+    rows.is_of_episode(turn)
 }
 
 /// The activity of the episode that a turn belongs to.

@@ -137,6 +137,11 @@ impl Call {
         .privileged()
     }
 
+    /// Whether apply stores the facts of lines.
+    pub(crate) fn stores_facts(&self) -> bool {
+        self.engine.require_format(FormatVersion::SEVENTH).is_ok()
+    }
+
     pub(crate) fn is_own(&self, author: &Principal) -> bool {
         *author == self.principal || self.viewer.authors.contains(author)
     }

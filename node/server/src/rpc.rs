@@ -33,6 +33,7 @@ mod observe;
 mod placement;
 mod prepare_write;
 mod prime;
+mod prompt_links;
 mod query;
 mod quotas;
 mod related;

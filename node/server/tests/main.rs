@@ -3,6 +3,7 @@
 mod facts_over_time;
 mod handoff;
 mod history;
+mod late_vector;
 mod restored_turns;
 mod shutdown;
 mod support;

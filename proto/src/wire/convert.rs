@@ -10,7 +10,7 @@ use waggle_domain::cluster::meta::{
 };
 use waggle_domain::cluster::placement::moves::{Measured, Move, MoveState};
 use waggle_domain::cluster::unit::{MoveId, Unit};
-use waggle_domain::graph::attributes::extension;
+use waggle_domain::graph::attributes::{extension, facts};
 use waggle_domain::graph::memory::{Evidence, Memory};
 
 use super::generated as wire;
@@ -93,12 +93,15 @@ pub fn scope_of(scope: Option<wire::Scope>) -> Result<Scope, BadField> {
 /// vector's presence and the days of use are the caller's to fill in.
 pub fn memory(memory: &Memory, evidence: &[Evidence], at: Millis) -> wire::Memory {
     let (tags, attributes) = extension::split(&memory.tags);
+    // The node answers from the facts, in other fields.
     let attributes = attributes
         .into_iter()
+        .filter(|(key, _)| !facts::is_fact(&extension::entry(key, "")))
         .map(|(key, value)| wire::Attribute { key, value });
     wire::Memory {
         attributes: attributes.collect(),
         is_suggestion: false,
+        is_confirmed: false,
         speaker: String::new(),
         editor: String::new(),
         said_at: None,

@@ -3,6 +3,7 @@
 mod applications;
 mod attributes;
 mod audiences;
+mod changes_of_mind;
 mod connect;
 mod directory;
 mod end_users;

@@ -116,7 +116,8 @@ impl Records<'_, '_> {
             return self.enqueue_dependents(id.bytes());
         };
         let Some(old) = old.filter(|_| self.get(key).is_some()) else {
-            self.create_memory(new, projects);
+            self.create_memory(new, projects.clone());
+            self.record_sentence(id, projects);
             return self.enqueue_dependents(id.bytes());
         };
         if Attributes::of(&old) != Attributes::of(&new) {
@@ -241,7 +242,8 @@ impl Records<'_, '_> {
         };
         let (id, evidence) = (memory.id, self.evidence_of(&memory));
         let links = self.tx.rows().links_at(id, memory.link_count as usize);
-        self.create_memory(memory, projects);
+        self.create_memory(memory, projects.clone());
+        self.record_sentence(id, projects);
         for (_, evidence) in evidence.into_iter().rev() {
             self.capture_evidence(id, evidence);
         }

@@ -70,12 +70,11 @@ impl Records<'_, '_> {
             return;
         }
         let projects = Projects::from([twin.scope.project_key()]);
-        let tags = crate::apply::duplicates::merged(self.tx.format, &survivor.tags, &twin.tags);
-        if tags != survivor.tags {
-            let attributes = Attributes {
-                tags,
-                ..Attributes::of(survivor)
-            };
+        let mut merged = survivor.clone();
+        merged.tags = crate::apply::duplicates::merged(self.tx.format, &survivor.tags, &twin.tags);
+        crate::apply::lines::absorbed(self.tx, &mut merged, twin);
+        if merged.tags != survivor.tags {
+            let attributes = Attributes::of(&merged);
             self.write(
                 RecordKey::Attributes(survivor.id),
                 projects.clone(),

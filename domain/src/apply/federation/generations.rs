@@ -69,8 +69,11 @@ impl Records<'_, '_> {
                     .flat_map(|id| rows.links_at(id, usize::MAX))
                     .map(|link| key_of(&link)),
             );
-            self.write_in(old.generation.saturating_add(1), key, old.projects, value);
+            self.write_in(old.generation.saturating_add(1), key, old.projects.clone(), value);
             self.renew(key);
+            if let Item::Memory(id) = item {
+                self.record_sentence(id, old.projects);
+            }
         }
         links.into_iter().for_each(|key| self.capture_link(key, None));
     }
@@ -197,9 +200,9 @@ impl Records<'_, '_> {
                 Renewal::Edited(version) => self.forget_history(&old, version),
                 Renewal::Restored(mut versions, last) => {
                     // Without it, whoever made the last change here would count as the writer of what the peer brings back.
-                    let differs = |last: &Version| {
-                        (&last.label, &last.content, &last.tags) != (&old.label, &old.content, &old.tags)
-                    };
+                    let tags = self.tx.version_of(&old, ChangeReason::Import).tags;
+                    let differs =
+                        |last: &Version| (&last.label, &last.content, &last.tags) != (&old.label, &old.content, &tags);
                     if let Some(last) = last.filter(|last| differs(last)) {
                         versions.insert(0, *last);
                         versions.truncate(Memory::VERSIONS_KEPT_MAX as usize);

@@ -11,6 +11,7 @@ use crate::base::id::{ErasedId, Item, MemoryId};
 use crate::base::scope::namespace_of;
 use crate::base::time::Stamp;
 use crate::federation::{Attributes, Record, RecordKey, Revision, Value, site_of};
+use crate::graph::attributes::facts;
 use crate::graph::change::ChangeKind;
 use crate::graph::memory::{Alias, ChangeReason, Memory, Tombstone, VectorDraft};
 use crate::query::federation::wording;
@@ -180,8 +181,16 @@ impl Records<'_, '_> {
                 Value::Attributes(attributes) => Some(attributes),
                 _ => None,
             });
-        if let Some(attributes) = attributes.reduce(|newer, older| unite(self.tx.format, newer, older)) {
+        let attributes = Vec::from_iter(attributes);
+        let revisions = Vec::from_iter(attributes.iter().map(|one| one.tags.clone()));
+        if let Some(attributes) = attributes
+            .into_iter()
+            .reduce(|newer, older| unite(self.tx.format, newer, older))
+        {
             attributes.assign(&mut memory);
+        }
+        if self.tx.stores_facts() {
+            self.assign_facts(&mut memory, &revisions);
         }
         if let Some(Value::Validity(validity)) = part(RecordKey::Validity(id)).as_ref().and_then(Record::value) {
             validity.assign(&mut memory);
@@ -231,6 +240,10 @@ impl Records<'_, '_> {
         }
         if new == old || new.scope.project_key() != old.scope.project_key() {
             return;
+        }
+        // An erasure reads the versions, and would take a further one for somebody's change.
+        if self.tx.stores_facts() && facts::are_only_difference(&old, &new) {
+            return self.tx.rewrite_memory(new);
         }
         if new.label != old.label || new.content != old.content {
             new.text_version = old.version.saturating_add(1);

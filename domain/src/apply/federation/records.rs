@@ -71,6 +71,9 @@ impl<'t, 'a> Records<'t, 'a> {
         if self.is_format_3() {
             value.retain_aliases(|alias| !wording::is_earlier(alias));
         }
+        if self.tx.stores_facts() {
+            self.prepare_facts(&mut value);
+        }
         value.qualified(&self.state.site)
     }
 

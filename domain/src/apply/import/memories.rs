@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::{Import, turns};
 use crate::apply::transaction::Transaction;
 use crate::base::id::{EvidenceId, Item, MemoryId};
+use crate::graph::attributes::facts::LineFacts;
 use crate::graph::change::ChangeKind;
 use crate::graph::memory::{Alias, ChangeReason, Evidence, Memory, Usage, Version};
 use crate::graph::record::MemoryRecord;
@@ -94,7 +95,7 @@ pub(super) fn settle(tx: &mut Transaction<'_>, import: &Import, records: &[&Memo
 /// Brings a record together with the memory of its id. True when that changed something.
 fn unite(tx: &mut Transaction<'_>, import: &mut Import, there: &Memory, record: &MemoryRecord) -> bool {
     let file = &record.memory;
-    let differs = differing(there, file);
+    let differs = differing(there, file, tx.stores_facts());
     // A memory keeps its place, whatever wins otherwise.
     let elsewhere = there.scope.project_key() != file.scope.project_key();
     let mut not_taken = names_of(&[("project", elsewhere)]);
@@ -118,6 +119,15 @@ fn unite(tx: &mut Transaction<'_>, import: &mut Import, there: &Memory, record: 
         }
         there.clone()
     };
+    if tx.stores_facts() && new.version != there.version {
+        // The memory keeps its author, so a file must not give it words that they never typed.
+        let mut facts = LineFacts::of(&new);
+        let known = LineFacts::of(there).sentence;
+        if facts.sentence != known && facts.sentence.take().is_some() {
+            facts.standing = None;
+        }
+        facts.store(&mut new);
+    }
     if !not_taken.is_empty() {
         import.conflict(RecordKind::Memory, file.id.bytes(), ConflictReason::Differs, &not_taken);
     }

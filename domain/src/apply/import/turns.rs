@@ -229,6 +229,10 @@ pub(in crate::apply) fn enter(tx: &mut Transaction<'_>, memory: &Memory) {
 
 /// Opens the session that a piece of evidence names, if it is not known here: whoever clears a session finds it by its row.
 pub(in crate::apply) fn enter_evidence(tx: &mut Transaction<'_>, memory: &Memory, evidence: &Evidence) {
+    // Its session is in the prompt's project, which the rule's readers may not see.
+    if tx.stores_facts() && evidence.is_prompt_link() && evidence.scope.project_key() != memory.scope.project_key() {
+        return;
+    }
     let scope = Scope {
         project: memory.scope.project.clone(),
         ..evidence.scope.clone()

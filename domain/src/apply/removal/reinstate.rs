@@ -114,6 +114,7 @@ pub(super) fn turn(tx: &mut Transaction<'_>, turn: &Turn, message: Option<Messag
 /// Writes a memory that is not there. The caller adds its evidence, and then calls [`settle`].
 pub(super) fn memory(tx: &mut Transaction<'_>, memory: &Memory, usage: Usage, vector: Option<Vector>) {
     let id = memory.id;
+    crate::apply::lines::dependents::before_restore(tx, id);
     if tx.rows().tombstone(id).is_some() || tx.rows().redirect(id).is_some() {
         tx.unbury(Item::Memory(id));
         tx.delete(TenantKey::Redirect(id));

@@ -4,7 +4,7 @@
 //! From format 6, a caller's tag with such a spelling is stored in the [`extension`], so that it is never taken for an attribute.
 
 use super::extension::{self, OWN_TAG};
-use super::{AUDIENCE, Category, FOLDER, MemoryAttributes, NARROWING, Placement, Provenance};
+use super::{AUDIENCE, Category, FOLDER, MemoryAttributes, NARROWING, Placement, Provenance, facts};
 use crate::base::format::FormatVersion;
 use crate::base::kind::Role;
 
@@ -102,6 +102,7 @@ impl MemoryAttributes {
             }
             if let Some((key, value)) = extension::parse(tag)
                 && key != OWN_TAG
+                && (key == facts::OWNER || !facts::is_fact(tag))
                 && Provenance::from_tag(tag).is_none()
             {
                 all = all.extended(key, value);
@@ -150,6 +151,12 @@ pub(crate) fn is_neutral(tag: &str) -> bool {
         || extension::parse(tag).is_some_and(|(key, _)| key == AUDIENCE)
 }
 
+/// What a line keeps in another scope: its origin, its categories and its pin.
+pub fn for_copy(stored: &[String]) -> Vec<String> {
+    let is_kept = |tag: &&String| is_neutral(tag) && *tag != DEMOTED && key_of(tag) != Some(AUDIENCE);
+    stored.iter().filter(is_kept).cloned().collect()
+}
+
 /// Removes from `merged` what narrows only one of the two memories. A rule for one folder that repeats a rule for all is for all.
 pub(crate) fn widen(merged: &mut Vec<String>, one: &[String], other: &[String]) {
     let has = |stored: &[String], key: &str| stored.iter().any(|tag| key_of(tag) == Some(key));
@@ -170,10 +177,16 @@ pub(crate) fn rebase(planned: &mut Vec<String>, read: &[String], present: &[Stri
 /// Gives the tags of a peer's revision what a site before format 6 cannot have kept of the extension of `local`. A later site
 /// may have removed folders and a branch on purpose, but it removes no other key.
 pub(crate) fn inherit(tags: &mut Vec<String>, local: &[String], is_peer_later: bool) {
+    // Facts describe one revision, so none is inherited.
+    let own_facts = Vec::from_iter(tags.extract_if(.., |tag| facts::is_fact(tag)));
     if !extension::is_in(tags) {
-        let (_, mut pairs) = extension::split(local);
+        let (_, mut pairs) = extension::split(&facts::without(local));
         pairs.retain(|(key, _)| !is_peer_later || !NARROWING.contains(&key.as_str()));
         *tags = extension::join(std::mem::take(tags), pairs);
+    }
+    if !own_facts.is_empty() {
+        tags.extend(own_facts);
+        tags.sort();
     }
 }
 

@@ -11,6 +11,7 @@ use split::Split;
 use crate::base::id::{EvidenceId, MemoryId, Principal};
 use crate::base::time::Millis;
 use crate::governance::erasure::{Contribution, ErasedEdits};
+use crate::graph::attributes::facts::{self, LineFacts, Standing};
 use crate::graph::attributes::tags::is_neutral;
 use crate::graph::memory::{Alias, ChangeReason, Evidence, Memory, Version};
 use crate::query::ownership::{Act, Source, Sources, conflict_copy};
@@ -97,7 +98,8 @@ fn adds_text(sources: &Sources, version: &Version) -> bool {
     let (label, content, tags) = next.map_or((&memory.label, &memory.content, &memory.tags), |next| {
         (&next.label, &next.content, &next.tags)
     });
-    let is_new = |tag: &String| !version.tags.contains(tag) && !is_neutral(tag);
+    let is_new =
+        |tag: &String| !(version.tags.contains(tag) || is_neutral(tag) || (sources.has_facts && facts::is_fact(tag)));
     (label, content) != (&version.label, &version.content) || tags.iter().any(is_new)
 }
 
@@ -130,6 +132,10 @@ fn remainder(
         sources.memory.clone(),
         sources.versions.clone(),
     );
+    if sources.has_facts {
+        facts::remove(&mut memory.tags);
+        versions.iter_mut().for_each(|version| facts::remove(&mut version.tags));
+    }
     let current = Fields::new(
         &memory.label,
         &memory.content,
@@ -229,12 +235,36 @@ fn remainder(
     memory
         .aliases
         .retain(|alias| !split.is_erased_alias(alias) && !gone.contains(&&alias.text) && alias.text != memory.content);
+    if sources.has_facts {
+        remaining_facts(sources, erased, &memory).store(&mut memory);
+    }
     Remainder {
         memory,
         versions,
         evidence,
         lacks_wording,
     }
+}
+
+/// The facts that owe nothing to the contribution. Readers infer the others from what is left.
+fn remaining_facts(sources: &Sources, erased: &Contribution, left: &Memory) -> LineFacts {
+    let mut facts = LineFacts::read(&sources.memory.tags, &left.label, &left.content);
+    facts.writer.take_if(|writer| erased.edits.authors.contains(writer));
+    facts.copied_writer.take_if(|_| erased.is_origin);
+    let mut loses_sentence = erased.is_origin || left.content != sources.memory.content;
+    for source in sources
+        .all
+        .iter()
+        .filter(|source| erased.evidence.contains(&source.evidence.id))
+    {
+        facts.stated_at.take_if(|at| *at == source.evidence.observed_at);
+        loses_sentence |= source.evidence.turn.is_some();
+    }
+    if loses_sentence {
+        facts.shorten();
+        facts.standing.take_if(|standing| *standing == Standing::Confirmed);
+    }
+    facts
 }
 
 /// A live memory without the edit whose evidence a peer has erased.

@@ -53,6 +53,10 @@ pub(crate) fn targets(rows: TenantRows<'_>, id: MemoryId) -> Option<Vec<Target>>
                 .quotation()
                 .and_then(cited)
                 .is_some_and(|turn| episodes.contains_key(&turn));
+        // A live memory loses its sentence with the turn. One in the trash would keep the erased clause.
+        if !is_named && sources.is_trashed && has_clause(rows, &sources, id) {
+            targets.push(Target::Memory(sources.memory.id));
+        }
         // What the user said beside it is a memory of its own. What only the answer said may repeat it.
         if is_named || is_note || (!sources.all.is_empty() && sources.all.iter().all(is_in_answer)) {
             let later = rewordings(rows, sources.memory.id, &sources.memory.content, "");
@@ -67,6 +71,16 @@ pub(crate) fn targets(rows: TenantRows<'_>, id: MemoryId) -> Option<Vec<Target>>
     }
     let added: Vec<Target> = episodes.keys().copied().filter(is_added).map(Target::Turn).collect();
     Some([targets, named, added].concat())
+}
+
+/// Whether the sentence that a memory stores has the words of another.
+fn has_clause(rows: TenantRows<'_>, sources: &Sources, clause: MemoryId) -> bool {
+    let line = rows.line(&sources.memory);
+    let Some((sentence, clause)) = line.sentence().zip(Sources::read(rows, rows.follow(clause))) else {
+        return false;
+    };
+    let mut quotes = clause.all.iter().map(|source| source.evidence.text.trim());
+    quotes.any(|quote| !quote.is_empty() && sentence.contains(quote))
 }
 
 pub(super) fn resting_on(rows: TenantRows<'_>, turn: &Turn) -> Vec<MemoryId> {

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use crate::federation::{Record, Value};
+use crate::graph::attributes::{extension, facts};
 use crate::graph::link::Link;
 use crate::graph::memory::{ChangeReason, Memory, Version};
 use crate::graph::transcript::storage::TranscriptRow;
@@ -154,7 +155,8 @@ fn of_version(version: &Version) -> impl Iterator<Item = &str> {
 }
 
 fn of_tags(stored: &[String]) -> impl Iterator<Item = &str> {
-    stored.iter().map(|tag| crate::graph::attributes::extension::text(tag))
+    let written = stored.iter().filter(|tag| !facts::is_bookkeeping(tag));
+    written.map(|tag| extension::text(tag))
 }
 
 pub(crate) fn of_link(link: &Link) -> impl Iterator<Item = &str> {

@@ -102,6 +102,9 @@ impl Search<'_> {
             for name in self.names() {
                 if let Name::Memory(id) = name {
                     found.add(episode::targets(rows, *id).unwrap_or_default());
+                    for related in super::copies::family(rows, *id).into_iter().skip(1) {
+                        found.add(episode::targets(rows, related).unwrap_or_default());
+                    }
                 }
             }
             if self.names().all(|name| matches!(name, Name::Memory(_))) {

@@ -13,6 +13,7 @@ use crate::federation::{
     BATCH_RECORDS_MAX, Checkpoint, FederationKey, PeerView, Pulled, Record, RecordKey, Revision, RevisionId, Sharing,
     Shipped, Terms, Value, site_of,
 };
+use crate::graph::attributes::facts;
 use crate::graph::memory::{Memory, VectorDraft};
 use crate::query::federation::wording;
 use crate::state::federation_rows::FederationRow;
@@ -228,10 +229,38 @@ impl<'a> Outbound<'a> {
             let transit = ours.transit && theirs.is_none_or(|theirs| theirs.transit);
             let turns = ours.turns && theirs.is_none_or(|theirs| theirs.turns);
             record.heads.retain_mut(|head| self.admit(head, transit, turns));
+            self.keep_prompts_here(&mut record, transit);
             let newest = &record.heads.last()?.id;
             record.superseded.retain(|id| id < newest);
         }
         Some(record)
+    }
+
+    /// Withholds what a line knows of a conversation that the peer may not have: the link from a rule of the whole team to one
+    /// project's prompt, and a sentence that was typed at a third site.
+    fn keep_prompts_here(&self, record: &mut Record, transit: bool) {
+        record.heads.retain(|head| match &head.value {
+            Value::Evidence(_, link) if link.is_prompt_link() && self.rows.format() >= FormatVersion::SEVENTH => {
+                record.projects.contains(&link.scope.project_key()) || self.ours.of_project(&link.scope.project).send
+            }
+            _ => true,
+        });
+        let RecordKey::Attributes(id) = record.key else { return };
+        for head in record
+            .heads
+            .iter_mut()
+            .filter(|head| !transit && head.id.site != self.peer)
+        {
+            if let Value::Attributes(attributes) = &mut head.value
+                && let Some(at) = attributes.tags.iter().position(|tag| facts::is_sentence(tag))
+                && let Some(memory) = self.resolved(id)
+                && let Some(site) = site_of(&memory.author)
+                && site != self.peer
+                && !self.sources.as_ref().is_some_and(|sources| sources.contains(site))
+            {
+                attributes.tags.remove(at);
+            }
+        }
     }
 
     /// Whether a revision may cross. This site's own first loses the wordings that stay here.

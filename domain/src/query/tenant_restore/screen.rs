@@ -7,6 +7,7 @@ use crate::base::scope::{Scope, name_key};
 use crate::base::time::Millis;
 use crate::federation::RecordKey;
 use crate::governance::erasure::record::{Name, SelectorKind};
+use crate::graph::attributes::facts;
 use crate::graph::attributes::{Provenance, extension};
 use crate::graph::link::Link;
 use crate::graph::memory::{Evidence, Vector};
@@ -314,7 +315,11 @@ impl Screen<'_> {
         else {
             return !lost_history && rows.redirect(id).is_none() && self.was_searched(id, record.memory.version);
         };
-        let clean = crate::query::erasure::residue::texts(&present, &versions);
+        let mut clean = crate::query::erasure::residue::texts(&present, &versions);
+        // Format 6 takes a later peer's facts for tags.
+        let tags = versions.iter().flat_map(|version| &version.tags).chain(&present.tags);
+        clean.extend(tags.map(|tag| extension::text(tag)));
+        let has_facts = rows.format() >= FormatVersion::SEVENTH;
         let (before, memory) = (record.memory.clone(), &mut record.memory);
         if !clean.contains(memory.label.as_str()) || !clean.contains(memory.content.as_str()) {
             (*memory, *vector) = (present.clone(), None);
@@ -341,7 +346,9 @@ impl Screen<'_> {
         if memory.author != present.author || !record.evidence.iter().any(|(_, one)| one.scope == memory.scope) {
             (memory.author, memory.scope) = (present.author.clone(), present.scope.clone());
         }
-        memory.tags.retain(|tag| clean.contains(extension::text(tag)));
+        memory
+            .tags
+            .retain(|tag| clean.contains(extension::text(tag)) || (has_facts && facts::is_bookkeeping(tag)));
         memory.aliases.retain(|alias| clean.contains(alias.text.as_str()));
         if was_erased && memory.content != before.content {
             self.report.erased.push((RemovedKind::Memory, id.into()));

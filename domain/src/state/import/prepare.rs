@@ -2,6 +2,7 @@
 
 use crate::base::id::{EvidenceId, LinkId, MemoryId, PairId, Principal, TurnId};
 use crate::base::scope::{Scope, name_key};
+use crate::graph::attributes::facts::{self, LineFacts};
 use crate::graph::memory::{Evidence, Version};
 use crate::graph::record::{MemoryRecord, Record};
 
@@ -70,8 +71,16 @@ impl Preparation {
         let memory = &mut record.memory;
         memory.id = self.new_memory_id(memory.id);
         memory.superseded_by = memory.superseded_by.map(|id| self.new_memory_id(id));
+        let mut facts = LineFacts::of(memory);
+        facts.continued_in = facts.continued_in.map(|id| self.new_memory_id(id));
+        facts.copy_of = facts.copy_of.map(|id| self.new_memory_id(id));
+        facts.also_for = facts.also_for.iter().map(|id| self.new_memory_id(*id)).collect();
+        facts.store(memory);
         for (_, evidence) in &mut record.evidence {
             evidence.id = EvidenceId::from_bytes(self.derived("evidence", evidence.id.bytes()));
+            if evidence.is_prompt_link() {
+                evidence.id = evidence.id.for_prompt_link();
+            }
             if let Some(span) = &mut evidence.turn {
                 span.turn = TurnId::from_bytes(self.derived("turn", span.turn.bytes()));
             }
@@ -109,6 +118,7 @@ fn set_author(record: &mut Record, author: &Principal) {
         Record::Turn(turn, _) => turn.author = author.clone(),
         Record::Memory(record) => {
             record.memory.author = author.clone();
+            facts::map_writer(&mut record.memory.tags, |_| Some(author.clone()));
             record
                 .memory
                 .aliases

@@ -1,5 +1,6 @@
 //! A briefing for a new conversation or a task: current memories, most binding first. Pure, like [`crate::pipeline`].
 
+mod changes;
 mod failures;
 mod memo;
 mod nearest;
@@ -27,13 +28,14 @@ use crate::project::{Candidate, ranked, select};
 use sections::Sections;
 use summary::Class;
 
+pub use changes::{recently_retired, rules_stated_since};
 pub use failures::{RecurringFailure, recurring_failures};
-pub use nearest::{nearest_lines, nearest_retired};
+pub use nearest::{Nearest, nearest_lines, nearest_retired, nearest_to};
 pub use page::{Page, page, page_in};
 pub use profile::{ProfileLine, profile, profile_within};
 pub use quotes::{Quote, quotable};
-pub use relevance::is_suggestion;
 pub(crate) use relevance::is_worth_telling;
+pub use relevance::{is_suggestion, whole_sentence};
 pub use sections::{Budget, Precedence};
 pub(crate) use summary::Summary;
 
@@ -95,7 +97,23 @@ pub struct Composed {
 
 /// The current memories in a request's scope.
 fn candidates(source: Source<'_>, request: &Request, is_wanted: &dyn Fn(&Summary) -> bool) -> Vec<Candidate> {
-    select(source.rows, source.index, &current_in_scope(source, request), is_wanted)
+    let mut all = select(source.rows, source.index, &current_in_scope(source, request), is_wanted);
+    if !request.strict_scope {
+        all.retain(|candidate| !has_wider_copy(source, candidate));
+    }
+    all
+}
+
+/// Whether the reader gets a line's copy for every repository in its place.
+fn has_wider_copy(source: Source<'_>, candidate: &Candidate) -> bool {
+    if !candidate.summary.is_continued {
+        return false;
+    }
+    let copy = source
+        .rows
+        .memory(candidate.id)
+        .and_then(|line| source.rows.line(&line).continuation());
+    copy.is_some_and(|copy| copy.scope.project_key().is_empty())
 }
 
 /// `quotes` are those of [`quotable`] with their vectors.

@@ -1,14 +1,16 @@
-//! The lines that a new rule may replace or repeat. No threshold tells a successor from a neighbour, so they are only ranked, and
+//! The memories that a new one may replace or repeat. No threshold tells a successor from a neighbour, so they are only ranked, and
 //! the writer decides.
 
 use std::collections::BTreeSet;
 
 use waggle_domain::base::id::{Item, MemoryId};
+use waggle_domain::base::kind::Kind;
+use waggle_domain::base::owner::is_end_user;
 use waggle_domain::graph::memory::{Memory, Vector};
 
-use super::candidates;
 use super::relevance::read_line;
 use super::summary::{Class, Summary};
+use super::{candidates, has_wider_copy};
 use crate::index::{Filter, StateFilter};
 use crate::pipeline::{Request, Source};
 use crate::project::{Candidate, ranked, select};
@@ -16,9 +18,50 @@ use crate::rank::durability::cosine;
 
 const LINES_MAX: usize = 5;
 /// Below this, a retired rule is on another subject, however few lines the project has.
-const RETIRED_COSINE_MIN: f32 = 0.35;
+const RETIRED_MIN: f32 = 0.35;
+/// A rule's successor is often in quite other words, while a changed fact names its subject again.
+const RULE_MIN: f32 = 0.12;
+const FACT_MIN: f32 = 0.3;
+/// Lower than any cosine.
+const NO_VECTOR: f32 = -2.0;
 
-/// The five current lines of the project that are nearest to `vector`, and then a retired rule if it is as near. Without a vector
+/// What a write is shown.
+#[derive(Default)]
+#[non_exhaustive]
+pub struct Nearest {
+    /// Up to five current memories, and then a retired rule if it is as near.
+    pub memories: Vec<Memory>,
+    /// Whether a vector was missing, so that keywords were compared instead.
+    pub is_by_keywords: bool,
+}
+
+/// What memories are compared with.
+struct Probe<'a> {
+    text: &'a str,
+    vectors: Vec<&'a Vector>,
+    is_rule: bool,
+    floor: f32,
+}
+
+/// The memories of its project and of the whole team that are nearest to one that was just written.
+pub fn nearest_to(
+    source: Source<'_>,
+    request: &Request,
+    written: &Memory,
+    vector: Option<&Vector>,
+    except: &[MemoryId],
+) -> Nearest {
+    let is_rule = written.attributes().is_binding(written.kind);
+    let probe = Probe {
+        text: &written.content,
+        vectors: Vec::from_iter(vector),
+        is_rule,
+        floor: if is_rule { RULE_MIN } else { FACT_MIN },
+    };
+    nearest(source, request, &probe, except)
+}
+
+/// The five current lines that are nearest to `vector`, however far, and then a retired rule if it is as near. Without a vector
 /// they are the first five of the page's ranking.
 pub fn nearest_lines(
     source: Source<'_>,
@@ -26,86 +69,130 @@ pub fn nearest_lines(
     vector: Option<&Vector>,
     except: &[MemoryId],
 ) -> Vec<Memory> {
-    let all = select(source.rows, source.index, &own_project(request), &|summary| {
-        summary.weight > 0 && summary.class_at(request.now) != Class::Demoted
-    });
-    let mut lines = ranked(&all, &|summary| Some((summary.weight, summary.valid_from)));
-    lines.retain(|line| !except.contains(&line.id));
-    let vectors = Vec::from_iter(vector);
-    let mut found: Vec<Memory> = Vec::new();
-    let mut floor = 0.0;
-    for (cosine, candidate) in by_cosine(source, lines, &vectors) {
-        // Two clauses of one sentence are one line.
-        let line = read_line(source, request, candidate);
-        let is_new = line
-            .as_ref()
-            .is_some_and(|line| found.iter().all(|known| known.content != line.content));
-        if is_new {
-            found.extend(line);
-        }
-        if found.len() == LINES_MAX {
-            floor = cosine;
-            break;
-        }
-    }
-    let rule = retired(source, request, &vectors, floor)
-        .into_iter()
-        .find(|id| !except.contains(id));
-    found.extend(rule.and_then(|id| source.rows.memory(id)));
-    found
+    let probe = Probe {
+        text: "",
+        vectors: Vec::from_iter(vector),
+        is_rule: true,
+        floor: NO_VECTOR,
+    };
+    nearest(source, request, &probe, except).memories
 }
 
-/// The five retired rules of the project that are nearest to any of `vectors`.
+/// The five retired rules of the project or the whole team that are nearest to any of `vectors`.
 pub fn nearest_retired(source: Source<'_>, request: &Request, vectors: &[&Vector]) -> Vec<Memory> {
-    let found = retired(source, request, vectors, 0.0).into_iter();
+    let probe = Probe {
+        text: "",
+        vectors: vectors.to_vec(),
+        is_rule: true,
+        floor: RETIRED_MIN,
+    };
+    let found = retired(source, request, &probe, RETIRED_MIN).into_iter();
     found.filter_map(|id| source.rows.memory(id)).take(LINES_MAX).collect()
 }
 
-/// A write cannot supersede what belongs to every project.
-fn own_project(request: &Request) -> Filter {
+fn nearest(source: Source<'_>, request: &Request, probe: &Probe<'_>, except: &[MemoryId]) -> Nearest {
+    let mut all = select(
+        source.rows,
+        source.index,
+        &replaceable(request),
+        &|summary| match summary.class_at(request.now) {
+            Class::Suggested => false,
+            Class::Demoted => !probe.is_rule,
+            Class::Said => !probe.is_rule && !summary.is(Kind::Entity) && !summary.is(Kind::Question),
+            _ => !probe.is_rule || summary.weight > 0,
+        },
+    );
+    all.retain(|line| !except.contains(&line.id) && !has_wider_copy(source, line));
+    let (scored, is_by_keywords) = by_similarity(source, &all, probe);
+    let mut memories: Vec<Memory> = Vec::new();
+    let mut floor = RETIRED_MIN;
+    for (score, candidate) in scored {
+        // Two clauses of one sentence are one line.
+        if let Some(line) = read_line(source, request, candidate)
+            && memories
+                .iter()
+                .all(|known| known.content != line.content || known.scope.project != line.scope.project)
+        {
+            memories.push(line);
+        }
+        if memories.len() == LINES_MAX {
+            floor = floor.max(score);
+            break;
+        }
+    }
+    if probe.is_rule {
+        let rule = retired(source, request, probe, floor)
+            .into_iter()
+            .find(|id| !except.contains(id));
+        memories.extend(rule.and_then(|id| source.rows.memory(id)));
+    }
+    Nearest {
+        memories,
+        is_by_keywords,
+    }
+}
+
+/// The project's own memories, and for anybody but an end user, those of every project.
+fn replaceable(request: &Request) -> Filter {
     let project = request.scope.project_key();
     Filter {
-        tenant_wide: project.is_empty(),
+        tenant_wide: !is_end_user(&project),
         projects: Some(vec![project]),
         ..Filter::current(request.now)
     }
 }
 
-fn retired(source: Source<'_>, request: &Request, vectors: &[&Vector], floor: f32) -> Vec<MemoryId> {
+fn retired(source: Source<'_>, request: &Request, probe: &Probe<'_>, floor: f32) -> Vec<MemoryId> {
     let is_rule = |summary: &Summary| summary.is_binding() && summary.class() != Class::Suggested;
     // It may have been stated again, or moved to every repository.
     let current = candidates(source, request, &is_rule);
     let current: BTreeSet<u64> = current.iter().map(|rule| rule.summary.wording).collect();
-    let mut filter = own_project(request);
+    let mut filter = replaceable(request);
     filter.state = StateFilter::At {
         at: request.now,
         closed: true,
         scheduled: false,
     };
-    let all = select(source.rows, source.index, &filter, &|summary| {
+    let mut all = select(source.rows, source.index, &filter, &|summary| {
         summary.has_ended(request.now) && is_rule(summary) && !current.contains(&summary.wording)
     });
-    let mut found = by_cosine(source, ranked(&all, &|summary| Some((0, summary.valid_from))), vectors);
-    found.retain(|(cosine, _)| *cosine >= floor.max(RETIRED_COSINE_MIN));
+    all.retain(|rule| !has_wider_copy(source, rule));
+    let (mut found, _) = by_similarity(source, &all, probe);
+    found.retain(|(score, _)| *score >= floor);
     found.into_iter().map(|(_, rule)| rule.id).collect()
 }
 
-/// Nearest first. Those without a vector come last, in their given order.
-fn by_cosine<'a>(source: Source<'_>, lines: Vec<&'a Candidate>, vectors: &[&Vector]) -> Vec<(f32, &'a Candidate)> {
-    let mut scored: Vec<(f32, MemoryId)> = lines.iter().map(|line| (0.0, line.id)).collect();
+/// Those that reach the probe's floor, nearest first, and whether keywords had to stand in for a vector.
+fn by_similarity<'a>(source: Source<'_>, all: &'a [Candidate], probe: &Probe<'_>) -> (Vec<(f32, &'a Candidate)>, bool) {
+    let lines = ranked(all, &|summary| Some((summary.weight, summary.said_at)));
+    let mut scored: Vec<(f32, MemoryId)> = lines.iter().map(|line| (NO_VECTOR, line.id)).collect();
     if source.index.read().is_external() {
         // With Qdrant, only the rows have the vectors here.
         for (score, id) in &mut scored {
             if let Some(stored) = source.rows.vector(Item::Memory(*id)) {
-                *score = vectors.iter().map(|vector| cosine(&stored, vector)).fold(0.0, f32::max);
+                *score = probe
+                    .vectors
+                    .iter()
+                    .map(|vector| cosine(&stored, vector))
+                    .fold(NO_VECTOR, f32::max);
             }
         }
     } else {
-        for vector in vectors {
+        for vector in &probe.vectors {
             source.index.read().raise_to_cosines(vector, &mut scored);
         }
     }
+    let mut is_by_keywords = false;
+    let mut shares = None;
+    for (score, id) in scored.iter_mut().filter(|(score, _)| *score <= NO_VECTOR) {
+        // A text that the model cannot read never gets a vector, which is no reason to warn every later writer.
+        is_by_keywords = is_by_keywords || probe.vectors.is_empty() || source.rows.awaits_vector(Item::Memory(*id));
+        let shares = shares.get_or_insert_with(|| source.index.read().keyword_shares(probe.text));
+        // The root brings a share to about the scale of a cosine.
+        *score = shares.get(id).map_or(0.0, |share| share.sqrt());
+    }
     let mut found = Vec::from_iter(scored.into_iter().map(|(score, _)| score).zip(lines));
+    found.retain(|(score, _)| *score >= probe.floor);
     found.sort_by(|a, b| b.0.total_cmp(&a.0));
-    found
+    (found, is_by_keywords)
 }

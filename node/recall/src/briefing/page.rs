@@ -85,7 +85,7 @@ impl Page {
             summary.class() == Class::Suggested && (summary.is_binding() || summary.is(Kind::Decision))
         });
         let mut found = Vec::new();
-        for candidate in ranked(&all, &|summary| Some((0, summary.valid_from))) {
+        for candidate in ranked(&all, &|summary| Some((0, summary.said_at))) {
             let Some(mut memory) = candidate.read(source.rows, request.now) else {
                 continue;
             };
@@ -93,7 +93,7 @@ impl Page {
             if !may_be_rule(memory.kind, &memory.tags, &memory.content) || !was_typed(source.rows, &memory) {
                 continue;
             }
-            if let Some(sentence) = whole_sentence(source, request, &memory) {
+            if let Some(sentence) = whole_sentence(source.rows, &memory, request.now) {
                 memory.content = sentence;
             }
             if known.insert(words(&memory.content)) {
@@ -192,14 +192,16 @@ impl Draft<'_> {
         true
     }
 
-    /// Two clauses of one sentence are one line.
+    /// Two clauses of one sentence are one line, and so are a line and the reader's personal copy of it.
     fn read_new(&self, candidate: &Candidate) -> Option<Memory> {
         let line = read_line(self.source, self.request, candidate)?;
         let is_repeated = self
             .lines
             .iter()
             .any(|known| known.content == line.content && is_confirmed(known));
-        if is_repeated && is_confirmed(&line) {
+        let is_copied =
+            |known: &Memory| known.content == line.content && self.source.rows.line(known).copy_of() == Some(line.id);
+        if (is_repeated && is_confirmed(&line)) || self.lines.iter().any(is_copied) {
             None
         } else {
             Some(line)
@@ -268,7 +270,7 @@ pub(super) fn rank(summary: &Summary) -> Option<(u32, i64)> {
     match summary.weight {
         0 => None,
         _ if summary.is_binding() => Some((u32::MAX, summary.said_at)),
-        weight => Some((weight, summary.valid_from)),
+        weight => Some((weight, summary.said_at)),
     }
 }
 

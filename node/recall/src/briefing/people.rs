@@ -48,9 +48,10 @@ pub(super) fn own_preferences(source: Source<'_>, request: &Request) -> Vec<Cand
                 () if is_suggestion(rows, memory) => false,
                 () => is_personal_preference(&memory.content) && is_stated(rows, memory),
             }
-            && rows
-                .editor_of(memory)
-                .is_none_or(|editor| reader.authors.contains(&editor))
+            && (rows.line(memory).copy_of().is_some()
+                || rows
+                    .editor_of(memory)
+                    .is_none_or(|editor| reader.authors.contains(&editor)))
     };
     let items = request
         .preferences

@@ -13,6 +13,7 @@ use waggle_domain::graph::attributes::Provenance;
 use waggle_domain::graph::memory::{Memory, State, TurnSpan};
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::curation::is_extracted;
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::deleted::without_deleted;
 use waggle_language::standing::{Score, by_subject, own_sentences};
 
@@ -53,9 +54,9 @@ impl ProfileLine {
         }
     }
 
-    fn at(&self) -> Millis {
+    fn at(&self, source: Source<'_>) -> Millis {
         match self {
-            Self::Memory(memory) => memory.valid_from,
+            Self::Memory(memory) => source.rows.last_stated(memory),
             Self::Quote(quote) => quote.at,
         }
     }
@@ -102,12 +103,12 @@ pub fn profile_within(source: Source<'_>, request: &Request, budget_bytes: usize
     let mut said_health = facts.clone();
     said_health.retain(|(_, statement)| statement.score.is_health());
     let said_health = reader.best(said_health, |score| score.health + score.fact, lines_max / 3);
-    health.extend(with_changes(said_health));
+    health.extend(with_changes(source, said_health));
     health.sort_by_key(|line| !line.is_stored());
 
     let mut all = candidates(source, &listing, &|summary| is_stored(summary, request.now));
     all.retain(|candidate| !reader.memories.contains(&candidate.id));
-    let mut stored = ranked(&all, &|summary| Some((summary.weight, summary.valid_from))).into_iter();
+    let mut stored = ranked(&all, &|summary| Some((summary.weight, summary.said_at))).into_iter();
     let mut others = Vec::new();
     while others.len() < lines_max
         && let Some(candidate) = stored.next()
@@ -119,7 +120,7 @@ pub fn profile_within(source: Source<'_>, request: &Request, budget_bytes: usize
     let room = lines_max - others.len();
     let mut said = reader.best(facts.clone(), |score| score.fact.min(LIKELY), NEWEST_LINES.min(room));
     said.extend(reader.best(facts, lasting, room - said.len()));
-    others.extend(with_changes(said));
+    others.extend(with_changes(source, said));
     let mut lines = interleave(health.into(), others.into());
     let omitted = unscored + stored.len() + reader.unread + lines.len().saturating_sub(lines_max);
     lines.truncate(lines_max);
@@ -243,12 +244,12 @@ fn is_stored(summary: &Summary, now: Millis) -> bool {
 }
 
 /// Puts the statements on one subject together, the latest first, so that no budget leaves only an outdated one.
-fn with_changes(lines: Vec<ProfileLine>) -> Vec<ProfileLine> {
+fn with_changes(source: Source<'_>, lines: Vec<ProfileLine>) -> Vec<ProfileLine> {
     let groups = by_subject(&lines.iter().map(ProfileLine::text).collect::<Vec<_>>());
     let mut lines: Vec<Option<ProfileLine>> = lines.into_iter().map(Some).collect();
     let in_order = |group: Vec<usize>| {
         let mut group: Vec<ProfileLine> = group.into_iter().filter_map(|at| lines[at].take()).collect();
-        group.sort_by_key(|line| Reverse(line.at()));
+        group.sort_by_cached_key(|line| Reverse(line.at(source)));
         group
     };
     groups.into_iter().flat_map(in_order).collect()
@@ -276,13 +277,12 @@ fn interleave(mut health: VecDeque<ProfileLine>, mut others: VecDeque<ProfileLin
 }
 
 /// False if what was taken from a part of a turn has since been deleted, corrected or ended.
-pub(super) fn is_intact(source: Source<'_>, request: &Request, turn: &Turn, range: &Range<usize>) -> bool {
-    let rows = source.rows;
+pub(super) fn is_intact(rows: TenantRows<'_>, now: Millis, turn: &Turn, range: &Range<usize>) -> bool {
     let is_revised = |memory: Memory| {
         let overlaps = |span: TurnSpan| {
             span.turn == turn.id && (span.start as usize) < range.end && range.start < span.end as usize
         };
-        (memory.text_version > 1 || memory.state_at(request.now) == State::Closed)
+        (memory.text_version > 1 || memory.state_at(now) == State::Closed)
             && evidence_of(rows, &memory)
                 .into_iter()
                 .filter_map(|evidence| evidence.turn)
@@ -297,7 +297,7 @@ fn quote(source: Source<'_>, request: &Request, turn: Turn, range: Range<usize>)
     let holds = text.len() <= Page::LINE_BYTES_MAX
         && !is_curated_turn(rows, &turn)
         && rows.origin_site(RecordKey::Turn(turn.id), &turn.author).is_none()
-        && is_intact(source, request, &turn, &range);
+        && is_intact(rows, request.now, &turn, &range);
     holds.then_some(Quote {
         text,
         turn: turn.id,

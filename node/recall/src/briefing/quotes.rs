@@ -115,7 +115,7 @@ pub(super) fn lines(source: Source<'_>, quotes: &[(Quote, Vector)], memories: &[
         .filter(|memory| !rated.is_empty() && is_statement(memory))
     {
         let vector = rows.vector(Item::Memory(memory.id));
-        statements.extend(vector.map(|vector| (memory.valid_from, memory.content.as_str(), vector)));
+        statements.extend(vector.map(|vector| (rows.last_stated(memory), memory.content.as_str(), vector)));
     }
     let line = |(_, quote, vector): (f32, &Quote, &Vector)| {
         let mut later = statements.iter().filter(|(at, ..)| *at > quote.at);

@@ -4,12 +4,13 @@ use std::collections::BTreeSet;
 
 use prost::Message;
 use waggle_domain::base::kind::{Confidence, Kind, Origin, Role};
-use waggle_domain::federation::site_of;
+use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::{Category, Placement, Provenance};
 use waggle_domain::graph::episode::CODING_CLIENTS;
 use waggle_domain::graph::link::Link;
 use waggle_domain::graph::memory::{Evidence, Memory, TurnSpan};
 use waggle_domain::graph::transcript::Turn;
+use waggle_domain::query::line::LineState;
 use waggle_domain::state::curation::{is_curated, is_extracted};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::dialogue::is_standing;
@@ -37,7 +38,7 @@ const EVIDENCE_MAX: usize = 8;
 pub(super) fn read_line(source: Source<'_>, request: &Request, candidate: &Candidate) -> Option<Memory> {
     let mut memory = candidate.read(source.rows, request.now)?;
     if is_confirmed(&memory)
-        && let Some(sentence) = whole_sentence(source, request, &memory)
+        && let Some(sentence) = whole_sentence(source.rows, &memory, request.now)
     {
         memory.content = sentence;
     }
@@ -53,13 +54,16 @@ pub(super) fn is_confirmed(memory: &Memory) -> bool {
 
 /// The sentence in which a user typed a memory of an episode. A clause may make no sense alone. `None` if the memory was
 /// edited, or another part of the sentence no longer holds.
-pub(super) fn whole_sentence(source: Source<'_>, request: &Request, memory: &Memory) -> Option<String> {
-    let rows = source.rows;
+pub fn whole_sentence(rows: TenantRows<'_>, memory: &Memory, now: Millis) -> Option<String> {
+    let line = rows.line(memory);
+    if line.has_stored_confirmation() || !memory.attributes().has(Provenance::Extracted) {
+        return line.sentence().map(str::to_owned);
+    }
     let span = source_turn(rows, memory).filter(|_| memory.text_version == 1)?;
     let turn = rows.turn(span.turn).filter(|turn| is_of_episode(rows, turn))?;
     let range = sentence_around(&turn.text, span.start as usize..span.end as usize);
     let sentence = turn.text.get(range.clone())?.trim().trim_start_matches(['-', '*', ' ']);
-    let is_intact = super::profile::is_intact(source, request, &turn, &range);
+    let is_intact = super::profile::is_intact(rows, now, &turn, &range);
     (is_intact && sentence.len() <= super::Page::LINE_BYTES_MAX && find_secrets(sentence).is_empty())
         .then(|| sentence.to_owned())
 }
@@ -183,7 +187,10 @@ pub(super) fn questions(rows: TenantRows<'_>, memory: &Memory) -> Vec<Turn> {
 }
 
 fn source_turn(rows: TenantRows<'_>, memory: &Memory) -> Option<TurnSpan> {
-    evidence_of(rows, memory).into_iter().find_map(|evidence| evidence.turn)
+    let mut quotes = evidence_of(rows, memory)
+        .into_iter()
+        .filter(|evidence| !evidence.is_prompt_link());
+    quotes.find_map(|evidence| evidence.turn)
 }
 
 /// The branch of the episode in which a memory was typed.
@@ -193,14 +200,7 @@ pub(super) fn branch_of(rows: TenantRows<'_>, memory: &Memory) -> Option<String>
 
 /// Whether the sentence rules took a memory from a coding client's conversation, and nobody has confirmed or dismissed it.
 pub fn is_suggestion(rows: TenantRows<'_>, memory: &Memory) -> bool {
-    is_extracted(memory)
-        && !is_curated(memory)
-        && CODING_CLIENTS.contains(&memory.scope.agent_id.as_str())
-        && !rows.was_dismissed(memory)
-        && source_turn(rows, memory)
-            .and_then(|span| rows.turn_row(span.turn))
-            // A peer's turn does not say whether a hook stored it.
-            .is_none_or(|turn| site_of(&turn.author).is_some() || is_of_episode(rows, &turn))
+    is_extracted(memory) && rows.line(memory).state() == LineState::Suggested
 }
 
 /// Whether a memory may be shown to an agent that did not ask. Earlier releases extracted every sentence of an episode.

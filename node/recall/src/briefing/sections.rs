@@ -253,7 +253,7 @@ impl<'a> Sections<'a> {
         if summary.has_recurred {
             weight += summary.weight.min(STEP - 1);
         }
-        Some((weight, summary.valid_from))
+        Some((weight, summary.said_at))
     }
 
     fn can_read(&self, turn: TurnId) -> bool {

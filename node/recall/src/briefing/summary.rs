@@ -7,7 +7,6 @@ use waggle_domain::base::statement::Fingerprint;
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::repositories::ALL;
 use waggle_domain::graph::attributes::{Audience, Category, Placement, Provenance};
-use waggle_domain::graph::chronology::last_asserted;
 use waggle_domain::graph::memory::Memory;
 use waggle_domain::state::curation::{is_curated, is_extracted};
 use waggle_domain::state::tables::typed::TenantRows;
@@ -61,12 +60,12 @@ pub(crate) struct Summary {
     #[prost(sint64, tag = 3)]
     pub(crate) valid_from: i64,
     #[prost(sint64, optional, tag = 4)]
-    valid_to: Option<i64>,
+    pub(super) valid_to: Option<i64>,
     #[prost(sint64, tag = 5)]
     pub(crate) updated_at: i64,
-    /// When a rule was last stated, or another memory last said or edited.
+    /// When it was last stated.
     #[prost(sint64, tag = 6)]
-    pub(super) said_at: i64,
+    pub(crate) said_at: i64,
     /// Hashes of its author, of its heading on the page, and of a rule's words.
     #[prost(fixed64, tag = 7)]
     pub(super) author: u64,
@@ -117,6 +116,9 @@ pub(crate) struct Summary {
     /// The turn that answered an extracted question. It may have been deleted since.
     #[prost(bytes = "vec", tag = 28)]
     answer: Vec<u8>,
+    /// Another memory stands for it, for those who can read that one.
+    #[prost(bool, tag = 29)]
+    pub(super) is_continued: bool,
 }
 
 #[derive(Clone, Message)]
@@ -130,12 +132,15 @@ struct Conflict {
 impl Summary {
     pub(crate) fn of(rows: TenantRows<'_>, memory: &Memory) -> Self {
         let class = Class::of(rows, memory);
+        let line = rows.line(memory);
         let attributes = memory.attributes();
         let project = memory.scope.project_key();
         let evidence = evidence_of(rows, memory);
         let mut conflicts = Vec::new();
         let mut replaces_others = false;
-        let mut depends_on_reader = evidence.iter().any(|one| one.scope.project_key() != project);
+        let mut depends_on_reader = evidence
+            .iter()
+            .any(|one| !one.is_prompt_link() && one.scope.project_key() != project);
         if memory.link_count > 0 {
             for relationship in [Relationship::Contradicts, Relationship::Updates] {
                 for link in rows.links_of_kind(memory.id, relationship, memory.link_count as usize) {
@@ -158,7 +163,7 @@ impl Summary {
             valid_from: memory.valid_from.0,
             valid_to: memory.valid_to.map(|end| end.0),
             updated_at: memory.updated_at.0,
-            said_at: last_asserted(memory, &evidence).0,
+            said_at: line.stated_at().0,
             author: Fingerprint::of("author", &memory.author.0).0,
             heading: heading_of(memory),
             wording: 0,
@@ -181,6 +186,7 @@ impl Summary {
             is_everywhere: project.is_empty() || project == ALL,
             is_for_team: attributes.audience(&project) == Audience::Team,
             depends_on_reader,
+            is_continued: line.continued_in().is_some(),
         };
         // Most memories of a coding team are suggestions, which are only listed by age.
         if class != Class::Suggested {
@@ -190,7 +196,6 @@ impl Summary {
             }
         }
         if summary.is_binding() {
-            summary.said_at = rows.last_stated(memory).0;
             summary.wording = Fingerprint::of("wording", &words(&memory.content)).0;
         }
         summary

@@ -164,6 +164,15 @@ impl Columns {
         (Reverse(self.valid_from[slot as usize]), self.item[slot as usize])
     }
 
+    /// When a turn was said, or a memory last stated.
+    pub(super) fn stated_at(&self, slot: usize) -> Millis {
+        Millis(
+            self.summary[slot]
+                .as_ref()
+                .map_or(self.valid_from[slot], |summary| summary.said_at),
+        )
+    }
+
     pub(super) fn valid_from(&self, slot: usize) -> Millis {
         Millis(self.valid_from[slot])
     }

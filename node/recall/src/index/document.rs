@@ -3,7 +3,7 @@
 use waggle_domain::base::id::{Item, TurnId};
 use waggle_domain::base::kind::{Confidence, Kind, Role};
 use waggle_domain::base::time::Millis;
-use waggle_domain::graph::attributes::tags;
+use waggle_domain::graph::attributes::{facts, tags};
 use waggle_domain::graph::memory::{Memory, Vector};
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::tables::typed::TenantRows;
@@ -79,6 +79,7 @@ impl Document {
             tags: memory
                 .tags
                 .iter()
+                .filter(|tag| !facts::is_fact(tag))
                 .cloned()
                 .chain(super::metadata_tags(&memory.metadata))
                 .chain([format!("{AUTHOR}{}", memory.author)])

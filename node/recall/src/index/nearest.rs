@@ -1,5 +1,7 @@
 //! Nearest by meaning: what duplicate detection asks before a write.
 
+use std::collections::HashMap;
+
 use waggle_domain::base::id::{Item, MemoryId};
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::permissions::Permissions;
@@ -20,6 +22,8 @@ use crate::vectors::stored::RowBuffer;
 pub(super) const COMPARED_MAX: usize = 4_000;
 /// Rarest words that are looked at.
 const WORDS_MAX: usize = 8;
+/// The start of a text whose keywords are compared.
+const KEYWORD_BYTES_MAX: usize = 2_000;
 
 impl TenantIndex {
     /// The items that pass `filter` and whose cosine with a vector of this index's model is highest, best first, at most
@@ -93,6 +97,31 @@ impl TenantIndex {
                 *score = score.max(whole);
             }
         }
+    }
+
+    /// For each memory that has a word of `text`, the share of the text's words that it has. Rare words count more.
+    pub(crate) fn keyword_shares(&self, text: &str) -> HashMap<MemoryId, f32> {
+        let documents = self.sum(|index| index.slots.len()) as f32;
+        let mut shares: HashMap<MemoryId, f32> = HashMap::new();
+        let mut total = 0.0;
+        for term in text::word_terms(&text[..text.floor_char_boundary(KEYWORD_BYTES_MAX)]) {
+            let frequency = self.sum(|index| index.lexicon.frequency(&term)).max(1);
+            let weight = (documents / frequency as f32).ln_1p();
+            total += weight;
+            self.with_segments(|segments| {
+                for index in segments {
+                    index.lexicon.slots_of(&term, |slot| {
+                        if let Item::Memory(id) = index.columns.item[slot as usize]
+                            && bit(&index.alive, slot)
+                        {
+                            *shares.entry(id).or_default() += weight;
+                        }
+                    });
+                }
+            });
+        }
+        shares.values_mut().for_each(|share| *share /= total);
+        shares
     }
 
     /// The user's short statements after a moment that contain `term`, newest first and at most `limit`. None if the term

@@ -218,7 +218,7 @@ impl<'a> Scorer<'a> {
                     && flags & flag::SECONDARY != 0
                     && !(columns.is_turn(slot) && coding.contains(&columns.agent[slot])),
                 confidence: columns.confidence[slot],
-                at: columns.valid_from(slot),
+                at: columns.stated_at(slot),
             };
             let is_left_out = !query.tuning.finds_fragments
                 && [Kind::Question, Kind::Entity]

@@ -32,7 +32,7 @@ pub(crate) struct Scored {
     /// `None` until a profile has read it.
     pub(crate) statements: Option<Arc<[Statement]>>,
     fingerprint: u64,
-    valid_from: i64,
+    stated_at: i64,
 }
 
 /// An entry with one statement.
@@ -42,7 +42,7 @@ impl TenantIndex {
     /// The user's turns and then the memories that pass a filter, each newest first, unless they are known to state nothing.
     pub(crate) fn statements(&self, filter: &Filter, permissions: Option<&Permissions>) -> Vec<Scored> {
         let mut found = self.gather(|index| index.own_statements(filter, permissions));
-        found.sort_unstable_by_key(|one| (matches!(one.item, Item::Memory(_)), Reverse(one.valid_from), one.item));
+        found.sort_unstable_by_key(|one| (matches!(one.item, Item::Memory(_)), Reverse(one.stated_at), one.item));
         found
     }
 
@@ -64,7 +64,7 @@ impl TenantIndex {
                     is_explicit_memory: !columns.is_turn(slot) && columns.confidence[slot] == Confidence::Explicit,
                     statements: statements.cloned(),
                     fingerprint: columns.fingerprint[slot],
-                    valid_from: columns.valid_from[slot],
+                    stated_at: columns.stated_at(slot).0,
                 });
             }
         }

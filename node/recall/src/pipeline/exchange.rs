@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use waggle_domain::base::id::{Item, TurnId};
 use waggle_domain::base::kind::Role;
@@ -93,12 +94,16 @@ pub(super) fn says_more(cx: &Context<'_>, turn: &Turn, is_hit: impl Fn(&Memory) 
 }
 
 /// A turn as a result shows it.
-pub(super) fn hit(cx: &Context<'_>, turn: Turn, superseded: bool) -> TurnHit {
+pub(super) fn hit(cx: &Context<'_>, mut turn: Turn, superseded: bool) -> TurnHit {
     let memories = turn.memories.iter().filter_map(|id| cx.memory(*id));
     let memories: Vec<Memory> = memories.collect();
     let named = memories.iter().filter(|memory| cx.may_name(memory));
+    let parts = &memories[..memories.len().min(PARTS_MAX)];
+    // The index takes a suggestion for ended although it lives on in a rule.
+    let lives_on = |memory: &Memory| cx.rows.line(memory).continued_in().is_some() && !has_ended(cx, &turn, memory);
+    let superseded = (superseded && !parts.iter().any(lives_on)) || matching_part_ended(cx, &turn, parts);
     TurnHit {
-        superseded: superseded || matching_part_ended(cx, &turn, &memories[..memories.len().min(PARTS_MAX)]),
+        superseded: superseded || super::withdrawn::remove_or_mark(cx, &mut turn),
         memories: named.map(|memory| memory.id).collect(),
         truncated: false,
         turn,
@@ -124,23 +129,39 @@ fn matching_part_ended(cx: &Context<'_>, turn: &Turn, memories: &[Memory]) -> bo
     best.is_some_and(|(words, holds)| words > 0 && !holds)
 }
 
-fn memories(cx: &Context<'_>, turn: &Turn) -> Vec<Memory> {
+pub(super) fn memories(cx: &Context<'_>, turn: &Turn) -> Vec<Memory> {
     let ids = turn.memories.iter().take(PARTS_MAX);
     ids.filter_map(|id| cx.memory(*id)).collect()
 }
 
 /// The terms of the part of a turn that a memory was extracted from.
 fn source_terms(cx: &Context<'_>, turn: &Turn, memory: &Memory) -> BTreeSet<String> {
-    let evidence = cx.rows.evidence_of(memory, PARTS_MAX);
-    let spans = evidence.iter().filter_map(|(_, evidence)| evidence.turn.as_ref());
-    let parts = spans
-        .filter(|span| span.turn == turn.id)
-        .filter_map(|span| turn.text.get(span.start as usize..span.end as usize));
-    parts.flat_map(word_terms).collect()
+    let parts = source_ranges(cx, turn, memory).into_iter();
+    parts
+        .filter_map(|range| turn.text.get(range))
+        .flat_map(word_terms)
+        .collect()
 }
 
-/// Notes are reworded all the time, which says nothing about the episodes that they cite.
-fn has_ended(cx: &Context<'_>, turn: &Turn, memory: &Memory) -> bool {
+/// The parts of a turn on which a memory rests.
+pub(super) fn source_ranges(cx: &Context<'_>, turn: &Turn, memory: &Memory) -> Vec<Range<usize>> {
+    let evidence = cx.rows.evidence_of(memory, PARTS_MAX);
+    let spans = evidence.into_iter().filter_map(|(_, evidence)| evidence.turn);
+    let own = spans.filter(|span| span.turn == turn.id);
+    own.map(|span| span.start as usize..span.end as usize).collect()
+}
+
+/// Whether somebody has reworded a rule that a turn stated. That may have changed its sense, or only its spelling.
+pub(super) fn was_corrected(cx: &Context<'_>, turn: &Turn) -> bool {
+    let is_reworded_rule = |memory: &Memory| memory.text_version > 1 && memory.attributes().is_binding(memory.kind);
+    cx.request.recorded_by().is_none() && memories(cx, turn).iter().any(is_reworded_rule)
+}
+
+/// Whether what a memory took from a turn no longer holds.
+pub(super) fn has_ended(cx: &Context<'_>, turn: &Turn, memory: &Memory) -> bool {
+    let continuation = cx.rows.line(memory).continuation();
+    let memory = continuation.as_ref().unwrap_or(memory);
+    // Notes are reworded all the time, which says nothing about the episodes that they cite.
     let is_note = is_only_curated(memory) && CODING_CLIENTS.contains(&turn.scope.agent_id.as_str());
     !is_note && memory.state_at(cx.request.at()) == State::Closed
 }

@@ -20,6 +20,7 @@ mod select;
 mod statement;
 mod stretch;
 mod thread;
+mod withdrawn;
 
 use parking_lot::RwLock;
 use waggle_domain::base::id::Item;

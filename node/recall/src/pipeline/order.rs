@@ -102,12 +102,18 @@ fn same_topic(cx: &Context<'_>, hits: &[Hit]) -> Vec<usize> {
         .collect()
 }
 
-/// When a hit begins, and whether it is closed.
+/// A hit's place in the order of time, and whether it is closed.
 pub(super) fn start_of(cx: &Context<'_>, hit: &Hit) -> Option<(Millis, bool)> {
     match hit.item {
         Item::Memory(id) => {
             let memory = cx.memory(id)?;
-            Some((memory.valid_from, memory.state_at(cx.request.now) == State::Closed))
+            let asks_for_first = cx.request.intent.order == TimeOrder::Oldest;
+            let at = if asks_for_first {
+                memory.valid_from
+            } else {
+                cx.time_of(&memory)
+            };
+            Some((at, memory.state_at(cx.request.now) == State::Closed))
         }
         Item::Turn(id) => Some((cx.rows.turn_row(id)?.observed_at, hit.superseded)),
     }

@@ -56,7 +56,7 @@ fn passages(rows: TenantRows<'_>, hit: &Hit, words: &[String]) -> Option<Vec<Str
                 return Some(readings(rows, &turn, words));
             }
             let memory = rows.memory(id)?;
-            let (day, text) = (date(memory.valid_from), excerpt(&memory.content, words));
+            let (day, text) = (date(rows.last_stated(&memory)), excerpt(&memory.content, words));
             Some(vec![if text.contains(memory.label.as_str()) {
                 format!("{day}. {text}")
             } else {

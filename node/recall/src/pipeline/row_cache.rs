@@ -5,9 +5,11 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use waggle_domain::base::id::{MemoryId, TurnId};
+use waggle_domain::base::time::Millis;
 use waggle_domain::graph::episode::without_recalled;
 use waggle_domain::graph::memory::Memory;
 use waggle_domain::graph::transcript::Turn;
+use waggle_domain::state::curation::is_extracted;
 use waggle_language::deleted::without_deleted;
 
 use super::request::Context;
@@ -44,6 +46,16 @@ impl Context<'_> {
             || self.rows.memory(id),
             |memory| memory.content.len(),
         )
+    }
+
+    /// A memory's place in the order of time: when it was last stated. A sentence that dates what it tells of, as "I moved in
+    /// 2020" does, stays at that date.
+    pub(super) fn time_of(&self, memory: &Memory) -> Millis {
+        if memory.valid_from_stated && is_extracted(memory) {
+            memory.valid_from
+        } else {
+            self.rows.last_stated(memory)
+        }
     }
 
     /// Without the passages of deleted memories.

@@ -47,6 +47,7 @@ pub(super) fn page(cx: &Context<'_>, hits: Vec<Hit>, outdated: &[Item]) -> (Vec<
         entry.hit.score = ceiling;
         entry.outside_period = cx.is_outside_period(entry.hit.item);
         entry.possibly_outdated = outdated.contains(&entry.hit.item)
+            || matches!(&entry.body, Body::Turn(hit, _) if exchange::was_corrected(cx, &hit.turn))
             || matches!(&entry.body, Body::Turn(_, Some(other)) if outdated.contains(&Item::Turn(other.turn.id)));
     }
     (page.entries, page.more)
@@ -256,6 +257,18 @@ impl<'a> Page<'a> {
             return;
         };
         self.placed.insert(hit.item);
+        // A line and its copy for every repository are one hit.
+        if let Some(copy) = cx.rows.line(&memory).continuation()
+            && cx.request.recorded_by().is_none()
+            && cx.is_in_scope(&copy)
+            && cx.has_type(&copy)
+        {
+            let item = Item::Memory(copy.id);
+            if !self.placed.contains(&item) {
+                self.place_memory(copy.id, Hit { item, ..hit });
+            }
+            return;
+        }
         let own = memory_hit(cx, memory, true);
         let (mut newer, mut others) = (Vec::new(), Vec::new());
         for link in &own.conflicts {

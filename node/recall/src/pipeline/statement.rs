@@ -75,10 +75,10 @@ impl Statement {
         let said = cx.passages.excerpt(said, PASSAGE_BYTES);
         let origin = source.as_ref().map_or(hit.item, |turn| Item::Turn(turn.id));
         let (at, text, asserts) = match &memory {
-            Some(memory) if said.contains(&memory.content) => (memory.valid_from, said, true),
+            Some(memory) if said.contains(&memory.content) => (cx.time_of(memory), said, true),
             Some(memory) => {
                 let content = cx.passages.excerpt(&memory.content, PASSAGE_BYTES);
-                (memory.valid_from, format!("{content} {said}"), true)
+                (cx.time_of(memory), format!("{content} {said}"), true)
             }
             None => (source?.observed_at, said.clone(), !said.contains('?')),
         };

@@ -177,11 +177,11 @@ fn notes(cx: &Context<'_>, stretch: &Stretch, hits: &[MemoryId]) -> Vec<Memory> 
     let later = hits.iter().filter_map(|id| cx.memory(*id)).filter(|memory| {
         !is_extracted(memory)
             && is_current(memory)
-            && Some(memory.valid_from) > ended_at
+            && Some(cx.time_of(memory)) > ended_at
             && Terms::of(cx, &memory.content).cohesion(&stretch.subject) >= NOTE_COHESION
     });
     let found = revisions.chain(later).filter(|memory| cx.is_in_scope(memory));
-    let by_time: BTreeMap<_, Memory> = found.map(|memory| ((memory.valid_from, memory.id), memory)).collect();
+    let by_time: BTreeMap<_, Memory> = found.map(|memory| ((cx.time_of(&memory), memory.id), memory)).collect();
     let older = by_time.len().saturating_sub(NOTES_MAX);
     by_time.into_values().skip(older).collect()
 }

@@ -7,6 +7,7 @@ use waggle_domain::base::owner::person_of;
 use waggle_domain::base::scope::{name_key, namespace_of};
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::approval::{Review, SECTION, Status};
+use waggle_domain::graph::memory::Memory;
 use waggle_domain::graph::transcript::storage::TurnChange;
 use waggle_domain::state::clear::ClearTarget;
 use waggle_domain::state::command::Command;
@@ -19,6 +20,16 @@ use crate::call::Call;
 use crate::error::CallError;
 
 pub(crate) async fn decide(call: &Call, command: Command) -> Result<Command, CallError> {
+    // The rule and its prompt have each been approved, and their link has no text.
+    if let Command::ChangeTurns(turns) = &command
+        && let TurnChange::Link(links) = &turns.change
+        && links
+            .iter()
+            .all(|link| link.evidence == link.evidence.for_prompt_link())
+        && call.stores_facts()
+    {
+        return Ok(Command::Reviewed(Review::Waived, Box::new(command)));
+    }
     let is_concerned = match command {
         Command::ImportRecords(_) => call.viewer.is_privileged,
         Command::StoreMessages(_) | Command::RememberMessages(_) => true,
@@ -63,9 +74,17 @@ async fn has_approvals(call: &Call) -> Result<bool, CallError> {
 }
 
 fn is_foreign_memory(call: &Call, rows: TenantRows<'_>, id: MemoryId) -> bool {
-    rows.resolved(id).is_some_and(|memory| {
-        !call.is_own(&memory.author) || rows.editor_of(&memory).is_some_and(|editor| !call.is_own(&editor))
-    })
+    let is_foreign = |memory: &Memory| {
+        !call.is_own(&memory.author) || rows.editor_of(memory).is_some_and(|editor| !call.is_own(&editor))
+    };
+    let Some(memory) = rows.resolved(id) else { return false };
+    // Deleting a copy ends the lines that it stands for.
+    let mut originals = rows
+        .line(&memory)
+        .originals()
+        .into_iter()
+        .filter_map(|id| rows.memory(id));
+    is_foreign(&memory) || originals.any(|original| is_foreign(&original))
 }
 
 fn is_foreign_turn(call: &Call, rows: TenantRows<'_>, id: TurnId) -> bool {

@@ -73,6 +73,9 @@ async fn decide(engine: &Arc<Engine>, mut request: DecideApprovalRequest) -> Res
             return Err(CallError::invalid("id", why));
         }
         call.propose(command).await?;
+        if let Some(held) = &held {
+            Box::pin(super::prompt_links::after_approval(&call, held)).await;
+        }
         if let Some(Entry {
             principal,
             command: Command::StoreMessages(stored),

@@ -86,7 +86,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: HandoffRequest) -> Res
         handoff.foresee(&sequence, &found);
         return Ok(handoff.reply);
     }
-    sequence.assign_pairs(&handoff.call, &found).await?;
+    sequence.assign_pairs(&handoff.call, &handoff.scope, &found).await?;
     let done = handoff.store_and_extract(&mut sequence, messages, &found).await;
     done.map_err(|error| match handoff.reply.records_written {
         0 => error,
@@ -175,7 +175,7 @@ impl Handoff {
             .map(|(at, given)| NewMessage {
                 identity: given.identity,
                 content: given.content,
-                pair: sequence.pair_of(at),
+                pair: sequence.pair_of(at, &self.scope),
                 turn: NewTurn {
                     id: plan::new_turn_id().with_utc_offset(given.utc_offset_minutes),
                     role: given.role,

@@ -145,7 +145,9 @@ fn profile(source: Source<'_>, request: &Request, budget_bytes: usize) -> PrimeR
 fn page(source: Source<'_>, request: &Request, folder: &str, omits_others: bool) -> PrimeReply {
     let mut page = briefing::page_in(source, request, folder, !omits_others);
     let mut is_cut = false;
+    let mut retired = Vec::new();
     if !omits_others {
+        retired = briefing::recently_retired(source, request);
         let (suggestions, has_more) = page.suggestions_and_more(source, request);
         is_cut = has_more || page.has_more_others;
         page.others.extend(suggestions);
@@ -154,7 +156,6 @@ fn page(source: Source<'_>, request: &Request, folder: &str, omits_others: bool)
         memory: Some(wire::Memory {
             content: PassageFinder::default().excerpt(&line.content, Page::LINE_BYTES_MAX),
             metadata: line.metadata.clone(),
-            said_at: Some(source.rows.last_stated(line).0),
             ..views::brief_with(source.rows, line, request.now, &Page::conflicts(source, line))
         }),
         ..NodeHit::default()
@@ -167,6 +168,10 @@ fn page(source: Source<'_>, request: &Request, folder: &str, omits_others: bool)
     ];
     PrimeReply {
         nodes: page.lines.iter().chain(&page.others).map(node).collect(),
+        retired: retired
+            .iter()
+            .map(|line| super::lines::view(source.rows, line, request.now))
+            .collect(),
         page_length: Some(page.lines.len() as u32),
         lines_omitted: page.omitted as u32,
         warnings: warnings

@@ -1,22 +1,26 @@
 //! store_node: one memory as the caller gives it.
 
+mod copy;
 pub(super) mod supersede;
 
 use std::sync::Arc;
 
 use waggle_config::limits::{METADATA_BYTES_MAX, SOURCE_PROMPT_BYTES_MAX};
 use waggle_domain::base::kind::{Kind, Origin};
+use waggle_domain::base::scope::Scope;
 pub(crate) use waggle_domain::base::scope::namespace_of;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::MemoryAttributes;
-use waggle_domain::graph::memory::VectorDraft;
-use waggle_domain::state::command::Remember;
+use waggle_domain::graph::attributes::facts::{self, LineFacts};
+use waggle_domain::graph::memory::{Memory, Vector, VectorDraft};
+use waggle_domain::state::command::{NewMemory, Remember};
 use waggle_domain::state::outcome::{Outcome, StoredMemory};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::deleted::{is_deleted, unused_id};
 use waggle_proto::wire::{self, PossibleDuplicate, StoreMemoryReply, StoreMemoryRequest};
+use waggle_recall::briefing::is_suggestion;
 
-use super::{lines, views};
+use super::{lines, prompt_links, views};
 use crate::call::Call;
 use crate::engine::Engine;
 use crate::engine::embed::passages;
@@ -43,12 +47,13 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: StoreMemoryRequest) ->
     }
     let kind = kind_of(request.kind)?;
     let (vector, compared) = passages::for_write(&call, &request.label, &request.content).await;
-    let meaning = match &compared {
-        VectorDraft::Ready(vector) => Some(vector.clone()),
-        VectorDraft::Pending | VectorDraft::None => None,
-    };
-    let replaced = supersede::checked(&call, &scope, &request.supersedes, meaning.clone()).await?;
+    let mut meaning = Meaning::new(&request.label, &request.content, &compared);
+    let replaced = supersede::checked(&call, &scope, &request.supersedes, &mut meaning).await?;
     let mut tags = super::tags::of_new(&call, request.tags, request.attributes)?;
+    let facts = LineFacts::take_from_caller(&mut tags);
+    if call.stores_facts() {
+        tags.extend(facts.entries(&request.label, &request.content));
+    }
     let attributes = MemoryAttributes::from_tags(&tags);
     let is_rule = attributes.is_binding(kind);
     if call.is_agent && !is_rule && attributes.branch().is_none() && super::tags::has_extension(&call) {
@@ -68,6 +73,18 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: StoreMemoryRequest) ->
         valid_to: request.valid_to.map(Millis),
     };
     let mut memory = plan::given(given, &call.principal.0, now, vector);
+    let mut continued = None;
+    if !request.copy_of.is_empty() {
+        let original = wire::memory_id("node_id", &request.copy_of)?;
+        continued = Box::pin(copy::prepare(
+            &call,
+            &scope,
+            original,
+            request.copied_version,
+            &mut memory,
+        ))
+        .await?;
+    }
     if !request.stable_id.is_empty() {
         let stable = wire::memory_id("stable_id", &request.stable_id)?;
         let (project_key, statement, fresh) = (scope.project_key(), memory.statement.clone(), memory.id);
@@ -92,7 +109,10 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: StoreMemoryRequest) ->
     let span = (request.span_start, request.span_end);
     let turns = super::transcripts::attach(&mut memory, request.transcript, span, now)?;
     let (near, neighbours) = near_to(&call, &scope.project_key(), &memory.content, compared).await?;
-    let memories = plan::with_repeats(&call, &scope.project_key(), vec![memory], now).await?;
+    let mut memories = plan::with_repeats(&call, &scope.project_key(), vec![memory], now).await?;
+    if let Some(new) = memories.first_mut().filter(|_| request.copy_of.is_empty()) {
+        Box::pin(add_sentence(&call, &scope, new)).await?;
+    }
     let command = Remember {
         tenant: call.tenant.clone(),
         namespace: namespace_of(&scope.project),
@@ -103,9 +123,8 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: StoreMemoryRequest) ->
         memories,
         links: Vec::new(),
     };
-    let written = call
-        .propose(supersede::command(&call, command, &replaced).await?)
-        .await?;
+    let named = [replaced.as_slice(), continued.as_slice()].concat();
+    let written = call.propose(supersede::command(&call, command, &named).await?).await?;
     let Outcome::Remembered(remembered) = written.outcome else {
         return Err(CallError::halted(
             "store a memory",
@@ -117,18 +136,25 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: StoreMemoryRequest) ->
         None => Vec::new(),
     };
     let possibly_outdated = supersede::possibly_outdated(&call, &remembered.memories, neighbours).await;
-    // A repetition with `supersedes` answers the list that the first write gave.
-    let asking = remembered
-        .memories
-        .first()
-        .filter(|stored| request.lists_nearest && is_rule && (stored.merged.is_none() || replaced.is_empty()));
-    let nearest = match asking {
-        Some(stored) => {
-            let except = [replaced.as_slice(), &[stored.id]].concat();
-            Box::pin(lines::nearest(&call, scope.clone(), meaning, except)).await
+    let mut nearest = Some(lines::Neighbours::default());
+    if let Some(stored) = remembered.memories.first() {
+        if is_rule && call.is_agent {
+            Box::pin(prompt_links::after_rule(&call, &scope, stored.id, now)).await;
         }
-        None => Vec::new(),
-    };
+        // A repetition with `supersedes` answers the list that the first write gave.
+        let is_answer = stored.merged.is_some() && !replaced.is_empty();
+        if request.lists_nearest && (is_rule || call.is_agent) && !is_answer {
+            meaning.complete(&call).await;
+            nearest = Box::pin(lines::nearest(
+                &call,
+                scope.clone(),
+                stored.id,
+                meaning.vector,
+                replaced.clone(),
+            ))
+            .await;
+        }
+    }
     call.read_few(move |engine, rows| {
         let now = engine.now(rows);
         let closed = replaced.iter().filter(|id| superseded.contains(&id.bytes().to_vec()));
@@ -137,7 +163,9 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: StoreMemoryRequest) ->
         let stored_id = stored.map(|stored| stored.id);
         Ok(StoreMemoryReply {
             superseded: superseded.clone(),
-            nearest: nearest.clone(),
+            nearest: nearest.clone().unwrap_or_default().lines,
+            is_nearest_by_keywords: nearest.as_ref().is_some_and(|nearest| nearest.is_by_keywords),
+            is_nearest_unknown: nearest.is_none(),
             replaced: closed.map(|memory| lines::view(rows, &memory, now)).collect(),
             possibly_outdated: possibly_outdated.clone(),
             transcript_id: remembered
@@ -161,6 +189,56 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: StoreMemoryRequest) ->
         })
     })
     .await
+}
+
+/// What a new memory is compared by.
+#[derive(Clone)]
+struct Meaning {
+    text: String,
+    vector: Option<Vector>,
+    is_late: bool,
+}
+
+impl Meaning {
+    fn new(label: &str, content: &str, draft: &VectorDraft) -> Self {
+        Self {
+            text: passages::meaning_of(label, content),
+            vector: match draft {
+                VectorDraft::Ready(vector) => Some(vector.clone()),
+                VectorDraft::Pending | VectorDraft::None => None,
+            },
+            is_late: *draft == VectorDraft::Pending,
+        }
+    }
+
+    /// Waits once for a vector that the write itself goes without.
+    async fn complete(&mut self, call: &Call) {
+        if std::mem::take(&mut self.is_late) {
+            self.vector = Box::pin(lines::wait_for_vector(call, self.text.clone())).await;
+        }
+    }
+}
+
+/// Storing the words of a suggestion confirms it, as its whole sentence.
+async fn add_sentence(call: &Call, scope: &Scope, new: &mut NewMemory) -> Result<(), CallError> {
+    if !call.stores_facts() {
+        return Ok(());
+    }
+    let project = scope.project_key();
+    let statement = new.statement.clone();
+    let found = call.read_few(move |_, rows| {
+        let is_open_suggestion = |twin: &Memory| twin.valid_to.is_none() && is_suggestion(rows, twin);
+        Ok(lines::twins(rows, &project, &statement, &is_open_suggestion)
+            .into_iter()
+            .next())
+    });
+    if let Some(twin) = found.await? {
+        let entries = call.read(move |engine, rows| Ok(lines::sentence_entries(engine, rows, &twin)));
+        // Facts belong to one wording, and a file does not own a memory that it only repeats.
+        facts::remove(&mut new.tags);
+        new.tags.extend(entries.await?);
+    }
+    Ok(())
 }
 
 /// Stored memories that are near in meaning, and the neighbours that they were chosen from.

@@ -2,7 +2,7 @@
 
 use waggle_config::limits::{TAG_BYTES_MAX, TAGS_MAX};
 use waggle_domain::base::format::FormatVersion;
-use waggle_domain::graph::attributes::{MemoryAttributes, extension, tags};
+use waggle_domain::graph::attributes::{MemoryAttributes, extension, facts, tags};
 use waggle_domain::state::import::check;
 use waggle_proto::wire::TagList;
 
@@ -34,7 +34,7 @@ pub(super) fn replacing(
         None => (given, None),
     };
     let own = checked(own, &extension::visible(stored))?;
-    let all = tags::replaced(stored, &own, added.as_deref());
+    let all = tags::replaced(&facts::without(stored), &own, added.as_deref());
     if all.len() > check::TAGS_MAX {
         let why = format!("{} tags and attributes; at most {}", all.len(), check::TAGS_MAX);
         return Err(CallError::invalid("tags", why));

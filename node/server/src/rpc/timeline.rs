@@ -6,10 +6,12 @@ use std::sync::Arc;
 
 use waggle_domain::base::id::{LinkId, MemoryId};
 use waggle_domain::base::kind::Kind;
+use waggle_domain::base::owner::is_end_user;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::change::{Change, ChangeKind};
 use waggle_domain::graph::link::Link;
 use waggle_domain::graph::memory::{ChangeReason, Memory};
+use waggle_domain::state::curation::is_extracted;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::query_request::Mode;
 use waggle_proto::wire::{self, QueryRequest, TimelineItem, TimelineReply, TimelineRequest};
@@ -66,6 +68,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: TimelineRequest) -> Re
         let (mut items, more) = match id {
             Some(given) => asked.of_memories(rows, &around(rows, given, &request, until)?),
             None if by_query => asked.of_memories(rows, &found),
+            None if request.lines_only => asked.of_lines(rows, &scope.project_key()),
             None => asked.of_scope(rows),
         };
         for item in items.iter_mut().filter(|item| item.kind == "node_created") {
@@ -159,6 +162,43 @@ impl Asked {
         (items, feed::begins_after(rows, self.since))
     }
 
+    /// What happened to the lines of a project's page, or without a project, to those of every page but the end users'.
+    fn of_lines(&self, rows: TenantRows<'_>, project: &str) -> (Vec<TimelineItem>, bool) {
+        let mut items = Vec::new();
+        for (number, change) in feed::changes_back(rows, rows.last_change_by(self.until)) {
+            if change.at < self.since {
+                return (items, false);
+            }
+            let key = change.scope.project_key();
+            let is_here = key == project || key.is_empty() || (project.is_empty() && !is_end_user(&key));
+            if !is_here
+                || !matches!(
+                    change.kind,
+                    ChangeKind::Created | ChangeKind::Updated | ChangeKind::Closed
+                )
+            {
+                continue;
+            }
+            let Some(memory) = rows.memory(change.memory).filter(|memory| !is_extracted(memory)) else {
+                continue;
+            };
+            // The copy's own change says the same.
+            if change.kind != ChangeKind::Created && rows.line(&memory).continuation().is_some() {
+                continue;
+            }
+            if items.len() == self.limit {
+                return (items, true);
+            }
+            let successor = memory.superseded_by.and_then(|id| rows.resolved(id));
+            items.push(TimelineItem {
+                line: Some(feed::listed(rows, &memory, self.until)),
+                successor: successor.map(|successor| feed::listed(rows, &successor, self.until)),
+                ..of_change(rows, number, &change)
+            });
+        }
+        (items, feed::begins_after(rows, self.since))
+    }
+
     fn of_memories(&self, rows: TenantRows<'_>, ids: &[MemoryId]) -> (Vec<TimelineItem>, bool) {
         let mut items = Vec::new();
         let mut links: BTreeSet<LinkId> = BTreeSet::new();
@@ -205,7 +245,7 @@ impl Asked {
             link_id: Vec::new(),
             author: author.to_owned(),
             number: u64::from(number),
-            said_at: None,
+            ..TimelineItem::default()
         };
         let stored = feed::cut(&memory.content, SUMMARY_BYTES_MAX).to_owned();
         items.push(item("node_created", memory.recorded_at, stored, &memory.author.0, 0));
@@ -269,7 +309,7 @@ fn linked(rows: TenantRows<'_>, link: &Link, kind: String, at: Millis, author: &
         link_id: link.id.bytes().to_vec(),
         author: author.to_owned(),
         number: 0,
-        said_at: None,
+        ..TimelineItem::default()
     }
 }
 
@@ -307,6 +347,6 @@ fn of_change(rows: TenantRows<'_>, number: u64, change: &Change) -> TimelineItem
         link_id: change.link.map(|id| id.bytes().to_vec()).unwrap_or_default(),
         author: change.author.0.clone(),
         number,
-        said_at: None,
+        ..TimelineItem::default()
     }
 }

@@ -5,8 +5,10 @@ use std::sync::Arc;
 use waggle_domain::base::id::MemoryId;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::MemoryAttributes;
+use waggle_domain::graph::attributes::facts::{self, LineFacts};
 use waggle_domain::graph::memory::{Memory, State};
 use waggle_domain::state::command::{Command, ResolveConflict, UpdateMemory};
+use waggle_domain::state::curation::is_extracted;
 use waggle_domain::state::outcome::Outcome;
 use waggle_language::extract::RULES_VERSION;
 use waggle_language::read::{StatementInput, read_statement};
@@ -199,7 +201,23 @@ async fn planned(
             ));
         }
         let audience = MemoryAttributes::default().for_team().to_tags();
-        tags.get_or_insert_with(|| current.tags.clone()).extend(audience);
+        tags.get_or_insert_with(|| facts::without(&current.tags))
+            .extend(audience);
+    }
+    if let Some(tags) = &mut tags {
+        let given = LineFacts::take_from_caller(tags);
+        if call.stores_facts() {
+            tags.extend(given.entries(label, content));
+        }
+    }
+    // Apply decides whether the update confirms, and drops the sentence otherwise.
+    if call.stores_facts() && is_extracted(&current) && !changes_text {
+        let memory = current.clone();
+        let sentence = call.read(move |engine, rows| Ok(super::lines::sentence_entries(engine, rows, &memory)));
+        let sentence = sentence.await?;
+        if !sentence.is_empty() {
+            tags.get_or_insert_default().extend(sentence);
+        }
     }
     let command = UpdateMemory {
         tenant: call.tenant.clone(),

@@ -6,9 +6,9 @@ use waggle_domain::base::id::{Item, LinkId, MemoryId};
 use waggle_domain::base::kind::{Confidence, Relationship};
 use waggle_domain::base::time::Millis;
 use waggle_domain::federation::RecordKey;
-use waggle_domain::graph::chronology::last_asserted;
 use waggle_domain::graph::link::Link;
 use waggle_domain::graph::memory::Memory;
+use waggle_domain::query::line::{Line, LineState};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire;
 pub(super) use waggle_recall::graph::{LINKS_READ_MAX, conflicts_at, similar_names};
@@ -39,28 +39,29 @@ pub(super) fn brief(rows: TenantRows<'_>, memory: &Memory, at: Millis) -> (wire:
 pub(super) fn brief_with(rows: TenantRows<'_>, memory: &Memory, at: Millis, conflicts: &[Link]) -> wire::Memory {
     let mut view = wire::memory(memory, &[], at);
     hide_absent_winner(rows, memory, &mut view);
-    // A line may be the whole sentence of which its memory is a clause. That is nobody's edit.
-    let stored = (memory.version > 1 && memory.text_version == 1).then(|| rows.memory(memory.id));
-    let editor = rows.editor_of(stored.flatten().as_ref().unwrap_or(memory));
-    view.editor = editor.map(|editor| editor.0).unwrap_or_default();
-    view.origin_site = rows
-        .origin_site(RecordKey::Memory(memory.id), &memory.author)
-        .unwrap_or_default();
-    view.speaker = rows.speaker_of(memory).map(|speaker| speaker.0).unwrap_or_default();
-    // Only a stated start differs from the time of saying, and only a turn has a time zone.
+    // The page may have put a whole sentence in place of its clause. That is nobody's edit.
+    let stored = (memory.version > 1 && memory.text_version == 1)
+        .then(|| rows.memory(memory.id))
+        .flatten();
+    let line = rows.line(stored.as_ref().unwrap_or(memory));
+    add_origin(rows, memory, &line, &mut view);
+    if let Some(sentence) = line.sentence() {
+        sentence.clone_into(&mut view.content);
+    }
+    view.said_at = Some(line.stated_at().0);
+    // Only a turn has a time zone.
     if memory.valid_from_stated || memory.confidence != Confidence::Explicit {
-        let newest = rows.evidence_of(memory, 1).pop().map(|(_, evidence)| evidence);
-        view.said_at = Some(last_asserted(memory, &newest).0);
-        view.said_in = newest
-            .and_then(|evidence| evidence.turn)
-            .map(|span| span.turn.bytes().to_vec())
-            .unwrap_or_default();
+        let newest = rows
+            .evidence_of(memory, 1)
+            .pop()
+            .and_then(|(_, evidence)| evidence.turn);
+        view.said_in = newest.map(|span| span.turn.bytes().to_vec()).unwrap_or_default();
     }
-    // The newer of two rules holds, so one that was stored again has the later date.
-    if memory.evidence_count > 1 && memory.attributes().is_binding(memory.kind) {
-        view.said_at = Some(rows.last_stated(memory).0);
+    // What starts in the future was stated when it was stored.
+    if memory.valid_from > at {
+        view.said_at = view.said_at.min(Some(memory.updated_at.0));
     }
-    view.is_suggestion = waggle_recall::briefing::is_suggestion(rows, memory);
+    view.is_suggestion = line.state() == LineState::Suggested;
     view.conflicts = conflicts.iter().map(|link| mark(memory.id, link)).collect();
     if memory.text_version > 1 {
         let mut versions = rows.versions(memory.id, VERSIONS_COMPARED).into_iter();
@@ -68,6 +69,15 @@ pub(super) fn brief_with(rows: TenantRows<'_>, memory: &Memory, at: Millis, conf
         view.has_old_label = before_edit.is_none_or(|version| version.label == memory.label);
     }
     view
+}
+
+fn add_origin(rows: TenantRows<'_>, memory: &Memory, line: &Line<'_>, view: &mut wire::Memory) {
+    view.editor = line.editor().map(|editor| editor.0).unwrap_or_default();
+    view.is_confirmed = line.has_stored_confirmation();
+    view.origin_site = rows
+        .origin_site(RecordKey::Memory(memory.id), &memory.author)
+        .unwrap_or_default();
+    view.speaker = rows.speaker_of(memory).map(|speaker| speaker.0).unwrap_or_default();
 }
 
 /// No answer names a winner that was erased, or that a part of a graph did not bring along.
@@ -89,11 +99,7 @@ pub(super) fn full(rows: TenantRows<'_>, memory: &Memory, at: Millis) -> wire::M
         .collect();
     let mut view = wire::memory(memory, &evidence, at);
     hide_absent_winner(rows, memory, &mut view);
-    view.editor = rows.editor_of(memory).map(|editor| editor.0).unwrap_or_default();
-    view.origin_site = rows
-        .origin_site(RecordKey::Memory(memory.id), &memory.author)
-        .unwrap_or_default();
-    view.speaker = rows.speaker_of(memory).map(|speaker| speaker.0).unwrap_or_default();
+    add_origin(rows, memory, &rows.line(memory), &mut view);
     view.conflicts = conflicts_at(rows, memory, true)
         .iter()
         .map(|link| mark(memory.id, link))

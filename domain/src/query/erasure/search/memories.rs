@@ -80,9 +80,38 @@ impl Search<'_> {
             self.by_text(rows, sources)
         } else if rows.format() < FormatVersion::FIFTH {
             until_format_4::targets(self, rows, &sources.memory, sources.is_trashed)
+        } else if self.takes_original(rows, sources) {
+            self.without_copied_words(rows, sources)
         } else {
             self.by_name(rows, sources)
         }
+    }
+
+    /// A copy goes with its original, unless somebody has since stated or reworded it. It then loses only its first statement.
+    fn without_copied_words(&self, rows: TenantRows<'_>, copy: &Sources) -> Vec<Target> {
+        let leaves = &|scope: &Scope, author: &Principal| self.origin(scope, author);
+        let is_copied =
+            |source: &Source| source.act == Act::Statement && source.evidence.observed_at == copy.memory.recorded_at;
+        let (erased, kept): (Vec<_>, Vec<_>) = copy
+            .all
+            .iter()
+            .partition(|source| is_copied(source) || source.leaves(leaves));
+        if !kept.iter().any(|source| source.supports()) {
+            return vec![Target::Memory(copy.memory.id)];
+        }
+        if !copy.all.iter().any(is_copied) {
+            return self.by_name(rows, copy);
+        }
+        let evidence = erased.iter().map(|source| source.evidence.id).collect();
+        vec![Target::Contribution(Box::new(Contribution::new(
+            self.edits(&copy.memory),
+            evidence,
+            true,
+        )))]
+    }
+
+    pub(in crate::query::erasure) fn takes_by_name(&self, rows: TenantRows<'_>, sources: &Sources) -> bool {
+        self.by_name(rows, sources).contains(&Target::Memory(sources.memory.id))
     }
 
     fn by_name(&self, rows: TenantRows<'_>, sources: &Sources) -> Vec<Target> {

@@ -5,7 +5,7 @@
 
 use prost::Message;
 use waggle_domain::base::id::{LinkId, MemoryId};
-use waggle_domain::graph::attributes::extension;
+use waggle_domain::graph::attributes::{extension, facts};
 use waggle_formats::redaction::{Error, Pass};
 use waggle_proto::wire::curation_request::{Action as Curation, Add};
 use waggle_proto::wire::pending_write::Kind;
@@ -98,7 +98,7 @@ impl Redactable for wire::ObserveRequest {
 
 fn redact_attributes(pass: &mut Pass<'_>, namespace: &str, list: Option<&mut wire::TagList>) -> Result<(), Error> {
     let all = list.into_iter().flat_map(|list| &mut list.tags);
-    for entry in all.filter(|one| extension::parse(one).is_some()) {
+    for entry in all.filter(|one| extension::parse(one).is_some() && !facts::is_bookkeeping(one)) {
         extension::edit_text(entry, |text| pass.text(namespace, "attributes", text))?;
     }
     Ok(())
@@ -128,6 +128,8 @@ impl Redactable for wire::StoreMemoryRequest {
             stable_id: _,
             attributes,
             lists_nearest: _,
+            copy_of: _,
+            copied_version: _,
         } = self;
         redact_attributes(pass, namespace, attributes.as_mut())?;
         pass.text(namespace, "label", label)?;

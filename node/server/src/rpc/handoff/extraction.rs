@@ -75,6 +75,9 @@ pub(super) async fn extract_pair(
         attempts = 0;
         rest = rest.get(taken..).unwrap_or_default();
     }
+    if is_episode && read.done {
+        Box::pin(crate::rpc::prompt_links::after_episode(call, scope, members)).await;
+    }
     Ok(read)
 }
 

@@ -158,7 +158,7 @@ impl Sequence {
     }
 
     /// Gives the messages of a logical turn one pair id: that of its first stored message, else a new one.
-    pub(super) async fn assign_pairs(&mut self, call: &Call, found: &Windows) -> Result<(), CallError> {
+    pub(super) async fn assign_pairs(&mut self, call: &Call, scope: &Scope, found: &Windows) -> Result<(), CallError> {
         for pair in &found.pairs {
             let members: Vec<usize> = pair.user.iter().chain(&pair.assistant).copied().collect();
             let turn_at = |at: &usize| self.places.get(*at).and_then(|place| place.turn);
@@ -172,7 +172,7 @@ impl Sequence {
                 }
                 None => None,
             };
-            let id = known.unwrap_or_else(plan::new_pair_id);
+            let id = known.unwrap_or_else(|| new_pair_id(scope));
             for at in members {
                 if let Some(place) = self.places.get_mut(at) {
                     place.pair = Some(id);
@@ -183,9 +183,9 @@ impl Sequence {
     }
 
     /// The pair of a message that is to be stored; alone without a logical turn.
-    pub(super) fn pair_of(&self, position: usize) -> PairId {
+    pub(super) fn pair_of(&self, position: usize, scope: &Scope) -> PairId {
         let place = self.places.get(self.before + position);
-        place.and_then(|place| place.pair).unwrap_or_else(plan::new_pair_id)
+        place.and_then(|place| place.pair).unwrap_or_else(|| new_pair_id(scope))
     }
 
     /// Notes that a message is stored now.
@@ -233,4 +233,13 @@ fn places_before(rows: TenantRows<'_>, project: &str, session: &str, start: Opti
     }
     found.reverse();
     found
+}
+
+/// What a coding client hands off is an episode, and its turns say so wherever they are copied.
+fn new_pair_id(scope: &Scope) -> PairId {
+    if CODING_CLIENTS.contains(&scope.agent_id.as_str()) {
+        plan::new_pair_id().in_episode()
+    } else {
+        plan::new_pair_id()
+    }
 }

@@ -7,20 +7,21 @@ use waggle_domain::base::id::{Item, LinkId, MemoryId, TurnId};
 use waggle_domain::base::kind::{Kind, Relationship};
 use waggle_domain::base::scope::{Scope, namespace_of};
 use waggle_domain::base::statement::Statement;
-use waggle_domain::graph::memory::{Memory, State, Vector, VectorDraft};
+use waggle_domain::governance::repositories::ALL;
+use waggle_domain::graph::memory::{Memory, State, VectorDraft};
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::command::{Command, Remember, RememberLinked, ResolveConflict, StoreLink};
 use waggle_domain::state::outcome::{Outcome, StoredMemory};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::{self, PossibleDuplicate};
 use waggle_recall::pipeline::is_statement;
-use waggle_recall::rank::durability::cosine;
 
+use super::Meaning;
 use crate::call::Call;
 use crate::error::CallError;
 use crate::guards::approvals::refuse_if_held;
 use crate::plan;
-use crate::rpc::lines::retired_twin;
+use crate::rpc::lines::{retired_twin, similarity};
 
 /// New memories of one write that are compared with the stored ones.
 const COMPARED_MAX: usize = 4;
@@ -32,7 +33,7 @@ pub(super) async fn checked(
     call: &Call,
     scope: &Scope,
     given: &[Vec<u8>],
-    meaning: Option<Vector>,
+    meaning: &mut Meaning,
 ) -> Result<Vec<MemoryId>, CallError> {
     if given.is_empty() {
         return Ok(Vec::new());
@@ -48,6 +49,13 @@ pub(super) async fn checked(
         ids.push(wire::memory_id("supersedes", bytes)?);
     }
     call.linearize().await?;
+    let turns = Vec::from_iter(ids.iter().map(|id| TurnId::from_bytes(id.bytes())));
+    let names_turn = call.read_few(move |_, rows| Ok(turns.iter().any(|id| rows.turn_row(*id).is_some())));
+    if names_turn.await? {
+        // The vector decides which of a turn's rules ends.
+        meaning.complete(call).await;
+    }
+    let meaning = meaning.clone();
     let (project_key, namespace) = (scope.project_key(), namespace_of(&scope.project));
     call.read(move |_, rows| {
         let mut found = Vec::new();
@@ -58,13 +66,11 @@ pub(super) async fn checked(
                 turn.filter(|turn| turn.scope.project_key() == project_key)
             };
             let memory = match (rows.resolved(id).filter(is_here), turn()) {
-                (None, None) => {
-                    return Err(CallError::invalid(
-                        "supersedes",
-                        format!("{id} is not a memory of this project; retire one of another with update_node"),
-                    ));
-                }
-                (None, Some(turn)) => stated_in(rows, &turn, meaning.as_ref()).filter(is_here),
+                (None, None) => return Err(elsewhere(rows, id)),
+                (None, Some(turn)) => match stated_in(rows, &turn, &meaning) {
+                    Some(rule) if !is_here(&rule) => return Err(elsewhere(rows, rule.id)),
+                    rule => rule,
+                },
                 (memory, _) => memory,
             };
             let id = memory.map(|memory| memory.id).filter(|id| !found.contains(id));
@@ -75,13 +81,30 @@ pub(super) async fn checked(
     .await
 }
 
+/// Names the project to pass, if the caller can read the item.
+fn elsewhere(rows: TenantRows<'_>, id: MemoryId) -> CallError {
+    let of_turn = || rows.turn_row(TurnId::from_bytes(id.bytes())).map(|turn| turn.scope);
+    let advice = match rows.resolved(id).map(|memory| memory.scope).or_else(of_turn) {
+        Some(scope) => {
+            let project = if scope.project.is_empty() { ALL } else { &scope.project };
+            format!("to replace it, repeat this call with the project {project:?}, or retire it with update_node")
+        }
+        None => "retire one of another with update_node".to_owned(),
+    };
+    CallError::invalid("supersedes", format!("{id} is not a memory of this project; {advice}"))
+}
+
 /// The memory that the handle of a turn stands for: of the rules and decisions that rest on it, the nearest to the new one.
-fn stated_in(rows: TenantRows<'_>, turn: &Turn, meaning: Option<&Vector>) -> Option<Memory> {
+fn stated_in(rows: TenantRows<'_>, turn: &Turn, meaning: &Meaning) -> Option<Memory> {
     let nearness = |memory: &Memory| {
         let stored = rows.vector(Item::Memory(memory.id));
-        stored.zip(meaning).map_or(0.0, |(stored, new)| cosine(&stored, new))
+        similarity(
+            (&memory.content, stored.as_ref()),
+            (&meaning.text, meaning.vector.as_ref()),
+        )
     };
     let memories = turn.memories.iter().filter_map(|id| rows.resolved(*id));
+    let memories = memories.map(|memory| rows.line(&memory).continuation().unwrap_or(memory));
     let nearest = memories
         .filter(|memory| memory.kind == Kind::Decision || memory.attributes().is_binding(memory.kind))
         .max_by(|a, b| nearness(a).total_cmp(&nearness(b)));
@@ -114,8 +137,10 @@ pub(super) async fn refuse_if_retired(
     } else {
         format!("was retired as {handle}")
     };
+    let is_teams = twin.scope.project_key() != scope.project_key();
+    let place = if is_teams { " and the project \".all\"" } else { "" };
     let why = format!(
-        "this rule {how} at {}, so it was not stored. If the user has now restated it, store it again with {handle} in supersedes",
+        "this rule {how} at {}, so it was not stored. If the user has now restated it, store it again with {handle} in supersedes{place}",
         twin.valid_to.unwrap_or_default()
     );
     Err(CallError::invalid("supersedes", why))

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use waggle_proto::wire::list_request::What;
 use waggle_proto::wire::{self, GetReply, GetRequest};
+use waggle_recall::briefing::whole_sentence;
 
 use crate::call::Call;
 use crate::engine::Engine;
@@ -23,6 +24,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: GetRequest) -> Result<
                 Ok(GetReply {
                     memory: Some(views::full(rows, &memory, engine.now(rows))),
                     link: None,
+                    line: whole_sentence(rows, &memory, engine.now(rows)).unwrap_or(memory.content),
                 })
             })
             .await
@@ -35,6 +37,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: GetRequest) -> Result<
                 let link = link.ok_or_else(|| CallError::not_found("link", &id.to_string()))?;
                 Ok(GetReply {
                     memory: None,
+                    line: String::new(),
                     link: Some(wire::link(&link)),
                 })
             })

@@ -1,0 +1,76 @@
+use waggle_domain::base::format::FormatVersion;
+use waggle_domain::base::kind::Kind;
+use waggle_domain::base::owner::is_end_user;
+use waggle_domain::base::scope::name_key;
+use waggle_domain::graph::attributes::Provenance;
+use waggle_language::extract::first_words;
+
+use super::former_tags::FormerTags;
+use super::prelude::*;
+use super::store_node::Stored;
+use crate::route::Call;
+
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct ChangeScope {
+    node_id: Id,
+    /// `.all` for the whole team, or `.personal` for the caller's own preference
+    project: Text<SCOPE_PART_BYTES_MAX>,
+}
+
+impl Operation for ChangeScope {
+    type Output = Stored;
+    const TITLE: &str = "Apply a line to every repository";
+    const DESCRIPTION: &str =
+        "The line keeps its kind, pin and origin. Whoever cannot read the new scope keeps the original.";
+    const EFFECT: Effect = Effect::IdempotentWrite;
+
+    async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
+        let is_personal = cx
+            .caller
+            .person()
+            .is_some_and(|person| person.project() == self.project.0);
+        if !cx.call.is_for_team && !is_personal {
+            return Err(Fault::validation("project", "give .all or .personal"));
+        }
+        cx.require_format(FormatVersion::SEVENTH).await?;
+        let request = wire::GetRequest {
+            context: None,
+            what: wire::list_request::What::Memories.into(),
+            id: self.node_id.to_vec(),
+        };
+        let read = Call::new(cx.call.request_id.clone(), cx.call.fingerprint, cx.call.deadline, false);
+        let found = cx.app.cluster.call(cx.caller, &read, request).await?;
+        let original = found.memory.unwrap_or_default();
+        if original
+            .scope
+            .as_ref()
+            .is_some_and(|scope| is_end_user(&name_key(&scope.project)))
+        {
+            return Err(Fault::validation(
+                "node_id",
+                "an end user's memory stays in that user's project",
+            ));
+        }
+        // Such a label was never shown with the line, and may have an earlier wording.
+        let has_hidden_label = attributes(&original).has(Provenance::Extracted) || !original.editor.is_empty();
+        let label = Some(first_words(&found.line)).filter(|start| has_hidden_label && !start.trim().is_empty());
+        let request = wire::StoreMemoryRequest {
+            scope: Some(wire::Scope {
+                project: self.project.0,
+                ..Default::default()
+            }),
+            label: label.unwrap_or(original.label),
+            content: found.line,
+            // Only preferences follow a person into every repository.
+            kind: if is_personal {
+                Kind::Preference.number().into()
+            } else {
+                original.kind
+            },
+            copy_of: original.id,
+            copied_version: original.version,
+            ..Default::default()
+        };
+        Stored::by(cx, request, FormerTags::among(&[])).await.map(Reply::from)
+    }
+}

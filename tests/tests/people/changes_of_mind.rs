@@ -1,0 +1,185 @@
+//! A statement that has ended is current for no reader, and a line keeps its links in another scope.
+
+use anyhow::{Context, Result};
+use serde_json::{Value, json};
+
+use super::team::Team;
+use super::{Member, text};
+
+const TYPED: &str = "Never fire the kiln on a Sunday.";
+const RULE: &str = "Do not fire the kiln on Sundays.";
+const QUESTION: &str = "Can I fire the kiln this Sunday?";
+
+#[derive(Clone, Copy, Debug)]
+enum Source {
+    /// Typed in a hooked conversation, and stored by its agent.
+    AgentsRule,
+    /// Typed there, and confirmed by a person.
+    Suggestion,
+    /// Said to an application.
+    Chat,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Ending {
+    Retired,
+    Superseded,
+    Deleted,
+}
+
+impl Member {
+    async fn patch(&self, node: &Value, body: Value) -> Result<Value> {
+        self.call(&format!("PATCH /api/graph/nodes/{}", text(node, "/id")), body)
+            .await
+    }
+
+    async fn apply_everywhere(&self, node: &Value) -> Result<Value> {
+        self.call(
+            &format!("POST /api/graph/nodes/{}/scope", text(node, "/id")),
+            json!({"project": ".all"}),
+        )
+        .await
+    }
+
+    async fn find(&self, project: &str, words: &str) -> Result<Value> {
+        let listed = self.get(&format!("/api/graph/nodes?project={project}")).await?;
+        let mut nodes = listed["nodes"].as_array().into_iter().flatten();
+        nodes
+            .find(|node| text(node, "/content").contains(words))
+            .cloned()
+            .with_context(|| format!("no {words} in {listed}"))
+    }
+
+    async fn state(&self, project: &str, source: Source) -> Result<Value> {
+        match source {
+            Source::AgentsRule => {
+                let rule = self.store(project, "rule", RULE).await?;
+                // The episode ends after the rule was stored.
+                let start = text(&rule, "/updated_at");
+                let messages = json!([
+                    {"role": "user", "content": TYPED, "message_id": format!("{project} 1"), "timestamp": start},
+                    {"role": "assistant", "content": "Saved.", "message_id": format!("{project} 2")},
+                ]);
+                let body =
+                    json!({"project": project, "agent_id": "codex", "session_id": project, "messages": messages});
+                self.call("POST /api/transcripts/handoff?episodes=true", body).await?;
+                Ok(rule)
+            }
+            Source::Suggestion => {
+                self.say(project, TYPED).await?;
+                self.patch(&self.find(project, "Sunday").await?, json!({"confirm": true}))
+                    .await
+            }
+            Source::Chat => {
+                let said = json!({"project": project, "user_message": "I always fire the kiln on a Sunday.", "assistant_response": "Noted."});
+                self.tool("observe_conversation", said).await?;
+                self.find(project, "Sunday").await
+            }
+        }
+    }
+
+    /// The lines of every kind of read that give the statement without a mark.
+    async fn told_as_current(&self, project: &str) -> Result<Vec<String>> {
+        let mut replies = Vec::from(self.briefings(project).await?);
+        for (route, mut body) in [
+            ("prompt-context", json!({"prompt": QUESTION, "first": true})),
+            ("tools/query_graph", json!({"query": QUESTION, "format": "text"})),
+            ("context", json!({})),
+            ("context", json!({"query": QUESTION})),
+        ] {
+            body["project"] = json!(project);
+            let reply = self.call(&format!("POST /api/{route}"), body).await?;
+            let parts = reply["lines"].as_array().into_iter().flatten().chain([&reply]);
+            replies.extend(parts.filter_map(|part| part["text"].as_str()).map(str::to_owned));
+        }
+        let lines = replies.iter().flat_map(|reply| reply.lines());
+        let current =
+            lines.filter(|line| line.contains("Sunday") && !line.contains("outdated") && !line.contains("superseded"));
+        Ok(current.map(str::to_owned).collect())
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_read_gives_an_ended_statement_as_current() -> Result<()> {
+    let team = Team::start().await?;
+    let mut projects = Vec::new();
+    for source in [Source::AgentsRule, Source::Suggestion, Source::Chat] {
+        for ending in [Ending::Retired, Ending::Superseded, Ending::Deleted] {
+            let project = format!("{source:?}-{ending:?}");
+            let line = team.leaver.state(&project, source).await?;
+            assert!(team.stayer.told_as_current(&project).await?.len() > 1, "{project}");
+            match ending {
+                Ending::Retired => drop(team.lead.patch(&line, json!({"valid_to": "now"})).await?),
+                Ending::Superseded => {
+                    let successor = json!({"project": project, "label": "Kiln", "content": "Fire the kiln on any day.", "node_type": "rule", "supersedes": [line["id"]]});
+                    team.lead.tool("store_node", successor).await?;
+                }
+                Ending::Deleted => team.lead.delete(&line).await?,
+            }
+            projects.push(project);
+        }
+    }
+    let elsewhere = Team::start().await?;
+    let (_, export) = team.lead.send("GET /api/graph/export?format=json", &"").await?;
+    assert_eq!(elsewhere.lead.send("POST /api/graph/import", &export).await?.0, 200);
+    let mut faults = Vec::new();
+    for (place, reader) in [("here", &team.stayer), ("after an import", &elsewhere.stayer)] {
+        for project in &projects {
+            faults.extend(
+                reader
+                    .told_as_current(project)
+                    .await?
+                    .iter()
+                    .map(|line| format!("{project} {place}: {line}")),
+            );
+        }
+    }
+    assert!(faults.is_empty(), "{faults:#?}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_lines_of_two_repositories_end_and_return_with_their_one_copy() -> Result<()> {
+    let team = Team::start().await?;
+    let lead = &team.lead;
+    let originals = [
+        lead.store("a", "rule", RULE).await?,
+        lead.store("b", "rule", RULE).await?,
+    ];
+    let copy = lead.apply_everywhere(&originals[0]).await?;
+    assert_eq!(lead.apply_everywhere(&originals[1]).await?["id"], copy["id"]);
+    let are = async |state: &str| {
+        for original in &originals {
+            assert_eq!(lead.reread(original).await?["state"], state);
+        }
+        anyhow::Ok(())
+    };
+    assert_eq!(lead.briefings("b").await?[0].matches("Sundays").count(), 1);
+    lead.patch(&copy, json!({"valid_to": "now"})).await?;
+    are("closed").await?;
+    lead.patch(&copy, json!({"reopen": true})).await?;
+    are("current").await?;
+    lead.delete(&copy).await?;
+    are("closed").await?;
+    lead.untrash(&copy).await?;
+    are("current").await?;
+    lead.reword(&copy, "Do not fire a kiln on Sundays.").await?;
+    are("current").await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_erasure_follows_the_words_into_a_copy_whoever_changed_its_label() -> Result<()> {
+    let team = Team::start().await?;
+    let edited = team.stayer.store("p", "rule", RULE).await?;
+    team.leaver.reword(&edited, "Glaze with cobalt only.").await?;
+    let copy = team.lead.apply_everywhere(&edited).await?;
+    team.lead.patch(&copy, json!({"label": "Glaze"})).await?;
+    let relabelled = team.stayer.store("p", "rule", "Wedge the clay twice.").await?;
+    team.leaver.patch(&relabelled, json!({"label": "Clay"})).await?;
+    team.lead.apply_everywhere(&relabelled).await?;
+
+    team.erase_leaver().await?;
+    team.lead.assert_has(&["Sundays"], &["cobalt"]).await?;
+    assert!(team.stayer.briefings("other").await?[0].contains("Wedge"));
+    Ok(())
+}
