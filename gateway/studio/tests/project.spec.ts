@@ -98,3 +98,22 @@ test("Studio opens on a repository, and finds others and end users by name", asy
     await openPage(page, "Memories");
     await expect(page.getByRole("row", { name: "UTC" }).locator(".type")).toHaveText("rule");
 });
+
+test("Activity shows a retired and a replaced line, and restores them", async ({ page, api }) => {
+    const rule = (content: string, supersedes: string[] = []) =>
+        api.call("POST", "/api/graph/nodes", { label: content, content, node_type: "rule", project: CHARTS, supersedes });
+    await api.call("PATCH", `/api/graph/nodes/${(await rule("Name buoys after birds")).id}`, { valid_to: "now" });
+    await rule("Give depths in metres", [(await rule("Give depths in fathoms")).id]);
+    await signIn(page, api);
+    await choose(lines(page), "Evidence");
+    await expect(page.getByText("It replaced: Give depths in fathoms")).toBeVisible();
+    await page.keyboard.press("Escape");
+
+    await openPage(page, "Activity");
+    await button(lines(page, "Changes").filter({ hasText: /retired.*birds/ }), "Restore").click();
+    await expect.poll(() => told(api)).toContain("birds");
+    await expectAccessible(page);
+    await button(lines(page, "Changes").filter({ hasText: /replaced.*fathoms.*metres/ }), "Restore").click();
+    await expect.poll(() => told(api)).toContain("fathoms");
+    expect(await told(api)).not.toContain("metres");
+});

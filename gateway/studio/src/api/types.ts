@@ -17,7 +17,7 @@ export type Relationship = Input<"store_edge">["relationship"];
 
 export type Memory = With<Schemas["BriefNode"], "label" | "content"> &
     Pick<Schemas["Node"], "session_id"> &
-    Pick<Schemas["NodeHit"], "possibly_outdated">;
+    Pick<Schemas["NodeHit"], "possibly_outdated" | "suggested">;
 export type FullMemory = With<Schemas["Node"], "label" | "content" | "node_type" | "updated_at" | "version">;
 export type MemoryHit = With<Schemas["NodeHit"], "label" | "content">;
 export type Link = Schemas["BriefEdge"] & Pick<Schemas["Edge"], "resolution">;
@@ -63,4 +63,5 @@ export interface Tools {
     resolve_conflict: Tool<"resolve_conflict">;
     store_edge: Tool<"store_edge">;
     store_node: Tool<"store_node">;
+    timeline: Tool<"timeline">;
 }

@@ -16,6 +16,7 @@ import { ErrorNotice } from "../ui/states.tsx";
 import { useWrite } from "../ui/write.ts";
 import { useWorkspace } from "../workspace.ts";
 import { applyEverywhere, headOf, reopen, sectionsOf, setPinned, type Context, type Line } from "./load.ts";
+import { Predecessors } from "./Predecessors.tsx";
 
 const ORIGINS: Record<string, string> = {
     explicit: "Stored or confirmed on purpose",
@@ -112,8 +113,8 @@ function Item({ line, withOrigin, isWaiting }: Display & { line: Line }) {
             changed("It is back.");
         });
     });
-    const spread = async (memory: FullMemory) => {
-        await applyEverywhere(line, memory);
+    const spread = async () => {
+        await applyEverywhere(id);
         close();
         changed("The line now applies to every repository.");
     };
@@ -146,20 +147,20 @@ function Item({ line, withOrigin, isWaiting }: Display & { line: Line }) {
                         <WithCode text={opened.memory.content} />
                     </p>
                     <Byline line={line} withOrigin />
-                    <Evidence memory={opened.memory} />
+                    <Predecessors id={id} />
+<Evidence memory={opened.memory} />
                 </Dialog>
             )}
             {opened?.view === "everywhere" && (
                 <FormDialog
                     title="Apply to every repository?"
                     submit="Apply"
-                    onSubmit={() => spread(opened.memory)}
+                    onSubmit={spread}
                     onClose={close}
                 >
-                    <p class="turn text">{opened.memory.content}</p>
+                    <p class="turn text">{content}</p>
                     <p>
-                        Every colleague’s agent then reads it, in your name. The line of this project is retired, and
-                        keeps its evidence.
+                        Every colleague’s agent then reads it, in your name. Its conversation and its earlier wordings keep their readers.
                     </p>
                 </FormDialog>
             )}

@@ -36,21 +36,9 @@ export const reopen = (id: string) => request("PATCH", memoryPath(id), { body: {
 
 /** The project that stands for every repository. */
 export const EVERYWHERE = ".all";
-const KINDS_OF_SECTIONS: Record<string, string> = { Rules: "rule", Traps: "trap" };
 
-/** The line may be the whole sentence of which the memory is one clause. */
-export async function applyEverywhere(line: Line, { id, label, content, node_type }: FullMemory): Promise<void> {
-    const body = {
-        label,
-        content: line.content.length > content.length ? line.content : content,
-        node_type: node_type === "preference" ? node_type : (KINDS_OF_SECTIONS[line.section ?? ""] ?? node_type),
-        project: EVERYWHERE,
-        tags: line.pinned ? ["pinned"] : [],
-    };
-    const stored = await request<{ id: string }>("POST", "api/graph/nodes", { body });
-    // A suggestion that the page has as a line is no longer listed.
-    if (stored.id !== id && !line.suggested) await request("PATCH", memoryPath(id), { body: { valid_to: "now" } });
-}
+export const applyEverywhere = (id: string) =>
+    request("POST", `${memoryPath(id)}/scope`, { body: { project: EVERYWHERE } });
 
 /** The most that one request takes. */
 const HANDLES_PER_REQUEST = 50;

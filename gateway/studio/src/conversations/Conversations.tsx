@@ -2,7 +2,7 @@ import { useCallback, useEffect, useState } from "preact/hooks";
 import { PAGE_BUDGET, tool } from "../api/client.ts";
 import type { Session } from "../api/types.ts";
 import { AuthorFilter } from "../people/AuthorFilter.tsx";
-import { partsOf } from "../project/names.ts";
+import { isEndUser, partsOf } from "../project/names.ts";
 import { fetchPages, useLoad } from "../ui/async.ts";
 import { Author } from "../ui/Author.tsx";
 import { count, countMemories, shorten } from "../ui/format.ts";
@@ -12,6 +12,7 @@ import { Pager } from "../ui/Pager.tsx";
 import { href, navigate, toConversation, type Route } from "../ui/route.ts";
 import { Await, Empty } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
+import { Changes } from "./Changes.tsx";
 import { Reader } from "./Reader.tsx";
 
 const PAGE_SIZE = 50;
@@ -50,14 +51,17 @@ export function Conversations({ route, title }: { route: Route; title: string })
     const opened = loaded.data?.sessions.find(isOpen);
     const matches = (other: Session) =>
         `${other.title ?? ""} ${other.session_id}`.toLowerCase().includes(filter.toLowerCase());
-    const matching = loaded.data?.sessions.filter(matches) ?? [];
+    const isActivity = page === "activity";
+    // An application's chats would bury the team's own. They are listed under their end user's project.
+    const isListed = (other: Session) => !isActivity || !!scope || !isEndUser(other.project ?? "");
+    const matching = loaded.data?.sessions.filter((other) => isListed(other) && matches(other)) ?? [];
     useEffect(
         () => document.querySelector('.result[aria-current="true"]')?.scrollIntoView({ block: "nearest" }),
         [opened?.session_id],
     );
     const { shown, ...pager } = usePaged(matching, PAGE_SIZE);
     return (
-        <main class="explore conversations" data-open={!!session}>
+        <main class="explore conversations" data-open={!!session} data-changes={isActivity}>
             <h1 class="visually-hidden">{title}</h1>
             <section class="list" aria-label="All conversations">
                 <div class="row">
@@ -123,7 +127,7 @@ export function Conversations({ route, title }: { route: Route; title: string })
                             back={href({ ...toConversation(), page })}
                             onDeleted={() => navigate({ ...toConversation(), page })}
                         />
-                    ) : (
+                    ) : isActivity ? (<Changes />) : (
                         <Empty title="Choose a conversation">Hooks and imports record them word for word.</Empty>
                     )}
                 </div>

@@ -13,7 +13,7 @@ export function MemoryBadges({ memory, withProject = true }: { memory: Memory; w
     const isContested = memory.conflicts?.some((conflict) => conflict.state === "open");
     return (
         <span class="badges">
-            <TypeBadge type={typeOf(memory)} />
+            {memory.suggested ? <span class="badge">suggestion</span> : <TypeBadge type={typeOf(memory)} />}
             {state && state !== "current" && <span class="badge">{state}</span>}
             {memory.possibly_outdated && <span class="badge">possibly outdated</span>}
             {isContested && <span class="badge bad">conflict</span>}
