@@ -87,6 +87,7 @@ pub const SECTIONS: &[Section] = &[
         keys: &[
             Key::new("shared", Kind::Texts(repositories::check_entry)),
             Key::new("aliases", Kind::Texts(repositories::check_alias)),
+            Key::new("descriptions", Kind::Texts(repositories::check_description)),
         ],
     },
     Section {

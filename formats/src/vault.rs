@@ -12,6 +12,7 @@ mod archive;
 mod base;
 mod body;
 mod changes;
+mod document;
 mod fields;
 mod freeform;
 mod freeform_fields;
@@ -29,6 +30,7 @@ mod write;
 mod yaml;
 
 pub use archive::{ArchiveError, ArchiveLimits, Packer, belongs, is_zip_of_notes, read_json, read_zip, write_zip};
+pub use document::{SECTION_BYTES_MAX, document_path, original_path};
 pub use freeform::NoteOptions;
 pub use import::Importer;
 pub use parts::{RULES_FOR, is_rule_file};

@@ -1,5 +1,6 @@
 //! The MCP adapter of the operations: tool lists, tool calls, the prompt and the resources.
 
+pub(crate) mod defaults;
 pub(crate) mod overview;
 pub(crate) mod policy;
 mod research;

@@ -127,8 +127,10 @@ async fn fetch(app: &App, tenant: &TenantId) -> Result<Arc<Sharing>, Fault> {
         true => Stored::between(app, &format!("{tenant} "), &format!("{tenant} ~")).await?,
         false => Vec::new(),
     };
+    let mut repositories = Repositories::new(found.has_list.then_some(found.repositories), found.aliases);
+    repositories.descriptions = found.descriptions;
     Ok(Arc::new(Sharing {
-        repositories: Repositories::new(found.has_list.then_some(found.repositories), found.aliases),
+        repositories,
         refuses_other_case: found.refuses_other_case,
         has_redaction: found.has_redaction,
         common_names: found.common_names.into_iter().collect(),

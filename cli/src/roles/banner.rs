@@ -49,6 +49,7 @@ impl Ready<'_> {
             r#"waggle {version} is ready (dev: one node, authentication on)
 
   MCP URL    {mcp_url}
+  chat apps  {mcp_url}/agent
   Studio     {base}/studio   (keys and cluster: {admin_url}/studio)
   key        {api_key}
   rights     the key also administers the tenant, so give other people their own: {program} key create --name NAME
@@ -64,7 +65,7 @@ Try it
   {program} memory add "we deploy on Fridays" && {program} memory search "when do we deploy"
 
 Any other MCP client needs only the URL and the key
-  {{"mcpServers": {{"waggle": {{"url": "{mcp_url}", "headers": {{"Authorization": "Bearer {api_key}"}}}}}}}}
+  {{"mcpServers": {{"waggle": {{"url": "{mcp_url}/agent", "headers": {{"Authorization": "Bearer {api_key}"}}}}}}}}
 
 Ctrl-C ends it; the data stays, and the next start prints the same key.
 "#,

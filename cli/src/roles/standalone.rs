@@ -356,7 +356,7 @@ fn banner(
         ),
     };
     format!(
-        "waggle {version} is ready at {url}\n\n  listens   {address}{proxy}\n  admin     {admin_url}\n  data      {data}\n  \
+        "waggle {version} is ready at {url}\n\n  agents    {url}/mcp/agent\n  listens   {address}{proxy}\n  admin     {admin_url}\n  data      {data}\n  \
          settings  {settings}\n  backups   {backup}\n\n{next}\n",
         version = env!("CARGO_PKG_VERSION"),
         data = dir.root().display(),

@@ -148,10 +148,6 @@ impl Network {
         builder.redirect(reqwest::redirect::Policy::none())
     }
 
-    pub(crate) fn ca_file(self) -> Option<PathBuf> {
-        self.ca_file.filter(|file| file.is_file())
-    }
-
     /// Adds the saved CAs to the system's, so that a gateway can move to a public certificate.
     pub(super) fn trust(&self, builder: ClientBuilder) -> ClientBuilder {
         #[cfg(target_os = "linux")]

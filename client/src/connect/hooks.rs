@@ -420,6 +420,20 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_root_page_has_the_hooks_that_connect_installs() {
+        let page = include_str!("../../../gateway/assets/index.html");
+        for client in ["claude-code", "codex"] {
+            let command = format!("agent-hook {client} --url {{{{url}}}}{EPISODES_FLAG}{EXPLANATIONS_FLAG} || true");
+            let lines = page
+                .lines()
+                .filter(|line| line.contains(&command) && line.contains(&format!(" {TIMEOUT_SECONDS},")));
+            let events =
+                Vec::from_iter(lines.map(|line| line.split([' ', '"']).find(|word| !word.is_empty()).unwrap()));
+            assert_eq!(events, Hooks::find(client).unwrap().names_for(&command));
+        }
+    }
+
+    #[test]
     fn hooks_are_added_once_and_removed_without_touching_others() {
         let in_json = ALL
             .iter()

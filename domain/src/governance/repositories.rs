@@ -18,18 +18,35 @@ pub struct Repositories {
     pub shared: Option<Vec<String>>,
     /// Each is `NAME=PROJECT`.
     pub aliases: Vec<String>,
+    /// Each is `ENTRY=SENTENCE`, and says what belongs there.
+    pub descriptions: Vec<String>,
 }
 
 impl Repositories {
     /// A list as a policy states it.
     pub const fn new(shared: Option<Vec<String>>, aliases: Vec<String>) -> Self {
-        Self { shared, aliases }
+        Self {
+            shared,
+            aliases,
+            descriptions: Vec::new(),
+        }
     }
 
     /// The tenant's list, or else the cluster's.
     pub fn of(policies: &Policies) -> Self {
         let texts = |key: &str| policies.texts(&format!("{SECTION}.{key}"), "").map(<[String]>::to_vec);
-        Self::new(texts("shared"), texts("aliases").unwrap_or_default())
+        Self {
+            shared: texts("shared"),
+            aliases: texts("aliases").unwrap_or_default(),
+            descriptions: texts("descriptions").unwrap_or_default(),
+        }
+    }
+
+    /// What belongs in an entry or a project. Empty if nobody has said.
+    pub fn description(&self, entry: &str) -> &str {
+        let mut all = self.descriptions.iter().filter_map(|one| one.split_once('='));
+        let found = all.rfind(|(name, _)| name_key(name) == name_key(entry));
+        found.map_or("", |(_, sentence)| sentence.trim())
     }
 
     /// The project that a name stands for.
@@ -92,6 +109,12 @@ pub fn personal_project(person: &PersonId, unlisted: &str) -> String {
     fitting.trim_end_matches('/').to_owned()
 }
 
+/// Whether a name can be that of a repository or another shared project.
+pub fn is_shared_name(project: &str) -> bool {
+    let key = name_key(project);
+    !key.is_empty() && key != ALL && person_of(&key).is_none() && !is_end_user(&key)
+}
+
 /// Checks an entry of `shared`.
 pub fn check_entry(entry: &str) -> Result<(), String> {
     let name = entry.strip_suffix("/*").unwrap_or(entry);
@@ -99,6 +122,18 @@ pub fn check_entry(entry: &str) -> Result<(), String> {
         return Ok(());
     }
     Err("must be a project's name such as github.com/acme/api, a pattern such as github.com/acme/*, or *".to_owned())
+}
+
+/// Checks an entry of `descriptions`.
+pub fn check_description(description: &str) -> Result<(), String> {
+    const CHARS_MAX: usize = 200;
+    match description.split_once('=') {
+        Some((_, sentence)) if sentence.trim().chars().count() > CHARS_MAX => {
+            Err(format!("has a description of more than {CHARS_MAX} characters"))
+        }
+        Some((entry, sentence)) if !sentence.contains(char::is_control) => check_entry(entry.trim()),
+        _ => Err("must be NAME=SENTENCE on one line, such as sales=Prices and accounts".to_owned()),
+    }
 }
 
 /// Checks an entry of `aliases`. None may lead to or from somebody's own project.

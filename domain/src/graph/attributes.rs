@@ -12,6 +12,7 @@ use crate::governance::repositories::ALL;
 const FOLDER: &str = "folder";
 const BRANCH: &str = "branch";
 const AUDIENCE: &str = "audience";
+const DOCUMENT: &str = "document";
 const TEAM: &str = "team";
 /// A merge keeps one of these only if both memories have it. It keeps an audience, so that no repetition opens a text to others.
 const NARROWING: [&str; 2] = [FOLDER, BRANCH];
@@ -132,6 +133,18 @@ impl MemoryAttributes {
     #[must_use]
     pub fn owned_by(self, file: &str) -> Self {
         self.extended(facts::OWNER, file)
+    }
+
+    /// The same as a section of the document with this path.
+    #[must_use]
+    pub fn of_document(self, path: &str) -> Self {
+        let (start, _) = path.split_at(path.floor_char_boundary(Self::PLACE_BYTES_MAX / 2));
+        self.extended(DOCUMENT, start)
+    }
+
+    /// Whether it is a section of an imported document. Searches find those, and briefings leave them out.
+    pub fn is_document(&self) -> bool {
+        self.values(DOCUMENT).next().is_some()
     }
 
     fn extended(mut self, key: &str, value: &str) -> Self {

@@ -50,7 +50,7 @@ struct Origin {
 
 impl Origin {
     fn first_id(&self, project_key: &str) -> MemoryId {
-        MemoryId::from_uuid(derived(&format!("note/{project_key}/{}/{}", self.note, self.part)))
+        first_id(project_key, &self.note, &self.part)
     }
 
     /// Whether the note created `memory`, instead of being merged into it, and is still its only source.
@@ -76,6 +76,10 @@ impl Origin {
     }
 }
 
+fn first_id(project_key: &str, note: &str, part: &str) -> MemoryId {
+    MemoryId::from_uuid(derived(&format!("note/{project_key}/{note}/{part}")))
+}
+
 /// What one note asks for.
 #[derive(Default)]
 pub(super) struct Changes {
@@ -88,6 +92,7 @@ pub(super) struct Changes {
 
 /// The memories of earlier imports.
 pub(super) struct Imported<'a> {
+    graph: &'a Graph,
     /// By project key and note.
     notes: BTreeMap<(String, String), Vec<(Origin, &'a Memory)>>,
     /// By project key and text. A rule that two files share has the origin of only one.
@@ -116,7 +121,7 @@ impl<'a> Imported<'a> {
                     .push((origin, memory));
             }
         }
-        Self { notes, rules }
+        Self { graph, notes, rules }
     }
 
     /// The rule of another file in these words, if storing them again would only make it newer or undo its retirement.
@@ -134,20 +139,42 @@ impl<'a> Imported<'a> {
         (is_covered && current.evidence_count > 1).then_some(current.id)
     }
 
+    /// Why a file that was imported whole is not divided now, or the reverse.
+    fn obstacle(&self, note: &Note, (project, name): &(String, String), now: Millis) -> Option<&'static str> {
+        let earlier = self
+            .notes
+            .get(&(project.clone(), name.clone()))
+            .map_or(&[][..], Vec::as_slice);
+        let has_sections = earlier.iter().any(|(_, memory)| memory.attributes().is_document());
+        if !note.is_document {
+            return has_sections.then_some("was imported by section, so import it with --documents again");
+        }
+        let was_retired = earlier.iter().any(|(_, whole)| whole.state_at(now) == State::Closed);
+        let was_deleted = earlier.is_empty() && self.graph.is_erased(first_id(project, name, "1"));
+        (!has_sections && (was_retired || was_deleted))
+            .then_some("was imported as one note, which somebody has retired or deleted")
+    }
+
     /// `whole` is the note as one memory, of any length.
     pub(super) fn compare(&mut self, note: &Note, whole: StoreMemory, options: &NoteOptions) -> Changes {
         let place = Some(&options.folder).filter(|folder| !folder.is_empty());
         let name = format!("{}/{}", place.unwrap_or(&whole.content), note.path);
         let key = (name_key(&whole.scope.project), digest(&name.to_lowercase()));
+        if let Some(why) = self.obstacle(note, &key, options.now) {
+            return Changes {
+                conflicts: vec![super::import::skipped(&note.path, why)],
+                ..Changes::default()
+            };
+        }
         let mut earlier: BTreeMap<String, (Origin, &Memory)> = BTreeMap::new();
         for (origin, memory) in self.notes.remove(&key).unwrap_or_default() {
             earlier.insert(origin.part.clone(), (origin, memory));
         }
         let mut changes = Changes::default();
-        // Such a note has only the name of its file. An emptied file of rules ends them.
+        // Such a note has only the name of its file. An emptied file of rules or document ends what it had.
         let is_empty =
             whole.content == note.file_name() && note.body.content.as_deref().is_none_or(|text| text.trim().is_empty());
-        if is_empty && !has_rules(note) && !earlier.is_empty() {
+        if is_empty && !has_rules(note) && !note.is_document && !earlier.is_empty() {
             changes.known = earlier.values().next().map(|(_, memory)| memory.id);
             return changes;
         }
@@ -179,6 +206,14 @@ impl<'a> Imported<'a> {
                 {
                     changes.known = changes.known.or((position == 0).then_some(memory.id));
                     continue;
+                }
+                // Its new text would stay hidden in a section that has ended.
+                Some((before, memory))
+                    if note.is_document
+                        && memory.state_at(options.now) == State::Closed
+                        && store.valid_to.is_none() =>
+                {
+                    changes.updates.push(update_of(memory, note, before.removed()));
                 }
                 Some((before, memory)) if before.owns(memory) || memory.content == store.content => {
                     changes.known = changes.known.or((position == 0).then_some(memory.id));
@@ -223,7 +258,8 @@ impl<'a> Imported<'a> {
         let body = note.body.content.as_deref().unwrap_or_default().trim();
         for (origin, memory) in earlier.into_values() {
             // An earlier release stored the file as one note, with a number for its part.
-            let was_whole = has_rules(note) && origin.part == "1" && memory.content.contains(body);
+            let was_whole = (has_rules(note) && origin.part == "1" && memory.content.contains(body))
+                || (note.is_document && !memory.attributes().is_document());
             if !was_whole && options.modified_at.is_some_and(|at| at < memory.recorded_at) {
                 changes.conflicts.push(conflict(memory, note, None));
                 continue;
@@ -271,7 +307,8 @@ fn update_of(memory: &Memory, note: &Note, metadata: String) -> UpdateMemory {
     }
 }
 
-/// The memories of a note, each under a name that other edits leave alone: a rule's text, or a part's number.
+/// The memories of a note, each under a name that other edits leave alone: a rule's text, a section's headings, or a
+/// part's number.
 fn divide(note: &Note, mut whole: StoreMemory) -> Vec<(String, StoreMemory)> {
     let text = std::mem::take(&mut whole.content);
     let part = |label: String, content: &str| StoreMemory {
@@ -287,6 +324,16 @@ fn divide(note: &Note, mut whole: StoreMemory) -> Vec<(String, StoreMemory)> {
             .take(LABEL_CHARS_MAX)
             .collect::<String>()
     };
+    if note.is_document {
+        let mut parts = Vec::new();
+        for section in super::document::sections(note) {
+            parts.push((
+                format!("{}.{}", digest(&section.label), section.number),
+                part(section.label, &section.content),
+            ));
+        }
+        return parts;
+    }
     if has_rules(note) {
         let mut seen = BTreeSet::new();
         let rules = rules(&text);

@@ -20,6 +20,9 @@ pub(super) fn has_rules(note: &Note) -> bool {
 
 /// Rules are the parts of a file of instructions, and the notes in which Claude Code keeps its user's corrections.
 pub(super) fn attributes_of(note: &Note) -> MemoryAttributes {
+    if note.is_document {
+        return MemoryAttributes::default().of_document(super::document::original_path(&note.path));
+    }
     let mut places = note.front.get("metadata").into_iter().chain([&note.front]);
     let is_correction =
         note.text("description").is_some() && places.any(|place| place.text_of("type") == Some("feedback"));

@@ -31,6 +31,7 @@ pub struct Importer<'a> {
     graph: &'a Graph,
     redactor: Redactor,
     options: NoteOptions,
+    has_documents: bool,
     importer: Option<(PersonId, Repositories)>,
     base: Option<Base>,
     by_hash: BTreeMap<String, MemoryId>,
@@ -47,6 +48,7 @@ impl<'a> Importer<'a> {
             graph,
             redactor: Redactor::default(),
             options: NoteOptions::default(),
+            has_documents: false,
             importer: None,
             base: None,
             by_hash: BTreeMap::new(),
@@ -60,6 +62,15 @@ impl<'a> Importer<'a> {
     #[must_use]
     pub fn with_options(self, options: NoteOptions) -> Self {
         Self { options, ..self }
+    }
+
+    /// The same import, in which each section of a file becomes a memory.
+    #[must_use]
+    pub fn of_documents(self) -> Self {
+        Self {
+            has_documents: true,
+            ..self
+        }
     }
 
     /// The same import by a person, whose personal memory takes the new notes that the tenant's list does not admit.
@@ -113,7 +124,12 @@ impl<'a> Importer<'a> {
         if self.held_bytes > CHANGED_BYTES_MAX {
             return Err(ArchiveError::TooManyChanges { max: CHANGED_BYTES_MAX });
         }
-        match Note::read(path, text) {
+        let read = if self.has_documents {
+            Note::read_document
+        } else {
+            Note::read
+        };
+        match read(path, text) {
             Ok(note) => self.notes.push(note),
             Err(bad) => self.plan.changes.push(Change::Conflict(unreadable(path, bad))),
         }
@@ -122,15 +138,7 @@ impl<'a> Importer<'a> {
 
     /// Reports a file that is left out.
     pub(super) fn skip(&mut self, path: &str, why: &str) {
-        self.plan.changes.push(Change::Conflict(Conflict {
-            node_id: None,
-            path: path.chars().take(200).collect(),
-            field: "file".to_owned(),
-            base: None,
-            vault: None,
-            current: None,
-            reason: ConflictReason::Skipped(why.to_owned()),
-        }));
+        self.plan.changes.push(Change::Conflict(skipped(path, why)));
     }
 
     /// As it was written, about a memory that is there or was erased since: nothing to do, whatever the graph says.
@@ -336,6 +344,18 @@ impl Found {
         changes.extend(unreadable);
         changes.extend(self.conflicts.into_iter().map(Change::Conflict));
         plan
+    }
+}
+
+pub(super) fn skipped(path: &str, why: &str) -> Conflict {
+    Conflict {
+        node_id: None,
+        path: path.chars().take(200).collect(),
+        field: "file".to_owned(),
+        base: None,
+        vault: None,
+        current: None,
+        reason: ConflictReason::Skipped(why.to_owned()),
     }
 }
 

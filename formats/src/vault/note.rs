@@ -15,6 +15,8 @@ pub(super) struct Note {
     pub(super) front: Yaml,
     pub(super) layout: Layout,
     pub(super) body: Body,
+    /// Its body is all content, and is divided into sections.
+    pub(super) is_document: bool,
 }
 
 /// Why a file cannot be read, or one of its fields.
@@ -71,7 +73,36 @@ impl Note {
             front,
             layout,
             body,
+            is_document: false,
         })
+    }
+
+    /// Reads a file of a folder of documents. An exported note and a file of rules stay what they are.
+    pub(super) fn read_document(path: &str, text: &str) -> Result<Self, BadField> {
+        let whole = text
+            .trim_start_matches('\u{feff}')
+            .replace("\r\n", "\n")
+            .replace('\r', "\n");
+        let (front, rest) = split(&whole);
+        let (front, content) = match yaml::parse(front) {
+            Ok(front @ Yaml::Map(_)) if !super::document::is_plain_text(path) => (front, rest),
+            // A document may start with a horizontal rule.
+            _ => (Yaml::Null, whole.as_str()),
+        };
+        let note = Self {
+            path: path.to_owned(),
+            layout: layout_of(&front),
+            front,
+            body: Body {
+                content: Some(content.to_owned()),
+                ..Body::default()
+            },
+            is_document: true,
+        };
+        if note.layout != Layout::Freeform || super::freeform_fields::has_rules(&note) {
+            return Self::read(path, text);
+        }
+        Ok(note)
     }
 
     /// A text of the front matter; None when it is absent, null or no text.

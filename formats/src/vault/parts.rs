@@ -15,11 +15,22 @@ pub fn is_rule_file(stem: &str) -> bool {
 
 /// The text itself if one memory can hold it. Otherwise parts that end with a paragraph, a line or a word where possible.
 pub(super) fn by_size(text: &str) -> Vec<&str> {
-    let (mut parts, mut rest) = (Vec::new(), text);
-    while text.len() > CONTENT_BYTES_MAX && rest.len() > PART_BYTES_MAX {
-        let head = rest.split_at(rest.floor_char_boundary(PART_BYTES_MAX)).0;
-        let breaks = ["\n\n", "\n", " "].iter().filter_map(|gap| head.rfind(gap));
-        let end = breaks.into_iter().find(|at| *at > PART_BYTES_MAX / 2);
+    if text.len() > CONTENT_BYTES_MAX {
+        cut(text, PART_BYTES_MAX, &["\n\n", "\n", " "])
+    } else {
+        cut(text, CONTENT_BYTES_MAX, &[])
+    }
+}
+
+/// Parts that end at the first of `gaps` which their second half has. A gap's punctuation stays with the part before it.
+pub(super) fn cut<'a>(text: &'a str, bytes_max: usize, gaps: &[&str]) -> Vec<&'a str> {
+    let mut parts = Vec::new();
+    let mut rest = text;
+    while rest.len() > bytes_max {
+        let head = rest.split_at(rest.floor_char_boundary(bytes_max)).0;
+        let kept = |gap: &str| gap.find(char::is_whitespace).unwrap_or(gap.len());
+        let mut breaks = gaps.iter().filter_map(|gap| Some(head.rfind(gap)? + kept(gap)));
+        let end = breaks.find(|at| *at > bytes_max / 2);
         let (part, tail) = rest.split_at(end.unwrap_or(head.len()));
         parts.push(part.trim());
         rest = tail;

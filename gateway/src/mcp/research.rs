@@ -54,6 +54,7 @@ pub(super) struct Research<'a> {
     pub(super) caller: &'a Caller,
     pub(super) request_id: &'a str,
     pub(super) base_url: String,
+    pub(super) uri: &'a http::Uri,
 }
 
 fn list<'a>(value: &'a Value, name: &str) -> impl Iterator<Item = &'a Value> + use<'a> {
@@ -96,11 +97,12 @@ impl Research<'_> {
 
     async fn run(&self, operation: &str, arguments: Value) -> Result<Value, Fault> {
         let entry = registry::find(operation).ok_or_else(Fault::internal)?;
-        let request = Request::new(
+        let mut request = Request::new(
             Surface::Rest,
             arguments.as_object().cloned().unwrap_or_default(),
             self.request_id.to_owned(),
         );
+        request.defaults = super::defaults::of(self.uri)?;
         Ok(
             Box::pin(execute(self.app, self.caller, entry, std::future::ready(Ok(request))))
                 .await?

@@ -13,9 +13,9 @@ use crate::ops::{Entry, ToolSet, registry};
 /// The MCP App that draws a result as a graph. It is not listed as a resource: hosts find it through the tool.
 pub(crate) const GRAPH_APP_URI: &str = "ui://waggle/graph.html";
 
-const PROJECT: &str = "Repository, as host/owner/name";
+const PROJECT: &str = "A shared project, or a repository as host/owner/name";
 const PROJECT_OF_WRITE: &str =
-    "Decides who can read it: a repository as host/owner/name, .all for the whole team, or .personal";
+    "Decides who can read it: a shared project or repository, .all for the whole team, or .personal";
 
 static DEFINITIONS: LazyLock<Vec<Tool>> = LazyLock::new(|| registry::tools().map(|tool| define(tool, None)).collect());
 
@@ -46,7 +46,7 @@ fn define(tool: &Entry, for_agent: Option<&AgentTool>) -> Tool {
     let described = |field: &Field| {
         let mut schema = property(field);
         if field.name == "project" && field.description.is_empty() && (for_agent.is_some() || tool.is_core) {
-            schema["description"] = if for_agent.is_some() && !tool.is_read_only() {
+            schema["description"] = if !tool.is_read_only() {
                 PROJECT_OF_WRITE
             } else {
                 PROJECT
@@ -67,7 +67,7 @@ fn define(tool: &Entry, for_agent: Option<&AgentTool>) -> Tool {
     }
     let description = for_agent.map_or(tool.description, |listed| listed.description);
     let definition = Tool::new(tool.name, description, Arc::new(schema)).with_annotations(annotations);
-    if for_agent.is_some() || !matches!(tool.name, "query_graph" | "get_related") {
+    if !matches!(tool.name, "query_graph" | "get_related") {
         return definition;
     }
     let ui = ("ui".to_owned(), json!({"resourceUri": GRAPH_APP_URI}));
@@ -126,7 +126,7 @@ pub fn tool_list_bytes(set: ToolSet) -> usize {
 pub(crate) const INSTRUCTIONS: &str = "Shared long-term memory for agents: recall earlier decisions, preferences and facts, \
 and store new ones.
 Start a known project with prime_context; query_graph before answers that may depend on the past; observe_conversation \
-after turns with durable content.
+after turns with durable content. To share with the whole team, store in the project .all.
 Shared fields: project, agent_id, session_id say where a memory belongs (stable names; project is the wall, the others \
 prefer); token_budget (200 to 20000) bounds an answer; cursor continues a truncated one; max_depth counts edge steps; limit and max_nodes cap lists; \
 include_invalidated brings closed memories; dry_run changes nothing; format text gives one line per item, starting with a #handle that works as an id. Times: RFC 3339, a date, or 3d, \

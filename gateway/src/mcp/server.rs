@@ -18,7 +18,7 @@ use rmcp::{RoleServer, ServerHandler};
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
-use super::research;
+use super::{defaults, research};
 use crate::arguments::{Arguments, Surface};
 use crate::auth::Caller;
 use crate::fault::Fault;
@@ -123,6 +123,7 @@ impl Mcp {
             Ok(Request {
                 base_url: base_url(&self.app, asked.parts),
                 bounded,
+                defaults: defaults::of(&asked.parts.uri)?,
                 read_after: meta("waggle/readAfter").map(str::to_owned),
                 ..Request::new(surface, arguments, request_id(context, asked)?)
             })
@@ -225,12 +226,14 @@ impl ServerHandler for Mcp {
         _page: Option<PaginatedRequestParams>,
         context: RequestContext<RoleServer>,
     ) -> Result<ListToolsResult, ErrorData> {
-        let caller = &asked(&context)?.caller;
-        let tools = if self.is_research {
+        let Asked { caller, parts, .. } = asked(&context)?;
+        let mut tools = if self.is_research {
             research::tools()
         } else {
             schema::list_tools(self.set, |tool| caller.is_allowed(tool))
         };
+        let given = defaults::of(&parts.uri).map_err(|fault| ErrorData::invalid_params(fault.text(), None))?;
+        defaults::describe(&mut tools, &given);
         let list = ListToolsResult::with_all_items(tools);
         Ok(if is_modern(&context) {
             list.with_ttl_ms(LIST_TTL_MS).with_cache_scope(CacheScope::Private)
@@ -256,6 +259,7 @@ impl ServerHandler for Mcp {
                 app: &self.app,
                 caller: asked.caller,
                 request_id: asked.request_id,
+                uri: &asked.parts.uri,
                 base_url: base_url(&self.app, asked.parts),
             };
             return Ok(trace::within(trace, Box::pin(research.call(request))).await?.into());

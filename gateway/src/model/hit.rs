@@ -1,6 +1,7 @@
 //! Recall hits in responses.
 
 use waggle_domain::base::time::Millis;
+use waggle_formats::vault::SECTION_BYTES_MAX;
 use waggle_language::passage::PassageFinder;
 use waggle_proto::wire;
 
@@ -85,7 +86,10 @@ impl NodeHit {
     /// Long content is reduced to the passage that matches the query.
     pub(crate) fn new(hit: &wire::NodeHit, memory: &wire::Memory, passages: &PassageFinder) -> Self {
         let mut node = BriefNode::from(memory);
-        if node.content_truncated {
+        if memory.content.len() <= SECTION_BYTES_MAX && super::attributes(memory).is_document() {
+            node.content.clone_from(&memory.content);
+            node.content_truncated = false;
+        } else if node.content_truncated {
             let start = hit.passage_start.and_then(|start| usize::try_from(start).ok());
             node.content = match start.and_then(|start| memory.content.split_at_checked(start)) {
                 Some((before, rest)) => {

@@ -4,8 +4,11 @@ use waggle_domain::base::handle::Handle;
 use waggle_domain::base::id::TurnId;
 use waggle_domain::base::kind::{Confidence, Kind, Role};
 use waggle_domain::base::owner::person_of;
+use waggle_domain::base::scope::name_key;
 use waggle_domain::base::time::Millis;
-use waggle_domain::graph::attributes::{Placement, Provenance};
+use waggle_domain::governance::repositories::ALL;
+use waggle_domain::graph::attributes::{Audience, Placement, Provenance};
+use waggle_domain::graph::episode::CODING_CLIENTS;
 use waggle_domain::state::curation::{PINNED, TAG};
 use waggle_proto::wire;
 
@@ -34,7 +37,7 @@ impl Lines<'_> {
         let was_said = memory.confidence != u32::from(Confidence::Explicit.number());
         let wording = Wording::of_memory(memory);
         let mut marks = self.origin(&memory.origin_site, &wording);
-        marks.extend(personal_mark(memory.scope.as_ref()));
+        marks.extend(self.scope_marks(memory.scope.as_ref(), attributes.audience("") == Audience::Team));
         let quotes_assistant = wording.written_as == TAG && attributes.is_only_assistants();
         marks.extend(quotes_assistant.then(|| "assistant".to_owned()));
         // A curator writes "the user" for whoever it quotes.
@@ -89,7 +92,7 @@ impl Lines<'_> {
     pub(crate) fn turn_as(&self, id: &[u8], hit: &wire::TurnHit) -> String {
         let by_user = hit.role == u32::from(Role::User.number());
         let mut marks = self.origin(&hit.origin_site, &Wording::of_turn(hit));
-        marks.extend(personal_mark(hit.scope.as_ref()));
+        marks.extend(self.scope_marks(hit.scope.as_ref(), false));
         let flags = [
             (!by_user, role(hit.role)),
             (hit.superseded, "outdated"),
@@ -139,6 +142,29 @@ impl Lines<'_> {
             .filter(|author| self.names.other(author).is_some())
     }
 
+    /// Where a line is from, as far as its reader does not know that.
+    fn scope_marks(&self, scope: Option<&wire::Scope>, is_for_team: bool) -> Vec<String> {
+        let Some(scope) = scope else { return Vec::new() };
+        // This keeps an agent from repeating a line where colleagues read.
+        let is_personal = person_of(&scope.project).is_some();
+        let mut marks = Vec::from_iter(is_personal.then(|| "personal".to_owned()));
+        let Some(call) = self.names.scope else { return marks };
+        let project = if scope.project.is_empty() && is_for_team {
+            ALL
+        } else {
+            &scope.project
+        };
+        if !is_personal && !project.is_empty() && name_key(project) != call.project_key() {
+            marks.push(format!("project {}", as_mark(project)));
+        }
+        // Hooks give the name of a coding client, which tells apart no work unless the caller is an agent with a name.
+        let is_client = call.agent_id.is_empty() && CODING_CLIENTS.contains(&scope.agent_id.as_str());
+        if !is_client && !scope.agent_id.is_empty() && name_key(&scope.agent_id) != name_key(&call.agent_id) {
+            marks.push(format!("agent {}", as_mark(&scope.agent_id)));
+        }
+        marks
+    }
+
     fn origin(&self, site: &str, wording: &Wording) -> Vec<String> {
         let by = match site {
             "" => self
@@ -158,11 +184,6 @@ impl Lines<'_> {
             .chain(submitter.map(|name| format!("submitted by {}", as_mark(&name))))
             .collect()
     }
-}
-
-/// Keeps an agent from repeating a line where colleagues read.
-fn personal_mark(scope: Option<&wire::Scope>) -> Option<String> {
-    person_of(&scope?.project).map(|_| "personal".to_owned())
 }
 
 pub(crate) fn said_at(memory: &wire::Memory) -> i64 {

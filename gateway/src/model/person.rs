@@ -1,6 +1,7 @@
 //! People in responses, and whose words a text is.
 
 use waggle_domain::base::kind::Confidence;
+use waggle_domain::base::scope::Scope;
 use waggle_domain::graph::attributes::Provenance;
 use waggle_domain::state::curation::TAG;
 use waggle_proto::wire;
@@ -90,11 +91,17 @@ impl Wording {
 pub(crate) struct Names<'a> {
     reader: &'a Caller,
     owners: Owners,
+    /// That of a tool's call. Lines then name a project or an agent that differs from it.
+    pub(crate) scope: Option<&'a Scope>,
 }
 
 impl<'a> Names<'a> {
     pub(crate) const fn new(reader: &'a Caller, owners: Owners) -> Self {
-        Self { reader, owners }
+        Self {
+            reader,
+            owners,
+            scope: None,
+        }
     }
 
     pub(crate) fn person(&self, author: &str) -> Option<PersonName> {

@@ -53,7 +53,13 @@ pub(super) fn resource(exchange: &Exchange<'_>, issuer: &str) -> Result<Option<(
     let Some(given) = exchange.get("resource") else {
         return Ok(None);
     };
-    let canonical = |url: &str| Url::parse(url.trim_end_matches('/')).ok();
+    // A connection's URL may have defaults in its query, which do not make it another resource.
+    let canonical = |url: &str| {
+        let endpoint = url
+            .split_once('?')
+            .filter(|(_, query)| crate::mcp::defaults::are_all(query));
+        Url::parse(endpoint.map_or(url, |(endpoint, _)| endpoint).trim_end_matches('/')).ok()
+    };
     let endpoint = |given: &str| {
         let is_named =
             |path: &str| canonical(given).is_some_and(|given| Some(given) == canonical(&format!("{issuer}{path}")));

@@ -33,7 +33,12 @@ impl Context<'_> {
                 Arc::make_mut(owner).name += &format!(" ({start})");
             }
         }
-        Names::new(self.caller, owners)
+        let mut names = Names::new(self.caller, owners);
+        // The page and the hooks serve one project.
+        if self.entry.is_tool && self.entry.field("project").is_some() && self.caller.identity.end_user.is_none() {
+            names.scope = Some(&self.scope);
+        }
+        names
     }
 
     /// The names for the lines of a result and of its threads.

@@ -26,6 +26,8 @@ use crate::state::App;
 pub(crate) struct Request {
     pub(crate) surface: Surface,
     pub(crate) arguments: Arguments,
+    /// What the connection gives where the call does not.
+    pub(crate) defaults: Arguments,
     /// The caller's idempotency key, or the id of the HTTP request.
     pub(crate) request_id: String,
     /// Where the caller reaches this gateway.
@@ -44,6 +46,7 @@ impl Request {
         Self {
             surface,
             arguments,
+            defaults: Arguments::new(),
             request_id,
             base_url: String::new(),
             tenants: Vec::new(),
@@ -72,6 +75,10 @@ pub(crate) struct Context<'a> {
     pub(super) call: Call,
     pub(super) now: Millis,
     pub(super) surface: Surface,
+    /// The project and the agent that the call means.
+    pub(super) scope: waggle_domain::base::scope::Scope,
+    /// Whether the caller named a project, other than the connection's default.
+    pub(super) names_project: bool,
     /// The offset with which the argument `observed_at` was written.
     pub(super) utc_offset_minutes: i32,
     /// Where the previous page ended; None on the first page.

@@ -11,14 +11,14 @@ use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::time::Instant;
 use uuid::Uuid;
-use waggle_domain::base::scope::name_key;
+use waggle_domain::base::scope::{Scope, name_key};
 use waggle_domain::cluster::people::PersonKind;
 use waggle_domain::governance::repositories::ALL;
 use waggle_formats::handoff::utc_offset_minutes;
 
 use super::context::{Context, Request, select_tenant};
 use super::operation::{Access, Entry, ProjectUse};
-use super::{agent, attribution, audited, handles, placement, registry, screening};
+use super::{agent, attribution, audited, directory, handles, placement, registry, screening};
 use crate::arguments::{Arguments, FieldKind, Surface, drop_placeholders, fingerprint, normalize, validate};
 use crate::auth::Caller;
 use crate::cursor::{Left, Walk};
@@ -83,6 +83,7 @@ async fn run(
     let Request {
         surface,
         mut arguments,
+        defaults,
         request_id,
         base_url,
         tenants,
@@ -98,6 +99,9 @@ async fn run(
     if entry.is_tool {
         drop_placeholders(&entry.fields, &mut arguments);
     }
+    let names_project = is_given(&arguments, "project") && arguments.get("project") != defaults.get("project");
+    add_defaults(entry, caller, defaults, &mut arguments);
+    let asked_project = text_of(&arguments, "project").to_owned();
     let private = screening::screen(entry, surface, caller, &mut arguments)?;
     let project = entry.field("project").and(arguments.get("project"));
     let is_for_team = project
@@ -139,6 +143,12 @@ async fn run(
         },
         now,
         walk: None,
+        scope: Scope {
+            project: text_of(&arguments, "project").to_owned(),
+            agent_id: text_of(&arguments, "agent_id").to_owned(),
+            ..Scope::default()
+        },
+        names_project,
         surface,
         utc_offset_minutes: arguments
             .get("observed_at")
@@ -170,6 +180,11 @@ async fn run(
     let mut reply = (entry.run)(&cx, checked).await?;
     reply.answer.warn(warning);
     reply.answer.warn(private);
+    if entry.project_use == ProjectUse::Stores && surface != Surface::Rest {
+        reply
+            .answer
+            .warn(Box::pin(directory::advice(&cx, &asked_project)).await);
+    }
     Box::pin(attribution::add(&cx, &mut reply.answer)).await;
     let (link, counts_as_use) = (reply.answer.link.clone(), reply.answer.counts_as_use);
     let mut content = match (budget.and_then(|budget| usize::try_from(budget).ok()), surface) {
@@ -190,6 +205,32 @@ async fn run(
         status: reply.status,
         file: reply.file,
     })
+}
+
+fn text_of<'a>(arguments: &'a Arguments, name: &str) -> &'a str {
+    arguments.get(name).and_then(Value::as_str).unwrap_or_default()
+}
+
+fn is_given(arguments: &Arguments, name: &str) -> bool {
+    match arguments.get(name) {
+        None | Some(Value::Null) => false,
+        Some(Value::String(text)) => !text.trim().is_empty(),
+        Some(_) => true,
+    }
+}
+
+fn add_defaults(entry: &Entry, caller: &Caller, defaults: Arguments, arguments: &mut Arguments) {
+    for (name, value) in defaults {
+        let applies = match name.as_str() {
+            // A call for an end user has that user's project.
+            "project" => entry.takes_defaults() && caller.identity.end_user.is_none(),
+            // In a list, an agent would be a filter.
+            _ => entry.project_use == ProjectUse::Stores,
+        };
+        if applies && entry.field(&name).is_some() && !is_given(arguments, &name) {
+            arguments.insert(name, value);
+        }
+    }
 }
 
 /// Resolves the argument `project`. Returns the caller as confined by it, and a warning about it.

@@ -1,4 +1,5 @@
 use tokio::time::Instant;
+use waggle_domain::base::format::FormatVersion;
 use waggle_formats::vault::NoteOptions;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -18,6 +19,8 @@ pub(super) struct ImportFile {
     folder: OptionalText<SCOPE_PART_BYTES_MAX>,
     /// When the notes were last changed. Rules that were imported since then are not ended
     modified_at: Option<Time>,
+    /// Make a memory of each section of a vault's files. Needs `project` and `folder`
+    documents: bool,
     #[serde(flatten)]
     options: ImportOptions,
 }
@@ -65,6 +68,16 @@ impl Operation for ImportFile {
             FileKind::Auto => blocking(move || vault_import::looks_like_one(&probe)).await?,
             stated => stated == FileKind::Vault,
         };
+        if self.documents {
+            let has_project = cx.names_project && options.project.is_some();
+            if !is_vault || !has_project || self.folder.0.is_empty() {
+                return Err(Fault::validation(
+                    "documents",
+                    "'documents' is for Markdown and text files, and needs 'project' and 'folder'",
+                ));
+            }
+            cx.require_format(FormatVersion::SEVENTH).await?;
+        }
         if !is_vault {
             return Ok(FileImported::Backup(options.import(cx, &call, source).await?).into());
         }
@@ -88,7 +101,10 @@ impl Operation for ImportFile {
             cx.caller,
             &call,
             source,
-            notes,
+            vault_import::Options {
+                notes,
+                has_documents: self.documents,
+            },
             options.dry_run,
         ))
         .await?;

@@ -26,6 +26,7 @@ mod decompose_and_store;
 mod dedup_candidates;
 mod delete_edge;
 mod delete_node;
+mod directory;
 mod download;
 mod export_context_bundle;
 mod export_file;

@@ -172,6 +172,11 @@ pub(crate) struct Entry {
 }
 
 impl Entry {
+    /// Whether a connection's defaults apply. A removal must name what it takes.
+    pub(crate) fn takes_defaults(&self) -> bool {
+        matches!(self.project_use, ProjectUse::Selects | ProjectUse::Stores) && !self.is_destructive()
+    }
+
     pub(super) fn new<O: Operation>(name: &'static str, access: Access) -> Self {
         Self {
             name,

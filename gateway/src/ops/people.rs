@@ -151,6 +151,27 @@ pub(super) async fn authors_of(
     })
 }
 
+/// The authors of the first people and services whose name matches.
+pub(super) async fn authors_named(cx: &Context<'_>, matches: impl Fn(&str) -> bool) -> Result<Vec<String>, Fault> {
+    const PAGES_MAX: usize = 10;
+    const PEOPLE_MAX: usize = 8;
+    let mut people = Vec::new();
+    let mut after = None;
+    for _ in 0..PAGES_MAX {
+        let found = page(cx, after).await?;
+        people.extend(found.people.into_iter().filter(|person| matches(&person.name)));
+        after = found.next;
+        if after.is_none() {
+            break;
+        }
+    }
+    let mut authors = Vec::new();
+    for person in people.into_iter().take(PEOPLE_MAX) {
+        authors.extend(authors_of(cx, &cx.caller.tenant, Some(person.id)).await?);
+    }
+    Ok(authors)
+}
+
 pub(super) async fn find(cx: &Context<'_>, tenant: &TenantId, id: &str) -> Result<wire::PersonInfo, Fault> {
     let request = wire::PeopleRequest {
         tenant: tenant.to_string(),

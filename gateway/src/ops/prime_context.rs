@@ -2,12 +2,15 @@ use std::collections::BTreeMap;
 
 use waggle_language::passage::PassageFinder;
 
+use super::directory::{Directory, SharedProject};
 use super::prelude::*;
 use crate::response::Place;
 
 /// The least that a line takes beside its text: its handle and date, or in JSON its ID and its entry in `nodes`.
 const TEXT_OVERHEAD_BYTES: u32 = 20;
 const JSON_OVERHEAD_BYTES: u32 = 160;
+/// The list of projects takes at most this part of the budget.
+const PROJECTS_ONE_IN: u32 = 4;
 
 #[derive(Deserialize, JsonSchema)]
 #[expect(
@@ -35,6 +38,9 @@ pub(super) struct PrimeContext {
 output! {
     pub(super) struct Briefing {
         project?: String,
+        /// Without a project, the shared ones that the caller may read.
+        projects?: Vec<SharedProject>,
+        projects_omitted?: u32,
         summary?: String,
         empty_reason?: String,
         hint?: String,
@@ -125,6 +131,17 @@ impl Operation for PrimeContext {
         }
         let passages = PassageFinder::new(&self.query.0);
         let mut notes = [output.warnings.as_slice(), std::slice::from_ref(&output.hint)].concat();
+        // The list comes from the leader, which a bounded read must not need.
+        if (!cx.names_project || cx.call.is_for_team) && cx.walk.is_none() && cx.bounded.is_none() {
+            let bytes_max = (self.paging.bytes() / PROJECTS_ONE_IN) as usize;
+            let directory = Box::pin(Directory::readable(cx, bytes_max)).await?;
+            if self.format == RecallFormat::Text {
+                notes.extend(directory.note());
+            } else {
+                output.projects = directory.projects;
+                output.projects_omitted = directory.omitted;
+            }
+        }
         let rules = rules_of(&found);
         notes.extend((rules.len() > 1).then(|| PRECEDENCE.to_owned()));
         let names = cx.names_of(&found.nodes, &[&found.turns, &found.quotes], &[]).await;

@@ -192,7 +192,7 @@ impl Operation for QueryGraph {
         };
         let mut found = ask(cx, &request, &queries).await?;
         NodeType::retain(&self.node_types.0, &mut found);
-        if compact && let Some(listed) = super::work_of::conversations(cx, &request, &found).await? {
+        if compact && let Some(listed) = Box::pin(super::work_of::find(cx, &request, &found)).await? {
             found = listed;
         }
         let mut output = Recall {

@@ -1,6 +1,8 @@
-//! Answers an agent's "What did Ben work on yesterday?" with that person's conversations. No turn has those words.
+//! Answers an agent's "What did Ben work on yesterday?" with the conversations and notes of that person or agent. No turn
+//! has those words.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use waggle_domain::base::kind::Role;
 use waggle_language::text::cues::subject_terms;
@@ -10,9 +12,14 @@ use super::prelude::*;
 
 /// Terms of a name.
 const NAME_TERMS_MAX: usize = 3;
+/// The newest memories of a person or an agent that are looked at.
+const NOTES_MAX: u32 = 200;
+/// A service may be named like a topic, as in "How does billing work?", so this many matches stay before its notes.
+const MATCHES_KEPT: usize = 3;
+const LOOKUP_TIME_MAX: Duration = Duration::from_secs(1);
 
-/// A line for each conversation, latest first. `None` unless the query names somebody with conversations, and nothing else.
-pub(super) async fn conversations(
+/// A line for each conversation and note, latest first. `None` unless the query names somebody who has some, and nothing else.
+pub(super) async fn find(
     cx: &Context<'_>,
     request: &wire::QueryRequest,
     found: &wire::QueryReply,
@@ -32,18 +39,27 @@ pub(super) async fn conversations(
         ..Default::default()
     };
     let scopes = cx.send(listing).await?;
+    let agent = scopes
+        .agents
+        .into_iter()
+        .map(|agent| agent.name)
+        .find(|name| word_terms(name) == named);
+    let mut notes = notes(cx, request, &named, agent.clone()).await?;
+    notes.retain(|note| {
+        (read.period_from.unwrap_or(i64::MIN)..read.period_to.unwrap_or(i64::MAX)).contains(&said_at(note))
+    });
     let mut sessions = scopes.sessions;
     let names = cx
         .names(sessions.iter().map(|session| &session.author).collect::<BTreeSet<_>>())
         .await;
     sessions.retain(|session| {
         let is_named = |person: PersonName| named.is_subset(&word_terms(&person.name));
-        !session.title_turn_id.is_empty() && names.person(&session.author).is_some_and(is_named)
+        let is_agents = agent.as_ref().is_some_and(|agent| session.agents.contains(agent));
+        !session.title_turn_id.is_empty() && (is_agents || names.person(&session.author).is_some_and(is_named))
     });
     sessions.sort_by_key(|session| std::cmp::Reverse(session.ended_at));
     let mut listed = wire::QueryReply {
-        hint: "conversations by their titles; memory_replay opens one".to_owned(),
-        more: sessions.len() > request.max_nodes as usize,
+        more: sessions.len().max(notes.len()) > request.max_nodes as usize,
         read_at: found.read_at,
         ..Default::default()
     };
@@ -51,6 +67,25 @@ pub(super) async fn conversations(
         listed
             .warnings
             .push("list_cut: only the newest conversations were searched; name a project or a period".to_owned());
+    }
+    if !sessions.is_empty() {
+        "conversations by their titles; memory_replay opens one".clone_into(&mut listed.hint);
+    }
+    if !notes.is_empty() && !found.weak {
+        listed.nodes.extend(found.nodes.iter().take(MATCHES_KEPT).cloned());
+    }
+    for note in notes.into_iter().take(request.max_nodes as usize) {
+        if listed
+            .nodes
+            .iter()
+            .flat_map(|hit| &hit.memory)
+            .all(|shown| shown.id != note.id)
+        {
+            listed.nodes.push(wire::NodeHit {
+                memory: Some(note),
+                ..Default::default()
+            });
+        }
     }
     for session in sessions.into_iter().take(request.max_nodes as usize) {
         listed.ranking.push(wire::FusionHit {
@@ -64,8 +99,51 @@ pub(super) async fn conversations(
             text: session.title,
             observed_at: session.started_at,
             author: session.author,
+            scope: Some(wire::Scope {
+                project: session.project,
+                ..Default::default()
+            }),
             ..Default::default()
         });
     }
-    Ok(Some(listed).filter(|listed| !listed.turns.is_empty()))
+    Ok(Some(listed).filter(|listed| !listed.turns.is_empty() || !listed.nodes.is_empty()))
+}
+
+/// What an agent of that name has stored on purpose, or else the people of that name.
+async fn notes(
+    cx: &Context<'_>,
+    query: &wire::QueryRequest,
+    name: &BTreeSet<String>,
+    agent: Option<String>,
+) -> Result<Vec<wire::Memory>, Fault> {
+    // A list knows neither an earlier time nor tags, and an end user learns no employee's name.
+    if cx.caller.identity.end_user.is_some() || query.as_of.or(query.known_at).is_some() || !query.tags.is_empty() {
+        return Ok(Vec::new());
+    }
+    let mut authors = Vec::new();
+    if agent.is_none() {
+        // A search must work while the meta shard does not respond.
+        let lookup = super::people::authors_named(cx, |other| name.is_subset(&word_terms(other)));
+        let Ok(Ok(found)) = tokio::time::timeout(LOOKUP_TIME_MAX, lookup).await else {
+            return Ok(Vec::new());
+        };
+        if found.is_empty() {
+            return Ok(Vec::new());
+        }
+        authors = found;
+    }
+    let request = wire::ListRequest {
+        scope: Some(wire::Scope {
+            project: cx.scope.project.clone(),
+            agent_id: agent.unwrap_or_default(),
+            ..Default::default()
+        }),
+        order: wire::list_request::Order::Newest.into(),
+        limit: NOTES_MAX,
+        authors,
+        ..Default::default()
+    };
+    let mut notes = cx.send(request).await?.memories;
+    notes.retain(|note| super::page::origin(note) == "explicit" && !attributes(note).is_document());
+    Ok(notes)
 }

@@ -35,13 +35,23 @@ pub(crate) fn looks_like_one(source: &Source) -> Result<bool, Fault> {
     Ok(source.beginning(2)? == b"PK" && is_zip_of_notes(source.open()?).unwrap_or(false))
 }
 
+/// A search shows only a small part of a longer note.
+const LONG_NOTE_BYTES: usize = 4 << 10;
+
+#[derive(Default)]
+pub(crate) struct Options {
+    pub(crate) notes: NoteOptions,
+    /// Each section of a file becomes a memory.
+    pub(crate) has_documents: bool,
+}
+
 /// Compares a vault with the graph and does what its files ask for.
 pub(crate) async fn run(
     app: &Arc<App>,
     caller: &Caller,
     call: &Call,
     source: Source,
-    options: NoteOptions,
+    options: Options,
     dry_run: bool,
 ) -> Result<VaultImported, Fault> {
     let (plan, projects) = plan(app, caller, call, source, options).await?;
@@ -77,7 +87,7 @@ async fn plan(
     caller: &Caller,
     call: &Call,
     source: Source,
-    options: NoteOptions,
+    options: Options,
 ) -> Result<(Plan, BTreeSet<String>), Fault> {
     let everything = Description {
         format: Format::Vault,
@@ -93,10 +103,16 @@ async fn plan(
     let mut incoming = open(app, caller, call, &everything, call.deadline).await?;
     let (tenant, now): (TenantId, _) = (caller.tenant.clone(), app.clock.wall());
     let list = Box::pin(app.sharing.of(app, &tenant)).await?.repositories.clone();
-    let (person, is_refused) = (caller.person(), caller.is_unclaimed() && options.project.is_none());
+    let (person, is_refused) = (
+        caller.person(),
+        caller.is_unclaimed() && options.notes.project.is_none(),
+    );
     blocking(move || {
         let graph = collect(&mut incoming, &[])?;
-        let mut importer = Importer::new(&tenant, &graph).with_options(NoteOptions { now, ..options });
+        let mut importer = Importer::new(&tenant, &graph).with_options(NoteOptions { now, ..options.notes });
+        if options.has_documents {
+            importer = importer.of_documents();
+        }
         if let Some(person) = person {
             importer = importer.by_person(person, list.clone());
         }
@@ -137,7 +153,14 @@ fn warnings(plan: &Plan, is_for_team: bool) -> Vec<String> {
         for_end_users += u64::from(!is_for_team && audience == Some(Audience::EndUsers));
         with_private_text += u64::from(text.is_some_and(|text| has_private(text)));
     }
-    crate::model::import_warnings(for_end_users, with_private_text)
+    let mut warnings = crate::model::import_warnings(for_end_users, with_private_text);
+    let is_long = |change: &&Change| matches!(change, Change::StoreMemory(note) if note.stable_id.is_some() && note.content.len() > LONG_NOTE_BYTES);
+    let long = plan.changes.iter().filter(is_long).count();
+    if long > 0 {
+        warnings.push(format!("long_files: {long} of the notes have more than 4 KiB; `waggle import --documents --project NAME` replaces them \
+             with their sections, which searches find better"));
+    }
+    warnings
 }
 
 fn count(done: &mut VaultImported, change: &Change) {

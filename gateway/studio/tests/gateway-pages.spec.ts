@@ -144,7 +144,7 @@ test("the pages cannot be framed", async ({ context, dev, client, serve }) => {
 
 test("the root page names this gateway and leads to Studio", async ({ page, dev }) => {
     await page.goto(dev.url);
-    for (const text of [`waggle connect ${dev.url}`, `${dev.url}/mcp`, `${dev.url}/mcp/research`])
+    for (const text of [`waggle connect ${dev.url}`, `${dev.url}/mcp/agent`, `${dev.url}/mcp/research`])
         await expect(page.getByText(text, { exact: true })).toBeVisible();
     await expect(page.getByRole("main")).not.toContainText("{{");
     await expectAccessible(page);

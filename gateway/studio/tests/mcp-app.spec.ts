@@ -15,8 +15,9 @@ test("the MCP App draws a tool result and expands it through the host", async ({
         format: "esm",
         write: false,
     }).outputFiles;
+    let endpoint = "/mcp";
     const origin = await serve((incoming, outgoing) => {
-        if (incoming.url === "/mcp") forward(incoming, outgoing, `${api.url}/mcp`);
+        if (incoming.url === "/mcp") forward(incoming, outgoing, api.url + endpoint);
         else if (incoming.url === "/host.js") outgoing.setHeader("content-type", "text/javascript").end(host?.text);
         else outgoing.setHeader("content-type", "text/html").end('<script type="module" src="/host.js"></script>');
     });
@@ -36,4 +37,9 @@ test("the MCP App draws a tool result and expands it through the host", async ({
     await app.getByLabel("Memory", { exact: true }).selectOption("Priya owns the budget");
     await app.getByRole("button", { name: "Expand" }).click();
     await expect(canvas).toHaveAccessibleName("Graph of 4 memories and 3 links");
+
+    endpoint = "/mcp/agent";
+    await page.reload();
+    await expect(app.getByRole("list", { name: "Results" })).toContainText(`Invoices are archived ${markup}`);
+    await expect(app.locator(".injected")).toHaveCount(0);
 });

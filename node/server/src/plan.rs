@@ -4,7 +4,9 @@
 use uuid::Uuid;
 use waggle_domain::base::id::{EvidenceId, Item, LinkId, MemoryId, PairId, TurnId};
 use waggle_domain::base::kind::Kind;
+use waggle_domain::base::statement::Statement;
 use waggle_domain::base::time::Millis;
+use waggle_domain::graph::attributes::MemoryAttributes;
 use waggle_domain::graph::memory::{Memory, VectorDraft};
 use waggle_domain::state::command::{NewEvidence, NewMemory, NewSpan};
 use waggle_domain::state::tables::typed::TenantRows;
@@ -65,7 +67,7 @@ pub(crate) fn given(given: Given, author: &str, now: Millis, vector: VectorDraft
         author,
         observed_at: now,
     };
-    let statement = waggle_language::read::read_statement(&input);
+    let statement = statement_of(&input, &given.tags);
     NewMemory {
         id: new_memory_id(),
         evidence: NewEvidence {
@@ -89,6 +91,22 @@ pub(crate) fn given(given: Given, author: &str, now: Millis, vector: VectorDraft
         rules_version: RULES_VERSION,
         vector,
         similar: None,
+    }
+}
+
+/// A document's section is many statements, so it closes no memory by inference, and only equal text merges with it.
+pub(crate) fn statement_of(input: &StatementInput<'_>, tags: &[String]) -> Statement {
+    let statement = waggle_language::read::read_statement(input);
+    if !MemoryAttributes::from_tags(tags).is_document() {
+        return statement;
+    }
+    Statement {
+        canonical: None,
+        acronym: None,
+        general: Vec::new(),
+        claims: Vec::new(),
+        ends: Vec::new(),
+        ..statement
     }
 }
 

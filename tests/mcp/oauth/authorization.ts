@@ -144,6 +144,24 @@ describe("sign-in", { concurrency: 4 }, () => {
     assert.match((await open("https")).headers["set-cookie"][0], /^__Host-.*HttpOnly; SameSite=Lax; Secure/);
   });
 
+  test("advertised URL: the official client signs in with it alone, and a colleague finds what it stores", async (t) => {
+    const advertised = /Chat apps.*?<pre><code>(.*?)</s.exec((await send(`${base}/`)).text)?.[1];
+    assert.equal(advertised, `${base}/mcp/agent`);
+    const signedIn = async (name: string, url: string) => {
+      const { invitation } = await person("invite", name);
+      const client = await signIn(new URL(url), async (start) => location(await new Browser().consent(start, { secret: invitation })));
+      t.after(() => client.close());
+      return client;
+    };
+    const fact = { label: "Pro", content: "Pro costs 59 euros a seat.", node_type: "fact" };
+    await call(await signedIn("Seller", `${advertised}?project=sales`), "store_node", fact);
+    const colleague = await signedIn("Buyer", advertised);
+    const { content } = await colleague.callTool({ name: "query_graph", arguments: { query: "What does Pro cost?" } });
+    assert.match(JSON.stringify(content), /\[by Seller, project sales\] Pro costs 59 euros/);
+    // Other clients name the whole URL as the resource.
+    await new Flow(base, { resource: `${advertised}?project=sales` }).signIn(dev.api_key);
+  });
+
   test("expiry: tokens and grants have a maximum age", async () => {
     const flow = new Flow(shortLived);
     const first = await flow.signIn(dev.api_key);

@@ -12,9 +12,13 @@ use super::{GRAPH, Member, text};
 
 const REPOSITORY: &str = "h.org/sea/port";
 const CUSTOMER: &str = "shop/users/alice";
+const DEFAULT_PROJECT: &str = "/mcp/agent?project=";
+const DOCUMENTS: &str = "POST /api/graph/import?format=vault&documents=true&folder=wiki";
 
 /// The operations that store new text, each with an MCP endpoint or its REST route.
-const WRITES: [(&str, &str); 14] = [
+const WRITES: [(&str, &str); 16] = [
+    ("store_node", DEFAULT_PROJECT),
+    ("import_file", DOCUMENTS),
     ("store_node", "/mcp"),
     ("store_node", "/mcp/agent"),
     ("store_node", "POST /api/graph/nodes"),
@@ -34,7 +38,7 @@ const WRITES: [(&str, &str); 14] = [
 const OTHER_WRITES: &str = "canonicalize_node clear_all clear_project clear_session delete_node resolve_conflict store_edge \
     update_node split_alias update_edge delete_edge upload convert_file sweep_transcripts delete_transcript undo_curation \
     decide_approval restore_trash empty_trash erase_conversation claim_key add_person update_person remove_person delete_user \
-    erase_user";
+    erase_user change_scope";
 /// A coding agent reads these, unless a service's key calls them.
 const BRIEFINGS: [&str; 4] = ["get_page", "recall_for_prompt", "show_recalled", "prime_context"];
 
@@ -70,7 +74,8 @@ impl Member {
         }
         let call = json!({"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": {"name": operation, "arguments": body}});
         let headers = Vec::from_iter(self.user.map(|user| ("waggle-user", user)));
-        let client = world.client(&self.key)?.at(route)?;
+        let (path, query) = route.split_once('?').unwrap_or((route, ""));
+let client = world.client(&self.key)?.at_with(path, query)?;
         let (_, _, response) = client.send(reqwest::Method::POST, &headers, &call.to_string()).await?;
         let result = serde_json::from_str::<Value>(&response)?["result"].take();
         Ok((result.is_object() && result["isError"] != true, response))
@@ -88,6 +93,20 @@ async fn write(
     let ([writer, elsewhere], (operation, route), Place(project, _, word, ..)) = (by, way, place);
     let said = format!("We decided to use {secret} for the {word}.");
     let mut body = match operation {
+        "store_node" if route == DEFAULT_PROJECT => {
+            let note = json!({"label": said, "content": said, "node_type": "decision"});
+            return writer.at(world, operation, &format!("{route}{project}"), &note).await;
+        }
+        "import_file" if route == DOCUMENTS => {
+            return writer
+                .at(
+                    world,
+                    operation,
+                    &format!("{route}&project={project}"),
+                    &json!({format!("{secret}.md"): said}),
+                )
+                .await;
+        }
         "store_node" => json!({"label": said, "content": said, "node_type": "decision"}),
         "observe_conversation" => json!({"user_message": said, "assistant_response": "Understood."}),
         "decompose_and_store" => json!({"content": said}),
@@ -194,6 +213,7 @@ async fn every_write_reaches_its_audience_and_nobody_else() -> Result<()> {
             for way in WRITES
                 .into_iter()
                 .filter(|way| (way.0, *project) != ("import_markdown_vault", ".personal"))
+                .filter(|way| !project.is_empty() || ![DEFAULT_PROJECT, DOCUMENTS].contains(&way.1))
             {
                 let secret = format!("secret{word}{}x", stored.len() + faults.len());
                 let (is_stored, reply) = write(&world, [member, &elsewhere], way, place, &secret).await?;
@@ -202,7 +222,9 @@ async fn every_write_reaches_its_audience_and_nobody_else() -> Result<()> {
                     (name, _) if name.starts_with("import") => {
                         reply.contains("reaches_end_users") == project.is_empty()
                     }
-                    (_, "/mcp/agent") => reply.contains(project.trim_start_matches(".all")) && reply.contains("It "),
+                    (_, "/mcp/agent" | DEFAULT_PROJECT) => {
+                        reply.contains(project.trim_start_matches(".all")) && reply.contains("It ")
+                    }
                     _ => reply.contains(&format!(r#""audience":"{audience}""#)),
                 };
                 // A call for one end user imports nothing.
@@ -213,6 +235,27 @@ async fn every_write_reaches_its_audience_and_nobody_else() -> Result<()> {
                 }
             }
         }
+    }
+
+    // A copy has the readers of its new scope, and an end user's memory gets none.
+    for (from, to) in [
+        (&PLACES[0], &PLACES[2]),
+        (&PLACES[1], &PLACES[2]),
+        (&PLACES[4], &PLACES[4]),
+    ] {
+        let author = &members[0].1;
+        let secret = format!("secret{}{}x", to.2, stored.len());
+        let line = author
+            .store(from.0, "rule", &format!("Use {secret} for the {}.", to.2))
+            .await?;
+        let status = author
+            .status(
+                &format!("POST /api/graph/nodes/{}/scope", text(&line, "/id")),
+                json!({"project": ".all"}),
+            )
+            .await?;
+        assert_eq!(status < 300, to.0 == ".all");
+        stored.push((to, secret));
     }
 
     let mut shown = BTreeSet::new();

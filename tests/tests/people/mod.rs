@@ -6,6 +6,7 @@ mod audiences;
 mod changes_of_mind;
 mod connect;
 mod directory;
+mod documents;
 mod end_users;
 mod large;
 mod origin;
@@ -15,6 +16,7 @@ mod readers;
 mod restores;
 mod review_lists;
 mod reviews;
+mod shared_projects;
 mod team;
 mod trash;
 

@@ -104,15 +104,6 @@ pub fn disconnect(mut args: Disconnect) -> Result<()> {
 pub(crate) fn check_all(client: &ClientArgs) -> Result<Vec<Line>> {
     let places = places()?;
     let target = target(client, "WAGGLE_KEY", Way::Reference)?;
-    // `connect` may have been given a CA file that this command was not.
-    let with_saved_ca = Network::load(&target.url).ca_file().map(|file| {
-        let mut target = target.clone();
-        target
-            .bridge
-            .arguments
-            .extend(["--ca-file".to_owned(), file.display().to_string()]);
-        target
-    });
     let which = Which {
         clients: Vec::new(),
         all: true,
@@ -126,11 +117,9 @@ pub(crate) fn check_all(client: &ClientArgs) -> Result<Vec<Line>> {
         .into_iter()
         .map(|client| Job::new(client, &places, &which))
         .map(|job| {
-            let line = job.check(&job.endpoint(&target, false));
-            let other = with_saved_ca
-                .as_ref()
-                .map(|target| job.check(&job.endpoint(target, false)));
-            other.filter(|other| other.state == State::Connected).unwrap_or(line)
+            let text = job.read().ok().and_then(|(_, text)| text).unwrap_or_default();
+            let written = plan::as_written(job.client, &target, &text);
+            job.check(&written.unwrap_or_else(|| job.endpoint(&target, false)))
         })
         .collect())
 }

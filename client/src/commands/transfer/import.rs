@@ -49,6 +49,9 @@ pub struct Import {
     yes: bool,
     #[command(flatten)]
     how: How,
+    /// Make a folder of Markdown and text files searchable by section.
+    #[arg(long, requires = "project", conflicts_with_all = ["find_logs", "per_user", "tenant_id"])]
+    documents: bool,
     /// Put the memories of each user of a mem0 export where the SDKs look for that `user_id`.
     #[arg(long, requires = "project", conflicts_with = "find_logs")]
     per_user: bool,
@@ -138,11 +141,18 @@ fn import_path(path: &Path, args: Import, client: &Client) -> Result<Value> {
     if args.tenant_id.is_some() {
         return usage("--tenant-id applies only to Waggle's SQLite database, and this file is not one");
     }
-    if let Some(folder) = Folder::of(path) {
+    if !args.documents
+        && let Some(folder) = Folder::of(path)
+    {
         return args.import_folder(&folder, client, args.how.dry_run);
     }
     let (progress, per_user) = (Progress::start(), args.how.project.as_deref().filter(|_| args.per_user));
-    let source = source::open(path, per_user, &progress).with_context(|| format!("read {}", path.display()))?;
+    let source = if args.documents {
+        source::open_documents(path, &progress)
+    } else {
+        source::open(path, per_user, &progress)
+    };
+    let source = source.with_context(|| format!("read {}", path.display()))?;
     check_options(&source, &args)?;
     let run = |to: &Destination, dry_run: bool| {
         let how = How {
@@ -280,6 +290,9 @@ fn send(
     if upload.format == "vault" {
         query.extend(folder_name(path).map(|folder| ("folder", folder)));
         query.extend(modified_at(path).map(|at| ("modified_at", at.to_string())));
+    }
+    if upload.has_documents {
+        query.push(("documents", "true".to_owned()));
     }
     let mut uploaded = post(&query);
     // Gateways of earlier releases do not know these.

@@ -40,6 +40,8 @@ pub(super) struct Upload {
     pub(super) skipped: Skipped,
     /// It is text of no format that was detected here. The gateway may still read it.
     pub(super) is_unknown: bool,
+    /// The gateway is to divide its files into sections.
+    pub(super) has_documents: bool,
     /// An export of mem0 that has users, converted so that each gets a project below [`MEM0_PROJECT`].
     pub(super) per_user: Option<File>,
 }
@@ -52,6 +54,7 @@ impl Upload {
             original: None,
             skipped: Skipped::default(),
             is_unknown: false,
+            has_documents: false,
             per_user: None,
         }
     }
@@ -65,7 +68,7 @@ pub(super) fn open(path: &Path, per_user: Option<&str>, progress: &Progress) -> 
         .any(|known| extension.eq_ignore_ascii_case(known))
         || super::cursor_rules::path_of(&path.to_string_lossy()).is_some();
     if path.is_dir() {
-        let (file, skipped) = vault::pack(path, progress)?;
+        let (file, skipped) = vault::pack(path, false, progress)?;
         return Ok(Source::Upload(Upload {
             skipped,
             ..Upload::of(file, "vault")
@@ -116,6 +119,19 @@ pub(super) fn open(path: &Path, per_user: Option<&str>, progress: &Progress) -> 
             ..Upload::of(decoded, "auto")
         }),
     })
+}
+
+pub(super) fn open_documents(path: &Path, progress: &Progress) -> Result<Source> {
+    let (file, skipped) = if path.is_dir() {
+        vault::pack(path, true, progress)?
+    } else {
+        (vault::pack_document(path)?, Skipped::default())
+    };
+    Ok(Source::Upload(Upload {
+        skipped,
+        has_documents: true,
+        ..Upload::of(file, "vault")
+    }))
 }
 
 fn convert(text: &mut File, detected: Detected, per_user: Option<&str>) -> Result<Upload> {

@@ -8,7 +8,9 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result, bail, ensure};
 use waggle_domain::base::encoding::{LineEndings, decode};
 use waggle_formats::foreign::Skipped;
-use waggle_formats::vault::{ArchiveError, ArchiveLimits, BASE_PATH, FILE_BYTES_MAX, Packer, belongs, is_note};
+use waggle_formats::vault::{
+    ArchiveError, ArchiveLimits, BASE_PATH, FILE_BYTES_MAX, Packer, belongs, document_path, is_note, original_path,
+};
 
 use super::cursor_rules;
 use super::progress::Progress;
@@ -19,12 +21,21 @@ const DEPTH_MAX: usize = 32;
 const BASE_BYTES_MAX: usize = 128 << 20;
 
 /// Packs the readable notes of a folder and names the other files.
-pub(super) fn pack(folder: &Path, progress: &Progress) -> Result<(File, Skipped)> {
-    let mut found = Found::default();
+pub(super) fn pack(folder: &Path, has_documents: bool, progress: &Progress) -> Result<(File, Skipped)> {
+    let mut found = Found {
+        has_documents,
+        ..Found::default()
+    };
     found.collect(folder, "", 0)?;
-    let Found { mut files, mut skipped } = found;
+    let Found {
+        mut files, mut skipped, ..
+    } = found;
     files.sort();
-    ensure!(files.iter().any(|(path, _)| path != BASE_PATH), "it has no .md file");
+    let wanted = if has_documents { "Markdown or text" } else { ".md" };
+    ensure!(
+        files.iter().any(|(path, _)| path != BASE_PATH),
+        "it has no {wanted} file"
+    );
     let mut packer = packer()?;
     for (index, (path, place)) in files.iter().enumerate() {
         progress.step(&format!("packing note {} of {}", index + 1, files.len()), None);
@@ -34,7 +45,7 @@ pub(super) fn pack(folder: &Path, progress: &Progress) -> Result<(File, Skipped)
         }
         match read_note(place) {
             Ok(text) => packer.put(path, &text)?,
-            Err(error) => skipped.add(path, &error.to_string()),
+            Err(error) => skipped.add(original_path(path), &error.to_string()),
         }
     }
     Ok((finish(packer)?, skipped))
@@ -46,6 +57,21 @@ pub(super) fn pack_note(note: &Path) -> Result<File> {
     let mut packer = packer()?;
     let path = cursor_rules::path_of(&note.file_name().unwrap_or_default().to_string_lossy());
     packer.put(&path.unwrap_or_else(|| format!("{name}.md")), &read_note(note)?)?;
+    finish(packer)
+}
+
+/// Packs one document under the name that it has in its folder's archive.
+pub(super) fn pack_document(file: &Path) -> Result<File> {
+    let name = file.file_name().unwrap_or_default().to_string_lossy();
+    let path = document_path(&name).unwrap_or_else(|| name.into_owned());
+    // A mistyped folder should not be called a file of the wrong kind.
+    file.metadata()?;
+    ensure!(
+        is_note(&path),
+        "it is neither Markdown nor plain text; convert or unpack it first"
+    );
+    let mut packer = packer()?;
+    packer.put(&path, &read_note(file)?)?;
     finish(packer)
 }
 
@@ -97,6 +123,8 @@ struct Found {
     /// The path in the vault, and the path on disk.
     files: Vec<(String, PathBuf)>,
     skipped: Skipped,
+    /// Text files count too.
+    has_documents: bool,
 }
 
 impl Found {
@@ -127,6 +155,8 @@ impl Found {
         let kind = entry.file_type()?;
         let file = if kind.is_dir() {
             format!("{path}/note.md")
+        } else if let Some(packed) = document_path(path).filter(|_| self.has_documents) {
+            packed
         } else {
             cursor_rules::path_of(path).unwrap_or_else(|| path.to_owned())
         };
@@ -153,7 +183,7 @@ mod tests {
     fn notes_and_the_base_are_packed_and_other_files_named() -> Result<()> {
         let folder = tempfile::tempdir()?;
         let progress = Progress::default();
-        assert!(pack(folder.path(), &progress).is_err(), "an empty folder is no vault");
+        assert!(pack(folder.path(), false, &progress).is_err(), "an empty folder is no vault");
         for path in [
             "a/b.md",
             "a/c.png",
@@ -173,7 +203,7 @@ mod tests {
         let paths: Vec<&str> = found.files.iter().map(|(path, _)| path.as_str()).collect();
         assert_eq!(paths, [".waggle/vault.json", "a/b.md", "latin.md"]);
 
-        let (zip, skipped) = pack(folder.path(), &progress)?;
+        let (zip, skipped) = pack(folder.path(), false, &progress)?;
         assert!(waggle_formats::vault::is_zip_of_notes(zip)?);
         let mut report = json!({});
         skipped.report(&mut report);

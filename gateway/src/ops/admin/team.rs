@@ -2,19 +2,23 @@
 
 use std::time::Duration;
 
+use serde_json::json;
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::base::scope::name_key;
+use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::people::PersonKind;
-use waggle_domain::governance::repositories::{SECTION, check_alias, check_entry};
+use waggle_domain::governance::repositories::{Repositories, SECTION, check_alias, check_description, check_entry};
 use wire::team_change::Change;
 
 use super::erase::target;
-use crate::ops::people;
 use crate::ops::prelude::*;
+use crate::ops::{directory, people};
 
 /// A change waits for the tenant's shard.
 const TIMEOUT: Duration = Duration::from_secs(45);
+
+const ACTIVE_DAYS: i64 = 90;
 
 type Entries = List<Text<1024>, 64>;
 
@@ -29,6 +33,11 @@ pub(crate) struct SetRepositories {
     /// Replaces the aliases, each NEW_NAME=OLD_NAME
     #[schemars(extend("x-keep-empty" = true))]
     aliases: Option<Entries>,
+    /// Replaces what agents are told belongs in each entry, each NAME=SENTENCE
+    #[schemars(extend("x-keep-empty" = true))]
+    descriptions: Option<Entries>,
+    /// Only check the change, and say which projects it would stop sharing
+    dry_run: bool,
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -47,6 +56,9 @@ output! {
         /// Null if every repository is shared.
         repositories: Option<Vec<String>>,
         aliases: Vec<String>,
+        descriptions?: Vec<String>,
+        /// After a change: the projects of the last 90 days in which people's new work is now personal.
+        no_longer_shared?: Vec<String>,
         /// The IDs of the people who were promoted. A key can have admin scopes without that.
         administrators: Vec<String>,
         /// Whether the server redacts what is stored.
@@ -61,12 +73,14 @@ async fn describe(cx: &Context<'_>, tenant: &TenantId) -> Result<Team, Fault> {
         tenant_id: tenant.to_string(),
         repositories: sharing.repositories.shared.clone(),
         aliases: sharing.repositories.aliases.clone(),
+        descriptions: sharing.repositories.descriptions.clone(),
+        no_longer_shared: Vec::new(),
         administrators: sharing.administrators.clone(),
         has_redaction: sharing.has_redaction,
     })
 }
 
-async fn change(cx: &Context<'_>, tenant: &TenantId, change: Change) -> Outcome<GetTeam> {
+async fn change(cx: &Context<'_>, tenant: &TenantId, change: Change) -> Result<Team, Fault> {
     // An earlier node would ignore it.
     cx.require_format(FormatVersion::FIFTH).await?;
     let request = wire::PolicyRequest {
@@ -76,7 +90,7 @@ async fn change(cx: &Context<'_>, tenant: &TenantId, change: Change) -> Outcome<
         ..Default::default()
     };
     cx.send_meta_within(TIMEOUT, request).await?;
-    Ok(describe(cx, tenant).await?.into())
+    describe(cx, tenant).await
 }
 
 /// Does nothing for somebody who was not promoted.
@@ -85,7 +99,7 @@ pub(in crate::ops) async fn demote(cx: &Context<'_>, tenant: &TenantId, id: Stri
     if !team.administrators.contains(&id) {
         return Ok(team.into());
     }
-    change(cx, tenant, Change::Demote(id)).await
+    change(cx, tenant, Change::Demote(id)).await.map(Reply::from)
 }
 
 fn checked(field: &str, given: Entries, check: fn(&str) -> Result<(), String>) -> Result<Vec<String>, Fault> {
@@ -149,26 +163,65 @@ impl Operation for SetRepositories {
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
         let tenant = target(cx, "").await?;
         let before = describe(cx, &tenant).await?;
-        let shared = self
-            .repositories
-            .map(|given| checked("repositories", given, check_entry))
-            .transpose()?;
-        let aliases = self
-            .aliases
-            .map(|given| checked("aliases", given, check_alias))
-            .transpose()?;
-        // A JSON list of strings without control characters is TOML too.
-        let line = |key: &str, list: Vec<String>| format!("{key} = {}\n", serde_json::json!(list));
-        let shared = shared
-            .or(before.repositories)
-            .map(|list| line("shared", list))
-            .unwrap_or_default();
-        let file = format!(
-            "[{SECTION}]\n{shared}{}",
-            line("aliases", aliases.map(flattened).transpose()?.unwrap_or(before.aliases))
-        );
-        change(cx, &tenant, Change::Repositories(file)).await
+        let mut old = Repositories::new(before.repositories.clone(), before.aliases.clone());
+        old.descriptions.clone_from(&before.descriptions);
+        let mut new = old.clone();
+        if let Some(given) = self.repositories {
+            new.shared = Some(checked("repositories", given, check_entry)?);
+        }
+        if let Some(given) = self.aliases {
+            new.aliases = flattened(checked("aliases", given, check_alias)?)?;
+        }
+        if let Some(given) = self.descriptions {
+            new.descriptions = checked("descriptions", given, check_description)?;
+        }
+        if !new.descriptions.is_empty() {
+            // An earlier node would refuse the key.
+            cx.require_format(FormatVersion::SEVENTH).await?;
+        }
+        let no_longer_shared = no_longer_shared(cx, &tenant, &old, &new).await;
+        let team = if self.dry_run {
+            before
+        } else {
+            change(cx, &tenant, Change::Repositories(policy_of(&new))).await?
+        };
+        Ok(Team {
+            no_longer_shared,
+            ..team
+        }
+        .into())
     }
+}
+
+/// A JSON list of strings without control characters is TOML too.
+fn policy_of(list: &Repositories) -> String {
+    let mut file = format!("[{SECTION}]\naliases = {}\n", json!(list.aliases));
+    if let Some(shared) = &list.shared {
+        file += &format!("shared = {}\n", json!(shared));
+    }
+    // A description goes with its entry.
+    let mut descriptions = list.descriptions.clone();
+    descriptions.retain(|one| one.split_once('=').is_some_and(|(entry, _)| list.admits(entry)));
+    if !descriptions.is_empty() {
+        file += &format!("descriptions = {}\n", json!(descriptions));
+    }
+    file
+}
+
+/// Only those that the caller may read, which for an operator of another tenant is none.
+async fn no_longer_shared(cx: &Context<'_>, tenant: &TenantId, old: &Repositories, new: &Repositories) -> Vec<String> {
+    if *tenant != cx.caller.tenant || old.shared == new.shared {
+        return Vec::new();
+    }
+    let mut names = Vec::new();
+    // The list must stay changeable while the tenant's data cannot be read.
+    for project in directory::fetch(cx, false).await.unwrap_or_default() {
+        let is_active = project.last_used_at >= cx.now.0 - ACTIVE_DAYS * Millis::DAY;
+        if is_active && old.admits(&project.name) && !new.admits(new.resolve(&project.name)) {
+            names.push(project.name);
+        }
+    }
+    names
 }
 
 impl Operation for Promote {
@@ -187,7 +240,7 @@ impl Operation for Promote {
                 "a service, an unclaimed key or a removed person cannot be promoted",
             ));
         }
-        change(cx, &tenant, Change::Promote(person.id)).await
+        change(cx, &tenant, Change::Promote(person.id)).await.map(Reply::from)
     }
 }
 

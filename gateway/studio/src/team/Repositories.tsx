@@ -3,13 +3,14 @@ import type { Team } from "../api/types.ts";
 import { FormDialog } from "../ui/Dialog.tsx";
 import { TextField } from "../ui/fields.tsx";
 import { useWorkspace } from "../workspace.ts";
-import { loadTeam, repositoryName, setRepositories, splitLines } from "./api.ts";
+import { entriesOf, entriesToText, loadTeam, repositoryName, setRepositories, splitLines, useSaveRepositories } from "./api.ts";
 
 export function RepositoriesField(props: { value: string; onChange: (value: string) => void; required?: boolean }) {
     return (
         <TextField
-            label="Shared repositories"
-            hint="One on each line, such as github.com/acme/api or github.com/acme/*. Colleagues can read the conversations in these. Any other stays personal."
+            label="Shared repositories and projects"
+placeholder={"github.com/acme/*\nsales: Prices, accounts and deals\nhandbook: How we work"}
+            hint="One on each line: a repository, or a project such as sales. After a colon, tell agents what belongs there. Everybody in the team can read these. Anything else stays personal."
             rows={3}
             {...props}
         />
@@ -18,10 +19,11 @@ export function RepositoriesField(props: { value: string; onChange: (value: stri
 
 export function EditRepositories({ team, onClose }: { team: Team; onClose: () => void }) {
     const { changed } = useWorkspace();
-    const [text, setText] = useState(team.repositories?.join("\n") ?? "*");
+    const [text, setText] = useState(entriesToText(team));
     const [aliases, setAliases] = useState(team.aliases.join("\n"));
+const saveRepositories = useSaveRepositories();
     const save = async () => {
-        await setRepositories({ repositories: splitLines(text).map(repositoryName), aliases: splitLines(aliases) });
+        await saveRepositories({ ...entriesOf(text), aliases: splitLines(aliases) });
         onClose();
         changed("Saved the repositories. What is already stored stays where it is.");
     };

@@ -7,7 +7,7 @@ import { useAction, useLoad } from "../ui/async.ts";
 import { SelectField, TextField } from "../ui/fields.tsx";
 import { ErrorNotice } from "../ui/states.tsx";
 import { useWorkspace } from "../workspace.ts";
-import { invite, repositoryName, setAdministrator, setRepositories, splitLines, type Invited } from "./api.ts";
+import { entriesOf, invite, setAdministrator, splitLines, useSaveRepositories, type Invited } from "./api.ts";
 import { ConnectCommands, Links } from "./Invitations.tsx";
 import { RepositoriesField } from "./Repositories.tsx";
 
@@ -86,8 +86,9 @@ export function Setup({ own }: { own: PersonName }) {
     const [invited, setInvited] = useState<Invited[]>([]);
     const [isDone, setDone] = useState(false);
     const action = useAction();
+const saveRepositories = useSaveRepositories();
     const save = async () => {
-        await setRepositories({ repositories: splitLines(repositories).map(repositoryName) });
+        await saveRepositories(entriesOf(repositories));
         await request("PATCH", personPath(own.id), { body: { name } });
         // After a failure, a second attempt invites only the others.
         for (const colleague of splitLines(colleagues).filter((one) => !invited.some((done) => done.name === one))) {

@@ -96,7 +96,8 @@ fn nearest(source: Source<'_>, request: &Request, probe: &Probe<'_>, except: &[M
         source.index,
         &replaceable(request),
         &|summary| match summary.class_at(request.now) {
-            Class::Suggested => false,
+            // Superseding a section would end all else that it says.
+            Class::Suggested | Class::Document => false,
             Class::Demoted => !probe.is_rule,
             Class::Said => !probe.is_rule && !summary.is(Kind::Entity) && !summary.is(Kind::Question),
             _ => !probe.is_rule || summary.weight > 0,

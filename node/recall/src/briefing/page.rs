@@ -313,7 +313,7 @@ pub(super) fn lay_out(
             Class::Stored => tier.stored.push(line),
             Class::Note => tier.notes.push(line),
             Class::Stated => tier.stated.push(line),
-            Class::Demoted | Class::Suggested | Class::Said => demoted.push(line),
+            Class::Demoted | Class::Suggested | Class::Said | Class::Document => demoted.push(line),
         }
     }
     take_turns(&mut pinned);
@@ -393,7 +393,9 @@ pub(super) fn weight_of(memory: &Memory, class: Class, replaces_others: bool) ->
         && memory.confidence == Confidence::Explicit
         && memory.version > 1
         && memory.text_version == 1;
-    let is_left_out = matches!(class, Class::Suggested | Class::Said) || memory.kind == Kind::Entity || was_only_pinned;
+    let is_left_out = matches!(class, Class::Suggested | Class::Said | Class::Document)
+        || memory.kind == Kind::Entity
+        || was_only_pinned;
     if is_left_out && class != Class::Pinned {
         return 0;
     }

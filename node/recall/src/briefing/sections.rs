@@ -238,6 +238,7 @@ impl<'a> Sections<'a> {
         }
         let durability = summary.durability.probability(self.source.tuning);
         let mut weight = match summary.class_at(self.request.now) {
+            Class::Document => return None,
             Class::Demoted if summary.is_curated => return None,
             _ if summary.is_curated => 2 * STEP,
             _ if durability < self.durability_min(summary) => return None,

@@ -34,12 +34,15 @@ pub(crate) enum Class {
     Suggested = 5,
     /// Any other statement that was extracted from a conversation.
     Said = 6,
+    /// A section of an imported document.
+    Document = 7,
 }
 
 impl Class {
     fn of(rows: TenantRows<'_>, memory: &Memory) -> Self {
         match memory.attributes().placement() {
             Placement::Pinned => Self::Pinned,
+            _ if memory.attributes().is_document() => Self::Document,
             Placement::Demoted => Self::Demoted,
             _ if is_curated(memory) => Self::Note,
             _ if memory.confidence == Confidence::Explicit => Self::Stored,
@@ -189,7 +192,7 @@ impl Summary {
             is_continued: line.continued_in().is_some(),
         };
         // Most memories of a coding team are suggestions, which are only listed by age.
-        if class != Class::Suggested {
+        if !matches!(class, Class::Suggested | Class::Document) {
             summary.durability = Durability::at_most(rows, memory);
             if let Some(answer) = questions(rows, memory).iter().find_map(|asked| answer_to(rows, asked)) {
                 summary.answer = answer.bytes().to_vec();
@@ -218,7 +221,10 @@ impl Summary {
 
     /// Whether a preference may be shown to its author in other projects. Its rows decide.
     pub(crate) fn may_follow_author(&self) -> bool {
-        !matches!(self.class(), Class::Demoted | Class::Suggested | Class::Said)
+        !matches!(
+            self.class(),
+            Class::Demoted | Class::Suggested | Class::Said | Class::Document
+        )
     }
 
     pub(super) fn answer(&self) -> Option<TurnId> {

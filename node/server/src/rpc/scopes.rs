@@ -7,6 +7,7 @@ use std::sync::Arc;
 use waggle_domain::base::scope::name_key;
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::permissions::{Permissions, Right};
+use waggle_domain::governance::repositories::{Repositories, is_shared_name};
 use waggle_domain::graph::episode::CODING_CLIENTS;
 use waggle_domain::graph::transcript::{Project, Session};
 use waggle_domain::state::tables::typed::TenantRows;
@@ -34,6 +35,9 @@ pub(super) async fn handle(engine: &Arc<Engine>, mut request: ListScopesRequest)
         let scope = waggle_proto::wire::scope_of(Some(scope))?;
         let home = super::handoff::home::elsewhere(&call, &scope).await?;
         (request.project, request.project_only) = (home.unwrap_or(scope.project), true);
+    }
+    if request.directory {
+        return call.read(move |_, rows| Ok(directory(rows, request.for_write))).await;
     }
     let shard = call.shard;
     call.read(move |engine, rows| {
@@ -188,6 +192,42 @@ fn listed(
     })
 }
 
+/// The entries of the tenant's list in its order, and then the other shared projects, the last used first.
+fn directory(rows: TenantRows<'_>, for_write: bool) -> ListScopesReply {
+    let list = Repositories::of(&rows.policies());
+    let right = if for_write { Right::Write } else { Right::Read };
+    let mut projects = Vec::new();
+    for entry in list.shared.iter().flatten() {
+        if rows.permissions().is_none_or(|view| view.allows_project(right, entry)) {
+            projects.push(rows.project(entry).map_or_else(
+                || ProjectInfo {
+                    name: entry.clone(),
+                    ..ProjectInfo::default()
+                },
+                project_info,
+            ));
+        }
+    }
+    if !for_write {
+        let mut stored = rows.projects(NAMES_LOOKED_AT_MAX);
+        stored.retain(|project| project.counters.memories() + project.counters.turns > 0);
+        stored.sort_by_key(|project| Reverse(project.last_used_at));
+        projects.extend(stored.into_iter().map(project_info));
+    }
+    let mut seen = BTreeSet::new();
+    projects.retain(|project| is_shared_name(&project.name) && seen.insert(name_key(&project.name)));
+    let truncated = projects.len() > LISTED_MAX;
+    projects.truncate(LISTED_MAX);
+    for project in &mut projects {
+        project.description = list.description(&project.name).to_owned();
+    }
+    ListScopesReply {
+        projects,
+        truncated,
+        ..ListScopesReply::default()
+    }
+}
+
 fn project_info(project: Project) -> ProjectInfo {
     ProjectInfo {
         memories: project.counters.memories(),
@@ -196,6 +236,7 @@ fn project_info(project: Project) -> ProjectInfo {
         last_used_at: project.last_used_at.0,
         name: project.name,
         namespace: project.namespace,
+        description: String::new(),
     }
 }
 

@@ -5,7 +5,7 @@ use waggle_domain::base::time::Millis;
 use waggle_domain::graph::memory::Memory;
 use waggle_domain::graph::record::MemoryRecord;
 use waggle_language::extract::RULES_VERSION;
-use waggle_language::read::{StatementInput, read_statement};
+use waggle_language::read::StatementInput;
 
 pub(super) fn read_again(record: &mut MemoryRecord) {
     let observed_at = record
@@ -30,13 +30,14 @@ pub(super) fn read_again(record: &mut MemoryRecord) {
 }
 
 pub(super) fn statement_of(memory: &Memory, content: &str, observed_at: Millis) -> Statement {
-    read_statement(&StatementInput {
+    let input = StatementInput {
         label: &memory.label,
         content,
         kind: memory.kind,
         author: &memory.author.0,
         observed_at,
-    })
+    };
+    crate::plan::statement_of(&input, &memory.tags)
 }
 
 /// For the text that remains of a memory after an erasure.

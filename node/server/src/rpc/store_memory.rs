@@ -109,7 +109,10 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: StoreMemoryRequest) ->
     let span = (request.span_start, request.span_end);
     let turns = super::transcripts::attach(&mut memory, request.transcript, span, now)?;
     let (near, neighbours) = near_to(&call, &scope.project_key(), &memory.content, compared).await?;
-    let mut memories = plan::with_repeats(&call, &scope.project_key(), vec![memory], now).await?;
+    let mut memories = vec![memory];
+    if !attributes.is_document() {
+        memories = plan::with_repeats(&call, &scope.project_key(), memories, now).await?;
+    }
     if let Some(new) = memories.first_mut().filter(|_| request.copy_of.is_empty()) {
         Box::pin(add_sentence(&call, &scope, new)).await?;
     }

@@ -11,7 +11,7 @@ use waggle_domain::state::command::{Command, ResolveConflict, UpdateMemory};
 use waggle_domain::state::curation::is_extracted;
 use waggle_domain::state::outcome::Outcome;
 use waggle_language::extract::RULES_VERSION;
-use waggle_language::read::{StatementInput, read_statement};
+use waggle_language::read::StatementInput;
 use waggle_proto::wire::{self, UpdateMemoryReply, UpdateMemoryRequest};
 
 use super::store_memory::{CONTENT_BYTES_MAX, LABEL_BYTES_MAX, check_text, checked_metadata, near_to, possible};
@@ -184,7 +184,7 @@ async fn planned(
             author: &call.principal.0,
             observed_at: now,
         };
-        statement = Some(read_statement(&input));
+        statement = Some(plan::statement_of(&input, &current.tags));
         let (draft, compared) = passages::for_write(call, label, content).await;
         (near, _) = near_to(call, &current.scope.project_key(), content, compared).await?;
         vector = Some(draft);

@@ -96,6 +96,7 @@ fn sharing(tables: &dyn ReadTables, tenant: &TenantId) -> wire::Sharing {
         has_redaction: waggle_formats::redaction::covers(&policies, "default"),
         repositories: list.shared.unwrap_or_default(),
         aliases: list.aliases,
+        descriptions: list.descriptions,
         administrators: crate::federation::team::administrators(&policies.tenant),
         refuses_other_case: policies.refuses_other_case(typed::format(tables), created_at.unwrap_or_default()),
     }

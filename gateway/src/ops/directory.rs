@@ -1,0 +1,107 @@
+//! Tells an agent which shared projects there are.
+
+use waggle_domain::base::owner::{PERSONAL, person_of};
+use waggle_domain::base::scope::name_key;
+use waggle_domain::governance::repositories::is_shared_name;
+
+use super::prelude::*;
+
+/// Of the list in the reply to a write.
+const ADVICE_BYTES_MAX: usize = 1_200;
+/// What an entry takes beside its name and its description.
+const ENTRY_OVERHEAD_BYTES: usize = 16;
+
+output! {
+    pub(super) struct SharedProject {
+        /// A name that ends in `*` stands for all that start so.
+        name: String,
+        description?: String,
+    }
+}
+
+/// The first projects, as many as fit.
+#[derive(Default)]
+pub(super) struct Directory {
+    pub(super) projects: Vec<SharedProject>,
+    pub(super) omitted: u32,
+}
+
+impl Directory {
+    /// Those that the caller may read. An end user learns of none.
+    pub(super) async fn readable(cx: &Context<'_>, bytes_max: usize) -> Result<Self, Fault> {
+        if cx.caller.identity.end_user.is_some() {
+            return Ok(Self::default());
+        }
+        let mut all = fetch(cx, false).await?;
+        // The projects that a pattern covers are listed themselves.
+        all.retain(|project| !project.name.ends_with('*') || !project.description.is_empty());
+        Ok(Self::fit(all, bytes_max))
+    }
+
+    fn fit(all: Vec<wire::ProjectInfo>, mut room: usize) -> Self {
+        let mut directory = Self::default();
+        for wire::ProjectInfo { name, description, .. } in all {
+            match room.checked_sub(name.len() + description.len() + ENTRY_OVERHEAD_BYTES) {
+                Some(left) => {
+                    room = left;
+                    directory.projects.push(SharedProject { name, description });
+                }
+                None => directory.omitted += 1,
+            }
+        }
+        directory
+    }
+
+    /// Anybody can name a project, so names and descriptions are quoted.
+    fn to_text(&self) -> String {
+        let mut parts = Vec::new();
+        for SharedProject { name, description } in &self.projects {
+            let mut part = serde_json::json!(name).to_string();
+            if !description.is_empty() {
+                part += &format!(" for {}", serde_json::json!(description));
+            }
+            parts.push(part);
+        }
+        if self.omitted > 0 {
+            parts.push(format!("{} more", self.omitted));
+        }
+        parts.join("; ")
+    }
+
+    /// For a briefing as lines.
+    pub(super) fn note(&self) -> Option<String> {
+        let list = Some(self.to_text()).filter(|list| !list.is_empty())?;
+        Some(format!("Projects: {list}"))
+    }
+}
+
+pub(super) async fn fetch(cx: &Context<'_>, for_write: bool) -> Result<Vec<wire::ProjectInfo>, Fault> {
+    let request = wire::ListScopesRequest {
+        project_only: true,
+        directory: true,
+        for_write,
+        ..Default::default()
+    };
+    let read = crate::route::Call::new(cx.call.request_id.clone(), 0, cx.call.deadline, false);
+    let mut projects = cx.app.cluster.call(cx.caller, &read, request).await?.projects;
+    // A node of the previous release lists every project.
+    projects.retain(|project| is_shared_name(&project.name));
+    Ok(projects)
+}
+
+/// For a write that has become personal although its caller did not ask for that. It is stored, so a failure only shortens this.
+pub(super) async fn advice(cx: &Context<'_>, asked: &str) -> Option<String> {
+    let asked = name_key(asked);
+    if asked == PERSONAL || person_of(&asked).is_some() || person_of(&cx.scope.project_key()).is_none() {
+        return None;
+    }
+    let places = Directory::fit(fetch(cx, true).await.unwrap_or_default(), ADVICE_BYTES_MAX).to_text();
+    let mut advice =
+        "became_personal: it names no shared project. If the user wants colleagues to find it, delete it and store it \
+                      again with the project .all for the whole team"
+            .to_owned();
+    if !places.is_empty() {
+        advice += &format!(", or with one of: {places}");
+    }
+    Some(advice)
+}
