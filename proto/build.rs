@@ -28,6 +28,8 @@ fn main() -> io::Result<()> {
             "Selection",
             "Evict",
             "Trust",
+            "Proposal",
+            "SendNames",
         ] {
             builder = builder.message_attribute(
                 format!(".waggle.wire.v1.Site.{request}"),
@@ -35,6 +37,7 @@ fn main() -> io::Result<()> {
             );
         }
         builder
+            .btree_map(".waggle.wire.v1.Federation.AuthorNames")
             .btree_map(".waggle.wire.v1.NodeFindings")
             .btree_map(".waggle.wire.v1.ReadLogsRequest")
             .build_client(services)

@@ -7,6 +7,8 @@ use crate::client::Client;
 
 /// The route that lists the peers.
 pub const SITES: &str = "/api/admin/sites";
+/// The route that lists those of one tenant, for its administrators.
+pub const TEAM_SITES: &str = "/api/admin/team/sites";
 /// As in the alert `WagglePeerBehind`.
 const LAG_SECONDS_MAX: f64 = 300.0;
 
@@ -23,6 +25,7 @@ pub struct Peer {
     pub name: String,
     state: String,
     feeds: Vec<Feed>,
+    warning: Option<String>,
     #[serde(flatten)]
     other: Map<String, Value>,
 }
@@ -33,6 +36,8 @@ struct Feed {
     error: Option<String>,
     outbound_lag_seconds: f64,
     quarantined: u64,
+    outbound: Vec<String>,
+    inbound: Vec<String>,
     refused_by_peer: u64,
     skipped_deletions: u64,
     #[serde(flatten)]
@@ -41,8 +46,16 @@ struct Feed {
 
 /// Empty if the site has none, or if this key or server cannot list them.
 pub fn peers(client: &Client) -> Vec<Peer> {
-    let overview = client
-        .get(SITES)
+    of_response(client.get(SITES).or_else(|_| client.get(TEAM_SITES)))
+}
+
+/// Those that have rules for a tenant.
+pub(crate) fn of_tenant(client: &Client, tenant: &str) -> Vec<Peer> {
+    of_response(client.get(&format!("{TEAM_SITES}?tenant_id={tenant}")))
+}
+
+fn of_response(response: anyhow::Result<Value>) -> Vec<Peer> {
+    let overview = response
         .ok()
         .and_then(|body| serde_json::from_value::<Overview>(body).ok());
     overview.unwrap_or_default().peers
@@ -52,6 +65,9 @@ pub fn peers(client: &Client) -> Vec<Peer> {
 pub fn trouble(peer: &Peer) -> Option<String> {
     if peer.state != "connected" {
         return Some(format!("is {}", peer.state));
+    }
+    if let Some(missing) = &peer.warning {
+        return Some(format!("shares nothing: {missing}"));
     }
     let of_feed = |feed: &Feed| {
         // A rule that only one site has yet is a state, not a failure.
@@ -67,4 +83,23 @@ pub fn trouble(peer: &Peer) -> Option<String> {
         troubles.into_iter().flatten().next()
     };
     peer.feeds.iter().find_map(of_feed)
+}
+
+/// A peer's state, its lag, and what crosses.
+pub(crate) fn summary(peer: &Peer) -> String {
+    let lag = peer
+        .feeds
+        .iter()
+        .map(|feed| feed.outbound_lag_seconds)
+        .fold(0.0, f64::max);
+    let state = trouble(peer).unwrap_or_else(|| "is connected".to_owned());
+    let mut text = format!("{} {state}, lag {lag:.0} s", peer.name);
+    for feed in &peer.feeds {
+        for (verb, patterns) in [("gets", &feed.outbound), ("sends", &feed.inbound)] {
+            if !patterns.is_empty() {
+                text += &format!(", {verb} {}", patterns.join(" "));
+            }
+        }
+    }
+    text
 }

@@ -16,7 +16,8 @@ services:
       PUBLIC_URL: ${WAGGLE_PUBLIC_URL:?set WAGGLE_PUBLIC_URL to the address that people use}
       DEFAULT_BACKUP_TO: ${BACKUP_TO:-/var/lib/waggle-backups}
     env_file: [{ path: backup.env, required: false }]
-    ports: ["127.0.0.1:7700:7700"]
+    # Nothing listens on the UDP port until you invite another site.
+    ports: ["127.0.0.1:7700:7700", "7710:7710/udp"]
     volumes: [data:/var/lib/waggle, backups:/var/lib/waggle-backups]
     init: true
     read_only: true

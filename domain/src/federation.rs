@@ -14,9 +14,10 @@ mod value;
 
 pub use check::Refusal;
 pub use key::{FederationKey, RecordKey};
-pub use peer::{Coverage, PeerView, Pulled, Reach, Rules, Terms};
+pub use peer::{Capabilities, Coverage, PeerView, Pulled, Reach, Rules, Terms};
 pub use record::{Record, Revision, RevisionId};
 pub use rows::{Checkpoint, PeerState, Quarantined};
+pub(crate) use share::Readership;
 pub use share::{Share, Sharing};
 pub use sites::{Peer, Sites, check_site_name};
 pub use value::{Attributes, Validity, Value, site_of};

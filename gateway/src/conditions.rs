@@ -68,6 +68,7 @@ kinds! {
     NODE_DAMAGED = "node_damaged" Warning,
     NODE_DEGRADED = "node_degraded" Warning,
     PEER_DISCONNECTED = "peer_disconnected" Warning,
+    PEER_SHARES_NOTHING = "peer_shares_nothing" Warning,
     REPAIR_PAUSED = "repair_paused" Warning,
     ZONE_MAJORITY = "zone_majority" Warning,
     CERTIFICATE_EXPIRING = "certificate_expiring" Warning,
@@ -198,6 +199,12 @@ fn of_cluster(cluster: &Cluster<'_>, now: Millis) -> Vec<Condition> {
             all.push(PEER_DISCONNECTED.with(
                 format!("the peer {peer} is disconnected, so nothing is exchanged with it{cause}"),
                 format!("see `waggle site show {peer}`; if it stays away on purpose, run `waggle site pause {peer}`"),
+            ));
+        }
+        for (peer, missing) in &findings.idle_peers {
+            all.push(PEER_SHARES_NOTHING.with(
+                format!("the peer {peer} is connected, but the share rules let nothing cross"),
+                missing.clone(),
             ));
         }
         if findings.insufficient_index_bytes > 0 {

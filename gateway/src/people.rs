@@ -13,6 +13,7 @@ use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{Principal, TenantId};
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::people::{ChangePeople, PeopleChange, Person, PersonKind};
+use waggle_domain::federation::site_of;
 use waggle_proto::log::encode_people;
 use waggle_proto::wire::{PeopleReply, PeopleRequest, PersonInfo};
 
@@ -67,7 +68,13 @@ impl People {
     }
 
     /// Fails only if the meta shard does not respond and one of the authors is new to this gateway.
-    pub(crate) async fn owners(&self, tenant: &TenantId, authors: BTreeSet<String>) -> Result<Owners, Fault> {
+    pub(crate) async fn owners(&self, tenant: &TenantId, mut authors: BTreeSet<String>) -> Result<Owners, Fault> {
+        authors.retain(|author| site_in(author).is_none());
+        self.look_up(tenant, authors).await
+    }
+
+    /// An author of another site has only a name.
+    async fn look_up(&self, tenant: &TenantId, authors: BTreeSet<String>) -> Result<Owners, Fault> {
         let (now, key) = (self.clock.monotonic(), |author: &String| {
             (tenant.clone(), author.clone())
         });
@@ -86,6 +93,7 @@ impl People {
         let request = PeopleRequest {
             tenant: tenant.to_string(),
             authors: asked.clone(),
+            with_peers: true,
             ..PeopleRequest::default()
         };
         let reply = if are_all_known {
@@ -96,6 +104,8 @@ impl People {
         } else {
             Some(self.send(request).await?)
         };
+        // A peer may have withdrawn a name.
+        found.retain(|author, _| reply.is_none() || site_in(author).is_none() || !asked.contains(author));
         found.extend(
             reply
                 .into_iter()
@@ -113,7 +123,7 @@ impl People {
         if authors.is_empty() || !self.are_kept() {
             return Owners::new();
         }
-        let found = tokio::time::timeout(2 * LOOKUP_TIME_MAX, Box::pin(self.owners(tenant, authors))).await;
+        let found = tokio::time::timeout(2 * LOOKUP_TIME_MAX, Box::pin(self.look_up(tenant, authors))).await;
         found.ok().and_then(Result::ok).unwrap_or_default()
     }
 
@@ -152,6 +162,11 @@ impl People {
         };
         shutdown.run_until_cancelled(reporting).await;
     }
+}
+
+/// The site of an author from another one.
+pub(crate) fn site_in(author: &str) -> Option<String> {
+    site_of(&Principal(author.to_owned())).map(str::to_owned)
 }
 
 pub(crate) fn change(tenant: TenantId, by: &str, change: PeopleChange) -> PeopleRequest {

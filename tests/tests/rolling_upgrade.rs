@@ -112,3 +112,52 @@ async fn a_released_site_and_this_one_exchange_data_before_and_after_finalizing(
     }
     old.stop().and(cluster.stop())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restored_site_recovers_the_released_records_after_both_sites_upgraded() -> Result<()> {
+    let released = PathBuf::from(std::env::var_os("WAGGLE_OLD_BIN").context("run `make test-upgrade`")?);
+    let folder = tempfile::tempdir()?;
+    let [paris, tokyo, copy] = ["paris", "tokyo", "copy"].map(|name| folder.path().join(name));
+    let start_released = |data| Dev::start_binary(&released, data, &[], &[]);
+    let exchange = async |servers: [&Dev; 2], word: &str| {
+        for (from, to) in [(0, 1), (1, 0)] {
+            let line = format!("Berth {from} takes {word}");
+            Site::of(&servers[from].ready)?.store(".all", &line).await?;
+            Site::of(&servers[to].ready)?.holds(&line, true).await?;
+        }
+        anyhow::Ok(())
+    };
+    let one = start_released(&paris)?;
+    let other = start_released(&tokyo)?;
+    Site::of(&one.ready)?.join(&Site::of(&other.ready)?, None).await?;
+    Site::of(&one.ready)?.run("share b *").await?;
+    Site::of(&other.ready)?.run("share a *").await?;
+    other.stop()?;
+    assert!(
+        std::process::Command::new("cp")
+            .arg("-a")
+            .args([&tokyo, &copy])
+            .status()?
+            .success()
+    );
+
+    let other = start_released(&tokyo)?;
+    exchange([&one, &other], "barges").await?;
+    one.stop()?;
+    let one = Dev::start(&paris)?;
+    exchange([&one, &other], "ferries").await?;
+    other.stop()?;
+    let other = Dev::start(&tokyo)?;
+    exchange([&one, &other], "tankers").await?;
+    other.stop()?;
+
+    let other = Dev::start(&copy)?;
+    let restored = Site::of(&other.ready)?;
+    for word in ["barges", "ferries", "tankers"] {
+        restored.holds(&format!("Berth 1 takes {word}"), true).await?;
+    }
+    restored.delivered_to("a").await?;
+    assert_eq!(restored.feed("a").await?["quarantined"], 0);
+    assert_eq!(restored.run("verify a --dry-run").await?["equal"], true);
+    one.stop().and(other.stop())
+}

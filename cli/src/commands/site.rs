@@ -1,10 +1,11 @@
 //! `waggle site`: federation, for operators.
 
 mod evict;
+mod join;
 mod tables;
 mod verify;
 
-use std::io::{IsTerminal, Read};
+use std::io::IsTerminal;
 
 use anyhow::{Context, Result};
 use serde::Serialize;
@@ -12,41 +13,30 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use waggle_client::client::{Client, ClientArgs};
 use waggle_client::failure::{self, Failure};
-use waggle_client::output::{OutputArgs, print_error};
-use waggle_client::peers::SITES;
+use waggle_client::output::OutputArgs;
+use waggle_client::peers::{SITES, TEAM_SITES};
 use waggle_domain::federation::check_site_name;
-use waggle_proto::wire::site::{Accept, Empty, Invite, Invited, Overview, Rule, Selection, Share, Shared, Unshare};
-
-const INVITATION_BYTES_MAX: u64 = 16 * 1024;
+use waggle_proto::wire::site::{Empty, Overview, Rule, Selection, Share, Shared, Unshare};
 
 #[derive(clap::Subcommand, Debug)]
 pub(crate) enum Verb {
     /// Print a single-use invitation. Run it at the site that the other one can reach.
-    Invite {
+    Invite(join::InviteArgs),
+    /// Join the site that issued an invitation. If it has terms, show what will cross, and ask.
+    Accept(join::AcceptArgs),
+    /// Choose whether a peer gets the names of the authors whose records it gets.
+    Names {
         #[command(flatten)]
-        peer: PeerArgs,
-        /// The name of this site. Required for its first peer, and permanent.
-        #[arg(long = "as", value_name = "NAME", value_parser = site_name)]
-        name: Option<String>,
-        /// A UDP address at which the peer reaches this site; repeat it for each node. Default: the nodes' addresses.
-        #[arg(long = "address", value_name = "HOST:PORT")]
-        addresses: Vec<String>,
-        /// How long the invitation is valid: one day by default, at most seven.
-        #[arg(long, value_name = "SECONDS")]
-        ttl: Option<u64>,
-    },
-    /// Join the site that issued an invitation. Nothing is shared yet.
-    Accept {
-        /// The output of `waggle site invite`, or - to read it from standard input.
-        invitation: String,
-        #[command(flatten)]
-        common: Common,
+        feed: FeedArgs,
+        /// A new link sends them.
+        #[arg(value_parser = ["on", "off"])]
+        state: String,
     },
     /// Share namespaces with a peer. Both sites need a rule.
     Share {
         #[command(flatten)]
         feed: FeedArgs,
-        /// NAME, PREFIX/* or *. A project's name is its namespace.
+        /// NAME, PREFIX/*, *, or .all for the team's lines. A project's name is its namespace.
         pattern: String,
         /// Which way data may flow. `none` excludes the namespaces from a wider rule.
         #[arg(long, value_enum, default_value = "both")]
@@ -83,7 +73,7 @@ pub(crate) enum Verb {
     },
     /// List the peers.
     List(Common),
-    /// Show a peer's rules, lag and unconfirmed deletions.
+    /// Show both sites' rules, what crosses, the lag and unconfirmed deletions.
     Show(PeerArgs),
     /// Stop exchanging data with a peer until `resume`.
     Pause(PeerArgs),
@@ -258,41 +248,29 @@ impl FeedArgs {
     }
 }
 
+/// A tenant's administrator, who is no operator, gets the links of that tenant.
+fn overview(client: &Client, only: Option<&PeerArgs>) -> Result<Value> {
+    let refusal = match client.get(&only.map_or(SITES.to_owned(), PeerArgs::path)) {
+        Ok(all) => return Ok(all),
+        Err(refusal) => refusal,
+    };
+    let Ok(mut own) = client.get(TEAM_SITES) else {
+        return Err(refusal);
+    };
+    let Some(peers) = own["peers"].as_array_mut() else {
+        return Err(refusal);
+    };
+    peers.retain(|peer| only.is_none_or(|only| peer["name"] == only.peer));
+    if peers.is_empty() { Err(refusal) } else { Ok(own) }
+}
+
 pub(crate) fn run(verb: Verb) -> Result<()> {
     match verb {
-        Verb::Invite {
-            peer,
-            name,
-            addresses,
-            ttl,
-        } => {
-            let invite = Invite {
-                name: name.unwrap_or_default(),
-                addresses,
-                ttl_seconds: ttl,
-            };
-            peer.post("invite", invite, |invited: Invited| {
-                print_error(&format!(
-                    "Run `waggle site accept INVITATION` at {} before {}. It will dial UDP {}.",
-                    peer.peer,
-                    invited.expires_at,
-                    invited.addresses.join(", ")
-                ));
-                format!("{}\n", invited.invitation)
-            })
-        }
-        Verb::Accept { mut invitation, common } => {
-            if invitation == "-" {
-                invitation.clear();
-                std::io::stdin()
-                    .take(INVITATION_BYTES_MAX)
-                    .read_to_string(&mut invitation)
-                    .context("read the invitation as UTF-8")?;
-            }
-            common.show(
-                |client| client.post(SITES, &json!(Accept { invitation })),
-                tables::joined,
-            )
+        Verb::Invite(args) => join::invite(args),
+        Verb::Accept(args) => join::accept(args),
+        Verb::Names { feed, state } => {
+            let body = json!({"tenant": feed.tenant()?, "enabled": state == "on"});
+            feed.peer.post("names", body, |shared: Shared| tables::names(shared.sends_names).to_owned())
         }
         Verb::Share {
             feed,
@@ -346,8 +324,8 @@ pub(crate) fn run(verb: Verb) -> Result<()> {
         Verb::Trust { peer, fingerprint } => peer.post("trust", json!({"fingerprint": fingerprint}), |_: Overview| {
             format!("Only the new key of {} is accepted now. It can resume this site.\n", peer.peer)
         }),
-        Verb::List(common) => common.show(|client| client.get(SITES), tables::peers),
-        Verb::Show(peer) => peer.common.show(|client| client.get(&peer.path()), tables::details),
+        Verb::List(common) => common.show(|client| overview(&client, None), tables::peers),
+        Verb::Show(peer) => peer.common.show(|client| overview(&client, Some(&peer)), tables::details),
         Verb::Pause(peer) => peer.post("pause", Empty {}, |_: Overview| format!("Paused {}.\n", peer.peer)),
         Verb::Resume(peer) => peer.post("resume", Empty {}, |_: Overview| format!("Resumed {}.\n", peer.peer)),
         Verb::Verify { feed, dry_run } => verify::run(&feed, dry_run),

@@ -282,6 +282,9 @@ async fn start_node(args: &Args, home: &Home, config: &NodeConfig, clock: &Arc<d
         node.use_qdrant(url, key_file).context("use recall.qdrant_url")?;
     }
     node.set_federation_verify_interval(config.federation_verify_interval());
+    if let Some(host) = config::public_host(&args.url) {
+        node.set_public_host(&host);
+    }
     node.set_federation_listen(config.federation_listen());
     node.set_upkeep(config.repair_after(), config.verify_interval());
     Ok(node)

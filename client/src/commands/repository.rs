@@ -8,7 +8,7 @@ use waggle_domain::governance::repositories::Repositories;
 
 use super::person::Common;
 use crate::failure::{self, Failure};
-use crate::output::{decode, table};
+use crate::output::{decode, print_error, table};
 
 #[derive(clap::Subcommand)]
 #[non_exhaustive]
@@ -160,6 +160,23 @@ pub fn run(verb: &Verb) -> Result<()> {
     if let Some(body) = change {
         response = client.put(&format!("/api/admin/team/repositories?tenant_id={tenant}"), &body)?;
     }
+    if matches!(verb, Verb::Add(_) | Verb::Rename(_)) {
+        remind_of_peers(verb, &crate::peers::of_tenant(&client, tenant));
+    }
     let team: Team = decode(&response)?;
     common.output.show(&response, || team.to_table())
+}
+
+/// Each site has its own list, and its own share rules.
+fn remind_of_peers(verb: &Verb, peers: &[crate::peers::Peer]) {
+    if peers.is_empty() {
+        return;
+    }
+    let names = Vec::from_iter(peers.iter().map(|peer| peer.name.as_str())).join(", ");
+    print_error(&match verb {
+        Verb::Rename(_) => {
+            format!("warning: the new name does not cross to other sites; run this command at {names} too")
+        }
+        _ => format!("note: a project crosses to {names} only if `waggle site share` covers it at both sites"),
+    });
 }

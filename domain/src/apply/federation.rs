@@ -3,6 +3,7 @@
 //! Whenever the projection has to decide something (a cycle of merges, a duplicate, a contradiction), it writes the decision
 //! to a record. The graph therefore depends on the records alone, whatever order they arrived in.
 
+mod attributes;
 mod capture;
 mod compare;
 mod evidence;

@@ -4,11 +4,46 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::{Checkpoint, Record, RecordKey, Share, Sharing};
+use super::{Checkpoint, Readership, Record, RecordKey, Share, Sharing};
+use crate::base::format::FormatVersion;
 use crate::governance::policy::Pattern;
 
 /// One site's share rules for another.
 pub type Rules = BTreeMap<Pattern, Share>;
+
+/// What a peer can store. From format 7 it is among the [`Terms`], so that its upgrade restarts the feed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Capabilities {
+    pub(crate) format: FormatVersion,
+    /// Its rule for `.all` selects the team's lines.
+    pub(crate) has_team_rule: bool,
+}
+
+impl Capabilities {
+    /// [`Terms`] is released and cannot grow, so these are entries of its `sources`. No site's name has a full stop.
+    const FORMAT: &str = ".format=";
+    const TEAM_RULE: &str = ".team-rule";
+
+    /// Formats differ for a feed only from 5 to 7.
+    pub fn new(format: u32, has_team_rule: bool) -> Self {
+        Self {
+            format: FormatVersion(format).clamp(FormatVersion::FIFTH, FormatVersion::SEVENTH),
+            has_team_rule,
+        }
+    }
+
+    pub fn add_to(self, sources: &mut BTreeSet<String>) {
+        sources.insert(format!("{}{}", Self::FORMAT, self.format.0));
+        sources.extend(self.has_team_rule.then(|| Self::TEAM_RULE.to_owned()));
+    }
+
+    pub(crate) fn among(sources: &BTreeSet<String>) -> Option<Self> {
+        let format = sources
+            .iter()
+            .find_map(|entry| entry.strip_prefix(Self::FORMAT)?.parse().ok())?;
+        Some(Self::new(format, sources.contains(Self::TEAM_RULE)))
+    }
+}
 
 /// Everything that decides which records a feed carries.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -40,8 +75,14 @@ impl Terms {
 
     /// Whether the thing that a record describes crossed while it existed.
     fn carried(&self, record: &Record) -> bool {
-        let [ours, theirs] =
-            [&self.ours, &self.theirs].map(|rules| Sharing::from_rules(rules.clone()).of_record(record));
+        let is_format_7 = self.sources.as_ref().and_then(Capabilities::among).is_some();
+        let readership = if is_format_7 && !matches!(record.key, RecordKey::Turn(_)) {
+            Readership::Unknown
+        } else {
+            Readership::Everybody
+        };
+        let [ours, theirs] = [&self.ours, &self.theirs]
+            .map(|rules| Sharing::from_rules(rules.clone()).of_record_for(record, readership));
         ours.send && theirs.receive && (ours.turns && theirs.turns || !matches!(record.key, RecordKey::Turn(_)))
     }
 }
@@ -92,8 +133,12 @@ impl PeerView {
 
     /// Whether the peer accepts a record, as far as this site knows.
     pub fn accepts(&self, record: &Record) -> bool {
+        self.accepts_for(record, Readership::Everybody)
+    }
+
+    pub(crate) fn accepts_for(&self, record: &Record, readership: Readership) -> bool {
         let sharing = self.receives.clone().map(Sharing::from_rules);
-        sharing.is_none_or(|sharing| sharing.of_record(record).receive)
+        sharing.is_none_or(|sharing| sharing.of_record_for(record, readership).receive)
     }
 
     /// Takes note of a pull. `from` is `None` if that checkpoint is not in this site's feed.

@@ -4,8 +4,23 @@ use super::{Record, RecordKey, Rules};
 use crate::base::owner::person_of;
 use crate::base::scope::{name_key, namespace_of};
 use crate::governance::policy::{Pattern, Policy};
+use crate::governance::repositories::ALL;
 
 const PREFIX: &str = "share.";
+/// Says that the rule for `.all` selects the team's lines too. Before format 7 it selected only conversations, and an upgrade must
+/// not widen it. Its pattern is the namespace of those lines.
+const TEAM_PREFIX: &str = "share_team.";
+/// Whether the names of authors are sent.
+const NAMES_PREFIX: &str = "share_names.";
+
+/// Whose a record without a project is. The team's lines and the notes that end users read have the same namespace.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Readership {
+    Team,
+    Everybody,
+    /// Its memory is deleted, or has not arrived.
+    Unknown,
+}
 
 /// What one namespace may do with one peer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -39,18 +54,23 @@ impl Share {
 pub struct Sharing {
     policy: Policy,
     setting: String,
+    peer: String,
+    /// See [`TEAM_PREFIX`].
+    has_team_rule: bool,
 }
 
 impl Sharing {
     pub fn new(policy: Policy, peer: &str) -> Self {
         Self {
+            has_team_rule: policy.settings.contains_key(&format!("{TEAM_PREFIX}{peer}")),
+            peer: peer.to_owned(),
             policy,
             setting: format!("{PREFIX}{peer}"),
         }
     }
 
     pub fn from_rules(rules: impl IntoIterator<Item = (Pattern, Share)>) -> Self {
-        let mut sharing = Self::new(Policy::default(), "");
+        let mut sharing = Self::new(Policy::default(), "").with_team_rule(true);
         for (pattern, share) in rules {
             sharing.set(pattern, Some(share));
         }
@@ -64,7 +84,73 @@ impl Sharing {
 
     /// Removes every rule.
     pub fn clear(&mut self) {
-        self.policy.settings.remove(&self.setting);
+        for prefix in [PREFIX, TEAM_PREFIX, NAMES_PREFIX] {
+            self.policy.settings.remove(&format!("{prefix}{}", self.peer));
+        }
+    }
+
+    /// Adds or replaces a rule in format 7. The first rule of a link turns its names on.
+    pub fn add(&mut self, pattern: Pattern, share: Share) {
+        if self.rules().next().is_none() && self.names_setting().is_none() {
+            self.set_sends_names(true);
+        }
+        if pattern.to_string() == ALL {
+            self.has_team_rule = true;
+            self.policy.set(
+                &format!("{TEAM_PREFIX}{}", self.peer),
+                default_namespace(),
+                Some(share.bits()),
+            );
+        }
+        self.set(pattern, Some(share));
+    }
+
+    fn names_setting(&self) -> Option<i64> {
+        self.policy.resolve(&format!("{NAMES_PREFIX}{}", self.peer), "")
+    }
+
+    pub fn sends_names(&self) -> bool {
+        self.names_setting() == Some(1)
+    }
+
+    pub fn set_sends_names(&mut self, is_on: bool) {
+        self.policy.set(
+            &format!("{NAMES_PREFIX}{}", self.peer),
+            Pattern::document(),
+            Some(is_on.into()),
+        );
+    }
+
+    /// Whether a rule for `.all` selects the team's lines.
+    pub const fn has_team_rule(&self) -> bool {
+        self.has_team_rule
+    }
+
+    /// For a peer's rules, of which its request says that.
+    #[must_use]
+    pub fn with_team_rule(self, has_team_rule: bool) -> Self {
+        Self { has_team_rule, ..self }
+    }
+
+    /// The most specific rule that covers all of a pattern.
+    pub fn covering(&self, pattern: &Pattern) -> Option<Share> {
+        self.policy
+            .resolve(&self.setting, &pattern.to_string())
+            .map(Share::from_bits)
+    }
+
+    /// What the lines of `.all` may do. They follow their namespace unless they have a rule, which one for `default` still restricts.
+    pub fn of_team(&self) -> Share {
+        let own = self
+            .rules()
+            .find(|(pattern, _)| self.has_team_rule && pattern.to_string() == ALL);
+        let Some((_, own)) = own else {
+            return self.of_project("");
+        };
+        match self.policy.find_number(&self.setting, &namespace_of("")) {
+            Some((pattern, bits)) if pattern.to_string() != "*" => Share::from_bits(own.bits() & bits),
+            _ => own,
+        }
     }
 
     pub fn into_policy(self) -> Policy {
@@ -90,7 +176,15 @@ impl Sharing {
 
     /// What all projects of a record allow for its kind.
     pub fn of_record(&self, record: &Record) -> Share {
-        let bits = record.projects.iter().map(|project| self.of_project(project).bits());
+        self.of_record_for(record, Readership::Everybody)
+    }
+
+    pub(crate) fn of_record_for(&self, record: &Record, readership: Readership) -> Share {
+        let bits = record.projects.iter().map(|project| match readership {
+            Readership::Team if project.is_empty() => self.of_team().bits(),
+            Readership::Unknown if project.is_empty() => self.of_team().bits() | self.of_project("").bits(),
+            _ => self.of_project(project).bits(),
+        });
         let share = Share::from_bits(bits.reduce(|a, b| a & b).unwrap_or(0));
         // The deletion of a turn still reaches a peer whose permission for turns was withdrawn.
         if matches!(record.key, RecordKey::Turn(_)) && !share.turns && !record.is_deleted() {
@@ -110,7 +204,10 @@ impl Sharing {
 
     /// The patterns that a policy shares with any peer.
     pub(crate) fn patterns(policy: &Policy) -> impl Iterator<Item = &Pattern> {
-        let shares = policy.settings.iter().filter(|(name, _)| name.starts_with(PREFIX));
+        let shares = policy
+            .settings
+            .iter()
+            .filter(|(name, _)| name.starts_with(PREFIX) || name.starts_with(TEAM_PREFIX));
         shares
             .flat_map(|(_, values)| values)
             .filter(|(_, bits)| **bits != 0)
@@ -118,9 +215,35 @@ impl Sharing {
     }
 }
 
+fn default_namespace() -> Pattern {
+    Pattern::from_stored(namespace_of(""))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_teams_lines_follow_their_own_rule_unless_it_is_older_or_default_is_excluded() {
+        for (older, newer, expected) in [
+            (&[("*", 3)][..], &[][..], true),
+            (&[(".all", 3)], &[], false),
+            (&[], &[(".all", 3)], true),
+            (&[("*", 3)], &[(".all", 0)], false),
+            (&[("*", 3), ("default", 0)], &[(".all", 3)], false),
+        ] {
+            let mut sharing = Sharing::new(Policy::default(), "b");
+            for (pattern, bits) in older {
+                sharing.set(pattern.parse().unwrap(), Some(Share::from_bits(*bits)));
+            }
+            for (pattern, bits) in newer {
+                sharing.add(pattern.parse().unwrap(), Share::from_bits(*bits));
+            }
+            let stored = Sharing::new(sharing.into_policy(), "b");
+            assert_eq!(stored.of_team().send, expected, "{older:?} {newer:?}");
+            assert_eq!(stored.sends_names(), older.is_empty());
+        }
+    }
 
     #[test]
     fn an_exclusion_covers_projects_whose_names_are_not_paths() {

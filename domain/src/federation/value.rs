@@ -3,7 +3,7 @@
 use crate::base::id::{MemoryId, Principal};
 use crate::base::kind::{Confidence, Kind, Origin};
 use crate::base::time::{Millis, Stamp};
-use crate::graph::attributes::{extension, tags::inherit};
+use crate::graph::attributes::{extension, facts, tags::inherit};
 use crate::graph::link::Link;
 use crate::graph::memory::{Alias, Evidence, Memory};
 use crate::graph::transcript::Turn;
@@ -147,11 +147,32 @@ impl Value {
         }
     }
 
+    /// Keeps the facts of `local` in a revision from a site before format 7. `site` is this site.
+    pub fn inherit_facts(&mut self, local: &Memory, site: &str) {
+        let is_text = matches!(self, Self::Memory(_));
+        if let Some(tags) = self.tags_mut() {
+            facts::inherit(tags, local, site);
+            tags.retain(|tag| !(is_text && facts::is_sentence(tag)));
+        }
+    }
+
     pub(crate) fn has_extension(&self) -> bool {
+        self.tags().is_some_and(extension::is_in)
+    }
+
+    pub(crate) fn tags(&self) -> Option<&[String]> {
         match self {
-            Self::Memory(memory) => extension::is_in(&memory.tags),
-            Self::Attributes(attributes) => extension::is_in(&attributes.tags),
-            _ => false,
+            Self::Memory(memory) => Some(&memory.tags),
+            Self::Attributes(attributes) => Some(&attributes.tags),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn tags_mut(&mut self) -> Option<&mut Vec<String>> {
+        match self {
+            Self::Memory(memory) => Some(&mut memory.tags),
+            Self::Attributes(attributes) => Some(&mut attributes.tags),
+            _ => None,
         }
     }
 

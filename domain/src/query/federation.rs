@@ -1,6 +1,8 @@
 //! What a site sends to its peers, and what it accepts from them.
 
 pub mod admission;
+pub mod authors;
 pub mod feed;
+mod readership;
 pub(crate) mod rows;
 pub(crate) mod wording;

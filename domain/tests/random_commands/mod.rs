@@ -3,6 +3,7 @@
 
 mod concurrent;
 mod convergence;
+mod lines;
 mod operator_histories;
 mod operators;
 mod removals;

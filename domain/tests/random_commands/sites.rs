@@ -6,7 +6,8 @@ use waggle_domain::apply::apply;
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::Principal;
 use waggle_domain::base::time::{Millis, Stamp};
-use waggle_domain::federation::{Action, Batch, Federate, Pulled, RecordKey, Share, Sharing};
+use waggle_domain::federation::{Action, Batch, Capabilities, Federate, Pulled, RecordKey, Share, Sharing};
+use waggle_domain::graph::attributes::facts;
 use waggle_domain::query::federation::feed::{Outbound, Summary};
 use waggle_domain::query::invariant;
 use waggle_domain::state::command::{Command, Entry};
@@ -29,7 +30,7 @@ pub(super) struct Sites {
     pub(super) models: Vec<Model>,
     pub(super) world: World,
     tenant: waggle_domain::base::id::TenantId,
-    now: i64,
+    pub(super) now: i64,
     /// The format that each site activates.
     pub(super) formats: Vec<FormatVersion>,
     /// Who sends the next commands.
@@ -101,7 +102,11 @@ impl Sites {
 
     pub(super) fn share(&mut self, site: usize, peer: usize, pattern: &str, share: Option<Share>) {
         let mut sharing = Sharing::new(self.rows(site).policy(), &name(peer));
-        sharing.set(pattern.parse().expect("a pattern"), share);
+        let pattern = pattern.parse().expect("a pattern");
+        match share {
+            Some(share) if self.formats[site] >= FormatVersion::SEVENTH => sharing.add(pattern, share),
+            _ => sharing.set(pattern, share),
+        }
         let mut policy = sharing.into_policy();
         policy.version += 1;
         self.apply(site, Command::ActivateFormat(self.formats[site]));
@@ -119,9 +124,13 @@ impl Sites {
     fn request(&self, from: usize, to: usize) -> Pulled {
         let sharing = |peer| Sharing::new(self.rows(to).policy(), &name(peer));
         let is_source = |site: &usize| *site != from && sharing(*site).rules().any(|(_, share)| share.receive);
+        let mut sources = (0..self.models.len()).filter(is_source).map(name).collect();
+        if self.rows(from).format() >= FormatVersion::SEVENTH {
+            Capabilities::new(self.rows(to).format().0, sharing(from).has_team_rule()).add_to(&mut sources);
+        }
         Pulled {
             rules: sharing(from).to_rules(),
-            sources: Some((0..self.models.len()).filter(is_source).map(name).collect()),
+            sources: Some(sources),
             from: self.rows(to).peer_state(&name(from)).checkpoint,
             refused: 0,
         }
@@ -214,7 +223,8 @@ impl Sites {
                             &m.content,
                             &m.metadata,
                             m.kind,
-                            &m.tags,
+                            // Each site writes its own people without its name.
+                            facts::without(&m.tags),
                             aliases,
                             m.valid_from,
                             m.valid_to,

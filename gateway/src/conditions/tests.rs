@@ -150,4 +150,9 @@ fn a_stall_a_repair_in_place_and_a_lost_peer_are_conditions() {
             found.lost_peers.insert("tokyo".to_owned(), String::new())),
         ["peer_disconnected"]
     );
+    assert_eq!(
+        at(1, |found| _ =
+            found.idle_peers.insert("tokyo".to_owned(), "share".to_owned())),
+        ["peer_shares_nothing"]
+    );
 }

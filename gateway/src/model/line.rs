@@ -13,6 +13,7 @@ use waggle_domain::state::curation::{PINNED, TAG};
 use waggle_proto::wire;
 
 use super::{Names, Wording, role, time};
+use crate::people::site_in;
 
 /// Words by which a text is about whoever said it.
 const FIRST_PERSON: [&str; 4] = ["i", "me", "my", "mine"];
@@ -36,7 +37,7 @@ impl Lines<'_> {
         let attributes = super::attributes(memory);
         let was_said = memory.confidence != u32::from(Confidence::Explicit.number());
         let wording = Wording::of_memory(memory);
-        let mut marks = self.origin(&memory.origin_site, &wording);
+        let mut marks = self.origin(&memory.origin_site, &memory.relaying_site, &wording);
         marks.extend(self.scope_marks(memory.scope.as_ref(), attributes.audience("") == Audience::Team));
         let quotes_assistant = wording.written_as == TAG && attributes.is_only_assistants();
         marks.extend(quotes_assistant.then(|| "assistant".to_owned()));
@@ -91,7 +92,7 @@ impl Lines<'_> {
     /// A turn under the handle of `id`.
     pub(crate) fn turn_as(&self, id: &[u8], hit: &wire::TurnHit) -> String {
         let by_user = hit.role == u32::from(Role::User.number());
-        let mut marks = self.origin(&hit.origin_site, &Wording::of_turn(hit));
+        let mut marks = self.origin(&hit.origin_site, &hit.origin_site, &Wording::of_turn(hit));
         marks.extend(self.scope_marks(hit.scope.as_ref(), false));
         let flags = [
             (!by_user, role(hit.role)),
@@ -165,14 +166,19 @@ impl Lines<'_> {
         marks
     }
 
-    fn origin(&self, site: &str, wording: &Wording) -> Vec<String> {
-        let by = match site {
-            "" => self
-                .names
-                .other(&wording.written_by)
-                .map(|name| format!("by {}", as_mark(&name))),
-            _ if wording.written_by.is_empty() => Some(format!("at {site}")),
-            _ => Some(format!("by {} at {site}", as_mark(&wording.written_by))),
+    /// `relay` is the peer that has named the writer, if that is a local person.
+    fn origin(&self, site: &str, relay: &str, wording: &Wording) -> Vec<String> {
+        let writer = &wording.written_by;
+        let name = self.names.other(writer).map(|name| as_mark(&name));
+        let by = match (site_in(writer), name) {
+            // It ends in the site.
+            (Some(_), Some(name)) if self.names.person(writer).is_some() => Some(format!("by {name}")),
+            (Some(site), Some(author)) if writer.contains('/') => Some(format!("by {author} at {site}")),
+            (Some(site), _) => Some(format!("at {site}")),
+            (None, _) if writer.is_empty() => (!site.is_empty()).then(|| format!("at {site}")),
+            (None, name) if relay.is_empty() => name.map(|name| format!("by {name}")),
+            (None, Some(name)) => Some(format!("by {name} according to {relay}")),
+            (None, None) => Some(format!("at {relay}")),
         };
         let submitter = self.names.submitter(&wording.submitted_by, &wording.written_by);
         let manner = (!wording.written_as.is_empty()).then(|| wording.written_as.to_owned());

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use serde_json::{Map, Value, json};
 
 use super::prelude::*;
+use crate::people::site_in;
 use crate::response::Answer;
 
 /// Of the ID that follows a name which two people have.
@@ -102,7 +103,12 @@ pub(super) async fn add(cx: &Context<'_>, answer: &mut Answer) {
             .any(|field| object.contains_key(*field))
     };
     each_object(answer, &mut |object| {
+        // A peer's record can name a local person, so there only the names that end in a site are shown.
         let is_local = !object.contains_key("origin_site");
+        let may_name = |author: &str| match site_in(author) {
+            Some(_) => is_local || names.person(author).is_some(),
+            None => is_local,
+        };
         if let [Some(submitter), Some(speaker)] =
             ["submitted_by", "written_by"].map(|field| object.get(field)?.as_str())
         {
@@ -112,7 +118,7 @@ pub(super) async fn add(cx: &Context<'_>, answer: &mut Answer) {
             };
         }
         if let Some(writer) = object.get("written_by").and_then(Value::as_str) {
-            match names.other(writer).filter(|_| is_local) {
+            match names.other(writer).filter(|_| may_name(writer)) {
                 Some(name) => object.insert("written_by".to_owned(), name.into()),
                 None => object.shift_remove("written_by"),
             };
@@ -120,7 +126,7 @@ pub(super) async fn add(cx: &Context<'_>, answer: &mut Answer) {
         let author = object
             .get("author")
             .and_then(Value::as_str)
-            .filter(|_| is_local && is_named(object));
+            .filter(|author| may_name(author) && is_named(object));
         if let Some(person) = author.and_then(|author| names.person(author)) {
             object.insert("person".to_owned(), json!(person));
         }

@@ -189,6 +189,8 @@ static REGISTRY: LazyLock<Vec<Entry>> = LazyLock::new(|| {
         op::<policy::ApplyPolicy>("apply_policy", OPERATOR_WRITE).at("POST /api/admin/policy"),
         op::<quotas::GetQuotas>("get_quotas", ADMIN_READ).at("GET /api/admin/quotas"),
         op::<quotas::SetQuota>("set_quota", OPERATOR_WRITE).at("PUT /api/admin/quotas"),
+        op::<sites::ListTeamSites>("list_team_sites", ADMIN_READ).for_laptops().at("GET /api/admin/team/sites"),
+        op::<sites::SendNames>("send_names", OPERATOR_WRITE).at("POST /api/admin/sites/{peer}/names"),
         op::<sites::ListSites>("list_sites", OPERATOR_READ).at("GET /api/admin/sites").at("GET /api/admin/sites/{peer}"),
         op::<sites::AcceptSite>("accept_site", OPERATOR_WRITE).at("POST /api/admin/sites"),
         op::<sites::RemoveSite>("remove_site", OPERATOR_WRITE).at("DELETE /api/admin/sites/{peer}"),

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::time::{Millis, Stamp};
 use waggle_domain::federation::{
-    BATCH_RECORDS_MAX, Checkpoint, RecordKey, RevisionId, Share, Sharing, Sites, check_site_name,
+    BATCH_RECORDS_MAX, Capabilities, Checkpoint, RecordKey, RevisionId, Share, Sharing, Sites, check_site_name,
 };
 use waggle_domain::governance::policy::{Pattern, Policy};
 use waggle_domain::query::federation::feed::Summary;
@@ -67,11 +68,31 @@ pub(crate) fn check_request(request: &wire::Request) -> Result<(), Error> {
     check_count("rules", request.rules.len(), Policy::VALUES_MAX)
 }
 
-pub(crate) fn sources_of(request: &wire::Request) -> Option<BTreeSet<String>> {
-    Some(request.sources.as_ref()?.names.iter().cloned().collect())
+/// The `sources` of a request's terms at a site of this format.
+pub(crate) fn sources_of(request: &wire::Request, format: FormatVersion) -> Option<BTreeSet<String>> {
+    let mut sources = request
+        .sources
+        .as_ref()
+        .map(|sources| sources.names.iter().cloned().collect());
+    if format >= FormatVersion::SEVENTH {
+        Capabilities::new(request.format, request.has_team_rule).add_to(sources.get_or_insert_default());
+    }
+    sources
 }
 
-pub(crate) fn sharing_of(rules: &[site::Rule]) -> Result<Sharing, Error> {
+pub(crate) fn peer_rules_of(request: &wire::Request) -> wire::PeerRules {
+    let mut rules = request.rules.clone();
+    for (rule, sends) in rules.iter_mut().zip(&request.sends) {
+        rule.send = *sends;
+    }
+    wire::PeerRules {
+        says_what_it_sends: request.format > 0,
+        has_team_rule: request.has_team_rule,
+        rules,
+    }
+}
+
+pub fn sharing_of(rules: &[site::Rule]) -> Result<Sharing, Error> {
     let rules: Result<Vec<_>, _> = rules.iter().map(rule_of).collect();
     Ok(Sharing::from_rules(
         rules.map_err(|_| Code::Malformed.with("invalid namespace pattern"))?,
@@ -89,6 +110,7 @@ pub(crate) fn summary(summary: Summary, digest: u64) -> wire::Summary {
         generation: summary.generation,
         heads: summary.heads.into_iter().map(head).collect(),
         digest,
+        attributes_digest: 0,
     }
 }
 

@@ -38,8 +38,13 @@ pub async fn connect(private_key: &[u8], peer: &Peer, secret: &[u8]) -> Result<C
         Box::pin(async move {
             sleep(STAGGER * rank).await;
             let silent = |_| {
+                let advice = if address.ip().is_loopback() {
+                    "that is this host, so a site on another one must invite with --address and node.federation_listen"
+                } else {
+                    "check the addresses and firewalls"
+                };
                 Code::Timeout.with(format_args!(
-                    "no response from UDP {}; check the addresses and firewalls",
+                    "no response from UDP {}; {advice}",
                     peer.addresses.join(", ")
                 ))
             };

@@ -42,6 +42,11 @@ pub trait Host: Send + Sync + 'static {
     /// Runs a call at the leader of the shard that it concerns.
     fn call(&self, call: Call) -> BoxFuture<'_, Result<Reply, Error>>;
 
+    /// The site's data format, or 0 if it does not say.
+    fn format(&self) -> u32 {
+        0
+    }
+
     /// Whether this node is the one that dials peers.
     fn dials(&self) -> bool;
 

@@ -10,14 +10,16 @@ use quinn::{Connection, Endpoint, Incoming};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 use waggle_config::runtime::tasks::{Kind as TaskKind, Tasks};
+use waggle_domain::base::id::TenantId;
 use waggle_domain::federation::Peer;
+use waggle_domain::governance::policy::Policy;
 use waggle_proto::wire::federation::call::Kind;
-use waggle_proto::wire::federation::{Call, Hello, Link, Redeem};
+use waggle_proto::wire::federation::{Call, Hello, Link, PeerRules, Redeem};
 
 use crate::dial::{HANDSHAKE_TIMEOUT, HELLO_BYTES_MAX, connect};
 use crate::session::{Session, close};
 use crate::tls::{self, SiteKey};
-use crate::{Code, Directory, Error, Host, frame, invitation, telemetry};
+use crate::{Code, Directory, Error, Host, TENANTS_PER_PEER_MAX, convert, frame, invitation, telemetry};
 
 const HANDSHAKES_MAX: usize = 64;
 const HANDSHAKES_PER_SOURCE_MAX: usize = 8;
@@ -49,6 +51,8 @@ struct PeerLink {
     session: Option<Arc<Session>>,
     is_dialing: bool,
     errors: HashMap<String, String>,
+    /// What the peer has said on its last connection, by tenant.
+    rules: HashMap<String, PeerRules>,
 }
 
 impl Federation {
@@ -222,6 +226,7 @@ impl Federation {
             let mut links = self.peers.lock();
             let link = links.entry(name.clone()).or_default();
             link.errors.clear();
+            link.rules.clear();
             // One connection per peer and node. The older one is usually dead and has not timed out yet.
             if let Some(older) = link.session.replace(Arc::clone(&session)) {
                 close(&older.connection, Code::Connection);
@@ -274,6 +279,20 @@ impl Federation {
         }
     }
 
+    /// Operators are shown these, so only valid ones are kept.
+    pub(crate) fn note_rules(&self, peer: &str, tenant: &TenantId, mut rules: PeerRules) {
+        let mut links = self.peers.lock();
+        let known = &mut links.entry(peer.to_owned()).or_default().rules;
+        known.remove(tenant.as_str());
+        if let Ok(valid) = convert::sharing_of(&rules.rules)
+            && known.len() < TENANTS_PER_PEER_MAX
+            && rules.rules.len() <= Policy::VALUES_MAX
+        {
+            rules.rules = convert::rules(&valid);
+            known.insert(tenant.to_string(), rules);
+        }
+    }
+
     pub fn session(&self, peer: &str) -> Option<Arc<Session>> {
         self.peers.lock().get(peer)?.session.clone()
     }
@@ -283,6 +302,8 @@ impl Federation {
         let link = |link: &PeerLink| Link {
             connected: link.session.is_some(),
             errors: link.errors.clone(),
+            rules: link.rules.clone(),
+            format: link.session.as_ref().map_or(0, |session| session.peer_format()),
         };
         self.peers
             .lock()

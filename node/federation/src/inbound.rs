@@ -8,7 +8,7 @@ use waggle_domain::federation::{
     BATCH_RECORDS_MAX, Batch, Checkpoint, Record, RecordKey, Refusal, Revision, Sharing, Sites,
 };
 use waggle_domain::graph::memory::{Vector, VectorDraft};
-use waggle_domain::query::federation::feed::{Summary, digest, has_local_aliases};
+use waggle_domain::query::federation::feed::{Summary, attributes_digest, digest, has_local_aliases};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::log::decode_shipped;
 use waggle_proto::wire::federation as wire;
@@ -107,8 +107,12 @@ impl Receiver<'_> {
 
     fn is_authentic(&self, signer: &Signer<'_>, record: &Record) -> bool {
         let is_signed = |head: &Revision| {
+            let valid = [
+                signer.mac(record.key, head),
+                signer.mac_without_attributes(record.key, head),
+            ];
             head.mac
-                .is_some_and(|mac| mac.ct_eq(&signer.mac(record.key, head)).into())
+                .is_some_and(|mac| valid.iter().any(|valid| mac.ct_eq(valid).into()))
         };
         let is_known = |head: &Revision| {
             self.rows
@@ -150,10 +154,17 @@ pub fn compare(rows: TenantRows<'_>, peer: &str, inventory: &Inventory) -> Resul
         let summary = summary_of(theirs)?;
         verified.compared += 1;
         // The counts may go to the peer, so they say nothing about records outside its rules.
-        let ours = rows.record(summary.key).filter(|ours| sharing.of_record(ours).receive);
+        let ours = rows
+            .record(summary.key)
+            .filter(|ours| rows.share_of(&sharing, ours).receive);
+        let lacks_attributes =
+            |ours: &Record| theirs.attributes_digest != 0 && theirs.attributes_digest != attributes_digest(ours, peer);
         match ours.filter(|_| summary.is_known(rows)) {
             None => verified.missing += 1,
-            Some(ours) if Summary::of(&ours) == summary && differs(rows, &ours, theirs.digest) => {
+            Some(ours)
+                if Summary::of(&ours) == summary
+                    && (differs(rows, &ours, theirs.digest) || lacks_attributes(&ours)) =>
+            {
                 verified.different += 1
             }
             Some(_) => continue,

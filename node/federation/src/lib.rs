@@ -11,6 +11,7 @@ mod error;
 pub mod frame;
 pub mod inbound;
 pub mod invitation;
+mod names;
 pub mod outbound;
 mod session;
 pub mod telemetry;

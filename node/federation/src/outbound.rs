@@ -4,7 +4,7 @@ use prost::Message;
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::federation::{Action, Pulled, Record, RecordKey, Revision, Sites};
-use waggle_domain::query::federation::feed::{Outbound, Summary, digest, has_local_aliases};
+use waggle_domain::query::federation::feed::{Outbound, Summary, attributes_digest, digest, has_local_aliases};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::log::{encode_revision, encode_shipped};
 use waggle_proto::wire::federation::request::Kind;
@@ -18,9 +18,15 @@ pub(crate) const BATCH_BYTES: usize = 1 << 20;
 /// Room for the fields around the records.
 const ENVELOPE_BYTES: usize = 4_096;
 
+/// The feed under the terms of a request.
+pub fn feed_for<'a>(rows: TenantRows<'a>, peer: &'a str, request: &Request) -> Result<Outbound<'a>, Error> {
+    let feed = Outbound::new(rows, peer, None).with_rules_of_peer(convert::sharing_of(&request.rules)?);
+    Ok(feed.with_sources(convert::sources_of(request, rows.format())))
+}
+
 pub fn respond(rows: TenantRows<'_>, sites: &Sites, peer: &str, request: &Request) -> Result<Response, Error> {
-    let theirs = convert::sharing_of(&request.rules)?;
-    let feed = Outbound::new(rows, peer, Some(&theirs)).with_sources(convert::sources_of(request));
+    let feed = feed_for(rows, peer, request)?;
+    let covers_attributes = rows.format().min(FormatVersion(request.format)) >= FormatVersion::SEVENTH;
     let feed = match &request.kind {
         Some(Kind::Pull(pull)) => feed.continuing(convert::checkpoint_of(pull.from.unwrap_or_default())),
         _ => feed,
@@ -32,6 +38,7 @@ pub fn respond(rows: TenantRows<'_>, sites: &Sites, peer: &str, request: &Reques
     let mut packer = Packer {
         feed: &feed,
         signer,
+        covers_attributes,
         batch: Batch::default(),
         bytes_max: response_bytes_max(request),
         bytes: ENVELOPE_BYTES,
@@ -70,7 +77,12 @@ pub fn respond(rows: TenantRows<'_>, sites: &Sites, peer: &str, request: &Reques
                 } else {
                     0
                 };
-                convert::summary(summary, digest)
+                let has_attributes =
+                    covers_attributes && matches!(summary.key, RecordKey::Memory(_) | RecordKey::Attributes(_));
+                let sent = has_attributes.then(|| feed.record(summary.key)).flatten();
+                let mut summary = convert::summary(summary, digest);
+                summary.attributes_digest = sent.map_or(0, |record| attributes_digest(&record, &sites.name));
+                summary
             };
             let records = records.into_iter().map(with_digest).collect();
             return Ok(Response {
@@ -98,7 +110,7 @@ pub fn news(rows: TenantRows<'_>, peer: &str, request: &Request) -> Vec<Action> 
     if let Some(Kind::Pull(pull)) = &request.kind {
         let pull = Pulled {
             rules,
-            sources: convert::sources_of(request),
+            sources: convert::sources_of(request, rows.format()),
             from: convert::checkpoint_of(pull.from.unwrap_or_default()),
             refused: pull.refused,
         };
@@ -122,6 +134,8 @@ pub(crate) const fn response_bytes_max(request: &Request) -> usize {
 struct Packer<'a> {
     feed: &'a Outbound<'a>,
     signer: Signer<'a>,
+    /// Both sites have format 7.
+    covers_attributes: bool,
     batch: Batch,
     bytes_max: usize,
     bytes: usize,
@@ -150,7 +164,11 @@ impl Packer<'_> {
             .iter_mut()
             .filter(|head| head.id.site == self.signer.site)
         {
-            head.mac = Some(self.signer.mac(key, head));
+            head.mac = Some(if self.covers_attributes {
+                self.signer.mac(key, head)
+            } else {
+                self.signer.mac_without_attributes(key, head)
+            });
         }
         let bytes = encode_shipped(&shipped);
         if bytes.len() > LARGE_BYTES_MAX - BATCH_BYTES {
@@ -168,6 +186,8 @@ impl Packer<'_> {
 pub(crate) struct Signer<'a> {
     pub(crate) site: &'a str,
     key: [u8; 32],
+    /// Apart from the other, so that no MAC over attributes passes for one that leaves them out.
+    key_without_attributes: [u8; 32],
 }
 
 impl<'a> Signer<'a> {
@@ -180,21 +200,70 @@ impl<'a> Signer<'a> {
         let material = [secret, tenant.as_str().as_bytes()].concat();
         Self {
             site: &sites.name,
-            key: blake3::derive_key("waggle federation revision mac 1", &material),
+            key: blake3::derive_key("waggle federation revision mac 2", &material),
+            key_without_attributes: blake3::derive_key("waggle federation revision mac 1", &material),
         }
     }
 
     pub(crate) fn mac(&self, key: RecordKey, revision: &Revision) -> [u8; 16] {
-        let mut hasher = blake3::Hasher::new_keyed(&self.key);
+        Self::sign(&self.key, key, revision)
+    }
+
+    /// That of earlier releases. A peer before format 7 may return a revision with other attributes, or none.
+    pub(crate) fn mac_without_attributes(&self, key: RecordKey, revision: &Revision) -> [u8; 16] {
+        let mut signed = revision.clone();
+        signed.value.drop_extension();
+        Self::sign(&self.key_without_attributes, key, &signed)
+    }
+
+    fn sign(secret: &[u8; 32], key: RecordKey, revision: &Revision) -> [u8; 16] {
+        let mut hasher = blake3::Hasher::new_keyed(secret);
         // A memory names its own id, and a conflict copy holds the same revision under another key.
         if !matches!(key, RecordKey::Memory(_)) {
             hasher.update(&key.to_bytes());
         }
         let mut mac = [0; 16];
-        // A peer before format 6 returns a revision without its extension.
-        let mut signed = revision.clone();
-        signed.value.drop_extension();
-        hasher.update(&encode_revision(&signed)).finalize_xof().fill(&mut mac);
+        hasher.update(&encode_revision(revision)).finalize_xof().fill(&mut mac);
         mac
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use waggle_domain::base::id::MemoryId;
+    use waggle_domain::base::kind::{Confidence, Kind};
+    use waggle_domain::federation::{Attributes, RevisionId, Value};
+    use waggle_domain::graph::attributes::MemoryAttributes;
+
+    use super::*;
+
+    #[test]
+    fn only_the_mac_for_format_7_changes_with_an_attribute() {
+        let revision = |tags| Revision {
+            id: RevisionId {
+                stamp: Default::default(),
+                site: "a".to_owned(),
+            },
+            value: Value::Attributes(Attributes {
+                kind: Kind::Fact,
+                confidence: Confidence::Explicit,
+                tags,
+                aliases: Vec::new(),
+                agent_id: String::new(),
+                session_id: String::new(),
+            }),
+            mac: None,
+        };
+        let bare = revision(Vec::new());
+        let teams = revision(MemoryAttributes::default().for_team().to_tags());
+        let sites = Sites::default();
+        let signer = Signer::new(&sites, &"acme".parse().unwrap());
+        let key = RecordKey::Attributes(MemoryId::from_bytes([1; 16]));
+        assert_ne!(signer.mac(key, &bare), signer.mac(key, &teams));
+        assert_ne!(signer.mac(key, &bare), signer.mac_without_attributes(key, &teams));
+        assert_eq!(
+            signer.mac_without_attributes(key, &bare),
+            signer.mac_without_attributes(key, &teams)
+        );
     }
 }

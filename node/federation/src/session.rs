@@ -8,11 +8,14 @@ use std::time::Duration;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use quinn::{Connection, RecvStream, SendStream, VarInt};
-use tokio::sync::Semaphore;
+use tokio::sync::{Notify, Semaphore};
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
+use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::federation::{Peer, Rules};
-use waggle_proto::wire::federation::{Call, Keys, Merge, Names, Pull, Reply, Request, Response, call, request};
+use waggle_proto::wire::federation::{
+    Call, Keys, Merge, Names, PeerRules, Pull, Reply, Request, Response, call, request,
+};
 
 use crate::frame::{self, LARGE_BYTES_MAX, SMALL_BYTES_MAX};
 use crate::outbound::response_bytes_max;
@@ -36,12 +39,14 @@ pub(crate) fn close(connection: &Connection, code: Code) {
 
 /// An authenticated connection.
 pub struct Session {
-    federation: Arc<Federation>,
+    pub(crate) federation: Arc<Federation>,
     pub(crate) connection: Connection,
     pub(crate) peer: Peer,
     pub(crate) receiving: Semaphore,
     sending: Semaphore,
     violations: AtomicU32,
+    /// The peer's data format, or 0 while that is unknown.
+    format: AtomicU32,
 }
 
 impl Session {
@@ -53,6 +58,7 @@ impl Session {
             receiving: Semaphore::new(LARGE_MAX),
             sending: Semaphore::new(LARGE_MAX),
             violations: AtomicU32::new(0),
+            format: AtomicU32::new(0),
         }
     }
 
@@ -147,24 +153,46 @@ impl Session {
 
     /// Sends a request to the peer. For a large response, the caller holds a permit of `receiving`.
     pub(crate) async fn remote(&self, tenant: &TenantId, kind: request::Kind) -> Result<Response, Error> {
-        checked(self.exchange(tenant, kind).await?)
+        checked(self.exchange(self.request(tenant, kind)).await?)
     }
 
-    async fn exchange(&self, tenant: &TenantId, kind: request::Kind) -> Result<Response, Error> {
+    pub(crate) fn peer_format(&self) -> u32 {
+        self.format.load(Ordering::Relaxed)
+    }
+
+    /// A release before 0.5.0 shows its format only in a batch. If it sends nothing, it counts as one that drops attributes.
+    async fn find_format(&self, tenant: &TenantId) -> Result<u32, Error> {
+        if self.peer_format() == 0 && self.federation.host.format() >= FormatVersion::SEVENTH.0 {
+            let _permit = self.receiving.acquire().await;
+            match self.remote(tenant, request::Kind::Fetch(Keys::default())).await {
+                Err(error) if error.code != Code::NotShared => return Err(error),
+                _ => {}
+            }
+        }
+        Ok(self.peer_format())
+    }
+
+    pub(crate) fn request(&self, tenant: &TenantId, kind: request::Kind) -> Request {
         let directory = self.federation.directory();
         let peers = directory.sites.peers.iter().map(|peer| peer.name.clone());
         let names = peers.filter(|name| *name != self.peer.name && directory.receives(tenant, name));
         let sources = Some(Names { names: names.collect() });
-        let mut rules = convert::rules(&directory.sharing(tenant, &self.peer.name));
-        for rule in &mut rules {
-            rule.send = false;
-        }
-        let request = Request {
+        let sharing = directory.sharing(tenant, &self.peer.name);
+        let mut rules = convert::rules(&sharing);
+        let sends = rules.iter_mut().map(|rule| std::mem::take(&mut rule.send)).collect();
+        Request {
             tenant: tenant.to_string(),
             rules,
             kind: Some(kind),
             sources,
-        };
+            format: self.federation.host.format(),
+            has_team_rule: sharing.has_team_rule(),
+            sends,
+            known_names: None,
+        }
+    }
+
+    pub(crate) async fn exchange(&self, request: Request) -> Result<Response, Error> {
         let bytes_max = response_bytes_max(&request);
         let exchange = async {
             let (mut send, mut receive) = self.connection.open_bi().await?;
@@ -173,14 +201,34 @@ impl Session {
         };
         let (response, bytes) = timeout(RESPONSE_TIMEOUT, exchange).await??;
         telemetry::transferred(&self.peer.name, telemetry::INBOUND, records_in(&response), bytes);
+        let shown = response.batch.as_ref().map_or(0, |batch| {
+            if batch.has_attributes {
+                FormatVersion::SIXTH.0
+            } else {
+                FormatVersion::FIFTH.0
+            }
+        });
+        self.format.fetch_max(response.format.max(shown), Ordering::Relaxed);
         Ok(response)
     }
 
     async fn follow(&self, tenant: TenantId) -> TenantId {
+        let arrivals = Notify::new();
+        tokio::select! {
+            () = self.follow_records(&tenant, &arrivals) => {}
+            () = self.follow_names(&tenant, &arrivals) => {}
+        }
+        tenant
+    }
+
+    async fn follow_records(&self, tenant: &TenantId, arrivals: &Notify) {
         let (mut next, mut not_receiving) = (Pull::default(), false);
-        while self.receives(&tenant) {
-            match self.pull(&tenant, next, &mut not_receiving).await {
+        while self.receives(tenant) {
+            match self.pull(tenant, next, &mut not_receiving).await {
                 Ok(pull) => {
+                    if pull.from.is_some() {
+                        arrivals.notify_one();
+                    }
                     next = pull;
                     self.note(tenant.as_str(), Ok(()));
                 }
@@ -192,7 +240,6 @@ impl Session {
             }
         }
         self.note(tenant.as_str(), Ok(()));
-        tenant
     }
 
     /// Pulls and merges one batch. Returns the next request.
@@ -206,7 +253,7 @@ impl Session {
         } else {
             None
         };
-        let response = self.exchange(tenant, request::Kind::Pull(pull)).await?;
+        let response = self.exchange(self.request(tenant, request::Kind::Pull(pull))).await?;
         if response.not_receiving != *not_receiving {
             // It fails before format 3, and is tried again with the next response.
             let noted = self
@@ -254,6 +301,7 @@ impl Session {
             None
         };
         let tenant = request.tenant.parse();
+        let asks_for_rules = request.known_names.is_some();
         let (mut response, result) = match self.respond(request).await {
             Ok(response) => (response, Ok(())),
             Err(error) => {
@@ -271,6 +319,17 @@ impl Session {
                 )
             }
         };
+        response.format = self.federation.host.format();
+        if let Ok(tenant) = &tenant
+            && asks_for_rules
+        {
+            let sharing = self.federation.directory().sharing(tenant, &self.peer.name);
+            response.rules = Some(PeerRules {
+                rules: convert::rules(&sharing),
+                has_team_rule: sharing.has_team_rule(),
+                says_what_it_sends: true,
+            });
+        }
         response.not_receiving = !tenant.is_ok_and(|tenant| self.receives(&tenant));
         // A pull may have waited through a pause or a removal.
         self.review()?;
@@ -280,9 +339,12 @@ impl Session {
         result
     }
 
-    async fn respond(&self, request: Request) -> Result<Response, Error> {
+    async fn respond(&self, mut request: Request) -> Result<Response, Error> {
         // A tenant that does not exist looks the same as one that is not shared.
         let tenant: TenantId = request.tenant.parse().map_err(|_| Code::NotShared)?;
+        self.format.fetch_max(request.format, Ordering::Relaxed);
+        self.federation
+            .note_rules(&self.peer.name, &tenant, convert::peer_rules_of(&request));
         self.federation
             .directory()
             .sharing(&tenant, &self.peer.name)
@@ -295,6 +357,7 @@ impl Session {
                 ..Response::default()
             });
         }
+        request.format = self.find_format(&tenant).await?;
         Ok(self
             .local(&tenant, call::Kind::Serve(request))
             .await?
@@ -303,7 +366,7 @@ impl Session {
     }
 }
 
-fn checked(response: Response) -> Result<Response, Error> {
+pub(crate) fn checked(response: Response) -> Result<Response, Error> {
     if response.error.is_empty() {
         return Ok(response);
     }

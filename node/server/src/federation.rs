@@ -2,13 +2,16 @@
 
 mod admin;
 mod background;
+pub(crate) mod names;
 mod notices;
+mod overlap;
 mod policy;
 mod registry;
 mod removals;
 mod shard;
 mod status;
 pub(crate) mod team;
+mod terms;
 mod verification;
 
 use std::net::SocketAddr;
@@ -43,6 +46,9 @@ pub(crate) struct Site {
     /// The `[transcripts]` section of the configuration, until this node has led the meta shard and installed it.
     pub(crate) configured: parking_lot::Mutex<Option<String>>,
     stalls: status::Stalls,
+    senders: names::Senders,
+    /// The name by which other hosts reach a server that listens on all its addresses.
+    pub(crate) public_host: OnceLock<String>,
 }
 
 impl Site {
@@ -57,6 +63,8 @@ impl Site {
             verify_interval: OnceLock::new(),
             configured: parking_lot::Mutex::default(),
             stalls: status::Stalls::default(),
+            senders: names::Senders::default(),
+            public_host: OnceLock::new(),
         })
     }
 
@@ -106,7 +114,7 @@ impl Site {
         if let Some(Kind::ShardPolicy(request)) = &call.kind {
             return Ok(ShardId(request.shard));
         }
-        if call.tenant.is_empty() {
+        if call.tenant.is_empty() || matches!(call.kind, Some(Kind::LookUpNames(_) | Kind::StoreNames(_))) {
             return Ok(ShardId::META);
         }
         let shard = self.engine.placement.load().shard_of(&tenant_of(&call.tenant)?);
@@ -172,6 +180,8 @@ impl Site {
                     Err(CallError::not_leader(leader.map_or(0, |(_, member)| member.node)))
                 }
                 Kind::Directory(_) => Ok(registry::encode(&self.directory())),
+                Kind::LookUpNames(authors) => self.look_up_names(tenant_of(&call.tenant)?, authors.names).await,
+                Kind::StoreNames(names) => self.store_names(&tenant_of(&call.tenant)?, &call.peer, names).await,
                 Kind::Redeem(redeem) => self.redeem(redeem).await,
                 Kind::ShardPolicy(request) => self.shard_policy(&call.tenant, request).await,
                 kind => {
@@ -195,6 +205,10 @@ struct SiteHost(Weak<Site>);
 impl Host for SiteHost {
     fn call(&self, call: Call) -> BoxFuture<'_, Result<Reply, Error>> {
         Box::pin(async move { self.0.upgrade().ok_or(Code::Unavailable)?.at_leader(call).await })
+    }
+
+    fn format(&self) -> u32 {
+        self.0.upgrade().map_or(0, |site| site.engine.placement.load().format.0)
     }
 
     fn dials(&self) -> bool {

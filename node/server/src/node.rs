@@ -276,6 +276,11 @@ impl Node {
         self.site.set_listen(address);
     }
 
+    /// Sets the host that invitations name if the address for other sites is a wildcard.
+    pub fn set_public_host(&self, host: &str) {
+        self.site.public_host.get_or_init(|| host.to_owned());
+    }
+
     /// Finalizes the newest format if this node is the whole cluster. Older releases cannot open the data afterwards.
     pub fn finalize_if_alone(&self) -> BoxFuture<'_, Result<(), Status>> {
         Box::pin(async { Ok(self.engine.finalize_if_alone().await?) })

@@ -101,6 +101,7 @@ pub fn memory(memory: &Memory, evidence: &[Evidence], at: Millis) -> wire::Memor
     wire::Memory {
         attributes: attributes.collect(),
         is_suggestion: false,
+        relaying_site: String::new(),
         is_confirmed: false,
         speaker: String::new(),
         editor: String::new(),

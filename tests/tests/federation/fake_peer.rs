@@ -68,6 +68,10 @@ impl FakePeer {
             tenant: tenant.into(),
             rules: vec![rule],
             sources: None,
+            format: 6,
+            has_team_rule: false,
+            sends: Vec::new(),
+            known_names: None,
             kind: Some(Kind::Pull(Pull {
                 large: true,
                 ..Pull::default()

@@ -27,3 +27,28 @@ fn the_guide_works_as_it_is_written() -> Result<()> {
     }
     Ok(())
 }
+
+#[test]
+fn two_single_servers_join_by_the_guide() -> Result<()> {
+    let page = std::fs::read_to_string(workspace::root().join("docs/operate/second-office.md"))?;
+    let mut steps = String::new();
+    for (number, block) in pasted(&page).split("# In ").enumerate().skip(1) {
+        steps += &format!("cat > {number}.sh <<'END'\n# {block}END\n");
+    }
+    steps += &format!(
+        "script='{}'\n",
+        workspace::root()
+            .join("tests/tests/federation/second_office.sh")
+            .display()
+    );
+    steps += r#"
+        paris=127.0.0.1:7711 tokyo=127.0.0.1:7721
+        export PARIS_PORT=${paris#*:} TOKYO_PORT=${tokyo#*:}
+        if unshare -rn ip link add one type veth peer name other; then unshare -rn bash "$script" namespaces
+        else bash "$script" loopback; fi"#;
+    let output = run(&steps)?;
+    for wanted in ["was not accepted", "Join on these terms?", "Joined paris", ".all sales"] {
+        assert!(output.contains(wanted), "{wanted}: {output}");
+    }
+    Ok(())
+}

@@ -75,7 +75,7 @@ impl Member {
         let call = json!({"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": {"name": operation, "arguments": body}});
         let headers = Vec::from_iter(self.user.map(|user| ("waggle-user", user)));
         let (path, query) = route.split_once('?').unwrap_or((route, ""));
-let client = world.client(&self.key)?.at_with(path, query)?;
+        let client = world.client(&self.key)?.at_with(path, query)?;
         let (_, _, response) = client.send(reqwest::Method::POST, &headers, &call.to_string()).await?;
         let result = serde_json::from_str::<Value>(&response)?["result"].take();
         Ok((result.is_object() && result["isError"] != true, response))

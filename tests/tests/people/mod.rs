@@ -9,6 +9,7 @@ mod directory;
 mod documents;
 mod end_users;
 mod large;
+mod offices;
 mod origin;
 mod ownership;
 mod privacy;

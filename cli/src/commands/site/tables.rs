@@ -1,16 +1,50 @@
 //! The output of `waggle site` for people.
 
 use waggle_client::output::table;
-use waggle_proto::wire::site::{Feed, Overview, Peer, Planned, Quarantine, Rule, Shared};
+use waggle_proto::wire::site::{Feed, Offer, Overview, Peer, Planned, Quarantine, Rule, Shared};
 
 pub(super) fn joined(overview: Overview) -> String {
     let line = |peer: &Peer| {
+        let next = if peer.feeds.is_empty() {
+            "Next, run `waggle site share` at both sites"
+        } else {
+            "`waggle site list` shows the progress"
+        };
         format!(
-            "Joined {} ({}) as {}. Next, run `waggle site share` at both sites.\n",
+            "Joined {} ({}) as {}. {next}.\n",
             peer.name, peer.fingerprint, overview.name
         )
     };
     overview.peers.iter().map(line).collect()
+}
+
+pub(super) fn offer(offer: Offer) -> String {
+    let peer = offer.peer;
+    let (Some(terms), Some(planned)) = (offer.terms, offer.shared) else {
+        return format!("The invitation of {peer} has no terms, so accepting it shares nothing.\n");
+    };
+    format!(
+        "{peer} invites this site to share the tenant {}. These would be the rules here:\n\n{}\
+         Stored data that arrives, as {peer} counted it: {} memories and {} turns. It can also change and delete what is shared.\n",
+        terms.tenant,
+        shared(
+            Shared {
+                applied: true,
+                ..planned
+            },
+            false
+        ),
+        terms.memories,
+        terms.turns
+    )
+}
+
+pub(super) const fn names(are_sent: bool) -> &'static str {
+    if are_sent {
+        "The peer gets the names of the authors whose records it gets.\n"
+    } else {
+        "The names of this site's authors stay here.\n"
+    }
 }
 
 pub(super) fn peers(overview: Overview) -> String {
@@ -40,7 +74,14 @@ pub(super) fn peers(overview: Overview) -> String {
         ]
     };
     let rows: Vec<_> = overview.peers.iter().map(row).collect();
-    let peers = table(&["PEER", "STATE", "TENANTS", "LAG", "QUARANTINED", "ERROR"], &rows);
+    let mut peers = table(&["PEER", "STATE", "TENANTS", "LAG", "QUARANTINED", "ERROR"], &rows);
+    for peer in &overview.peers {
+        peers.extend(
+            peer.warning
+                .iter()
+                .map(|missing| format!("\nNothing crosses with {}: {missing}\n", peer.name)),
+        );
+    }
     format!("This site is {} ({}).\n\n{peers}", overview.name, overview.fingerprint)
 }
 
@@ -63,6 +104,7 @@ pub(super) fn details(overview: Overview) -> String {
             line("addresses", addresses),
         ]);
         text.extend(peer.error.map(|error| line("error", error)));
+        text.extend(peer.warning.map(|missing| line("nothing crosses", missing)));
         text.extend(peer.feeds.iter().map(feed));
     }
     text
@@ -89,7 +131,26 @@ fn feed(feed: &Feed) -> String {
     text += &line("quarantined", feed.quarantined);
     text += &line("refused by the peer", feed.refused_by_peer);
     text.extend(feed.error.iter().map(|error| line("error", error)));
-    format!("{text}\n{}", rules(&feed.rules))
+    for (label, patterns) in [("leaves", &feed.outbound), ("arrives", &feed.inbound)] {
+        text += &line(
+            label,
+            if patterns.is_empty() {
+                "-".to_owned()
+            } else {
+                patterns.join(" ")
+            },
+        );
+    }
+    text += &line("authors' names", if feed.sends_names { "sent" } else { "not sent" });
+    text.extend(feed.mismatches.iter().map(|mismatch| line("mismatch", mismatch)));
+    text += &format!("\nThis site's rules:\n{}", rules(&feed.rules));
+    if !feed.peer_rules.is_empty() {
+        text += &format!(
+            "\nThe peer's rules, as it last reported them:\n{}",
+            rules(&feed.peer_rules)
+        );
+    }
+    text
 }
 
 fn rules(rules: &[Rule]) -> String {
@@ -133,6 +194,8 @@ pub(super) fn shared(shared: Shared, sends_old_deletions: bool) -> String {
     };
     outbound.extend((sent > 0).then(|| format!("Earlier deletions that reach the peer: {sent}\n")));
     outbound.extend((kept > 0).then(|| format!("Deletions from before format 3 that stay here: {kept}\n")));
+    outbound += names(shared.sends_names);
+    outbound.extend(shared.warnings.iter().map(|warning| format!("warning: {warning}\n")));
     let note = if shared.applied {
         ""
     } else {

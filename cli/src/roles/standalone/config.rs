@@ -29,10 +29,17 @@ pub(super) fn url(text: &str) -> Result<String, String> {
     Ok(url.to_owned())
 }
 
+/// The host of the server's URL, unless only this machine reaches it.
+pub(super) fn public_host(url: &str) -> Option<String> {
+    let uri: tonic::transport::Uri = url.parse().ok()?;
+    uri.host().filter(|_| !is_loopback(url)).map(str::to_owned)
+}
+
 fn template(node: NodeId, url: &str) -> String {
     format!(
         r#"# The settings of `waggle standalone`. Its flags and WAGGLE__ variables take precedence.
-# Paths start at the directory of this file. [tls], node.listen and gateway.nodes matter only in a cluster.
+# Paths start at the directory of this file. [tls] and gateway.nodes matter only in a cluster.
+# Sites that you invite reach the port of node.listen over UDP, unless you set node.federation_listen.
 
 [node]
 data_dir = ".."
@@ -115,6 +122,17 @@ pub(super) fn load(
     }
     if let Some(address) = default_listen(&raw, &args.url)? {
         raw.overlay_flag("gateway.listen", "--url", &address);
+    }
+    // It is bound only once an operator invites a peer. The node's own port is TCP, and a single server never opens it.
+    let for_sites = checked::node(&raw)?.federation_listen();
+    let is_chosen = raw.given().any(|(key, _)| key == "node.federation_listen");
+    if let Some(host) = public_host(&args.url).filter(|_| !is_chosen && for_sites.ip().is_loopback()) {
+        let any = if host.starts_with('[') { "[::]" } else { "0.0.0.0" };
+        raw.overlay_flag(
+            "node.federation_listen",
+            "--url",
+            &format!("{any}:{}", for_sites.port()),
+        );
     }
     let (node, gateway) = (checked::node(&raw)?, checked::gateway(&raw)?);
     if gateway.https().is_some() && args.url.starts_with("http://") {

@@ -197,17 +197,17 @@ fn curator(spool: &Spool) -> Vec<Check> {
     std::iter::once(queue).chain(refusals).collect()
 }
 
-/// `None` without peers or an operator key.
+/// `None` without peers or an administrator's credential.
 fn peers(client: &ClientArgs) -> Option<Check> {
     let peers = health::peers(&client.admin().ok()?);
-    let trouble = peers.iter().find_map(|peer| Some((&peer.name, health::trouble(peer)?)));
-    match trouble {
-        Some((name, trouble)) => Some(Check::warn(
+    let detail = Vec::from_iter(peers.iter().map(health::summary)).join("; ");
+    match peers.iter().find(|peer| health::trouble(peer).is_some()) {
+        Some(peer) => Some(Check::warn(
             "peers",
-            format!("{name} {trouble}"),
-            format!("run `waggle site show {name}`"),
+            detail,
+            format!("at the server, run `waggle site show {}`", peer.name),
         )),
-        None => (!peers.is_empty()).then(|| Check::ok("peers", format!("{} connected", peers.len()))),
+        None => (!peers.is_empty()).then(|| Check::ok("peers", detail)),
     }
 }
 

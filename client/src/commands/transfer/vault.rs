@@ -183,7 +183,10 @@ mod tests {
     fn notes_and_the_base_are_packed_and_other_files_named() -> Result<()> {
         let folder = tempfile::tempdir()?;
         let progress = Progress::default();
-        assert!(pack(folder.path(), false, &progress).is_err(), "an empty folder is no vault");
+        assert!(
+            pack(folder.path(), false, &progress).is_err(),
+            "an empty folder is no vault"
+        );
         for path in [
             "a/b.md",
             "a/c.png",

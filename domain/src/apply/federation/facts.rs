@@ -18,10 +18,7 @@ impl Records<'_, '_> {
             Value::Attributes(attributes) => &mut attributes.tags,
             _ => return,
         };
-        facts::map_writer(tags, |writer| match site_of(&writer) {
-            Some(_) => Some(writer),
-            None => Some(Principal(format!("site:{}/{writer}", self.state.site))),
-        });
+        facts::qualify_writers(tags, &self.state.site);
     }
 
     /// Gives a memory that has a sentence the record of its attributes, unless it has one.

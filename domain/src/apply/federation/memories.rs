@@ -191,6 +191,7 @@ impl Records<'_, '_> {
         }
         if self.tx.stores_facts() {
             self.assign_facts(&mut memory, &revisions);
+            self.keep_audience(id, record, &mut memory);
         }
         if let Some(Value::Validity(validity)) = part(RecordKey::Validity(id)).as_ref().and_then(Record::value) {
             validity.assign(&mut memory);

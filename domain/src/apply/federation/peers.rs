@@ -34,8 +34,8 @@ impl Records<'_, '_> {
                 && let Some(tombstone) = self
                     .get(key)
                     .filter(|record| record.is_deleted() && !record.is_derived_tombstone())
-                && ours.of_record(&tombstone).send
-                && !view.accepts(&tombstone)
+                && self.tx.rows().share_of(&ours, &tombstone).send
+                && !view.accepts_for(&tombstone, self.tx.rows().readership(&tombstone))
             {
                 let mut peers = reach
                     .and_then(|reach| reach.peers)

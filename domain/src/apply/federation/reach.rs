@@ -119,8 +119,12 @@ impl Records<'_, '_> {
     pub(super) fn receivers(&self, record: &Record) -> BTreeSet<String> {
         let (rows, tombstone) = (self.tx.rows(), Record::tombstone(record.key, record.projects.clone()));
         let policy = rows.policy();
+        let readership = rows.readership(&tombstone);
         let receives = |peer: &&str| {
-            Sharing::new(policy.clone(), peer).of_record(&tombstone).send && rows.peer_view(peer).accepts(&tombstone)
+            Sharing::new(policy.clone(), peer)
+                .of_record_for(&tombstone, readership)
+                .send
+                && rows.peer_view(peer).accepts_for(&tombstone, readership)
         };
         Sharing::peers(&policy).filter(receives).map(str::to_owned).collect()
     }

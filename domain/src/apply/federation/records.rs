@@ -188,6 +188,7 @@ impl<'t, 'a> Records<'t, 'a> {
             }
         }
         self.receive_turn(&mut record, &shipped.vector);
+        self.complete_attributes(site, &record);
         // Projected even if it is known, which repairs a graph that differs from its records.
         self.enqueue(record.key);
         if let Some(mark) = record.erasure_mark().filter(|mark| {
@@ -235,6 +236,7 @@ impl<'t, 'a> Records<'t, 'a> {
         if matches!(key, RecordKey::Link(..)) && old.is_some() {
             self.clear_link_reach(&new);
         }
+        self.offer_to_team(old.as_ref(), &new);
         let sequence = self.append_to_feed(key, sequence);
         let (is_deleted, replaced) = (new.is_deleted(), old.filter(|old| old.value() != new.value()));
         self.put(FederationKey::Record(key), FederationRow::Record(sequence, new));

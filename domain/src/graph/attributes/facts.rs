@@ -346,6 +346,40 @@ pub(crate) fn are_only_difference(one: &Memory, other: &Memory) -> bool {
     bare(one) == bare(other)
 }
 
+/// The writers that a list of tags names.
+pub(crate) fn writers(tags: &[String]) -> Vec<Principal> {
+    let entries = tags.iter().filter_map(|tag| extension::parse(tag));
+    entries
+        .filter(|(key, _)| *key == WRITER)
+        .map(|(_, writer)| Principal(writer.to_owned()))
+        .collect()
+}
+
+/// Gives a revision of an earlier site the facts of `local` that it was not sent or could not store. Those of a text still lapse
+/// if it has edited that.
+pub(crate) fn inherit(tags: &mut Vec<String>, local: &Memory, site: &str) {
+    let mut known = local.tags.clone();
+    if tags.iter().any(|tag| is_fact(tag)) {
+        let is_same_text = tags.contains(&extension::entry(WORDING, &wording(&local.label, &local.content)));
+        known.retain(|tag| is_same_text && is_sentence(tag) && !tags.contains(tag));
+    } else {
+        known.retain(|tag| is_fact(tag));
+        qualify_writers(&mut known, site);
+    }
+    if !known.is_empty() && tags.len() + known.len() <= ENTRIES_MAX {
+        tags.extend(known);
+        tags.sort();
+    }
+}
+
+/// Names local writers as other sites see them.
+pub(crate) fn qualify_writers(tags: &mut Vec<String>, site: &str) {
+    map_writer(tags, |writer| match writer.0.starts_with("site:") {
+        true => Some(writer),
+        false => Some(Principal(format!("site:{site}/{writer}"))),
+    });
+}
+
 /// Replaces or removes the writers in a list of tags.
 pub(crate) fn map_writer(tags: &mut Vec<String>, map: impl Fn(Principal) -> Option<Principal>) {
     tags.retain_mut(|tag| {

@@ -151,6 +151,19 @@ pub(crate) fn is_neutral(tag: &str) -> bool {
         || extension::parse(tag).is_some_and(|(key, _)| key == AUDIENCE)
 }
 
+/// Whether a memory without a project is kept from end users.
+pub(crate) fn has_audience(stored: &[String]) -> bool {
+    stored.iter().any(|tag| key_of(tag) == Some(AUDIENCE))
+}
+
+/// Keeps a memory without a project from end users.
+pub(crate) fn add_audience(stored: &mut Vec<String>) {
+    if !has_audience(stored) {
+        stored.push(extension::entry(AUDIENCE, super::TEAM));
+        stored.sort();
+    }
+}
+
 /// What a line keeps in another scope: its origin, its categories and its pin.
 pub fn for_copy(stored: &[String]) -> Vec<String> {
     let is_kept = |tag: &&String| is_neutral(tag) && *tag != DEMOTED && key_of(tag) != Some(AUDIENCE);

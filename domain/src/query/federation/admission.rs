@@ -11,7 +11,7 @@ use crate::state::tables::typed::TenantRows;
 /// Checks a record that `peer` sent to `site`. Revisions that claim to be `site`'s own are authenticated by the leader.
 pub fn check(rows: TenantRows<'_>, site: &str, peer: &str, sharing: &Sharing, record: &Record) -> Result<(), Refusal> {
     let require = |holds: bool, refusal| holds.then_some(()).ok_or(refusal);
-    let share = sharing.of_record(record);
+    let share = sharing.of_record_for(record, rows.readership_of_arrival(record));
     require(share.receive, Refusal::OutsidePolicy)?;
     require(is_well_formed(record), Refusal::InvalidRecord)?;
     let stored = rows.record(record.key);

@@ -10,10 +10,10 @@ use crate::base::format::FormatVersion;
 use crate::base::id::{ErasedId, Item, MemoryId};
 use crate::base::time::Millis;
 use crate::federation::{
-    BATCH_RECORDS_MAX, Checkpoint, FederationKey, PeerView, Pulled, Record, RecordKey, Revision, RevisionId, Sharing,
-    Shipped, Terms, Value, site_of,
+    BATCH_RECORDS_MAX, Capabilities, Checkpoint, FederationKey, PeerView, Pulled, Readership, Record, RecordKey,
+    Revision, RevisionId, Sharing, Shipped, Terms, Value, site_of,
 };
-use crate::graph::attributes::facts;
+use crate::graph::attributes::{extension, facts, tags};
 use crate::graph::memory::{Memory, VectorDraft};
 use crate::query::federation::wording;
 use crate::state::federation_rows::FederationRow;
@@ -71,6 +71,8 @@ pub struct Outbound<'a> {
     ours: Sharing,
     theirs: Option<Sharing>,
     sources: Option<BTreeSet<String>>,
+    /// The peer's data format, if this site has format 7 and the terms say it.
+    peer_format: Option<FormatVersion>,
     is_format_3: bool,
     last_read: RefCell<Option<Rc<Memory>>>,
     /// Up to this sequence, the peer has what this feed allows.
@@ -88,6 +90,7 @@ impl<'a> Outbound<'a> {
             ours: Sharing::new(rows.policy(), peer),
             theirs: theirs.cloned(),
             sources: None,
+            peer_format: None,
             last_read: RefCell::default(),
             is_format_3: rows.format() >= FormatVersion::THIRD,
             earlier: None,
@@ -103,10 +106,23 @@ impl<'a> Outbound<'a> {
         }
     }
 
+    /// The same for a peer with these rules.
+    #[must_use]
+    pub fn with_rules_of_peer(self, theirs: Sharing) -> Self {
+        Self {
+            theirs: Some(theirs),
+            ..self
+        }
+    }
+
     /// Names the other sites that the peer receives from. Without transit, it gets no text of any further site.
     #[must_use]
     pub fn with_sources(mut self, sources: Option<BTreeSet<String>>) -> Self {
         self.sources = sources.filter(|_| self.is_format_3);
+        let capabilities = self.sources.as_ref().and_then(Capabilities::among);
+        self.peer_format = capabilities.map(|peer| peer.format);
+        let has_team_rule = capabilities.is_some_and(|peer| peer.has_team_rule);
+        self.theirs = self.theirs.map(|theirs| theirs.with_team_rule(has_team_rule));
         self
     }
 
@@ -201,7 +217,40 @@ impl<'a> Outbound<'a> {
         let (latest, record) = self.rows.sequenced_record(key)?;
         let earlier = self.earlier.as_ref().filter(|(until, _)| latest <= *until);
         let sent = earlier.and_then(|(_, feed)| feed.allowed(record.clone()));
-        self.allowed(record).filter(|record| sent.as_ref() != Some(record))
+        self.allowed(record)
+            .filter(|record| sent.as_ref() != Some(record) || self.may_lack_attributes(record))
+    }
+
+    /// Whether the peer has reached format 7 since it got a record, and may have dropped a part of it before.
+    fn may_lack_attributes(&self, record: &Record) -> bool {
+        self.peer_format == Some(FormatVersion::SEVENTH)
+            && self
+                .earlier
+                .as_ref()
+                .is_some_and(|(_, feed)| feed.peer_format < self.peer_format)
+            && record.heads.iter().any(|head| head.value.has_extension())
+    }
+
+    /// Fits a record to what the peer can store.
+    fn adapt(&self, record: &mut Record, readership: Readership) {
+        let is_before = |format| self.peer_format.is_some_and(|peer| peer < format);
+        // Its end users would read the team's line. It still learns that one which it has is retired.
+        if readership == Readership::Team && is_before(FormatVersion::SIXTH) {
+            record
+                .heads
+                .retain(|head| head.id.site == self.peer || matches!(head.value, Value::Validity(_) | Value::Removed));
+        }
+        for head in record.heads.iter_mut().filter(|head| head.id.site != self.peer) {
+            match &mut head.value {
+                // A memory may have got its audience after its text was written.
+                Value::Memory(memory) if readership == Readership::Team => tags::add_audience(&mut memory.tags),
+                // It would keep a sentence in its versions after a clause was erased.
+                Value::Attributes(attributes) if is_before(FormatVersion::SEVENTH) => {
+                    attributes.tags.retain(|tag| !facts::is_sentence(tag))
+                }
+                _ => {}
+            }
+        }
     }
 
     /// The part of a record that may cross. Deletions have no content and no origin, so they need no transit.
@@ -211,8 +260,12 @@ impl<'a> Outbound<'a> {
 
     /// The part of this state of a record that may cross.
     pub fn allowed(&self, mut record: Record) -> Option<Record> {
-        let ours = self.ours.of_record(&record);
-        let theirs = self.theirs.as_ref().map(|theirs| theirs.of_record(&record));
+        let readership = self.rows.readership(&record);
+        let ours = self.ours.of_record_for(&record, readership);
+        let theirs = self
+            .theirs
+            .as_ref()
+            .map(|theirs| theirs.of_record_for(&record, readership));
         if !ours.send || record.is_derived_tombstone() || theirs.is_some_and(|theirs| !theirs.receive) {
             return None;
         }
@@ -230,6 +283,7 @@ impl<'a> Outbound<'a> {
             let turns = ours.turns && theirs.is_none_or(|theirs| theirs.turns);
             record.heads.retain_mut(|head| self.admit(head, transit, turns));
             self.keep_prompts_here(&mut record, transit);
+            self.adapt(&mut record, readership);
             let newest = &record.heads.last()?.id;
             record.superseded.retain(|id| id < newest);
         }
@@ -301,7 +355,9 @@ impl<'a> Outbound<'a> {
 
     /// Whether the peer wrote all of it, and needs it back only if it lost data.
     pub fn is_echo(&self, record: &Record) -> bool {
-        !record.is_deleted() && record.heads.iter().all(|head| head.id.site == self.peer)
+        !record.is_deleted()
+            && record.heads.iter().all(|head| head.id.site == self.peer)
+            && !self.may_lack_attributes(record)
     }
 
     /// Adds what records do not store themselves: the text of a turn, and the vector.
@@ -387,6 +443,21 @@ pub fn has_local_aliases(rows: TenantRows<'_>, key: RecordKey) -> bool {
         && aliases.any(|alias| wording::is_earlier(alias) || site_of(&alias.author).is_some())
 }
 
+/// A digest of the attributes in the revisions that one site wrote, or 0 if they have none.
+pub fn attributes_digest(record: &Record, site: &str) -> u64 {
+    let mut entries = Vec::new();
+    for head in record.heads.iter().filter(|head| head.id.site == site) {
+        let tags = head.value.tags().unwrap_or_default().iter();
+        entries.extend(tags.filter(|tag| extension::parse(tag).is_some()).map(String::as_str));
+    }
+    entries.sort_unstable();
+    if entries.is_empty() {
+        0
+    } else {
+        xxh3_64(entries.concat().as_bytes())
+    }
+}
+
 /// A digest of what the graph shows for a record, or 0 if it shows nothing. Sites with equal records have equal digests.
 pub fn digest(rows: TenantRows<'_>, key: RecordKey) -> u64 {
     let shown = || {
@@ -397,7 +468,7 @@ pub fn digest(rows: TenantRows<'_>, key: RecordKey) -> u64 {
                 let memory = rows.memory(id)?;
                 let aliases: Vec<String> = memory.aliases.into_iter().map(|alias| alias.text).collect();
                 // A peer before format 6 has no more than these.
-                let tags = crate::graph::attributes::extension::visible(&memory.tags);
+                let tags = extension::visible(&memory.tags);
                 [tags, aliases, vec![memory.kind.to_string()]].concat().join("\0")
             }
             RecordKey::Validity(id) => rows

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use waggle_domain::base::format::FormatVersion;
 use wire::site;
 
 use crate::ops::prelude::*;
@@ -38,6 +39,7 @@ actions! {
     RemoveSite: Remove(Empty), Destructive, "Remove a peer";
     Share: Share(Share), IdempotentWrite, "Share namespaces with a peer";
     Unshare: Unshare(Unshare), IdempotentWrite, "Stop sharing namespaces";
+    SendNames: SendNames(SendNames), IdempotentWrite, "Send or withhold the names of authors";
     PauseSite: Pause(Empty), IdempotentWrite, "Pause a peer";
     ResumeSite: Resume(Empty), IdempotentWrite, "Resume a peer";
     VerifySite: Verify(Verify), IdempotentWrite, "Compare and repair one page of shared records";
@@ -51,10 +53,60 @@ actions! {
 
 async fn administer(cx: &Context<'_>, peer: Option<String>, action: site::request::Action) -> Outcome<ListSites> {
     cx.require_format_2().await?;
+    let has_terms = match &action {
+        site::request::Action::Invite(invite) => invite.share.is_some(),
+        site::request::Action::Accept(accept) => accept.dry_run || accept.agree,
+        _ => false,
+    };
+    if has_terms {
+        // An earlier node would ignore them, and would join in a dry run.
+        cx.require_format(FormatVersion::SEVENTH).await?;
+    }
     let request = site::Request {
         peer: peer.unwrap_or_default(),
         principal: cx.principal(),
         action: Some(action),
+        tenant: String::new(),
     };
     Ok(cx.send_meta_within(TIMEOUT, request).await?.result.into())
+}
+
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct ListTeamSites {}
+
+impl Operation for ListTeamSites {
+    type Output = site::Overview;
+    const TITLE: &str = "List a team's links to other sites";
+    const DESCRIPTION: &str = "The peers that have rules for the tenant, with their state, their lag and what crosses.";
+    const EFFECT: Effect = Effect::Read;
+
+    async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
+        let tenant = super::erase::target(cx, "").await?;
+        cx.require_format_2().await?;
+        let request = site::Request {
+            principal: cx.principal(),
+            tenant: tenant.to_string(),
+            action: Some(site::request::Action::List(site::Empty {})),
+            ..Default::default()
+        };
+        let Some(site::response::Result::Overview(mut overview)) = cx.send_meta_within(TIMEOUT, request).await?.result
+        else {
+            return Err(Fault::internal());
+        };
+        // Other tenants, addresses and the details of errors are the operator's.
+        let shorten = |error: &mut String| error.truncate(error.find(':').unwrap_or(error.len()));
+        for peer in &mut overview.peers {
+            peer.feeds.retain(|feed| feed.tenant == tenant.as_str());
+            peer.warning
+                .take_if(|_| peer.feeds.iter().all(|feed| !feed.shares_nothing));
+            peer.addresses.fill("hidden".to_owned());
+            peer.error.iter_mut().for_each(shorten);
+            for feed in &mut peer.feeds {
+                feed.unconfirmed.clear();
+                feed.error.iter_mut().for_each(shorten);
+            }
+        }
+        overview.peers.retain(|peer| !peer.feeds.is_empty());
+        Ok(overview.into())
+    }
 }

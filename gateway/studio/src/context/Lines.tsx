@@ -61,7 +61,8 @@ function Byline({ line, withOrigin, isWaiting }: Display & { line: Line }) {
     const { project } = useWorkspace();
     const { date, labels } = headOf(line);
     const speaker = labels.find((label) => label.startsWith("by "))?.slice(3);
-    const unnamed = isEndUser(project) && !line.everywhere ? "This end user" : "You";
+const reader = isEndUser(project) && !line.everywhere ? "This end user" : "You";
+const unnamed = labels.some((label) => label.startsWith("at ")) ? "Somebody" : reader;
     return (
         <span class="badges">
             <span>

@@ -5,6 +5,7 @@ import { loadUsage } from "../overview/usage.ts";
 import { Audience } from "../team/Audience.tsx";
 import { InvitePerson } from "../team/Invitations.tsx";
 import { EditRepositories } from "../team/Repositories.tsx";
+import { Sites } from "../team/Sites.tsx";
 import { useLoad } from "../ui/async.ts";
 import { Icon } from "../ui/Icon.tsx";
 import { href } from "../ui/route.ts";
@@ -110,6 +111,7 @@ export function People({ ownId, canManage }: { ownId?: string; canManage: boolea
                     <a href={href({ page: "overview" })}>See them by person and day</a>
                 </p>
             </section>
+{team && <Sites />}
             {team && <Audience team={team} />}
             {change?.kind === "new" && <InvitePerson onClose={close} />}
             {change?.kind === "invite" && <InvitePerson person={change.person} onClose={close} />}

@@ -3,7 +3,7 @@ import type { Team } from "../api/types.ts";
 import { FormDialog } from "../ui/Dialog.tsx";
 import { TextField } from "../ui/fields.tsx";
 import { useWorkspace } from "../workspace.ts";
-import { entriesOf, entriesToText, loadTeam, repositoryName, setRepositories, splitLines, useSaveRepositories } from "./api.ts";
+import { entriesOf, entriesToText, loadPeers, loadTeam, repositoryName, setRepositories, splitLines, useSaveRepositories } from "./api.ts";
 
 export function RepositoriesField(props: { value: string; onChange: (value: string) => void; required?: boolean }) {
     return (
@@ -47,9 +47,10 @@ export function RenameRepository({ project, onClose }: { project: string; onClos
     const [name, setName] = useState("");
     const save = async () => {
         const [given, aliases] = [repositoryName(name), (await loadTeam())?.aliases ?? []];
+const peers = (await loadPeers()).map((peer) => peer.name).join(", ");
         await setRepositories({ aliases: [...aliases, `${given}=${project}`] });
         onClose();
-        changed(`Agents in ${given} now use this memory.`);
+        changed(`Agents in ${given} now use this memory.${peers && ` Record the new name at ${peers} too.`}`);
     };
     return (
         <FormDialog title="Was this repository renamed?" submit="Keep its memory" onSubmit={save} onClose={onClose}>

@@ -1,7 +1,7 @@
 // What a tenant's administrator changes from a laptop.
 import { useRef } from "preact/hooks";
 import { BASE, hasStatus, request } from "../api/client.ts";
-import type { Schemas, Team } from "../api/types.ts";
+import type { Schemas, Sites, Team } from "../api/types.ts";
 
 export const GATEWAY_URL = BASE.href.replace(/\/$/, "");
 
@@ -14,6 +14,8 @@ export async function loadTeam(): Promise<Team | undefined> {
         throw error;
     }
 }
+
+export const loadPeers = async () => (await request<Sites>("GET", "api/admin/team/sites")).peers;
 
 export const splitLines = (text: string) => [...new Set(text.split("\n").flatMap((line) => line.trim() || []))];
 

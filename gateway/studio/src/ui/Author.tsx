@@ -8,7 +8,7 @@ const names = new Map<string, Promise<string | undefined>>();
 export const forgetAuthors = () => names.clear();
 
 async function nameOf(author: string): Promise<string | undefined> {
-    if (!/^(key|user):/.test(author)) return author;
+    if (!/^(key|user|site):\S+$/.test(author)) return author;
     try {
         const found = await request<Schemas["Authors"]>("GET", "api/authors", { query: { authors: author } });
         return found.authors[0]?.name;

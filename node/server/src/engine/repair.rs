@@ -37,6 +37,8 @@ pub(crate) struct Repair {
     pub(crate) stalls: Stalls,
     /// The cause for each peer that is disconnected, if this node leads the meta shard.
     pub(crate) lost_peers: Mutex<BTreeMap<String, String>>,
+    /// Likewise, what is missing for each peer with which nothing is shared.
+    pub(crate) idle_peers: Mutex<BTreeMap<String, String>>,
 }
 
 impl Repair {
@@ -66,6 +68,7 @@ impl Engine {
             repairs_in_place: self.repair.is_in_place.lock().filter(|_| leads_meta),
             repair_obstacle: offer.clone().err().unwrap_or_default(),
             discardable_replicas: offer.unwrap_or_default(),
+            idle_peers: self.repair.idle_peers.lock().clone(),
             lost_peers: self.repair.lost_peers.lock().clone().into_iter().collect(),
             damage: damage.map(|(shard, cause)| (shard.0, cause)).collect(),
             disputed_shards: disputed.map(|(shard, _)| shard.0).collect(),

@@ -7,6 +7,7 @@ use waggle_domain::base::id::TenantId;
 use waggle_domain::cluster::meta::{NodeState, ShardId};
 use waggle_domain::federation::{BATCH_RECORDS_MAX, Peer, Sharing, Sites, check_site_name};
 use waggle_domain::governance::policy::Pattern;
+use waggle_domain::governance::repositories::ALL;
 use waggle_domain::state::command::Command;
 use waggle_domain::state::tables::typed;
 use waggle_federation::{Code, Directory, TENANTS_PER_PEER_MAX, convert};
@@ -45,14 +46,24 @@ impl Site {
             check_peer(&directory, peer)?;
         }
         Ok(match action {
+            Action::List(_) if !request.tenant.is_empty() => {
+                Output::Overview(self.overview_for(&tenant_of(&request.tenant)?).await)
+            }
             Action::List(_) => Output::Overview(self.overview(peer).await),
             Action::Invite(invite) => {
-                let invited = self.invite(peer, invite).await?;
+                let invited = self.invite(peer, by, invite).await?;
                 tracing::info!(peer, by, "invited a peer");
                 Output::Invited(invited)
             }
+            Action::SendNames(names) => {
+                self.engine.require_format(FormatVersion::SEVENTH)?;
+                let tenant = self.tenant(&names.tenant).await?;
+                let set = |sharing: &mut Sharing| sharing.set_sends_names(names.enabled);
+                Output::Shared(self.change_rules(&tenant, peer, by, (false, false), set).await?)
+            }
+            Action::Accept(accept) if accept.dry_run => Output::Offer(Box::pin(self.show_terms(&accept)).await?),
             Action::Accept(accept) => {
-                let peer = self.accept(&accept.invitation).await?;
+                let peer = self.accept(by, &accept).await?;
                 tracing::info!(peer, by, "accepted an invitation");
                 Output::Overview(self.overview(&peer).await)
             }
@@ -60,7 +71,14 @@ impl Site {
                 let (pattern, rule) = convert::rule_of(&share.rule.unwrap_or_default())
                     .map_err(|why| CallError::invalid("pattern", why))?;
                 let tenant = self.tenant(&share.tenant).await?;
-                let set = |sharing: &mut Sharing| sharing.set(pattern.clone(), Some(rule));
+                let is_format_7 = self.engine.require_format(FormatVersion::SEVENTH).is_ok();
+                let set = |sharing: &mut Sharing| {
+                    if is_format_7 {
+                        sharing.add(pattern.clone(), rule)
+                    } else {
+                        sharing.set(pattern.clone(), Some(rule))
+                    }
+                };
                 Output::Shared(
                     self.change_rules(&tenant, peer, by, (share.dry_run, share.send_old_deletions), set)
                         .await?,
@@ -170,7 +188,7 @@ impl Site {
     }
 
     /// Changes a tenant's rules for a peer. They are in force in the data shard when this returns.
-    async fn change_rules(
+    pub(super) async fn change_rules(
         &self,
         tenant: &TenantId,
         peer: &str,
@@ -192,6 +210,8 @@ impl Site {
             tracing::info!(peer, by, %tenant, "changed share rules");
         }
         let rules = convert::rules(&sharing);
+        let sends_names = sharing.sends_names();
+        let warnings = Vec::from_iter(team_warning(&sharing).map(str::to_owned));
         let policy = encode_policy(&sharing.into_policy());
         if !dry_run {
             let installed = self.at_leader(call(tenant, "", Kind::Install(policy.clone()))).await;
@@ -205,6 +225,8 @@ impl Site {
         let outbound = self.at_leader(call(tenant, peer, Kind::Plan(policy))).await?.planned;
         Ok(Shared {
             applied: !dry_run,
+            sends_names,
+            warnings,
             rules,
             outbound,
             deletions,
@@ -335,6 +357,20 @@ impl Site {
             records,
         })
     }
+}
+
+/// Why a rule for `.all` does not do for the team's lines what it says.
+fn team_warning(sharing: &Sharing) -> Option<&'static str> {
+    let (_, rule) = sharing.rules().find(|(pattern, _)| pattern.to_string() == ALL)?;
+    let allowed = sharing.of_team();
+    if (rule.send, rule.receive) == (allowed.send, allowed.receive) {
+        return None;
+    }
+    Some(if sharing.has_team_rule() {
+        "the rule for 'default' also restricts the team's lines; remove it with `waggle site unshare`"
+    } else {
+        "the rule for '.all' covers only conversations; share it again in data format 7 for the team's lines"
+    })
 }
 
 fn check_peer(directory: &Directory, peer: &str) -> Result<(), CallError> {

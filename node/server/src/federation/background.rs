@@ -23,6 +23,8 @@ const FETCH_EVERY: Duration = Duration::from_secs(1);
 
 /// A change of leader disconnects a peer for a shorter time.
 const LOST_AFTER_ROUNDS: u32 = 4;
+/// A new connection takes a moment to bring the peer's rules.
+const IDLE_AFTER_ROUNDS: u32 = 3;
 
 impl Site {
     pub(crate) fn start_jobs(self: &Arc<Self>, jobs: &Jobs) {
@@ -64,8 +66,10 @@ impl Job for Connections {
         }
         // No port is opened before an operator invites a peer.
         let directory = site.directory();
+        let now = site.engine.clock.wall();
+        let mut invited = directory.sites.peers.iter().filter(|peer| !peer.invitation.is_empty());
         if site.listen.get().is_some()
-            && directory.sites.peers.iter().any(|peer| !peer.invitation.is_empty())
+            && invited.any(|peer| !peer.fingerprint.is_empty() || now < peer.invitation_expires)
             && let Err(error) = site.listen()
             && !std::mem::replace(&mut self.cannot_listen, true)
         {
@@ -96,16 +100,25 @@ impl Job for TenantPolicies {
                 .await
             {
                 Ok(reply) if reply.scanning => round.next_in = Some(Duration::ZERO),
-                Ok(_) => _ = installed.insert(tenant.clone(), policy.version),
+                Ok(_) => match site.forget_names(tenant).await {
+                    Ok(()) => _ = installed.insert(tenant.clone(), policy.version),
+                    Err(error) => round.fail(&format!("{tenant} still has the names of a former peer: {error:?}")),
+                },
                 Err(error) => round.fail(&format!("the policy of {tenant} is not installed yet: {error}")),
             }
         }
     }
 }
 
-/// The meta leader reports for the whole site. Any other node resets what it reported before. Holds the rounds for which each peer has
-/// been disconnected.
-struct PeerGauges(Arc<Site>, BTreeMap<String, u32>);
+/// The meta leader reports for the whole site. Any other node resets what it reported before.
+struct PeerGauges(Arc<Site>, BTreeMap<String, Rounds>);
+
+/// For how many rounds in a row a peer has been disconnected, or has shared nothing.
+#[derive(Clone, Copy, Default)]
+struct Rounds {
+    disconnected: u32,
+    idle: u32,
+}
 
 impl Job for PeerGauges {
     const NAME: &str = "peer_gauges";
@@ -120,13 +133,26 @@ impl Job for PeerGauges {
             Vec::new()
         };
         peers.iter().for_each(telemetry::set_gauges);
-        let rounds = |peer: &Peer| match peer.state.as_str() {
-            "disconnected" => reported.get(&peer.name).map_or(1, |rounds| rounds.saturating_add(1)),
-            _ => 0,
-        };
-        let current: BTreeMap<String, u32> = peers.iter().map(|peer| (peer.name.clone(), rounds(peer))).collect();
-        let lost = peers.iter().filter(|peer| rounds(peer) >= LOST_AFTER_ROUNDS);
-        *site.engine.repair.lost_peers.lock() = lost.map(|peer| (peer.name.clone(), peer.error().to_owned())).collect();
+        let mut current = BTreeMap::new();
+        let mut lost = BTreeMap::new();
+        let mut idle = BTreeMap::new();
+        for peer in peers {
+            let before = reported.get(&peer.name).copied().unwrap_or_default();
+            let count = |holds: bool, rounds: u32| if holds { rounds.saturating_add(1) } else { 0 };
+            let rounds = Rounds {
+                disconnected: count(peer.state == "disconnected", before.disconnected),
+                idle: count(peer.warning.is_some(), before.idle),
+            };
+            if rounds.disconnected >= LOST_AFTER_ROUNDS {
+                lost.insert(peer.name.clone(), peer.error().to_owned());
+            }
+            if rounds.idle >= IDLE_AFTER_ROUNDS {
+                idle.insert(peer.name.clone(), peer.warning().to_owned());
+            }
+            current.insert(peer.name, rounds);
+        }
+        *site.engine.repair.lost_peers.lock() = lost;
+        *site.engine.repair.idle_peers.lock() = idle;
         for name in reported.keys().filter(|name| !current.contains_key(*name)) {
             telemetry::set_gauges(&Peer {
                 name: name.clone(),

@@ -216,7 +216,7 @@ impl Site {
         Ok(policy)
     }
 
-    async fn cluster_policy(&self) -> Result<Policy, CallError> {
+    pub(super) async fn cluster_policy(&self) -> Result<Policy, CallError> {
         self.engine
             .few_rows(ShardId::META, |_, tables| typed::cluster_policy(tables))
             .await

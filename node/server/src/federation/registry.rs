@@ -15,7 +15,7 @@ use waggle_federation::{Code, Directory, connect, invitation};
 use waggle_proto::log::{RowKind, decode_row, encode_row};
 use waggle_proto::wire::federation::call::Kind;
 use waggle_proto::wire::federation::{Call, Invitation, Redeem, Reply};
-use waggle_proto::wire::site::{Invite, Invited};
+use waggle_proto::wire::site::{Accept, Invite, Invited, Offer};
 
 use super::{Site, refusal, tenant_of};
 use crate::engine::SYSTEM;
@@ -169,7 +169,7 @@ impl Site {
         changed.await.map(drop)
     }
 
-    pub(super) async fn invite(&self, peer: &str, invite: Invite) -> Result<Invited, CallError> {
+    pub(super) async fn invite(&self, peer: &str, by: &str, invite: Invite) -> Result<Invited, CallError> {
         check_site_name(peer).map_err(|why| CallError::invalid("peer", why))?;
         let ttl = invite.ttl_seconds.unwrap_or(TTL_DEFAULT);
         if !(1..=TTL_MAX).contains(&ttl) {
@@ -179,6 +179,10 @@ impl Site {
             ));
         }
         let name = own_name(&self.directory().sites, &invite.name, peer)?;
+        let proposed = match invite.share {
+            Some(proposal) => Some(Box::pin(self.propose_terms(peer, proposal)).await?),
+            None => None,
+        };
         let fingerprint = self.key().await?.fingerprint();
         let bound = self.listen()?;
         let addresses = if invite.addresses.is_empty() {
@@ -198,7 +202,15 @@ impl Site {
             Ok(())
         })
         .await?;
+        let mut offer = None;
+        if let Some((agreement, previewed)) = proposed {
+            offer = Some(Offer {
+                shared: Some(Box::pin(self.agree(peer, by, &agreement)).await?),
+                ..previewed
+            });
+        }
         let invitation = Invitation {
+            terms: offer.as_ref().and_then(|offer| offer.terms.clone()),
             inviter: name,
             invitee: peer.to_owned(),
             fingerprint,
@@ -209,6 +221,7 @@ impl Site {
             invitation: invitation::encode(&invitation),
             addresses: invitation.addresses,
             expires_at: expires.to_string(),
+            offer,
         })
     }
 
@@ -220,8 +233,12 @@ impl Site {
         Ok(())
     }
 
-    /// The nodes' advertised addresses, if this node listens on the port that it advertises; else its own socket.
+    /// The host of a single server's URL; else the nodes' advertised addresses, if this node listens on the port that it advertises;
+    /// else its own socket.
     fn addresses(&self, bound: SocketAddr) -> Vec<String> {
+        if let Some(host) = self.public_host.get().filter(|_| bound.ip().is_unspecified()) {
+            return vec![format!("{host}:{}", bound.port())];
+        }
         let placement = self.engine.placement.load();
         let active = placement.nodes.iter().filter(|node| node.state == NodeState::Active);
         if placement
@@ -237,9 +254,12 @@ impl Site {
     }
 
     /// Redeems an invitation at the site that made it. Returns that site's name.
-    pub(super) async fn accept(&self, text: &str) -> Result<String, CallError> {
-        let invitation = invitation::decode(text)
-            .ok_or_else(|| CallError::invalid("invitation", "is not the complete output of `waggle site invite`"))?;
+    pub(super) async fn accept(&self, by: &str, accept: &Accept) -> Result<String, CallError> {
+        let invitation = decode_invitation(&accept.invitation)?;
+        let agreement = match invitation.terms.as_ref().filter(|_| accept.agree) {
+            Some(terms) => Some(self.check_terms(terms, accept.without_names).await?),
+            None => None,
+        };
         let inviter = Peer {
             name: invitation.inviter,
             fingerprint: invitation.fingerprint,
@@ -284,6 +304,9 @@ impl Site {
         connect(&key.to_pkcs8(), &inviter, &invitation.secret).await?;
         self.forget_inherited_rules(&inviter.name).await?;
         self.change_sites(join).await?;
+        if let Some(agreement) = agreement {
+            Box::pin(self.agree(&inviter.name, by, &agreement)).await?;
+        }
         Ok(inviter.name)
     }
 
@@ -325,6 +348,11 @@ impl Site {
         }
         Ok(Reply::default())
     }
+}
+
+pub(super) fn decode_invitation(text: &str) -> Result<Invitation, CallError> {
+    invitation::decode(text)
+        .ok_or_else(|| CallError::invalid("invitation", "is not the complete output of `waggle site invite`"))
 }
 
 /// A site is named once: its name is in the records of every peer.

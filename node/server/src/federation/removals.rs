@@ -27,7 +27,8 @@ impl Feed<'_> {
             .map_err(|why: String| CallError::invalid("pattern", why))?;
         let read = self.read(move |_, rows, peer| {
             let selected = Sharing::from_rules([(pattern, RECEIVE)]);
-            let is_theirs = |record: &&Record| selected.of_record(record).receive && is_evicted(rows, record, peer);
+            let is_theirs =
+                |record: &&Record| rows.share_of(&selected, record).receive && is_evicted(rows, record, peer);
             let (records, next) = rows.records_after(request.after);
             (
                 records

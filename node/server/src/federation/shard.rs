@@ -71,6 +71,7 @@ impl Feed<'_> {
                 let stalled = self.site.stalls.observe(&self.tenant, &self.peer, position);
                 feed.outbound_lag_seconds = feed.outbound_lag_seconds.max(stalled.as_secs_f64());
                 reply.feed = Some(feed);
+                reply.projects = self.read(|_, rows, peer| status::named_projects(rows, peer)).await?;
             }
             Kind::Plan(policy) => {
                 let policy = decode_policy(&policy)?;
@@ -81,6 +82,8 @@ impl Feed<'_> {
             }
             Kind::Redeem(_)
             | Kind::Directory(_)
+            | Kind::LookUpNames(_)
+            | Kind::StoreNames(_)
             | Kind::Links(_)
             | Kind::Verify(_)
             | Kind::Retry(_)
@@ -177,6 +180,7 @@ impl Feed<'_> {
                     outbound::respond(rows, &directory.sites, peer, &asked).map(|mut response| {
                         if let Some(batch) = &mut response.batch {
                             batch.has_attributes = rows.format() >= FormatVersion::SIXTH;
+                            batch.has_facts = rows.format() >= FormatVersion::SEVENTH;
                             notices::attach(rows, batch);
                         }
                         response
@@ -193,7 +197,7 @@ impl Feed<'_> {
             for action in rules.into_iter().filter(|_| is_current) {
                 self.propose(&self.peer, action).await?;
             }
-            let response = match response {
+            let mut response = match response {
                 Ok(response) => response,
                 Err(error) => return Ok(refusal(error)),
             };
@@ -223,6 +227,9 @@ impl Feed<'_> {
                     }
                 }
             }
+            if request.known_names.is_some() {
+                Box::pin(self.add_names(request, &mut response)).await?;
+            }
             return Ok(Reply {
                 response: Some(response),
                 ..Reply::default()
@@ -234,6 +241,7 @@ impl Feed<'_> {
         let directory = self.directory()?;
         let notices = merge.batch.as_mut().map(Notices::take).unwrap_or_default();
         let is_peer_later = merge.batch.as_ref().is_some_and(|batch| batch.has_attributes);
+        let has_facts = merge.batch.as_ref().is_some_and(|batch| batch.has_facts);
         let prepared = self.read(move |engine, rows, _| {
             // Apply would refuse the batch, but only after its text has reached the log.
             if rows.policy().is_deleted() {
@@ -287,7 +295,10 @@ impl Feed<'_> {
         let records = batch.records.iter().map(|shipped| shipped.record.key);
         let keys: Vec<RecordKey> = records.chain(batch.refused.iter().map(|(key, _)| *key)).collect();
         let actions = self.read(move |engine, rows, peer| {
-            inherit_attributes(rows, &mut batch, is_peer_later);
+            // Between sites of format 7 a revision stays as it was signed, and apply keeps the audience.
+            if !has_facts || rows.format() < FormatVersion::SEVENTH {
+                inherit_attributes(rows, &mut batch, is_peer_later);
+            }
             let mut actions = notices.actions(rows, peer, engine.clock.wall(), &batch);
             actions.push(Action::Merge(batch));
             actions
@@ -302,14 +313,30 @@ impl Feed<'_> {
     }
 }
 
-/// An edit at a site before format 6 must not take a memory's audience or folders away here.
+/// An edit at a site of an earlier format must not take a memory's audience, folders or facts away here.
 fn inherit_attributes(rows: TenantRows<'_>, batch: &mut Batch, is_peer_later: bool) {
     for Shipped { record, .. } in &mut batch.records {
         if let RecordKey::Memory(id) | RecordKey::Attributes(id) = record.key
             && let Some(local) = rows.memory(id)
         {
-            let heads = record.heads.iter_mut();
-            heads.for_each(|head| head.value.inherit_extension(&local, is_peer_later));
+            let stored = rows.record(record.key);
+            for head in &mut record.heads {
+                let mut known = stored
+                    .iter()
+                    .filter(|stored| stored.generation == record.generation)
+                    .flat_map(|stored| &stored.heads);
+                // Apply would take the present attributes for a correction of that revision.
+                if let Some(known) = known.find(|known| known.id == head.id && rows.format() >= FormatVersion::SEVENTH)
+                {
+                    head.value = known.value.clone();
+                    continue;
+                }
+                head.value.inherit_extension(&local, is_peer_later);
+                if rows.format() >= FormatVersion::SEVENTH {
+                    head.value
+                        .inherit_facts(&local, &rows.feed_state().unwrap_or_default().site);
+                }
+            }
         }
     }
 }

@@ -11,16 +11,19 @@ use waggle_domain::base::scope::namespace_of;
 use waggle_domain::cluster::meta::{NodeId, NodeState};
 use waggle_domain::federation::{Peer, Sharing};
 use waggle_domain::governance::policy::Policy;
+use waggle_domain::governance::repositories::ALL;
+use waggle_domain::graph::attributes::Audience;
+use waggle_domain::graph::memory::Memory;
 use waggle_domain::query::federation::feed::Outbound;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_federation::invitation::show_fingerprint;
 use waggle_federation::tls::SiteKey;
 use waggle_federation::{Directory, convert};
 use waggle_proto::wire::federation::call::Kind;
-use waggle_proto::wire::federation::{Call, Link};
+use waggle_proto::wire::federation::{Call, Link, Reply};
 use waggle_proto::wire::site;
 
-use super::{Site, call};
+use super::{Site, call, overlap};
 use crate::engine::Engine;
 
 const LINKS_TIMEOUT: Duration = Duration::from_secs(1);
@@ -56,7 +59,30 @@ impl Site {
 
     /// This site with one peer, or with all of them if `only` is empty.
     pub(super) async fn overview(&self, only: &str) -> site::Overview {
-        let (directory, mut links) = (self.directory(), self.links().await);
+        self.overview_of(&self.directory(), only).await
+    }
+
+    /// As far as it concerns one tenant.
+    pub(super) async fn overview_for(&self, tenant: &TenantId) -> site::Overview {
+        let all = self.directory();
+        let policy = all.policies.get(tenant).cloned().unwrap_or_default();
+        let mut directory = Directory {
+            sites: all.sites.clone(),
+            policies: [(tenant.clone(), policy)].into(),
+        };
+        directory
+            .sites
+            .peers
+            .retain(|peer| all.sharing(tenant, &peer.name).rules().next().is_some());
+        // A team that shares nothing learns nothing of the site.
+        if directory.sites.peers.is_empty() {
+            return site::Overview::default();
+        }
+        self.overview_of(&directory, "").await
+    }
+
+    async fn overview_of(&self, directory: &Directory, only: &str) -> site::Overview {
+        let mut links = self.links().await;
         let mut peers = Vec::new();
         for peer in directory
             .sites
@@ -65,7 +91,7 @@ impl Site {
             .filter(|peer| only.is_empty() || peer.name == only)
         {
             let link = links.remove(&peer.name).map(|(_, link)| link).unwrap_or_default();
-            peers.push(self.describe(&directory, peer, &link).await);
+            peers.push(self.describe(directory, peer, &link).await);
         }
         let fingerprint = SiteKey::from_pkcs8(&directory.sites.private_key).map(|key| key.fingerprint());
         site::Overview {
@@ -77,20 +103,28 @@ impl Site {
 
     async fn describe(&self, directory: &Directory, peer: &Peer, link: &Link) -> site::Peer {
         let feeds = directory.tenants(&peer.name).into_iter().map(|tenant| async move {
-            let (feed, error) = match self.at_leader(call(&tenant, &peer.name, Kind::Status(true))).await {
+            let (reply, error) = match self.at_leader(call(&tenant, &peer.name, Kind::Status(true))).await {
                 Ok(reply) => (
-                    reply.feed,
+                    reply,
                     link.errors.get(tenant.as_str()).filter(|_| !peer.paused).cloned(),
                 ),
-                Err(error) => (None, Some(error.to_string())),
+                Err(error) => (Reply::default(), Some(error.to_string())),
             };
-            site::Feed {
+            let ours = overlap::Side {
+                name: &directory.sites.name,
+                sharing: directory.sharing(&tenant, &peer.name),
+            };
+            let mut feed = site::Feed {
                 tenant: tenant.to_string(),
-                rules: convert::rules(&directory.sharing(&tenant, &peer.name)),
+                rules: convert::rules(&ours.sharing),
+                sends_names: ours.sharing.sends_names(),
                 error,
-                ..feed.unwrap_or_default()
-            }
+                ..reply.feed.unwrap_or_default()
+            };
+            overlap::describe(&mut feed, &ours, &peer.name, link, &reply.projects);
+            feed
         });
+        let feeds = join_all(feeds).await;
         let state = match (peer.paused, peer.fingerprint.is_empty(), link.connected) {
             (true, ..) => "paused",
             (_, true, _) => "invited",
@@ -103,7 +137,8 @@ impl Site {
             fingerprint: show_fingerprint(&peer.fingerprint),
             addresses: peer.addresses.clone(),
             error: link.errors.get("").filter(|_| state.ends_with("connected")).cloned(),
-            feeds: join_all(feeds).await,
+            warning: overlap::warning(&directory.sites.name, &peer.name, link, &feeds).filter(|_| state == "connected"),
+            feeds,
         }
     }
 }
@@ -153,17 +188,45 @@ pub(super) fn feed(engine: &Engine, rows: TenantRows<'_>, peer: &str) -> (site::
 /// The projects that a policy lets leave, with their sizes.
 pub(super) fn plan(rows: TenantRows<'_>, policy: Policy, peer: &str) -> Vec<site::Planned> {
     let sharing = Sharing::new(policy, peer);
-    let planned = rows.projects(usize::MAX).into_iter().filter_map(|project| {
-        let (share, counters) = (sharing.of_project(&project.name), &project.counters);
-        share.send.then(|| site::Planned {
-            namespace: namespace_of(&project.name),
-            project: project.name.clone(),
-            memories: counters.memories(),
-            links: counters.links_total(),
-            turns: if share.turns { counters.turns } else { 0 },
-        })
-    });
-    planned.collect()
+    let mut planned = Vec::new();
+    for project in rows.projects(usize::MAX) {
+        let share = sharing.of_project(&project.name);
+        let counters = &project.counters;
+        let mut memories = counters.memories();
+        if project.name.is_empty() && sharing.of_team().send != share.send {
+            let ids = rows.memories_of_project("", None, usize::MAX).into_iter();
+            let is_teams = |memory: &Memory| memory.attributes().audience("") == Audience::Team;
+            let lines = ids.filter_map(|(_, id)| rows.memory(id)).filter(is_teams).count() as u64;
+            memories = memories.saturating_sub(lines);
+            if !share.send {
+                planned.push(site::Planned {
+                    namespace: ALL.to_owned(),
+                    project: ALL.to_owned(),
+                    memories: lines,
+                    ..site::Planned::default()
+                });
+            }
+        }
+        if share.send {
+            planned.push(site::Planned {
+                namespace: namespace_of(&project.name),
+                project: project.name.clone(),
+                memories,
+                links: counters.links_total(),
+                turns: if share.turns { counters.turns } else { 0 },
+            });
+        }
+    }
+    planned
+}
+
+/// The stored projects that are named exactly like a rule's pattern or prefix.
+pub(super) fn named_projects(rows: TenantRows<'_>, peer: &str) -> Vec<String> {
+    let sharing = Sharing::new(rows.policy(), peer);
+    let names = sharing
+        .rules()
+        .map(|(pattern, _)| pattern.to_string().trim_end_matches("/*").to_owned());
+    names.filter(|name| rows.project(name).is_some()).collect()
 }
 
 pub(super) fn quarantine(rows: TenantRows<'_>, peer: &str) -> (Vec<Vec<u8>>, Vec<site::Quarantined>) {

@@ -77,6 +77,7 @@ fn add_origin(rows: TenantRows<'_>, memory: &Memory, line: &Line<'_>, view: &mut
     view.origin_site = rows
         .origin_site(RecordKey::Memory(memory.id), &memory.author)
         .unwrap_or_default();
+    view.relaying_site = rows.relaying_site(memory).unwrap_or_default();
     view.speaker = rows.speaker_of(memory).map(|speaker| speaker.0).unwrap_or_default();
 }
 

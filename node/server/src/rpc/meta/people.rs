@@ -8,6 +8,7 @@ use waggle_domain::base::owner::PersonId;
 use waggle_domain::cluster::meta::{ApiKey, ShardId};
 use waggle_domain::cluster::people::{ChangePeople, KeyOwner, PeopleChange, Person, PersonKind};
 use waggle_domain::cluster::sign_in::SignInRecord;
+use waggle_domain::federation::site_of;
 use waggle_domain::governance::policy::Policies;
 use waggle_domain::governance::repositories::Repositories;
 use waggle_domain::query::people::People;
@@ -45,9 +46,16 @@ pub(super) async fn handle(calls: &MetaCalls, request: PeopleRequest) -> Result<
             .await?;
     }
     calls
-        .read(move |tables| PeopleReply {
-            sharing: request.sharing.then(|| sharing(tables, &tenant)),
-            ..read(People::new(tables, &tenant), request)
+        .read(move |tables| {
+            let asked = request.authors.iter().filter(|_| request.with_peers);
+            let of_peers =
+                Vec::from_iter(asked.filter_map(|author| Some((author.clone(), at_peer(tables, &tenant, author)?))));
+            let mut reply = PeopleReply {
+                sharing: request.sharing.then(|| sharing(tables, &tenant)),
+                ..read(People::new(tables, &tenant), request)
+            };
+            reply.owners.extend(of_peers);
+            reply
         })
         .await
 }
@@ -100,6 +108,17 @@ fn sharing(tables: &dyn ReadTables, tenant: &TenantId) -> wire::Sharing {
         administrators: crate::federation::team::administrators(&policies.tenant),
         refuses_other_case: policies.refuses_other_case(typed::format(tables), created_at.unwrap_or_default()),
     }
+}
+
+/// The name always ends in the site, so that it cannot pass as a local person's.
+fn at_peer(tables: &dyn ReadTables, tenant: &TenantId, author: &str) -> Option<PersonInfo> {
+    let author = Principal(author.to_owned());
+    let name = crate::federation::names::of_peer(tables, tenant, &author)?;
+    Some(PersonInfo {
+        name: format!("{name} at {}", site_of(&author)?),
+        id: author.0,
+        ..PersonInfo::default()
+    })
 }
 
 fn owner(people: People<'_>, author: &Principal, credentials_max: usize) -> Option<PersonInfo> {

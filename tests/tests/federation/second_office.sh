@@ -1,0 +1,56 @@
+#!/usr/bin/env bash
+# usage: second_office.sh namespaces|loopback
+# Starts two single servers, and runs the guide's blocks, which are the files 1.sh to 3.sh.
+set -euo pipefail
+
+declare -A enter=([paris]=env [tokyo]=env) port=([paris]=$PARIS_PORT [tokyo]=$TOKYO_PORT)
+declare -A url=([paris]=http://127.0.0.1:$PARIS_PORT [tokyo]=http://127.0.0.1:$TOKYO_PORT)
+if [ "$1" = namespaces ]; then
+    unshare --net sleep 300 > /dev/null 2>&1 &
+    other=$!
+    echo "$other" > namespace.pid
+    while [ "$(readlink "/proc/$other/ns/net")" = "$(readlink /proc/self/ns/net)" ]; do sleep 0.1; done
+    enter[tokyo]="nsenter --net --target $other"
+    url=([paris]=https://10.77.0.1 [tokyo]=https://10.77.0.2)
+    ip link add paris type veth peer name tokyo netns "$other"
+    for site in paris tokyo; do
+        ${enter[$site]} sh -ec "ip link set lo up; ip address add ${url[$site]#https://}/24 dev $site; ip link set $site up"
+    done
+else
+    export WAGGLE__NODE__FEDERATION_LISTEN=127.0.0.1:0
+fi
+
+# usage: at SITE KEY_FILE COMMAND...
+at() {
+    WAGGLE_URL=http://127.0.0.1:${port[$1]} WAGGLE_ADMIN_URL=http://127.0.0.1:$((port[$1] + 1)) WAGGLE_KEY=$(cat "$2") ${enter[$1]} "${@:3}"
+}
+operate() { at "$1" "$1/secrets/operator-key" "${@:2}"; }
+hire() {
+    operate "$1" waggle key create --tenant-id team --name "$2" --scopes graph:read,graph:write,admin:read |
+        python3 -c 'import json, sys; print(json.load(sys.stdin)["raw_api_key"])' > "$2"
+}
+
+for site in paris tokyo; do
+    WAGGLE__NODE__DISK_RESERVE_BYTES=64MiB WAGGLE__GATEWAY__PUBLIC_HOSTS=127.0.0.1,10.77.0.1,10.77.0.2 ${enter[$site]} waggle standalone \
+        --data "$site" --url "${url[$site]}" --listen "127.0.0.1:${port[$site]}" --admin-listen "127.0.0.1:$((port[$site] + 1))" \
+        > "$site.log" 2>&1 &
+    echo $! > "$site.pid"
+    until grep -q 'is ready at' "$site.log"; do
+        kill -0 $! || { cat "$site.log"; exit 1; }
+        sleep 0.2
+    done
+    operate "$site" waggle repository add sales --tenant-id team
+done
+hire paris Ana
+hire tokyo Kei
+at paris Ana waggle memory add "Never commit credentials" --kind rule --project .all
+at tokyo Kei waggle memory add "Quote prices in yen" --kind rule --project sales
+
+[ "$1" = loopback ] || [ -z "$(ss -Hln 'sport = :7710')" ]
+operate paris bash 1.sh
+[ "$1" = loopback ] || [ -z "$(ss -Hltn 'sport = :7710')" ]
+operate tokyo bash 2.sh && exit 1
+echo y | operate tokyo python3 -c 'import os, pty, sys; sys.exit(os.waitstatus_to_exitcode(pty.spawn(["bash", "2.sh"])))'
+until at tokyo Kei waggle page show --project sales --json | grep 'by Ana at paris.*credentials'; do sleep 0.5; done
+until at paris Ana waggle page show --project sales --json | grep 'by Kei at tokyo.*yen'; do sleep 0.5; done
+operate tokyo bash 3.sh
