@@ -137,6 +137,12 @@ impl PeerView {
     }
 
     pub(crate) fn accepts_for(&self, record: &Record, readership: Readership) -> bool {
+        // The rules do not say whether the one for `.all` selects the team's lines.
+        let readership = if readership == Readership::Team {
+            Readership::Unknown
+        } else {
+            readership
+        };
         let sharing = self.receives.clone().map(Sharing::from_rules);
         sharing.is_none_or(|sharing| sharing.of_record_for(record, readership).receive)
     }

@@ -12,6 +12,8 @@ const PREFIX: &str = "share.";
 const TEAM_PREFIX: &str = "share_team.";
 /// Whether the names of authors are sent.
 const NAMES_PREFIX: &str = "share_names.";
+/// Set once an invitation has added rules.
+const OFFERED_PREFIX: &str = "share_offered.";
 
 /// Whose a record without a project is. The team's lines and the notes that end users read have the same namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -84,7 +86,7 @@ impl Sharing {
 
     /// Removes every rule.
     pub fn clear(&mut self) {
-        for prefix in [PREFIX, TEAM_PREFIX, NAMES_PREFIX] {
+        for prefix in [PREFIX, TEAM_PREFIX, NAMES_PREFIX, OFFERED_PREFIX] {
             self.policy.settings.remove(&format!("{prefix}{}", self.peer));
         }
     }
@@ -103,6 +105,21 @@ impl Sharing {
             );
         }
         self.set(pattern, Some(share));
+    }
+
+    /// Whether an invitation has added rules.
+    pub fn is_offered(&self) -> bool {
+        self.policy
+            .settings
+            .contains_key(&format!("{OFFERED_PREFIX}{}", self.peer))
+    }
+
+    pub fn set_offered(&mut self, is_offered: bool) {
+        self.policy.set(
+            &format!("{OFFERED_PREFIX}{}", self.peer),
+            Pattern::document(),
+            is_offered.then_some(1),
+        );
     }
 
     fn names_setting(&self) -> Option<i64> {

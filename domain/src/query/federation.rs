@@ -4,5 +4,6 @@ pub mod admission;
 pub mod authors;
 pub mod feed;
 mod readership;
+mod relayed;
 pub(crate) mod rows;
 pub(crate) mod wording;

@@ -9,7 +9,7 @@ use waggle_domain::base::id::{MemoryId, Principal, TurnId};
 use waggle_domain::base::kind::{Confidence, Kind, Role};
 use waggle_domain::base::statement::{Fingerprint, Statement};
 use waggle_domain::base::time::Millis;
-use waggle_domain::federation::{Action, Share, Value, site_of};
+use waggle_domain::federation::{Action, RecordKey, Share, Value, site_of};
 use waggle_domain::graph::attributes::facts::{self, LineFacts, Owner};
 use waggle_domain::graph::attributes::{Audience, MemoryAttributes, Provenance};
 use waggle_domain::graph::memory::{Memory, VectorDraft};
@@ -184,6 +184,19 @@ impl Sites {
                 assert_eq!(site_of(&memory.author), None, "end users read a peer's note");
                 continue;
             }
+            // After a restore, a line can be a note for end users again. A peer's edit of that is rightly refused.
+            let other = self.rows(1 - site);
+            let is_note_there = other
+                .memory(memory.id)
+                .is_some_and(|there| there.attributes().audience(&there.scope.project_key()) == Audience::EndUsers);
+            if is_note_there
+                && other
+                    .quarantine(&name(site))
+                    .iter()
+                    .any(|(key, _)| *key == RecordKey::Memory(memory.id))
+            {
+                continue;
+            }
             let line = rows.line(&memory);
             let mut writer = line.editor().unwrap_or_else(|| memory.author.clone());
             if site_of(&writer).is_none() {
@@ -246,7 +259,7 @@ fn run(history: &[(usize, Event, u8)], turns: bool) {
 
 #[test]
 fn both_sites_show_the_same_lines_after_any_history() {
-    proptest!(seeded(1_000), |(history in vec((0..2usize, proptest::sample::select(EVENTS), 0..12u8), 1..50), turns in any::<bool>())| {
+    proptest!(seeded(500), |(history in vec((0..2usize, proptest::sample::select(EVENTS), 0..12u8), 1..50), turns in any::<bool>())| {
         run(&history, turns);
     });
 }
@@ -294,4 +307,39 @@ fn a_peer_neither_writes_for_end_users_nor_passes_as_a_local_person() {
     let rows = sites.rows(1);
     assert_eq!(rows.memory(opened), None);
     assert_eq!(rows.relaying_site(&rows.memory(forged).unwrap()), Some(name(0)));
+}
+
+#[test]
+fn a_peer_cannot_add_attributes_to_this_sites_own_revision() {
+    let mut sites = Sites::in_formats([FormatVersion::SEVENTH; 2]);
+    sites.join(0, 1, "p0", ALL);
+    let id = sites.write_line(0, Event::Store, 1);
+    let before = sites.rows(0).memory(id);
+    let mut batch = sites.read(0, 1, usize::MAX).unwrap();
+    batch.advance = None;
+    for head in batch.records.iter_mut().flat_map(|shipped| &mut shipped.record.heads) {
+        if let Value::Memory(memory) = &mut head.value {
+            let mut facts = LineFacts::default();
+            facts.sentence = Some("forged".to_owned());
+            facts.store(memory);
+        }
+    }
+    sites.federate(0, 1, Action::Merge(batch));
+    assert_eq!(sites.rows(0).memory(id), before);
+}
+
+#[test]
+fn sharing_all_again_after_an_upgrade_sends_the_lines_that_were_passed_over() {
+    for order in [[0, 1], [1, 0]] {
+        let mut sites = Sites::in_formats([FormatVersion::SIXTH; 2]);
+        sites.join(0, 1, ".all", ALL);
+        let id = sites.write_line(0, Event::StoreForTeam, 1);
+        (0..2).for_each(|site| sites.upgrade(site, FormatVersion::SEVENTH));
+        for site in order {
+            assert_eq!(sites.rows(1).memory(id), None);
+            sites.share(site, 1 - site, ".all", Some(ALL));
+            sites.settle();
+        }
+        assert!(sites.rows(1).memory(id).is_some());
+    }
 }

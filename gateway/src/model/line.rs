@@ -166,20 +166,23 @@ impl Lines<'_> {
         marks
     }
 
-    /// `relay` is the peer that has named the writer, if that is a local person.
+    /// `relay` is the peer that has named the writer.
     fn origin(&self, site: &str, relay: &str, wording: &Wording) -> Vec<String> {
         let writer = &wording.written_by;
         let name = self.names.other(writer).map(|name| as_mark(&name));
-        let by = match (site_in(writer), name) {
-            // It ends in the site.
-            (Some(_), Some(name)) if self.names.person(writer).is_some() => Some(format!("by {name}")),
-            (Some(site), Some(author)) if writer.contains('/') => Some(format!("by {author} at {site}")),
-            (Some(site), _) => Some(format!("at {site}")),
-            (None, _) if writer.is_empty() => (!site.is_empty()).then(|| format!("at {site}")),
-            (None, name) if relay.is_empty() => name.map(|name| format!("by {name}")),
-            (None, Some(name)) => Some(format!("by {name} according to {relay}")),
-            (None, None) => Some(format!("at {relay}")),
+        let home = site_in(writer).map(|site| as_mark(&site));
+        let mut by = match (&home, name) {
+            // A name that is known ends in its site.
+            (Some(site), Some(author)) if writer.contains('/') && self.names.person(writer).is_none() => {
+                Some(format!("by {author} at {site}"))
+            }
+            (Some(site), _) if self.names.person(writer).is_none() => Some(format!("at {site}")),
+            (None, _) if writer.is_empty() && !site.is_empty() => Some(format!("at {site}")),
+            (_, name) => name.map(|name| format!("by {name}")),
         };
+        if !relay.is_empty() && !writer.is_empty() && home.as_deref() != Some(relay) {
+            by = Some(by.map_or_else(|| format!("at {relay}"), |by| format!("{by} according to {relay}")));
+        }
         let submitter = self.names.submitter(&wording.submitted_by, &wording.written_by);
         let manner = (!wording.written_as.is_empty()).then(|| wording.written_as.to_owned());
         self.weak

@@ -94,15 +94,20 @@ function Turns({ turns }: { turns: TurnHit[] }) {
 
 /** The agents' endpoint returns only lines, because clients would give their model any other copy too. */
 function Lines({ content }: ToolResult) {
-const lines = content.flatMap((block) => (block.type === "text" ? block.text.split("\n") : []));
-return (<ol class="stack selection" aria-label="Results">
-{lines.filter(Boolean).map((line) => {
-const [, date, marks, text = line] = /^#\w+ (\S+) (?:\[(.*?)\] )?(.*)$/.exec(line) ?? [];
-return (<li key={line} class={date ? "turn" : "muted"}>
-{date && <small>{[date, marks].filter(Boolean).join(" · ")}</small>}
-<p class="text">{text}</p></li>);
-})}
-</ol>);
+    const lines = content.flatMap((block) => (block.type === "text" ? block.text.split("\n") : []));
+    return (
+        <ol class="stack selection" aria-label="Results">
+            {lines.filter(Boolean).map((line) => {
+                const [, date, marks, text = line] = /^#\w+ (\S+) (?:\[(.*?)\] )?(.*)$/.exec(line) ?? [];
+                return (
+                    <li key={line} class={date ? "turn" : "muted"}>
+                        {date && <small>{[date, marks].filter(Boolean).join(" · ")}</small>}
+                        <p class="text">{text}</p>
+                    </li>
+                );
+            })}
+        </ol>
+    );
 }
 
 const fail = (error: unknown) => render(<ErrorNotice error={error} />, document.body);

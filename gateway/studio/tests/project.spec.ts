@@ -101,7 +101,13 @@ test("Studio opens on a repository, and finds others and end users by name", asy
 
 test("Activity shows a retired and a replaced line, and restores them", async ({ page, api }) => {
     const rule = (content: string, supersedes: string[] = []) =>
-        api.call("POST", "/api/graph/nodes", { label: content, content, node_type: "rule", project: CHARTS, supersedes });
+        api.call("POST", "/api/graph/nodes", {
+            label: content,
+            content,
+            node_type: "rule",
+            project: CHARTS,
+            supersedes,
+        });
     await api.call("PATCH", `/api/graph/nodes/${(await rule("Name buoys after birds")).id}`, { valid_to: "now" });
     await rule("Give depths in metres", [(await rule("Give depths in fathoms")).id]);
     await signIn(page, api);

@@ -4,9 +4,7 @@ use subtle::ConstantTimeEq;
 use waggle_compress::Reservation;
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::time::Millis;
-use waggle_domain::federation::{
-    BATCH_RECORDS_MAX, Batch, Checkpoint, Record, RecordKey, Refusal, Revision, Sharing, Sites,
-};
+use waggle_domain::federation::{BATCH_RECORDS_MAX, Batch, Checkpoint, Record, RecordKey, Refusal, Sharing, Sites};
 use waggle_domain::graph::memory::{Vector, VectorDraft};
 use waggle_domain::query::federation::feed::{Summary, attributes_digest, digest, has_local_aliases};
 use waggle_domain::state::tables::typed::TenantRows;
@@ -78,7 +76,7 @@ impl Receiver<'_> {
             if !matches!(&shipped.vector, VectorDraft::Ready(vector) if vector.model == self.model) {
                 shipped.vector = VectorDraft::Pending;
             }
-            if !self.is_authentic(&signer, &shipped.record) {
+            if !self.authenticate(&signer, &mut shipped.record) {
                 batch.refused.push((shipped.record.key, Refusal::ForgedOrigin));
             } else if matches!(&shipped.vector, VectorDraft::Ready(vector) if !(self.is_valid_vector)(vector)) {
                 batch.refused.push((shipped.record.key, Refusal::InvalidVector));
@@ -105,24 +103,24 @@ impl Receiver<'_> {
         }
     }
 
-    fn is_authentic(&self, signer: &Signer<'_>, record: &Record) -> bool {
-        let is_signed = |head: &Revision| {
-            let valid = [
-                signer.mac(record.key, head),
-                signer.mac_without_attributes(record.key, head),
-            ];
-            head.mac
+    /// Whether this site has signed or still knows each revision that claims to be its own. Apply trusts the audience of those, so
+    /// one that is only known loses its attributes.
+    fn authenticate(&self, signer: &Signer<'_>, record: &mut Record) -> bool {
+        let key = record.key;
+        for head in record.heads.iter_mut().filter(|head| head.id.site == signer.site) {
+            let valid = [signer.mac(key, head), signer.mac_without_attributes(key, head)];
+            if head
+                .mac
                 .is_some_and(|mac| valid.iter().any(|valid| mac.ct_eq(valid).into()))
-        };
-        let is_known = |head: &Revision| {
-            self.rows
-                .record(record.key)
-                .is_some_and(|stored| stored.knows(&head.id))
-        };
-        record
-            .heads
-            .iter()
-            .all(|head| head.id.site != signer.site || is_signed(head) || is_known(head))
+            {
+                continue;
+            }
+            if self.rows.record(key).is_none_or(|stored| !stored.knows(&head.id)) {
+                return false;
+            }
+            head.value.drop_extension();
+        }
+        true
     }
 }
 

@@ -27,10 +27,15 @@ async fn the_teams_lines_cross_alone_with_the_names_of_their_writers() -> Result
     let guest = Site::of(&tokyo.dev.ready)?;
     let note = paris.stayer.store("", "fact", "The shop opens at nine").await?;
     paris.leaver.store(".all", "rule", "Never mention the merger").await?;
+    inviter.run("invite tokyo --as paris --share * --turns").await?;
     let invited = inviter.run("invite tokyo --as paris --share .all").await?;
     guest
         .run(&format!("accept {} --yes", text(&invited, "/invitation")))
         .await?;
+    assert_eq!(
+        inviter.feed("tokyo").await?["rules"],
+        guest.feed("paris").await?["rules"]
+    );
     guest.holds("merger", true).await?;
     tokyo.stayer.learns_name(&paris.leaver, Some("Leaver at paris")).await?;
     tokyo.stayer.learns_name(&paris.stayer, None).await?;

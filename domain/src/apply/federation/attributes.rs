@@ -22,11 +22,19 @@ impl Records<'_, '_> {
         if !self.tx.stores_facts() || !sent.heads.iter().any(|head| head.value.has_extension()) {
             return;
         }
+        // An earlier MAC does not vouch for the attributes of this site's own revision. An audience only takes readers away.
+        if has_audience(sent) {
+            self.hide_from_end_users(sent.key);
+        }
         let Some((sequence, stored)) = self.tx.rows().sequenced_record(sent.key) else {
             return;
         };
         let mut completed = stored.clone();
-        for head in &mut completed.heads {
+        for head in completed
+            .heads
+            .iter_mut()
+            .filter(|head| head.id.site != self.state.site)
+        {
             let copy = sent
                 .heads
                 .iter()
@@ -49,12 +57,22 @@ impl Records<'_, '_> {
             }
         }
         if completed != stored {
-            self.offer_to_team(Some(&stored), &completed);
             let sequence = self.append_to_feed(sent.key, Some(sequence));
             self.put(
                 FederationKey::Record(sent.key),
                 FederationRow::Record(sequence, completed),
             );
+        }
+    }
+
+    fn hide_from_end_users(&mut self, key: RecordKey) {
+        if let Some(mut memory) = key.memory().and_then(|id| self.tx.rows().memory(id))
+            && memory.scope.project_key().is_empty()
+            && !tags::has_audience(&memory.tags)
+        {
+            tags::add_audience(&mut memory.tags);
+            self.offer_again(memory.id, None);
+            self.tx.rewrite_memory(memory);
         }
     }
 
@@ -83,7 +101,15 @@ impl Records<'_, '_> {
         if self.get(RecordKey::Memory(id)).is_none_or(|text| has_audience(&text)) {
             return;
         }
-        let mut keys = vec![RecordKey::Memory(id), RecordKey::Validity(id)];
+        self.offer_again(id, Some(new.key));
+    }
+
+    fn offer_again(&mut self, id: MemoryId, except: Option<RecordKey>) {
+        let mut keys = vec![
+            RecordKey::Memory(id),
+            RecordKey::Attributes(id),
+            RecordKey::Validity(id),
+        ];
         let at = |key| FederationKey::Dependent(id.bytes(), key);
         for (entry, _) in self
             .tx
@@ -94,7 +120,7 @@ impl Records<'_, '_> {
                 keys.push(key);
             }
         }
-        for key in keys.into_iter().filter(|key| *key != new.key) {
+        for key in keys.into_iter().filter(|key| Some(*key) != except) {
             self.repeat_if(key, |record| {
                 record.value().is_some_and(|value| *value != Value::Removed)
             });

@@ -73,7 +73,11 @@ impl Records<'_, '_> {
         let mut merged = survivor.clone();
         merged.tags = crate::apply::duplicates::merged(self.tx.format, &survivor.tags, &twin.tags);
         crate::apply::lines::absorbed(self.tx, &mut merged, twin);
-        if merged.tags != survivor.tags {
+        // One site's suggestion must not take the other's rule off the page.
+        if self.tx.stores_facts() {
+            merged.confidence = survivor.confidence.min(twin.confidence);
+        }
+        if merged != *survivor {
             let attributes = Attributes::of(&merged);
             self.write(
                 RecordKey::Attributes(survivor.id),

@@ -2,7 +2,7 @@
 
 use super::records::{Projects, Records};
 use crate::base::id::{MemoryId, Principal};
-use crate::federation::{Attributes, RecordKey, Value, site_of};
+use crate::federation::{Attributes, Record, RecordKey, Value, check_site_name, site_of};
 use crate::graph::attributes::facts::{self, LineFacts};
 use crate::graph::attributes::tags::PINNED;
 use crate::graph::memory::Memory;
@@ -35,14 +35,44 @@ impl Records<'_, '_> {
         }
     }
 
+    /// One site may have stated a memory again while another merged it. That makes the survivor newer.
+    pub(super) fn pass_on_restatement(&mut self, merged: MemoryId, record: &Record) {
+        let Some(stated_at) = self
+            .assemble(merged, record)
+            .and_then(|memory| LineFacts::of(&memory).stated_at)
+        else {
+            return;
+        };
+        let id = self.tx.rows().follow(merged);
+        let Some(mut survivor) = self
+            .get(RecordKey::Memory(id))
+            .and_then(|text| self.assemble(id, &text))
+        else {
+            return;
+        };
+        let mut facts = LineFacts::of(&survivor);
+        if facts.stated_at.is_some_and(|known| known < stated_at) {
+            facts.stated_at = Some(stated_at);
+            facts.store(&mut survivor);
+            self.write(
+                RecordKey::Attributes(id),
+                record.projects.clone(),
+                Value::Attributes(Attributes::of(&survivor)),
+            );
+        }
+    }
+
     /// Gives an assembled memory the facts and the pin that win among the tags of concurrent revisions, newest first.
-    pub(super) fn assign_facts(&self, memory: &mut Memory, revisions: &[Vec<String>]) {
+    pub(super) fn assign_facts(&self, memory: &mut Memory, of_text: LineFacts, revisions: &[Vec<String>]) {
         let mut all = Vec::new();
         for tags in revisions {
             all.push(LineFacts::read(tags, &memory.label, &memory.content));
         }
         let united = all.iter().cloned().reduce(LineFacts::united);
-        let winner = united.unwrap_or_else(|| LineFacts::of(memory));
+        let mut winner = united.unwrap_or_else(|| of_text.clone());
+        // A site that edited before it shared has no record of the attributes, so its text's record may know more.
+        winner.writer = winner.writer.or(of_text.writer);
+        winner.stated_at = winner.stated_at.max(of_text.stated_at);
         // An older peer pins without noting when, so among equals the pin stays.
         let mut latest = all
             .iter()
@@ -54,7 +84,7 @@ impl Records<'_, '_> {
         winner.store(memory);
         facts::map_writer(&mut memory.tags, |writer| {
             // A writer without a site would pass for somebody here.
-            site_of(&writer)?;
+            check_site_name(site_of(&writer)?).ok()?;
             let local = writer.0.strip_prefix(&format!("site:{}/", self.state.site));
             Some(Principal(local.unwrap_or(&writer.0).to_owned()))
         });

@@ -51,6 +51,9 @@ impl Records<'_, '_> {
         if target != redirect {
             self.set_redirect(id, target);
         }
+        if target.is_some() && self.tx.stores_facts() {
+            self.pass_on_restatement(id, &record);
+        }
         if target.is_none() {
             let memory = self.assemble(id, &record);
             let is_superseded = memory.as_ref().is_some_and(|memory| memory.superseded_by.is_some());
@@ -168,6 +171,7 @@ impl Records<'_, '_> {
         let Value::Memory(mut memory) = self.local_value(record)? else {
             return None;
         };
+        let of_text = facts::LineFacts::of(&memory);
         let part = |key| self.get(key).filter(|part| part.projects == record.projects);
         let heads = part(RecordKey::Attributes(id)).map_or_else(Vec::new, |part| {
             let is_stale =
@@ -190,7 +194,7 @@ impl Records<'_, '_> {
             attributes.assign(&mut memory);
         }
         if self.tx.stores_facts() {
-            self.assign_facts(&mut memory, &revisions);
+            self.assign_facts(&mut memory, of_text, &revisions);
             self.keep_audience(id, record, &mut memory);
         }
         if let Some(Value::Validity(validity)) = part(RecordKey::Validity(id)).as_ref().and_then(Record::value) {

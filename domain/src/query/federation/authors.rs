@@ -1,16 +1,13 @@
-//! The authors whose records cross to a peer, and what a peer says in a local author's name.
+//! The authors whose records cross to a peer.
 
 use std::collections::BTreeMap;
 
 use super::feed::Outbound;
 use crate::base::id::Principal;
 use crate::base::time::Millis;
-use crate::federation::{Checkpoint, Record, RecordKey, site_of};
-use crate::graph::attributes::facts::{self, LineFacts};
-use crate::graph::chronology::EVIDENCE_MAX;
-use crate::graph::memory::Memory;
+use crate::federation::{Checkpoint, Record, site_of};
+use crate::graph::attributes::facts;
 use crate::query::erasure::records::ErasedNames;
-use crate::query::line::inferred;
 use crate::state::tables::typed::TenantRows;
 
 /// Follows a feed from its start, and collects its authors as other sites write them.
@@ -62,51 +59,5 @@ impl Authors {
             .iter()
             .filter(|(author, at)| erased.as_ref().is_none_or(|erased| !erased.has_author(author, **at)));
         kept.map(|(author, _)| author.clone()).collect()
-    }
-}
-
-impl TenantRows<'_> {
-    /// The peer on whose word alone a line's words are a local person's. A revision can name any author.
-    pub fn relaying_site(&self, memory: &Memory) -> Option<String> {
-        let own = self.feed_state()?.site;
-        let writer = self.editor_of(memory).unwrap_or_else(|| memory.author.clone());
-        if site_of(&writer).is_some() {
-            return None;
-        }
-        let remote_site = |key| {
-            self.record(key)?
-                .heads
-                .into_iter()
-                .map(|head| head.id.site)
-                .rfind(|site| *site != own)
-        };
-        let facts = LineFacts::of(memory);
-        let text_site = self.record(RecordKey::Memory(memory.id))?.heads.pop()?.id.site;
-        let site = if text_site == own {
-            let is_writer_known = facts.writer.is_none() || facts.writer == inferred::editor(*self, memory);
-            if is_writer_known && facts.sentence.is_none() {
-                return None;
-            }
-            remote_site(RecordKey::Attributes(memory.id))?
-        } else {
-            text_site
-        };
-
-        // The peer may only have repeated what that person is known to have written here.
-        let words = facts.sentence.as_deref().unwrap_or(&memory.content);
-        for (_, evidence) in self.evidence_of(memory, EVIDENCE_MAX) {
-            if evidence.author != writer || remote_site(RecordKey::Evidence(evidence.id)).is_some() {
-                continue;
-            }
-            let has_sentence = facts.sentence.is_some()
-                && evidence
-                    .turn
-                    .and_then(|span| self.turn(span.turn))
-                    .is_some_and(|turn| turn.text.contains(words));
-            if has_sentence || evidence.text == words {
-                return None;
-            }
-        }
-        Some(site)
     }
 }

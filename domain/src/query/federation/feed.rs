@@ -21,6 +21,8 @@ use crate::state::tables::typed::TenantRows;
 
 /// Maximum number of feed entries that [`Outbound::backlog`] examines.
 pub const BACKLOG_MAX: usize = 20_000;
+/// Beside the peer's [`Capabilities`] in the terms: this site's rule for `.all` selects the team's lines.
+const OWN_TEAM_RULE: &str = ".own-team-rule";
 
 /// A record without its content: enough to tell whether a site has it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -99,11 +101,14 @@ impl<'a> Outbound<'a> {
 
     /// The feed as it would be under other terms.
     pub fn under(rows: TenantRows<'a>, peer: &'a str, terms: &Terms) -> Self {
-        Self {
-            ours: Sharing::from_rules(terms.ours.clone()),
-            theirs: Some(Sharing::from_rules(terms.theirs.clone())),
-            ..Self::new(rows, peer, None).with_sources(terms.sources.clone())
-        }
+        let theirs = Sharing::from_rules(terms.theirs.clone());
+        let mut feed = Self::new(rows, peer, None)
+            .with_rules_of_peer(theirs)
+            .with_sources(terms.sources.clone());
+        let has_team_rule =
+            feed.peer_format.is_none() || terms.sources.as_ref().is_some_and(|all| all.contains(OWN_TEAM_RULE));
+        feed.ours = Sharing::from_rules(terms.ours.clone()).with_team_rule(has_team_rule);
+        feed
     }
 
     /// The same for a peer with these rules.
@@ -121,7 +126,7 @@ impl<'a> Outbound<'a> {
         self.sources = sources.filter(|_| self.is_format_3);
         let capabilities = self.sources.as_ref().and_then(Capabilities::among);
         self.peer_format = capabilities.map(|peer| peer.format);
-        let has_team_rule = capabilities.is_some_and(|peer| peer.has_team_rule);
+        let has_team_rule = capabilities.is_none_or(|peer| peer.has_team_rule);
         self.theirs = self.theirs.map(|theirs| theirs.with_team_rule(has_team_rule));
         self
     }
@@ -140,10 +145,14 @@ impl<'a> Outbound<'a> {
     }
 
     fn terms(&self) -> Terms {
+        let mut sources = self.sources.clone();
+        if self.peer_format.is_some() && self.ours.has_team_rule() {
+            sources.get_or_insert_default().insert(OWN_TEAM_RULE.to_owned());
+        }
         Terms {
             ours: self.ours.to_rules(),
             theirs: self.theirs.as_ref().map(Sharing::to_rules).unwrap_or_default(),
-            sources: self.sources.clone(),
+            sources,
         }
     }
 
@@ -236,9 +245,10 @@ impl<'a> Outbound<'a> {
         let is_before = |format| self.peer_format.is_some_and(|peer| peer < format);
         // Its end users would read the team's line. It still learns that one which it has is retired.
         if readership == Readership::Team && is_before(FormatVersion::SIXTH) {
-            record
-                .heads
-                .retain(|head| head.id.site == self.peer || matches!(head.value, Value::Validity(_) | Value::Removed));
+            record.heads.retain(|head| {
+                head.id.site == self.peer
+                    || matches!(head.value, Value::Validity(_) | Value::Merged { .. } | Value::Removed)
+            });
         }
         for head in record.heads.iter_mut().filter(|head| head.id.site != self.peer) {
             match &mut head.value {
@@ -277,6 +287,16 @@ impl<'a> Outbound<'a> {
                 .is_some_and(|reach| !reach.includes(self.peer))
         {
             return None;
+        }
+        // A peer that gets no new line of the team must not keep the one that an erasure has replaced.
+        if matches!(record.key, RecordKey::Memory(_))
+            && record.generation > 0
+            && !record.is_deleted()
+            && readership == Readership::Team
+            && self.peer_format == Some(FormatVersion::FIFTH)
+        {
+            record.generation -= 1;
+            return Some(record.deleted());
         }
         if !record.is_deleted() {
             let transit = ours.transit && theirs.is_none_or(|theirs| theirs.transit);
@@ -355,6 +375,11 @@ impl<'a> Outbound<'a> {
 
     /// Whether the peer wrote all of it, and needs it back only if it lost data.
     pub fn is_echo(&self, record: &Record) -> bool {
+        // Its ID would not tell a restored peer that it has lost the audience.
+        let is_teams_text = matches!(record.value(), Some(Value::Memory(memory)) if tags::has_audience(&memory.tags));
+        if is_teams_text && self.peer_format == Some(FormatVersion::SEVENTH) {
+            return false;
+        }
         !record.is_deleted()
             && record.heads.iter().all(|head| head.id.site == self.peer)
             && !self.may_lack_attributes(record)

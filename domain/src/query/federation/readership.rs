@@ -2,7 +2,7 @@
 
 use crate::base::format::FormatVersion;
 use crate::base::id::MemoryId;
-use crate::federation::{Readership, Record, RecordKey, Share, Sharing, Value};
+use crate::federation::{Readership, Record, RecordKey, Revision, Share, Sharing, Value};
 use crate::graph::attributes::tags::has_audience;
 use crate::state::tables::typed::TenantRows;
 
@@ -34,7 +34,14 @@ impl TenantRows<'_> {
         for state in stored.iter().chain([record]) {
             memories.extend(state.references());
         }
-        let mut found = self.readership_of(memories);
+        // A note may have become the team's after the backup that this site was restored from. The leader has checked the MAC.
+        let own = self.feed_state().unwrap_or_default().site;
+        let is_returned = |head: &Revision| head.id.site == own && head.value.tags().is_some_and(has_audience);
+        let mut found = if record.heads.iter().any(is_returned) {
+            Readership::Team
+        } else {
+            self.readership_of(memories)
+        };
         for head in &record.heads {
             let Value::Memory(memory) = &head.value else { continue };
             let is_known = stored

@@ -61,8 +61,8 @@ function Byline({ line, withOrigin, isWaiting }: Display & { line: Line }) {
     const { project } = useWorkspace();
     const { date, labels } = headOf(line);
     const speaker = labels.find((label) => label.startsWith("by "))?.slice(3);
-const reader = isEndUser(project) && !line.everywhere ? "This end user" : "You";
-const unnamed = labels.some((label) => label.startsWith("at ")) ? "Somebody" : reader;
+    const reader = isEndUser(project) && !line.everywhere ? "This end user" : "You";
+    const unnamed = labels.some((label) => label.startsWith("at ")) ? "Somebody" : reader;
     return (
         <span class="badges">
             <span>
@@ -149,19 +149,15 @@ function Item({ line, withOrigin, isWaiting }: Display & { line: Line }) {
                     </p>
                     <Byline line={line} withOrigin />
                     <Predecessors id={id} />
-<Evidence memory={opened.memory} />
+                    <Evidence memory={opened.memory} />
                 </Dialog>
             )}
             {opened?.view === "everywhere" && (
-                <FormDialog
-                    title="Apply to every repository?"
-                    submit="Apply"
-                    onSubmit={spread}
-                    onClose={close}
-                >
+                <FormDialog title="Apply to every repository?" submit="Apply" onSubmit={spread} onClose={close}>
                     <p class="turn text">{content}</p>
                     <p>
-                        Every colleague’s agent then reads it, in your name. Its conversation and its earlier wordings keep their readers.
+                        Every colleague’s agent then reads it, in your name. Its conversation and its earlier wordings
+                        keep their readers.
                     </p>
                 </FormDialog>
             )}

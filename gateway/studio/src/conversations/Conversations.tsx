@@ -127,7 +127,9 @@ export function Conversations({ route, title }: { route: Route; title: string })
                             back={href({ ...toConversation(), page })}
                             onDeleted={() => navigate({ ...toConversation(), page })}
                         />
-                    ) : isActivity ? (<Changes />) : (
+                    ) : isActivity ? (
+                        <Changes />
+                    ) : (
                         <Empty title="Choose a conversation">Hooks and imports record them word for word.</Empty>
                     )}
                 </div>

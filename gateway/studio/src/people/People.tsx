@@ -111,7 +111,7 @@ export function People({ ownId, canManage }: { ownId?: string; canManage: boolea
                     <a href={href({ page: "overview" })}>See them by person and day</a>
                 </p>
             </section>
-{team && <Sites />}
+            {team && <Sites />}
             {team && <Audience team={team} />}
             {change?.kind === "new" && <InvitePerson onClose={close} />}
             {change?.kind === "invite" && <InvitePerson person={change.person} onClose={close} />}

@@ -3,13 +3,22 @@ import type { Team } from "../api/types.ts";
 import { FormDialog } from "../ui/Dialog.tsx";
 import { TextField } from "../ui/fields.tsx";
 import { useWorkspace } from "../workspace.ts";
-import { entriesOf, entriesToText, loadPeers, loadTeam, repositoryName, setRepositories, splitLines, useSaveRepositories } from "./api.ts";
+import {
+    entriesOf,
+    entriesToText,
+    loadPeers,
+    loadTeam,
+    repositoryName,
+    setRepositories,
+    splitLines,
+    useSaveRepositories,
+} from "./api.ts";
 
 export function RepositoriesField(props: { value: string; onChange: (value: string) => void; required?: boolean }) {
     return (
         <TextField
             label="Shared repositories and projects"
-placeholder={"github.com/acme/*\nsales: Prices, accounts and deals\nhandbook: How we work"}
+            placeholder={"github.com/acme/*\nsales: Prices, accounts and deals\nhandbook: How we work"}
             hint="One on each line: a repository, or a project such as sales. After a colon, tell agents what belongs there. Everybody in the team can read these. Anything else stays personal."
             rows={3}
             {...props}
@@ -21,7 +30,7 @@ export function EditRepositories({ team, onClose }: { team: Team; onClose: () =>
     const { changed } = useWorkspace();
     const [text, setText] = useState(entriesToText(team));
     const [aliases, setAliases] = useState(team.aliases.join("\n"));
-const saveRepositories = useSaveRepositories();
+    const saveRepositories = useSaveRepositories();
     const save = async () => {
         await saveRepositories({ ...entriesOf(text), aliases: splitLines(aliases) });
         onClose();
@@ -47,7 +56,7 @@ export function RenameRepository({ project, onClose }: { project: string; onClos
     const [name, setName] = useState("");
     const save = async () => {
         const [given, aliases] = [repositoryName(name), (await loadTeam())?.aliases ?? []];
-const peers = (await loadPeers()).map((peer) => peer.name).join(", ");
+        const peers = (await loadPeers()).map((peer) => peer.name).join(", ");
         await setRepositories({ aliases: [...aliases, `${given}=${project}`] });
         onClose();
         changed(`Agents in ${given} now use this memory.${peers && ` Record the new name at ${peers} too.`}`);

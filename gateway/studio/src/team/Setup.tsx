@@ -86,7 +86,7 @@ export function Setup({ own }: { own: PersonName }) {
     const [invited, setInvited] = useState<Invited[]>([]);
     const [isDone, setDone] = useState(false);
     const action = useAction();
-const saveRepositories = useSaveRepositories();
+    const saveRepositories = useSaveRepositories();
     const save = async () => {
         await saveRepositories(entriesOf(repositories));
         await request("PATCH", personPath(own.id), { body: { name } });

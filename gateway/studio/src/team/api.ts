@@ -27,40 +27,45 @@ export const repositoryName = (text: string) =>
         .replace(/^[^@/]*@([^/:]+):/, "$1/")
         .replace(/(\.git)?\/*$/, "");
 
-interface RepositoryChange { repositories?: string[]; descriptions?: string[]; aliases?: string[]; dry_run?: boolean }
+interface RepositoryChange {
+    repositories?: string[];
+    descriptions?: string[];
+    aliases?: string[];
+    dry_run?: boolean;
+}
 
 const describedBy = (description: string) => description.split("=")[0]?.trim().toLowerCase();
 
 /** The list as lines of `NAME` or `NAME: what belongs there`. */
 export function entriesToText({ repositories, descriptions = [] }: Team): string {
-const lines = new Map((repositories ?? ["*"]).map((name) => [describedBy(name), name]));
-for (const description of descriptions) lines.set(describedBy(description), description.replace("=", ": "));
-return [...lines.values()].join("\n");
+    const lines = new Map((repositories ?? ["*"]).map((name) => [describedBy(name), name]));
+    for (const description of descriptions) lines.set(describedBy(description), description.replace("=", ": "));
+    return [...lines.values()].join("\n");
 }
 
 export function entriesOf(text: string): RepositoryChange {
-const repositories: string[] = [];
-const descriptions: string[] = [];
-for (const line of splitLines(text)) {
-const [, given = line, sentence] = /^(.*?):(?:\s+(.*))?$/.exec(line) ?? [];
-const name = repositoryName(given);
-repositories.push(name);
-if (sentence) descriptions.push(`${name}=${sentence}`);
-}
-return { repositories, descriptions };
+    const repositories: string[] = [];
+    const descriptions: string[] = [];
+    for (const line of splitLines(text)) {
+        const [, given = line, sentence] = /^(.*?):(?:\s+(.*))?$/.exec(line) ?? [];
+        const name = repositoryName(given);
+        repositories.push(name);
+        if (sentence) descriptions.push(`${name}=${sentence}`);
+    }
+    return { repositories, descriptions };
 }
 
 /** Saves the list. The first attempt fails with the names of the active projects that it would stop sharing. */
 export function useSaveRepositories(): (change: RepositoryChange) => Promise<void> {
-const named = useRef("");
-return async (change) => {
-const names = (await setRepositories({ ...change, dry_run: true })).no_longer_shared?.join(", ");
-if (names && names !== named.current) {
-named.current = names;
-throw new Error(`New work in these active projects would be personal: ${names}. Add them, or save again.`);
-}
-await setRepositories(change);
-};
+    const named = useRef("");
+    return async (change) => {
+        const names = (await setRepositories({ ...change, dry_run: true })).no_longer_shared?.join(", ");
+        if (names && names !== named.current) {
+            named.current = names;
+            throw new Error(`New work in these active projects would be personal: ${names}. Add them, or save again.`);
+        }
+        await setRepositories(change);
+    };
 }
 
 export const setRepositories = (body: RepositoryChange) =>

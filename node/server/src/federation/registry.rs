@@ -179,6 +179,7 @@ impl Site {
             ));
         }
         let name = own_name(&self.directory().sites, &invite.name, peer)?;
+        Box::pin(self.withdraw_terms(peer, by)).await?;
         let proposed = match invite.share {
             Some(proposal) => Some(Box::pin(self.propose_terms(peer, proposal)).await?),
             None => None,

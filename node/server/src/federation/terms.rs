@@ -34,6 +34,7 @@ impl Agreement {
                 sharing.add(pattern.clone(), Share::from_bits(share.bits() | known.bits()));
             }
         }
+        sharing.set_offered(true);
         if self.without_names {
             sharing.set_sends_names(false);
         }
@@ -41,6 +42,32 @@ impl Agreement {
 }
 
 impl Site {
+    /// A new invitation replaces one that nobody has accepted, and so do its terms. Exclusions stay.
+    pub(super) async fn withdraw_terms(&self, peer: &str, by: &str) -> Result<(), CallError> {
+        let directory = self.directory();
+        if directory
+            .sites
+            .peer(peer)
+            .is_none_or(|known| !known.fingerprint.is_empty())
+        {
+            return Ok(());
+        }
+        let withdraw = |sharing: &mut Sharing| {
+            for (pattern, share) in sharing.to_rules() {
+                if share.send && share.receive {
+                    sharing.set(pattern, None);
+                }
+            }
+            sharing.set_offered(false);
+        };
+        for tenant in directory.tenants(peer) {
+            if directory.sharing(&tenant, peer).is_offered() {
+                self.change_rules(&tenant, peer, by, (false, false), withdraw).await?;
+            }
+        }
+        Ok(())
+    }
+
     /// The terms of a new invitation, with what they let leave.
     pub(super) async fn propose_terms(&self, peer: &str, proposal: Proposal) -> Result<(Agreement, Offer), CallError> {
         let list = self.repositories(&self.tenant(&proposal.tenant).await?).await?;
