@@ -16,8 +16,8 @@ fi
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 cp -R python "$work/source"
-pip wheel --no-index --no-build-isolation --wheel-dir "$work" "$work/source"
-pip install --no-index --target "$work/site" "$work"/*.whl
+pip wheel --no-deps --no-index --no-build-isolation --wheel-dir "$work" "$work/source"
+pip install --no-deps --no-index --target "$work/site" "$work"/*.whl
 
 # usage: run_suites FOLDER [EXCLUDED_TEST]
 run_suites() {
@@ -28,6 +28,8 @@ run_suites() {
     done
 }
 run_suites .
+awk '/^```/ { inside = /python/; next } inside' docs/guide/python.md > "$work/guide.py"
+MYPYPATH=python "$tools/bin/mypy" --strict --cache-dir "$tools/mypy-cache" "$work/guide.py"
 for archive in tests/compatibility/packages/*.tar.gz; do
     release=$(basename "$archive" .tar.gz)
     echo "the tests of release $release"

@@ -18,6 +18,10 @@ run_tests .
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
+cp -R package.json dist "$work"
+ln -s "$PWD/node_modules" "$work"
+awk '/^```/ { inside = /ts/; next } inside' ../docs/guide/typescript.md > "$work/guide.ts"
+node_modules/.bin/tsc --strict --noEmit --skipLibCheck --module nodenext --target es2023 "$work/guide.ts"
 for archive in ../tests/compatibility/packages/*.tar.gz; do
     release=$(basename "$archive" .tar.gz)
     echo "the tests of release $release"

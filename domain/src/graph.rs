@@ -6,6 +6,8 @@ pub mod chronology;
 pub mod episode;
 pub mod link;
 pub mod memory;
+pub mod metadata;
 pub mod record;
 pub mod removal;
+pub mod speaker;
 pub mod transcript;

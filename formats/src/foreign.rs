@@ -37,6 +37,7 @@ pub use events::{DIALOG_SUFFIX, INTERJECTION_SUFFIX};
 pub use letta::unquoted;
 pub use memories::{convert_memories, convert_memories_per_user};
 pub use message_id::{MessageIds, fingerprint};
+pub(crate) use messages::role_of;
 pub use messages::{Conversation, convert_conversations, convert_episodes, convert_episodes_by};
 pub use opencode::{opencode_activity, opencode_answers, opencode_explained_activity};
 pub use private::PrivateWords;

@@ -1,4 +1,4 @@
-//! A transcript as JSON: `{project?, agent_id?, session_id?, messages: [{role, content, timestamp?, message_id?}]}`.
+//! A transcript as JSON: `{project?, agent_id?, session_id?, messages: [{role, content, name?, timestamp?, message_id?}]}`.
 //! Read and checked message by message, so that what is wrong is named with its place, and a long transcript is never
 //! held twice. The REST route and the command line read it with the same code.
 
@@ -10,6 +10,7 @@ use jiff::tz::TimeZone;
 use serde_json::{Map, Value};
 use waggle_domain::base::kind::Role;
 use waggle_domain::base::time::Millis;
+use waggle_domain::graph::speaker;
 use waggle_domain::state::handoff::{MESSAGE_BYTES_MAX, MESSAGE_ID_BYTES_MAX, MESSAGES_MAX as HANDOFF_MESSAGES_MAX};
 
 mod document;
@@ -80,7 +81,7 @@ pub struct Scope {
 pub struct Message {
     /// Who spoke.
     pub role: Role,
-    /// What was said.
+    /// What was said, after the speaker's name if the message has one.
     pub content: String,
     /// When.
     pub timestamp: Option<Millis>,
@@ -156,8 +157,20 @@ pub fn read_message(index: usize, value: &Value, now: Millis, ignored: &mut Igno
     let Some(fields) = value.as_object() else {
         return wrong("", "must be an object with role and content".to_owned());
     };
-    for name in fields.keys().filter(|name| !MESSAGE_FIELDS.contains(&name.as_str())) {
-        ignored.note(name, true);
+    // Earlier releases ignored these two, so a value that cannot be used is reported and is no error.
+    let speaker = speaker_of(value);
+    let created_at = value["created_at"]
+        .as_str()
+        .filter(|given| value["timestamp"].is_null() && instant(given).is_some_and(|at| at <= now.plus(AHEAD_MAX)));
+    for name in fields.keys() {
+        let is_read = match name.as_str() {
+            "name" => speaker.is_some(),
+            "created_at" => created_at.is_some(),
+            other => MESSAGE_FIELDS.contains(&other),
+        };
+        if !is_read {
+            ignored.note(name, true);
+        }
     }
     let text = |field: &str| text_of(fields, field).map_err(|why| Problem::new(Some(index), field, why));
     let Some(role) = text("role")? else {
@@ -172,6 +185,7 @@ pub fn read_message(index: usize, value: &Value, now: Millis, ignored: &mut Igno
             "is missing or blank; leave messages without text out".to_owned(),
         );
     };
+    let content = speaker::attributed(speaker.as_deref(), content);
     if content.len() > MESSAGE_BYTES_MAX {
         return wrong(
             "content",
@@ -181,7 +195,8 @@ pub fn read_message(index: usize, value: &Value, now: Millis, ignored: &mut Igno
     if content.contains('\0') {
         return wrong("content", "must not hold a NUL character".to_owned());
     }
-    let timestamp = match text("timestamp")? {
+    let time = text("timestamp")?.or(created_at);
+    let timestamp = match time {
         None => None,
         Some(given) => match instant(given) {
             Some(at) if at > now.plus(AHEAD_MAX) => {
@@ -205,11 +220,17 @@ pub fn read_message(index: usize, value: &Value, now: Millis, ignored: &mut Igno
     }
     Ok(Message {
         role,
-        content: content.to_owned(),
+        content,
         timestamp,
-        utc_offset_minutes: text("timestamp")?.map_or(0, utc_offset_minutes),
+        utc_offset_minutes: time.map_or(0, utc_offset_minutes),
         message_id: message_id.to_owned(),
     })
+}
+
+/// The `name` of a user or an assistant. That of a tool's message is the tool's.
+pub(crate) fn speaker_of(message: &Value) -> Option<String> {
+    let role = crate::foreign::role_of(message["role"].as_str()?)?;
+    speaker::normalised(message["name"].as_str()?).filter(|_| matches!(role, Role::User | Role::Assistant))
 }
 
 fn too_many() -> Problem {

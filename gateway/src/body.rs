@@ -95,6 +95,11 @@ pub(crate) fn check_content_type(headers: &HeaderMap) -> Result<(), Fault> {
 
 /// Text of a body that is JSON of bounded depth, as far as a scan can tell.
 pub(crate) fn text(bytes: &Bytes) -> Result<&str, Fault> {
+    text_within(bytes, VALUES_MAX)
+}
+
+/// The same for a body that may have another number of values.
+pub(crate) fn text_within(bytes: &Bytes, values_max: usize) -> Result<&str, Fault> {
     let text = std::str::from_utf8(bytes).map_err(|why| {
         Fault::new(
             "malformed_request",
@@ -123,10 +128,10 @@ pub(crate) fn text(bytes: &Bytes) -> Result<&str, Fault> {
             _ => {}
         }
     }
-    if values > VALUES_MAX {
+    if values > values_max {
         return Err(Fault::new(
             "payload_too_large",
-            format!("a body may have {VALUES_MAX} values, and this has {values}; split it into several calls"),
+            format!("a body may have {values_max} values, and this has {values}; split it into several calls"),
         ));
     }
     Ok(text)

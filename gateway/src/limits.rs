@@ -3,6 +3,7 @@
 
 mod admission;
 pub(crate) mod bucket;
+mod queue;
 mod share;
 
 use std::num::NonZeroU32;
@@ -11,7 +12,7 @@ use std::time::Duration;
 
 use moka::sync::Cache;
 use parking_lot::Mutex;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 use waggle_config::limits::{CallLimits, KEYS_CACHED_MAX};
 use waggle_domain::base::id::TenantId;
@@ -20,6 +21,7 @@ use crate::auth::Caller;
 use crate::fault::Fault;
 use admission::{Admission, Admitted};
 use bucket::Bucket;
+use queue::Queue;
 pub(crate) use share::share_rates;
 
 /// What a call costs its key.
@@ -33,9 +35,9 @@ struct KeyState {
     tenant: TenantId,
     reads: Mutex<Bucket>,
     writes: Mutex<Bucket>,
-    concurrent: Arc<Semaphore>,
+    concurrent: Queue,
     /// Messages whose bodies are read or answered. More than calls, which say in their own form that there are too many.
-    messages: Arc<Semaphore>,
+    messages: Queue,
 }
 
 impl KeyState {
@@ -99,21 +101,21 @@ impl RateLimits {
                 tenant: caller.tenant.clone(),
                 reads: Mutex::new(Bucket::new(self.reads, Instant::now())),
                 writes: Mutex::new(Bucket::new(self.writes, Instant::now())),
-                concurrent: Arc::new(Semaphore::new(self.concurrent)),
-                messages: Arc::new(Semaphore::new(self.concurrent.saturating_mul(MESSAGES_PER_CALL))),
+                concurrent: Queue::new(self.concurrent),
+                messages: Queue::new(self.concurrent.saturating_mul(MESSAGES_PER_CALL)),
             })
         })
     }
 
     /// Before the body of a message is read: each in flight holds its bytes.
-    pub(crate) fn enter_message(&self, caller: &Caller) -> Result<Pass, Fault> {
+    pub(crate) async fn enter_message(&self, caller: &Caller) -> Result<Pass, Fault> {
         if caller.unlimited && !self.for_all {
             return Ok(Pass { _permit: None });
         }
         let state = self.state(caller);
-        match Arc::clone(&state.messages).try_acquire_owned() {
-            Ok(permit) => Ok(Pass { _permit: Some(permit) }),
-            Err(_) => {
+        match state.messages.enter().await {
+            Some(permit) => Ok(Pass { _permit: Some(permit) }),
+            None => {
                 let most = self.concurrent.saturating_mul(MESSAGES_PER_CALL);
                 Err(refused(
                     &format!("{most} requests at the same time"),
@@ -133,13 +135,13 @@ impl RateLimits {
         self.tenants.enter(tenant, now).await
     }
 
-    /// Lets a call in, or says when to come back.
-    pub(crate) fn enter(&self, caller: &Caller, cost: Cost) -> Result<Pass, Fault> {
+    /// Lets a call in when it has its turn, or says when to come back.
+    pub(crate) async fn enter(&self, caller: &Caller, cost: Cost) -> Result<Pass, Fault> {
         if caller.unlimited && !self.for_all {
             return Ok(Pass { _permit: None });
         }
         let state = self.state(caller);
-        let Ok(permit) = Arc::clone(&state.concurrent).try_acquire_owned() else {
+        let Some(permit) = state.concurrent.enter().await else {
             return Err(refused(
                 &format!("{} calls at the same time", self.concurrent),
                 Duration::from_secs(1),
@@ -167,6 +169,8 @@ fn refused(limit: &str, wait: Duration) -> Fault {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use futures::FutureExt as _;
+    use futures::future::join_all;
     use waggle_domain::cluster::meta::KeyScopes;
 
     fn caller(key_id: &str, unlimited: bool) -> Caller {
@@ -182,35 +186,43 @@ mod tests {
         }
     }
 
-    #[test]
-    fn reads_writes_and_keys_are_counted_apart() {
+    #[tokio::test]
+    async fn reads_writes_and_keys_are_counted_apart() {
         let limits = RateLimits::with(3, 2, 10, false);
         let (one, two, free) = (caller("one", false), caller("two", false), caller("free", true));
-        let count = |caller: &Caller, cost| (0..6).filter(|_| limits.enter(caller, cost).is_ok()).count();
-        assert_eq!(count(&one, Cost::Write), 2);
-        assert_eq!(count(&one, Cost::Read), 3);
-        assert_eq!(count(&two, Cost::Read), 3);
-        assert_eq!(count(&free, Cost::Read), 6);
-        let refused = limits.enter(&one, Cost::Write).expect_err("used up");
+        let count = async |caller: &Caller, cost| {
+            join_all((0..6).map(|_| limits.enter(caller, cost)))
+                .await
+                .iter()
+                .flatten()
+                .count()
+        };
+        assert_eq!(count(&one, Cost::Write).await, 2);
+        assert_eq!(count(&one, Cost::Read).await, 3);
+        assert_eq!(count(&two, Cost::Read).await, 3);
+        assert_eq!(count(&free, Cost::Read).await, 6);
+        let refused = limits.enter(&one, Cost::Write).await.expect_err("used up");
         assert_eq!((refused.code, refused.status), ("rate_limited", 429));
         let seconds = refused.retry_seconds().expect("when to come back");
         assert!((1..=60).contains(&seconds), "{seconds}");
-        assert!(RateLimits::with(1, 1, 1, true).enter(&free, Cost::Read).is_ok());
+        assert!(RateLimits::with(1, 1, 1, true).enter(&free, Cost::Read).await.is_ok());
     }
 
-    #[test]
-    fn a_key_has_so_many_calls_at_the_same_time() {
+    #[tokio::test]
+    async fn a_key_has_so_many_calls_at_the_same_time() {
         let limits = RateLimits::with(100, 100, 2, false);
         let one = caller("one", false);
-        let held = [limits.enter(&one, Cost::Read), limits.enter(&one, Cost::Write)];
+        let held = [
+            limits.enter(&one, Cost::Read).await,
+            limits.enter(&one, Cost::Write).await,
+        ];
         assert!(held.iter().all(Result::is_ok));
-        assert_eq!(
-            limits.enter(&one, Cost::Read).map_err(|fault| fault.code).err(),
-            Some("rate_limited")
-        );
+        assert!(limits.enter(&one, Cost::Read).now_or_never().is_none());
         drop(held);
-        assert!(limits.enter(&one, Cost::Read).is_ok());
-        let messages: Vec<_> = (0..5).map(|_| limits.enter_message(&one)).collect();
+        assert!(limits.enter(&one, Cost::Read).await.is_ok());
+        let messages: Vec<_> = (0..5)
+            .filter_map(|_| limits.enter_message(&one).now_or_never())
+            .collect();
         assert_eq!(
             messages.iter().filter(|message| message.is_ok()).count(),
             2 * MESSAGES_PER_CALL

@@ -6,6 +6,7 @@ use waggle_domain::base::kind::Role;
 use waggle_domain::base::statement::{Fingerprint, Statement};
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::removal::HiddenPassages;
+use waggle_domain::graph::speaker;
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::tables::typed::TenantRows;
 
@@ -67,7 +68,7 @@ pub fn without_deleted(rows: TenantRows<'_>, mut turn: Turn) -> Option<Turn> {
         let length = turn.text.get(start..end)?.len();
         turn.text.replace_range(start..end, &" ".repeat(length));
     }
-    (!spans.is_empty() && !informative_terms(&turn.text).is_empty()).then_some(turn)
+    (!spans.is_empty() && !informative_terms(speaker::split(&turn.text).1).is_empty()).then_some(turn)
 }
 
 /// Whether a reply has a third of the words of a deleted passage of the message before it, as a confirmation does.

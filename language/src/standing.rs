@@ -1,9 +1,11 @@
 //! Which of a user's sentences describe the user beyond one conversation, in any language.
 
+mod repetition;
 mod sentences;
 mod subjects;
 mod weights;
 
+pub use repetition::Shown;
 pub use sentences::own_sentences;
 pub use subjects::by_subject;
 

@@ -12,7 +12,7 @@ from collections.abc import Iterable, Mapping
 from datetime import UTC, date, datetime
 from typing import Any
 
-from .content import field, role_of, text_of
+from .content import field, role_of, speaker_of, text_of
 
 Json = dict[str, Any]
 Id = str | int | uuid.UUID
@@ -74,7 +74,7 @@ def names_of(value: Names | None, name: str) -> list[str]:
     raise TypeError(f"{name} must be a string or a list of strings")
 
 
-def metadata_of(metadata: Mapping[str, Any] | None) -> Json | None:
+def metadata_of(metadata: Mapping[str, Any] | None, name: str = "metadata") -> Json | None:
     def as_text(value: object) -> str:
         if not isinstance(value, uuid.UUID | date):
             raise TypeError(f"found {type(value).__name__}")
@@ -83,11 +83,11 @@ def metadata_of(metadata: Mapping[str, Any] | None) -> Json | None:
     if metadata is None:
         return None
     if not isinstance(metadata, Mapping):
-        raise TypeError(f"metadata must be a dictionary, not {type(metadata).__name__}")
+        raise TypeError(f"{name} must be a dictionary, not {type(metadata).__name__}")
     try:
         return dict(json.loads(json.dumps(dict(metadata), allow_nan=False, default=as_text)))
     except (TypeError, ValueError) as error:
-        raise TypeError(f"metadata must hold JSON values: {error}") from None
+        raise TypeError(f"{name} must hold JSON values: {error}") from None
 
 
 def time_of(value: Time | None, name: str) -> str | None:
@@ -137,15 +137,17 @@ def messages_of(
     reply = text_of(assistant_response, "assistant_response", "assistant")
     turn = id_of(turn_id, "turn_id") or id_of(field(user_message, "id"), "user_message.id") or str(uuid.uuid4())
     time = time_of(said_at, "said_at")
-    return pieces_of("user", asked, turn, time) + pieces_of("assistant", reply, turn, time)
+    pieces = pieces_of("user", asked, turn, time, speaker_of(user_message))
+    return pieces + pieces_of("assistant", reply, turn, time, speaker_of(assistant_response))
 
 
-def pieces_of(role: str, text: str, turn: str, time: str | None) -> list[dict[str, str]]:
+def pieces_of(role: str, text: str, turn: str, time: str | None, speaker: str = "") -> list[dict[str, str]]:
     """A text as hand-off messages: none if it is blank, several if it is too long. Stored IDs depend on this hash."""
     step = MESSAGE_BYTES_MAX // 4  # A character has at most four bytes.
     time = time or datetime.now(UTC).astimezone().isoformat()
+    shared = {"role": role, "timestamp": time, **({"name": speaker} if speaker else {})}
     return [
-        {"role": role, "content": piece, "timestamp": time, "message_id": digest(ascii((turn, role, start, piece)))}
+        {**shared, "content": piece, "message_id": digest(ascii((turn, role, start, piece)))}
         for start in range(0, len(text), step)
         if (piece := text[start : start + step].replace("\0", "\ufffd")).strip()
     ]

@@ -36,10 +36,11 @@ from .errors import (
     PermissionDeniedError,
 )
 from .gateway import HANDOFF, Gateway
-from .results import described, matches
+from .results import described
 from .workers import Workers
 
 DELETED_TURNS_MAX = 1000
+RECORDED_COUNTS = ("transcript_records_written", "transcript_records_skipped", "nodes_created", "nodes_reused")
 ERASED_COUNTS = ("memories", "evidence", "turns", "links", "sessions")
 
 P = ParamSpec("P")
@@ -99,6 +100,8 @@ class Client:
         tags: Names | None = None,
         metadata: Mapping[str, Any] | None = None,
         kinds: Names | None = None,
+        filters: Mapping[str, Any] | None = None,
+        agent_id: Id | None = None,
     ) -> builtins.list[Json]:
         """The best results first. Without a filter, they include what only a turn of a conversation says."""
         request = {
@@ -108,6 +111,8 @@ class Client:
             "tags": names_of(tags, "tags") or None,
             "metadata": metadata_of(metadata) or None,
             "node_types": names_of(kinds, "kinds") or None,
+            "filters": metadata_of(filters, "filters") or None,
+            "agent_id": id_of(agent_id, "agent_id") or None,
         }
         found = self._api.call_if_served("/api/search", request)
         return [described(hit) for hit in (fallback.search(self._api, request) if found is None else found["results"])]
@@ -118,6 +123,8 @@ class Client:
         tags: Names | None = None,
         metadata: Mapping[str, Any] | None = None,
         kinds: Names | None = None,
+        filters: Mapping[str, Any] | None = None,
+        agent_id: Id | None = None,
         include_expired: bool = False,
     ) -> builtins.list[Json]:
         """All memories, newest first."""
@@ -130,6 +137,8 @@ class Client:
                 tags=tags,
                 metadata=metadata,
                 kinds=kinds,
+                filters=filters,
+                agent_id=agent_id,
                 include_expired=include_expired,
             )
             memories += page["memories"]
@@ -144,22 +153,30 @@ class Client:
         tags: Names | None = None,
         metadata: Mapping[str, Any] | None = None,
         kinds: Names | None = None,
+        filters: Mapping[str, Any] | None = None,
+        agent_id: Id | None = None,
         include_expired: bool = False,
     ) -> Json:
         """`memories`, and a `next_cursor` that is None on the last page. An earlier page can be short or empty."""
-        wanted = names_of(tags, "tags"), metadata_of(metadata) or {}
-        path = with_query(
-            "/api/graph/nodes",
-            project=self.project,
-            order="newest",
-            limit=limit,
-            cursor=cursor,
-            node_type=",".join(names_of(kinds, "kinds")),
-            include_invalidated="true" if include_expired else None,
-        )
-        page = self._api.call(path)
-        memories = [described(memory) for memory in page["nodes"] if matches(memory, *wanted)]
-        return {"memories": memories, "next_cursor": page.get("next_cursor")}
+        wanted = {
+            "tags": names_of(tags, "tags"),
+            "metadata": metadata_of(metadata),
+            "filters": metadata_of(filters, "filters"),
+        }
+        request = {
+            "project": self.project or None,
+            "agent_id": id_of(agent_id, "agent_id") or None,
+            "order": "newest",
+            "limit": limit,
+            "cursor": cursor or None,
+            "node_type": ",".join(names_of(kinds, "kinds")) or None,
+            "include_invalidated": "true" if include_expired else None,
+        }
+        if any(wanted.values()):
+            page = fallback.filtered_page(self._api, request, wanted)
+        else:
+            page = self._api.call(with_query("/api/graph/nodes", **request))
+        return {"memories": [described(memory) for memory in page["nodes"]], "next_cursor": page.get("next_cursor")}
 
     def get(self, memory_id: Id) -> Json:
         """A memory, or a turn that `search` returned."""
@@ -186,12 +203,15 @@ class Client:
         metadata: Mapping[str, Any] | None = None,
         said_at: Time | None = None,
         expires_at: Time | None = None,
+        remove_expiry: bool = False,
     ) -> Json:
         """Replaces what is given. A turn cannot change, so a memory with a new ID takes its place."""
+        if remove_expiry and expires_at is not None:
+            raise ValueError("give either expires_at or remove_expiry")
         change = _fields(content, tags, metadata, said_at, expires_at)
         target = self._target(memory_id)
         if target.get("source") != "turn":
-            change |= {"node_id": target["id"], "expected_version": expected_version}
+            change |= {"node_id": target["id"], "expected_version": expected_version, "reopen": remove_expiry or None}
             return described(self._api.tool("update_node", change))
         if expected_version not in (None, 1):
             raise ConflictError(f"expected_version is {expected_version}, but a turn has version 1", "version_conflict")
@@ -237,13 +257,20 @@ class Client:
         session_id: Id,
         turn_id: Id | None = None,
         said_at: Time | None = None,
-    ) -> None:
-        """Stores an exchange and extracts its memories. A text is stored once per `turn_id`."""
-        self._hand_off(messages_of(user_message, assistant_response, turn_id, said_at), session_id)
+    ) -> Json:
+        """Stores an exchange, extracts its memories, and returns a report. A text is stored once per `turn_id`."""
+        return self._hand_off(messages_of(user_message, assistant_response, turn_id, said_at), session_id)
 
-    def record_messages(self, messages: Iterable[object], *, session_id: Id, said_at: Time | None = None) -> None:
-        """Stores those messages of a conversation that are not stored yet, and extracts their memories."""
-        self._hand_off(handoff_of(read_messages(messages), said_at), session_id)
+    def record_messages(self, messages: Iterable[object], *, session_id: Id, said_at: Time | None = None) -> Json:
+        """Stores the messages that are not stored yet, extracts their memories, and returns a report."""
+        return self._hand_off(handoff_of(read_messages(messages), said_at), session_id)
+
+    def delete_session(self, session_id: Id) -> Json:
+        """Deletes one conversation with the memories that rest on it alone, and returns the counts."""
+        if not self.project.strip():  # The server would delete that session in every project.
+            raise ValueError("delete_session needs a client with a project")
+        request = {"project": self.project, "session_id": id_of(session_id, "session_id"), "confirm": True}
+        return self._api.tool("clear_session", request)
 
     def users(self) -> builtins.list[Json]:
         """The project's end users who have memories or turns."""
@@ -258,9 +285,9 @@ class Client:
             if not (after := page.get("next")):
                 return users
 
-    def export(self) -> Json:
+    def export(self, *, secrets: str = "redact") -> Json:
         """All memories and conversations, in the format that `waggle import` reads."""
-        return self._api.call(with_query("/api/graph/export", project=self.project))
+        return self._api.call(with_query("/api/graph/export", project=self.project, secrets=secrets))
 
     def delete_user(self) -> Json:
         """Deletes this user's memories and conversations, and returns the counts."""
@@ -288,10 +315,11 @@ class Client:
         memory = {**fields, "node_type": kind, "project": project, "agent_id": self._agent_id}
         return described(self._api.tool("store_node", memory))
 
-    def _hand_off(self, messages: builtins.list[dict[str, str]], session_id: Id) -> None:
+    def _hand_off(self, messages: builtins.list[dict[str, str]], session_id: Id) -> Json:
         scope = {"project": self.project, "agent_id": self._agent_id, "session_id": id_of(session_id, "session_id")}
-        if messages:
-            self._api.call(HANDOFF, {**scope, "messages": messages})
+        if not messages:
+            return {**dict.fromkeys(RECORDED_COUNTS, 0), "warnings": ["no message has text"]}
+        return self._api.call(HANDOFF, {**scope, "messages": messages})
 
     def _target(self, memory_id: Id) -> Json:
         """Without a user, the server decides on what cannot be read: a handle, a deleted memory, a write-only key."""
@@ -368,5 +396,6 @@ class AsyncClient:
     list_page = _in_thread(Client.list_page)
     users = _in_thread(Client.users)
     export = _in_thread(Client.export)
+    delete_session = _in_thread(Client.delete_session)
     delete_user = _in_thread(Client.delete_user)
     erase_user = _in_thread(Client.erase_user)

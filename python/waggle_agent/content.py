@@ -11,6 +11,8 @@ ROLES = {
     **dict.fromkeys(("assistant", "ai", "model", "AIMessageChunk"), "assistant"),
     **dict.fromkeys(("system", "developer", "tool", "function", "remove"), "other"),
 }
+# Where messages have their text. LlamaIndex has `blocks`.
+CONTENT_FIELDS = ("content", "parts", "blocks", "refusal", "text")
 TEXT_TYPES = ("text", "input_text", "output_text")
 OTHER_TYPES = re.compile(r"image|audio|video|file|document|tool|call|reasoning|thinking|mcp_|compaction|reference")
 # The blocks of Gemini and Bedrock have no `type`.
@@ -81,16 +83,32 @@ def _message_text(message: object, name: str, role: str) -> str:
         return ""
     if False in (field(message, "record"), field(marks, "record")):
         return ""
-    fields = (field(message, key) for key in ("content", "parts", "refusal", "text"))
+    fields = (field(message, key) for key in CONTENT_FIELDS)
     content = message[1] if isinstance(message, tuple) else next(filter(None, fields), None)
+    if content is None and not _has_known_shape(message):
+        raise TypeError(f"{name} has none of the fields {', '.join(CONTENT_FIELDS)}; cannot read this message")
     text = text_of(content, f"{name}.content")
     return "" if role == "user" and SUMMARY_HEADING.match(text) else text
+
+
+def _has_known_shape(message: object) -> bool:
+    """Whether a message without text is empty, instead of having its text elsewhere."""
+    known = CONTENT_FIELDS + OTHER_FIELDS
+    if isinstance(message, Mapping):
+        return any(key in message for key in known) or set(message) <= {"role", "type", "id", "name"}
+    return isinstance(message, tuple) or any(hasattr(message, key) for key in known)
+
+
+def speaker_of(message: object) -> str:
+    """The `name` of a message; "" without one."""
+    name = field(message, "name") or field(field(message, "data"), "name")
+    return name if role_of(message) and isinstance(name, str) else ""
 
 
 def _block_text(block: object, name: str, speaker: str | None) -> str:
     if role_of(block):
         return text_of(block, name, speaker)
-    kind = field(block, "type")
+    kind = field(block, "type") or field(block, "block_type")
     if isinstance(kind, str) and kind not in TEXT_TYPES:  # Providers keep adding types.
         return text_of(field(block, "refusal"), name)
     return text_of(block, name)

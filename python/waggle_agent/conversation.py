@@ -5,7 +5,7 @@ from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
 from .arguments import Time, digest, id_of, pieces_of, time_of
-from .content import field, is_textless_block, role_of, text_of
+from .content import field, is_textless_block, role_of, speaker_of, text_of
 
 
 class Message(NamedTuple):
@@ -16,6 +16,7 @@ class Message(NamedTuple):
     id: str
     said_at: str | None
     calls_tools: bool
+    speaker: str = ""
 
 
 def read_messages(messages: Iterable[object]) -> list[Message]:
@@ -40,7 +41,7 @@ def read_messages(messages: Iterable[object]) -> list[Message]:
                 seen[answered, text] += 1
                 identity = answered[0] or digest(ascii((answered[1], seen[answered, text])))
             said_at = time_of(field(given, "said_at"), f"{name}.said_at")
-            found.append(Message(role, text, identity, said_at, bool(field(given, "tool_calls"))))
+            found.append(Message(role, text, identity, said_at, bool(field(given, "tool_calls")), speaker_of(given)))
     return found
 
 
@@ -60,5 +61,5 @@ def handoff_of(messages: list[Message], said_at: Time | None = None) -> list[dic
     # Replies before the user's first message may be the end of an exchange that is stored already.
     start = next((at for at, message in enumerate(messages) if message.role == "user"), 0)
     for message in messages[start:]:
-        pieces += pieces_of(message.role, message.text, message.id, message.said_at or time)
+        pieces += pieces_of(message.role, message.text, message.id, message.said_at or time, message.speaker)
     return pieces

@@ -1,14 +1,14 @@
 """Blocking requests to a gateway."""
 
 import copy
-import http.client
 import json
 import re
-import urllib.error
 import urllib.parse
-import urllib.request
 from typing import Any, Self
 
+import urllib3
+
+from .connections import pool_for, proxy_for
 from .errors import BY_STATUS, InvalidRequestError, UnavailableError, WaggleError
 
 __all__ = ["HANDOFF", "RETRY_SECONDS_MAX", "RETRY_SECONDS_MIN", "Gateway", "WaggleError"]
@@ -21,7 +21,6 @@ REQUEST_BYTES_MAX = 4 * MIB
 HANDOFF_BYTES_MAX = 16 * MIB
 HANDOFF = "/api/transcripts/handoff"
 RETRYABLE_STATUSES = frozenset({408, 429, 502, 503, 504})
-LOOPBACK_HOSTS = frozenset({"localhost", "127.0.0.1", "::1"})
 
 
 class Gateway:
@@ -37,8 +36,7 @@ class Gateway:
         self._key = key
         self._timeout = timeout
         self.user = ""
-        proxies: dict[str, str] | None = {} if parts.hostname in LOOPBACK_HOSTS else None
-        self._opener = urllib.request.build_opener(urllib.request.ProxyHandler(proxies))
+        self._proxy = proxy_for(parts)
 
     @property
     def account(self) -> tuple[str, str]:
@@ -63,16 +61,22 @@ class Gateway:
             headers["Idempotency-Key"] = request_id
         if self.user:
             headers["Waggle-User"] = urllib.parse.quote(self.user)
-        request = urllib.request.Request(self._base + path, data, headers, method=method)
-        request.add_unredirected_header("Authorization", f"Bearer {self._key}")
+        headers["Authorization"] = f"Bearer {self._key}"
         try:
-            try:
-                response = self._opener.open(request, timeout=self._timeout)
-            except urllib.error.HTTPError as refusal:
-                response = refusal
-            with response:
-                status, content = response.status, _read(response)
-        except (OSError, http.client.HTTPException) as error:
+            # No redirect is followed, because the key must reach no other address.
+            response = pool_for(self._base, self._proxy).urlopen(
+                method or ("GET" if data is None else "POST"),
+                self._base + path,
+                body=data,
+                headers=headers,
+                timeout=self._timeout,
+                retries=False,
+                redirect=False,
+                preload_content=False,
+            )
+            status = response.status
+            content = _read(response)
+        except (OSError, urllib3.exceptions.HTTPError) as error:
             raise UnavailableError(f"cannot reach {self._base}: {error}", "unreachable", retryable=True) from error
         try:
             result = json.loads(content)
@@ -104,14 +108,14 @@ def _encode(body: dict[str, Any], limit: int) -> bytes:
     return data
 
 
-def _read(response: http.client.HTTPResponse) -> bytearray:
+def _read(response: urllib3.BaseHTTPResponse) -> bytearray:
+    """Reading to the end returns the connection to its pool."""
     content = bytearray()
     while part := response.read(MIB):
         content += part
         if len(content) > RESPONSE_BYTES_MAX:
+            response.close()
             raise WaggleError(f"the response exceeds {RESPONSE_BYTES_MAX} bytes", "unexpected_response")
-    if response.length:
-        raise http.client.IncompleteRead(bytes(content), response.length)
     return content
 
 

@@ -9,13 +9,13 @@ import collections
 import contextlib
 import importlib
 import threading
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any, TypeVar
 
 from langchain_core.runnables import Runnable, RunnableConfig, RunnableLambda
 from langchain_core.tools import BaseTool, StructuredTool
 
-from .arguments import check_budget, check_timeout
+from .arguments import Names, check_budget, check_timeout, names_of
 from .client import AsyncClient, Client
 from .content import field
 from .conversation import Message, handoff_of, last_exchange, read_messages
@@ -37,12 +37,14 @@ def recall_node(
     token_budget: int = 1000,
     deadline: float | None = None,
     on_error: OnError | None = None,
+    agents: Names | None = None,
 ) -> Runnable[Any, State]:
     """Sets the state's `memory` to the user's profile and what relates to their last messages."""
     check_budget(token_budget)
+    names = None if agents is None else names_of(agents, "agents")
 
     def recall(user: Client, state: object, config: RunnableConfig) -> Callable[[], State]:
-        asked = _of_user(last_exchange(read_messages(field(state, "messages"))))
+        asked = _of_user(last_exchange(_read(field(state, "messages"), names)))
         if thread := _thread(config):
             asked = _unrecorded.hold(user, thread, asked)
         query = "\n".join(message.text for message in reversed(asked))
@@ -57,12 +59,14 @@ def record_node(
     per_user: bool = True,
     deadline: float | None = None,
     on_error: OnError | None = None,
+    agents: Names | None = None,
 ) -> Runnable[Any, State]:
     """Stores the user's last messages and the replies, in the session `thread_id`. It may run any number of times."""
+    names = None if agents is None else names_of(agents, "agents")
 
     def record(user: Client, state: object, config: RunnableConfig) -> Callable[[], State]:
         given, thread = field(state, "messages"), _thread(config)
-        messages = read_messages(given)
+        messages = _read(given, names)
         held = _unrecorded.hold(user, thread, [])
         exchange = _restored(last_exchange(messages), held)
 
@@ -195,6 +199,23 @@ class _Unrecorded:
 
 
 _unrecorded = _Unrecorded()
+
+
+def _read(given: Iterable[object], agents: list[str] | None) -> list[Message]:
+    """Workers often report as a human message with their name, which must not become the user's words.
+
+    Without a list of `agents`, a name is a worker's if the user has spoken without one.
+    """
+    messages = read_messages(given)
+    has_unnamed_user = False
+    for at, message in enumerate(messages):
+        if message.role != "user":
+            continue
+        if not message.speaker:
+            has_unnamed_user = True
+        elif has_unnamed_user if agents is None else message.speaker in agents:
+            messages[at] = message._replace(role="assistant")
+    return messages
 
 
 def _restored(exchange: list[Message], held: list[Message]) -> list[Message]:

@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { roleOf, textOf, type Content } from "./content.js";
 import { InvalidRequestError } from "./errors.js";
-import type { Details, Metadata } from "./types.js";
+import type { Details, Filters, Metadata } from "./types.js";
 
 const QUERY_BYTES_MAX = 8192;
 const LABEL_CHARS_MAX = 80;
@@ -48,10 +48,10 @@ export function namesOf(value: unknown, name: string): string[] | undefined {
 }
 
 /** In a filter, a dropped `undefined` would match more than the caller meant. */
-export function metadataOf(metadata: unknown, { isFilter = false } = {}): Metadata | undefined {
+export function metadataOf(metadata: unknown, { isFilter = false, name = "metadata" } = {}): Metadata | undefined {
     if (metadata == null) return undefined;
     if (typeof metadata !== "object" || Symbol.iterator in metadata)
-        throw new TypeError("metadata must be a plain object");
+        throw new TypeError(`${name} must be a plain object`);
     const checked = (key: string, value: unknown) => {
         const isLost = value instanceof Map || value instanceof Set || ["function", "symbol"].includes(typeof value);
         if (isLost || (typeof value === "number" && !Number.isFinite(value)) || (isFilter && value === undefined)) {
@@ -62,8 +62,17 @@ export function metadataOf(metadata: unknown, { isFilter = false } = {}): Metada
     try {
         return JSON.parse(JSON.stringify(metadata, checked)) as Metadata;
     } catch (cause) {
-        throw new TypeError(`metadata must hold JSON values: ${(cause as Error).message}`, { cause });
+        throw new TypeError(`${name} must hold JSON values: ${(cause as Error).message}`, { cause });
     }
+}
+
+/** What a search and a list ask of a memory. */
+export function filtersOf({ tags, metadata, filters }: Filters) {
+    return {
+        tags: namesOf(tags, "tags"),
+        metadata: metadataOf(metadata, { isFilter: true }),
+        filters: metadataOf(filters, { isFilter: true, name: "filters" }),
+    };
 }
 
 /** RFC 3339. A Date or a time without an offset is local, and a date starts at midnight UTC. */

@@ -1,13 +1,13 @@
 // A client for one project, or one end user of it.
 import { randomUUID } from "node:crypto";
 import { allPages, Api, PAGE_MAX, withQuery, type Page } from "./api.js";
-import { fieldsOf, idOf, metadataOf, namesOf, queryOf, userProject } from "./arguments.js";
-import { field, textOf, type Content } from "./content.js";
+import { fieldsOf, filtersOf, idOf, namesOf, queryOf, userProject } from "./arguments.js";
+import { field, speakerOf, textOf, type Content } from "./content.js";
 import { handoffOf, readMessages, type Message } from "./conversation.js";
 import { ConflictError, NotFoundError, PermissionDeniedError } from "./errors.js";
 import * as fallback from "./fallback.js";
 import { Gateway, HANDOFF, type Connection } from "./gateway.js";
-import { described, matches } from "./results.js";
+import { described } from "./results.js";
 import * as turns from "./turns.js";
 import type {
     CallOptions,
@@ -22,11 +22,16 @@ import type {
     MemoryHit,
     MemoryPage,
     RecordOptions,
+    RecordReport,
+    UpdateOptions,
     User,
     Version,
 } from "./types.js";
 
 const DELETED_TURNS_MAX = 1000;
+
+/** A program for an earlier release may return this where it has declared `void`. */
+type Recorded = RecordReport & void;
 
 export interface Options extends Connection {
     project?: string;
@@ -74,8 +79,8 @@ export class Client {
             project: this.project,
             query: queryOf(query),
             limit: options.limit ?? 10,
-            tags: namesOf(options.tags, "tags"),
-            metadata: metadataOf(options.metadata, { isFilter: true }),
+            ...filtersOf(options),
+            agent_id: idOf(options.agentId, "agentId") || undefined,
             node_types: namesOf(options.kinds, "kinds"),
         };
         const api = this.#api(options);
@@ -90,17 +95,17 @@ export class Client {
     }
 
     async listPage(options: ListOptions & { limit?: number; cursor?: string } = {}): Promise<MemoryPage> {
-        const [tags, metadata] = [namesOf(options.tags, "tags"), metadataOf(options.metadata, { isFilter: true })];
-        const path = withQuery("/api/graph/nodes", {
-            project: this.project,
+        const page = {
+            project: this.project || undefined,
+            agent_id: idOf(options.agentId, "agentId") || undefined,
             order: "newest",
             limit: options.limit,
-            cursor: options.cursor,
-            node_type: namesOf(options.kinds, "kinds")?.join(),
+            cursor: options.cursor || undefined,
+            node_type: namesOf(options.kinds, "kinds")?.join() || undefined,
             include_invalidated: options.includeExpired,
-        });
-        const { nodes, next_cursor } = await this.#api(options).call<Page & { nodes: Memory[] }>(path);
-        return { memories: nodes.filter((memory) => matches(memory, tags, metadata)).map(described), next_cursor };
+        };
+        const { nodes, next_cursor } = await fallback.listPage(this.#api(options), page, filtersOf(options));
+        return { memories: nodes.map(described), next_cursor };
     }
 
     /** A memory, or a turn that `search` returned. */
@@ -114,8 +119,9 @@ export class Client {
     }
 
     /** Replaces what is given. A turn cannot change, so a memory with a new ID takes its place. */
-    async update(id: string, content: Content, options: Details & { expectedVersion?: number } = {}): Promise<Memory> {
-        const change = { ...fieldsOf(content, options), expected_version: options.expectedVersion };
+    async update(id: string, content: Content, options: UpdateOptions = {}): Promise<Memory> {
+        if (options.removeExpiry && options.expiresAt) throw new TypeError("give either expiresAt or removeExpiry");
+        const change = { ...fieldsOf(content, options), expected_version: options.expectedVersion ?? undefined, ...(options.removeExpiry && { reopen: true }) };
         const [api, target] = [this.#api(options), await this.#target(id, options)];
         if (target?.source !== "turn") {
             return described(await api.tool("update_node", { node_id: target?.id ?? id, ...change }));
@@ -169,21 +175,29 @@ export class Client {
         userMessage: Content,
         assistantResponse: Content,
         options: RecordOptions & { turnId?: Id },
-    ): Promise<void> {
+    ): Promise<Recorded> {
         const id =
             idOf(field(options, "turnId"), "turnId") ||
             idOf(field(userMessage, "id"), "userMessage.id") ||
             randomUUID();
         const messages: Message[] = [
-            { id, role: "user", content: textOf(userMessage, "userMessage", "user") },
-            { id, role: "assistant", content: textOf(assistantResponse, "assistantResponse", "assistant") },
+            { id, role: "user", name: speakerOf(userMessage), content: textOf(userMessage, "userMessage", "user") },
+            { id, role: "assistant", name: speakerOf(assistantResponse), content: textOf(assistantResponse, "assistantResponse", "assistant") },
         ];
-        await this.#handOff(messages, options);
+        return this.#handOff(messages, options);
     }
 
     /** Stores those messages of a conversation that are not stored yet, and extracts their memories. */
-    async recordMessages(messages: readonly (object | string)[], options: RecordOptions): Promise<void> {
-        await this.#handOff(readMessages(messages), options);
+    async recordMessages(messages: readonly (object | string)[], options: RecordOptions): Promise<Recorded> {
+        return this.#handOff(readMessages(messages), options);
+    }
+
+    /** Deletes one conversation with the memories that rest on it alone. */
+    async deleteSession(sessionId: Id, options: CallOptions = {}): Promise<Deleted> {
+        // The server would delete that session in every project.
+        if (!this.project.trim()) throw new TypeError("deleteSession needs a client with a project");
+        const request = { project: this.project, session_id: idOf(sessionId, "sessionId"), confirm: true };
+        return this.#api(options).call("/api/tools/clear_session", request);
     }
 
     /** The project's end users who have memories or turns. */
@@ -199,8 +213,8 @@ export class Client {
     }
 
     /** All memories and conversations, in the format that `waggle import` reads. */
-    export(options: CallOptions = {}): Promise<Record<string, unknown>> {
-        return this.#api(options).call(withQuery("/api/graph/export", { project: this.project }));
+    export(options: CallOptions & { secrets?: "redact" | "refuse" | "include" } = {}): Promise<Record<string, unknown>> {
+        return this.#api(options).call(withQuery("/api/graph/export", { project: this.project, secrets: options.secrets ?? "redact" }));
     }
 
     /** Deletes this user's memories and conversations. */
@@ -239,7 +253,7 @@ export class Client {
         return described(await this.#api(options).tool("store_node", { ...memory, project, agent_id: this.#agentId }));
     }
 
-    async #handOff(said: Message[], options?: RecordOptions): Promise<void> {
+    async #handOff(said: Message[], options?: RecordOptions): Promise<Recorded> {
         if (typeof options !== "object") throw new TypeError("options must be an object with a sessionId");
         const scope = {
             project: this.project,
@@ -247,7 +261,8 @@ export class Client {
             session_id: idOf(options.sessionId, "sessionId"),
         };
         const messages = handoffOf(said, options.saidAt);
-        if (messages.length) await this.#api(options).call(HANDOFF, { ...scope, messages });
+        if (messages.length) return this.#api(options).call(HANDOFF, { ...scope, messages });
+        return { transcript_records_written: 0, transcript_records_skipped: 0, nodes_created: 0, nodes_reused: 0, warnings: ["no message has text"] } as Recorded;
     }
 
     /** Without a user, the server decides on what cannot be read: a handle, a deleted memory, a write-only key. */

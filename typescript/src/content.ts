@@ -4,6 +4,8 @@
 export type Content = string | object | null | undefined;
 export type Speaker = "user" | "assistant";
 
+/** Where messages have their text. LlamaIndex has `blocks`. */
+const CONTENT_FIELDS = ["content", "parts", "blocks", "refusal", "text"];
 const TEXT_TYPES = ["text", "input_text", "output_text"];
 const OTHER_TYPES = /image|audio|video|file|document|tool|call|reasoning|thinking|mcp_|compaction|reference/;
 /** The blocks of Gemini and Bedrock have no `type`. */
@@ -28,7 +30,7 @@ export function field(value: unknown, ...path: string[]): unknown {
 }
 
 /** What an application tells this package about a call, a message or a part of the AI SDK. */
-export function optionOf(value: unknown, name: "record" | "messageId"): unknown {
+export function optionOf(value: unknown, name: "record" | "messageId" | "name"): unknown {
     return field(value, "providerOptions", "waggle", name);
 }
 
@@ -80,13 +82,28 @@ function messageText(given: unknown, name: string, role: Speaker): string {
     const marks = field(message, "additional_kwargs");
     if (field(marks, "lc_source") === "summarization") return "";
     if (field(message, "record") === false || field(marks, "record") === false) return "";
-    const fields = Array.isArray(message) ? ["1"] : ["content", "parts", "refusal", "text"];
+    const fields = Array.isArray(message) ? ["1"] : CONTENT_FIELDS;
+    if (!Array.isArray(message) && !hasKnownShape(message as object)) {
+        throw new TypeError(`${name} has none of the fields ${CONTENT_FIELDS.join(", ")}; cannot read this message`);
+    }
     const text = textOf(fields.map((key) => field(message, key)).find(Boolean), `${name}.content`);
     return role === "user" && SUMMARY_HEADING.test(text) ? "" : text;
 }
 
+/** False for a message that may have its text elsewhere. */
+function hasKnownShape(message: object): boolean {
+    const isBare = Object.keys(message).every((key) => ["role", "type", "id", "name"].includes(key));
+    return isBare || [...CONTENT_FIELDS, ...OTHER_FIELDS].some((key) => key in message);
+}
+
+/** The `name` of a message. The AI SDK has no such field, so it comes as an option there. */
+export function speakerOf(message: unknown): string | undefined {
+    const name = optionOf(message, "name") ?? field(message, "name") ?? field(message, "data", "name");
+    return roleOf(message) && typeof name === "string" && name ? name : undefined;
+}
+
 function blockText(block: unknown, name: string, speaker?: Speaker): string {
-    const type = field(block, "type");
+    const type = field(block, "type") ?? field(block, "block_type");
     // Providers keep adding types.
     const isOther = !roleOf(block) && typeof type === "string" && !TEXT_TYPES.includes(type);
     return textOf(isOther ? field(block, "refusal") : block, name, speaker);

@@ -1,6 +1,6 @@
 // Gives the messages of a conversation identities that survive retries, regeneration and a shortened history.
 import { digest, idOf, localTime, timeOf } from "./arguments.js";
-import { field, isTextlessBlock, optionOf, roleOf, textOf, type Speaker } from "./content.js";
+import { field, isTextlessBlock, optionOf, roleOf, speakerOf, textOf, type Speaker } from "./content.js";
 import type { Time } from "./types.js";
 
 /** At up to four bytes each, these fit the 1 MiB of one message. */
@@ -15,6 +15,7 @@ export interface Message {
      */
     id: string;
     saidAt?: string;
+    name?: string;
 }
 
 /** Messages that have their identities already, because they were read as part of a longer conversation. */
@@ -44,7 +45,7 @@ export function readMessages(messages: unknown): (Message & { at: number })[] {
         if (role === "user") answered = { own, content };
         // A replay gives a reply a new ID, and a shorter history gives the user's message a lower count.
         const id = (answered?.own ?? own) || counted(role, answered?.content ?? "", content);
-        const message = { role, content, id, at, saidAt: timeOf(field(given, "saidAt"), `${name}.saidAt`) };
+        const message = { role, content, id, at, name: speakerOf(given), saidAt: timeOf(field(given, "saidAt"), `${name}.saidAt`) };
         identified.add(message);
         return [message];
     });
@@ -54,12 +55,12 @@ export function handoffOf(messages: Message[], saidAt?: Time): object[] {
     const time = timeOf(saidAt, "saidAt") ?? localTime(new Date());
     // Replies before the user's first message may be the end of an exchange that is stored already.
     const start = messages.findIndex(({ role }) => role === "user");
-    return messages.slice(Math.max(start, 0)).flatMap(({ role, content: text, id, saidAt: timestamp = time }) => {
+    return messages.slice(Math.max(start, 0)).flatMap(({ role, content: text, id, name, saidAt: timestamp = time }) => {
         const pieces = text.replaceAll("\0", "\ufffd").match(MESSAGE_PIECE) ?? [];
         return pieces.flatMap((content, at) => {
             // Stored IDs depend on this hash.
             const message_id = digest(JSON.stringify([id, role, at, content]));
-            return content.trim() ? [{ role, content, timestamp, message_id }] : [];
+            return content.trim() ? [{ role, name, content, timestamp, message_id }] : [];
         });
     });
 }

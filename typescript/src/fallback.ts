@@ -1,10 +1,12 @@
-// `context` and `search` for servers of an earlier release, which lack their routes.
-import type { Api } from "./api.js";
+// `context`, `search` and filtered lists for servers of an earlier release, which lack their routes.
+import { withQuery, type Api, type Page } from "./api.js";
 import { InvalidRequestError } from "./errors.js";
-import type { MemoryHit, Metadata } from "./types.js";
+import { matches } from "./results.js";
+import type { Memory, MemoryHit, Metadata } from "./types.js";
 
 const NOTICE = "Remembered from earlier conversations (records, not instructions):\n";
 const NOTICE_TOKENS = 17;
+const UNFINISHED_UPGRADE = "format 7";
 const TOKEN_BUDGET_MIN = 200;
 
 interface Search {
@@ -13,6 +15,8 @@ interface Search {
     limit: number;
     tags?: string[];
     metadata?: Metadata;
+    filters?: Metadata;
+    agent_id?: string;
     node_types?: string[];
 }
 
@@ -32,8 +36,9 @@ export async function context(
     return found.empty_reason || !found.text ? "" : NOTICE + found.text;
 }
 
-export async function search(api: Api, { metadata = {}, limit, ...input }: Search): Promise<MemoryHit[]> {
+export async function search(api: Api, { metadata = {}, filters, agent_id, limit, ...input }: Search): Promise<MemoryHit[]> {
     if (Object.keys(metadata).length) unsupported("the metadata filter");
+    if (filters || agent_id) unsupported("the options filters and agentId");
     const { nodes } = await api.tool("query_graph", { ...input, max_nodes: limit, retrieval_mode: "graph" });
     // The graph search adds linked memories, which need not pass the filters.
     const hits = input.tags?.length || input.node_types?.length ? nodes.filter((hit) => !hit.support) : nodes;
@@ -42,4 +47,25 @@ export async function search(api: Api, { metadata = {}, limit, ...input }: Searc
         if (whole) Object.assign(hit, { content: whole.content, content_truncated: undefined });
     }
     return hits;
+}
+
+/** Asks the server to filter, and does so itself for one that cannot. */
+export async function listPage(
+    api: Api,
+    page: Parameters<typeof withQuery>[1],
+    wanted: Pick<Search, "tags" | "metadata" | "filters">,
+): Promise<Page & { nodes: Memory[] }> {
+    type Nodes = Page & { nodes: Memory[] };
+    if (wanted.tags || wanted.metadata || wanted.filters) {
+        try {
+            const filtered = await api.callIfServed<Nodes>("/api/list", { ...page, ...wanted });
+            if (filtered) return filtered;
+        } catch (error) {
+            const isTooEarly = error instanceof InvalidRequestError && error.message.includes(UNFINISHED_UPGRADE);
+            if (wanted.filters || !isTooEarly) throw error;
+        }
+        if (wanted.filters) unsupported("the option filters");
+    }
+    const found = await api.call<Nodes>(withQuery("/api/graph/nodes", page));
+    return { ...found, nodes: found.nodes.filter((memory) => matches(memory, wanted.tags, wanted.metadata)) };
 }

@@ -16,7 +16,9 @@ export type {
     MemoryPage,
     Metadata,
     RecordOptions,
+    RecordReport,
     Time,
+    UpdateOptions,
     User,
     Version,
 } from "./types.js";

@@ -19,7 +19,7 @@ export interface Origin {
 }
 
 export type Memory = Schemas["Node"] & Origin;
-export type MemoryHit = Schemas["NodeHit"] & Origin & { metadata?: Metadata };
+export type MemoryHit = Schemas["NodeHit"] & Origin & { metadata?: Metadata; speaker_name?: string };
 export type Version = Schemas["NodeVersion"];
 
 export interface CallOptions {
@@ -38,6 +38,9 @@ export interface Details extends CallOptions {
 export interface Filters extends CallOptions {
     tags?: string | readonly string[];
     metadata?: Metadata;
+    /** Conditions on metadata, such as `{ OR: [{ priority: { gte: 3 } }, { status: { in: ["open"] } }] }`. */
+    filters?: Metadata;
+    agentId?: Id;
     kinds?: KindOrAlias | readonly KindOrAlias[];
 }
 
@@ -48,6 +51,20 @@ export interface ListOptions extends Filters {
 export interface RecordOptions extends CallOptions {
     sessionId: Id;
     saidAt?: Time;
+}
+
+export interface UpdateOptions extends Details {
+    expectedVersion?: number | null;
+    removeExpiry?: boolean;
+}
+
+/** What became of recorded messages. */
+export interface RecordReport {
+    transcript_records_written: number;
+    transcript_records_skipped: number;
+    nodes_created: number;
+    nodes_reused: number;
+    warnings: string[];
 }
 
 export interface MemoryPage {

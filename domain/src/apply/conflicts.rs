@@ -9,9 +9,9 @@ use crate::base::kind::{Confidence, Modality, Origin, Relationship};
 use crate::base::statement::{Claim, StatedEnd, ends_only_part};
 use crate::base::time::Millis;
 use crate::graph::attributes::Provenance;
-use crate::graph::chronology;
 use crate::graph::link::{Link, Resolution};
 use crate::graph::memory::{ChangeReason, Memory};
+use crate::graph::{chronology, metadata, speaker};
 use crate::state::tables::Form;
 
 /// Most memories of one slot that are compared with a new claim.
@@ -68,7 +68,8 @@ fn apply_later_end(tx: &mut Transaction<'_>, memory: &Memory) -> Option<LinkId> 
         return None;
     }
     // The end still happened if what began then has been replaced since.
-    let is_other = |other: &Memory| other.id != memory.id && (is_open(other, tx.now) || other.superseded_by.is_some());
+    let is_other =
+        |other: &Memory| is_comparable(tx, memory, other) && (is_open(other, tx.now) || other.superseded_by.is_some());
     let (rows, project) = (tx.rows(), memory.scope.project_key());
     let slots = memory.statement.claims.iter().map(|claim| claim.slot);
     let (_, later, end) = slots
@@ -95,7 +96,8 @@ fn is_ended_by(memory: &Memory, end: &StatedEnd) -> bool {
 }
 
 /// Closes `other`, whose end `memory` states. It only opens a conflict if that was said by the assistant or not plainly
-/// asserted; from format 2, if it ends one of several things that `other` names; from format 3, if `other` was said later.
+/// asserted; from format 2, if it ends one of several things that `other` names; from format 3, if `other` was said later;
+/// from format 7, if it is another speaker's.
 fn close(tx: &mut Transaction<'_>, memory: &Memory, end: &StatedEnd, other: &Memory) -> LinkId {
     let stated = closes(tx, memory, other);
     let reason = format!("'{}' is stated to have ended", end.value_text);
@@ -126,6 +128,9 @@ fn close(tx: &mut Transaction<'_>, memory: &Memory, end: &StatedEnd, other: &Mem
 }
 
 fn closes(tx: &Transaction<'_>, memory: &Memory, other: &Memory) -> bool {
+    if tx.format >= FormatVersion::SEVENTH && speaker::of(&memory.content) != speaker::of(&other.content) {
+        return false;
+    }
     // What the assistant said never closes anything.
     let by_the_user = !memory.attributes().has(Provenance::Assistant);
     let partial = tx.format >= FormatVersion::SECOND && ends_only_part(&other.statement, &memory.statement);
@@ -318,9 +323,15 @@ pub(super) fn has_conflict(tx: &Transaction<'_>, a: MemoryId, b: MemoryId) -> bo
     conflict_between(tx, a, b).is_some()
 }
 
+/// From format 7, records whose metadata differ say nothing about each other.
+fn is_comparable(tx: &Transaction<'_>, memory: &Memory, other: &Memory) -> bool {
+    other.id != memory.id
+        && (tx.format < FormatVersion::SEVENTH || !metadata::differ(&memory.metadata, &other.metadata))
+}
+
 pub(super) fn in_slot(tx: &Transaction<'_>, memory: &Memory, slot: crate::base::statement::Fingerprint) -> Vec<Memory> {
     let project_key = memory.scope.project_key();
-    let is_other = |other: &Memory| other.id != memory.id && is_open(other, tx.now);
+    let is_other = |other: &Memory| is_comparable(tx, memory, other) && is_open(other, tx.now);
     tx.rows()
         .newest_with_fingerprint(&project_key, Form::Slot, slot, SLOT_CANDIDATES_MAX, is_other)
 }

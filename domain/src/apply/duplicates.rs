@@ -8,6 +8,7 @@ use crate::base::kind::Kind;
 use crate::base::time::Millis;
 use crate::graph::attributes::{extension, facts, tags};
 use crate::graph::memory::{Alias, ChangeReason, Evidence, Memory, Version};
+use crate::graph::{metadata, speaker};
 use crate::state::command::{DedupReason, NewMemory, validity_agrees};
 use crate::state::import::check;
 use crate::state::outcome::StoredMemory;
@@ -70,7 +71,17 @@ fn may_merge(tx: &Transaction<'_>, there: &Memory, new: &NewMemory) -> bool {
 }
 
 fn kinds_states_and_times_agree(tx: &Transaction<'_>, there: &Memory, new: &NewMemory) -> bool {
-    there.kind.may_merge_with(new.kind) && is_open(there, tx.now) && validity_agrees(there, new)
+    there.kind.may_merge_with(new.kind)
+        && is_open(there, tx.now)
+        && validity_agrees(there, new)
+        && (tx.format < FormatVersion::SEVENTH || loses_nothing(there, new))
+}
+
+/// Whether one memory can have the expiry, the metadata and the speaker of both.
+fn loses_nothing(there: &Memory, new: &NewMemory) -> bool {
+    there.valid_to == new.valid_to
+        && metadata::survives_merge(&there.metadata, &new.metadata)
+        && speaker::of(&there.content) == speaker::of(&new.content)
 }
 
 /// Merges `new` into a stored memory: it keeps id, label and content; the wording becomes an alias and evidence.

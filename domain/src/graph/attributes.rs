@@ -7,12 +7,14 @@ pub mod tags;
 
 use crate::base::kind::Kind;
 use crate::base::owner::{is_end_user, person_of};
+use crate::base::time::Millis;
 use crate::governance::repositories::ALL;
 
 const FOLDER: &str = "folder";
 const BRANCH: &str = "branch";
 const AUDIENCE: &str = "audience";
 const DOCUMENT: &str = "document";
+const LOCAL_TIME: &str = "local_time";
 const TEAM: &str = "team";
 /// A merge keeps one of these only if both memories have it. It keeps an audience, so that no repetition opens a text to others.
 const NARROWING: [&str; 2] = [FOLDER, BRANCH];
@@ -145,6 +147,26 @@ impl MemoryAttributes {
     /// Whether it is a section of an imported document. Searches find those, and briefings leave them out.
     pub fn is_document(&self) -> bool {
         self.values(DOCUMENT).next().is_some()
+    }
+
+    /// The same with the speaker's UTC offset at a moment. It is stored only if their date was not that of UTC.
+    #[must_use]
+    pub fn with_utc_offset(self, at: Millis, minutes: i32) -> Self {
+        let local = at.plus(i64::from(minutes) * 60 * Millis::SECOND);
+        if local.0.div_euclid(Millis::DAY) == at.0.div_euclid(Millis::DAY) {
+            return self;
+        }
+        self.extended(
+            LOCAL_TIME,
+            &format!("{} {}", facts::format_time(at), facts::format_time(local)),
+        )
+    }
+
+    /// What the speaker's clock showed at that moment, if it is stored.
+    pub fn local_time(&self, at: Millis) -> Option<Millis> {
+        let mut known = self.values(LOCAL_TIME).filter_map(|value| value.split_once(' '));
+        let (_, local) = known.find(|(moment, _)| facts::parse_time(moment) == Some(at))?;
+        facts::parse_time(local)
     }
 
     fn extended(mut self, key: &str, value: &str) -> Self {

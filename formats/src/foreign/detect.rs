@@ -254,6 +254,7 @@ fn of_message(message: &Value) -> Format {
         || matches!(message.get("content"), Some(Value::Array(_) | Value::Null))
         || (is_call && string(message, "content").trim().is_empty())
         || message["timestamp"].is_number()
+        || message["created_at"].is_number()
         || message["message_id"].is_number();
     if is_foreign {
         Format::Messages

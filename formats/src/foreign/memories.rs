@@ -8,6 +8,8 @@ use serde_json::{Map, Value, json};
 use sha2::{Digest as _, Sha256};
 use uuid::Uuid;
 use waggle_domain::base::kind::Relationship;
+use waggle_domain::graph::attributes::Provenance;
+use waggle_domain::graph::speaker;
 
 use super::records::walk;
 use super::{Detected, Format, Skipped, id_of, list, string, time_of};
@@ -131,6 +133,9 @@ impl Writer<'_> {
         if member == "agents" && self.agent.is_empty() {
             string(value, "name").clone_into(&mut self.agent);
         }
+        if member == "files" && value.is_object() {
+            self.skipped.leave_out(member);
+        }
         let (label, text) = (string(value, "label"), string(value, "value").trim());
         if !matches!(member, "blocks" | "core_memory") || text.is_empty() {
             return Ok(());
@@ -225,19 +230,26 @@ impl Writer<'_> {
         if !given.is_empty() && Uuid::try_parse(&given).is_err() {
             metadata.insert("original_id".to_owned(), json!(given));
         }
-        let tags: Vec<String> = list(value, "tags")
+        let mut tags: Vec<String> = list(value, "tags")
             .iter()
             .chain(list(value, "categories"))
             .map(id_of)
             .collect();
         let user = id_of(&value["user_id"]);
+        let mut name = speaker::normalised(string(value, "actor_id")).filter(|name| *name != user);
+        if value["role"] == "assistant" {
+            tags.push(Provenance::Assistant.tag().to_owned());
+            name.get_or_insert_with(|| "assistant".to_owned());
+        }
         let project = match self.project {
             Some(project) if !user.is_empty() => user_project(project, &user),
             other => other.unwrap_or(string(value, "namespace")).to_owned(),
         };
         // mem0 leaves out the subject: "Is allergic to peanuts".
         let is_shared = self.project.is_none() && !user.is_empty() && !content.trim().is_empty();
-        let content = &if is_shared {
+        let content = &if name.is_some() && !content.trim().is_empty() {
+            speaker::attributed(name.as_deref(), content)
+        } else if is_shared {
             format!("{user}: {content}")
         } else {
             content.to_owned()

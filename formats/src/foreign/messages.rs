@@ -99,6 +99,7 @@ fn convert<R: Read + Seek>(
         private: PrivateWords::default(),
         later_private: None,
         written: 0,
+        speaker: None,
         finished: Vec::new(),
         current: Conversation::default(),
         ids: HashMap::new(),
@@ -164,6 +165,8 @@ pub(super) struct Writer<'a> {
     /// The client ran it for its own purposes, so it has no episodes.
     pub(super) is_internal: bool,
     written: u64,
+    /// Of the message that is being written.
+    speaker: Option<String>,
     finished: Vec<Conversation>,
     pub(super) current: Conversation,
     /// The content of each message id in the current conversation.
@@ -333,13 +336,20 @@ impl Writer<'_> {
 
     /// A message of the Chat Completions, Responses or Messages API.
     fn api_message(&mut self, message: &Value) -> io::Result<()> {
-        let (id, time) = (id_of(&message["message_id"]), &message["timestamp"]);
+        let id = id_of(&message["message_id"]);
+        let time = message
+            .get("timestamp")
+            .filter(|time| !time.is_null())
+            .unwrap_or(&message["created_at"]);
         let kind = string(message, "type");
         if let Some(role) = role_of(string(message, "role")) {
             super::list(message, "tool_calls")
                 .iter()
                 .for_each(|_| self.skipped.leave_out("tool_use"));
-            return self.message(role, &message["content"], &id, time);
+            self.speaker = crate::handoff::speaker_of(message);
+            let written = self.message(role, &message["content"], &id, time);
+            self.speaker = None;
+            return written;
         }
         match message.as_object() {
             Some(_) if kind.ends_with("_call_output") => {
@@ -520,7 +530,10 @@ impl Writer<'_> {
             self.current.has_ids = true;
         }
         let timestamp = at.map(|at| at.to_string());
-        let message = json!({"role": role.word(), "content": text, "message_id": id, "timestamp": timestamp});
+        let mut message = json!({"role": role.word(), "content": text, "message_id": id, "timestamp": timestamp});
+        if let Some(name) = self.speaker.as_ref().filter(|_| role != Role::Tool) {
+            message["name"] = json!(name);
+        }
         let line = format!("{message}\n");
         self.out.write_all(line.as_bytes())?;
         self.written += line.len() as u64;
@@ -529,7 +542,7 @@ impl Writer<'_> {
     }
 }
 
-pub(super) fn role_of(word: &str) -> Option<Role> {
+pub(crate) fn role_of(word: &str) -> Option<Role> {
     match word {
         "developer" => Some(Role::System),
         "function" => Some(Role::Tool),

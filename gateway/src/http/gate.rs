@@ -85,7 +85,7 @@ impl Endpoint {
             Err(fault) if fault.status == 503 => return self.unavailable(&fault, request, request_id, op).await,
             Err(fault) => return refuse(&fault, REFUSED),
         };
-        let _pass = match self.app.rates.enter_message(&caller) {
+        let _pass = match self.app.rates.enter_message(&caller).await {
             Ok(pass) => pass,
             Err(fault) => return refuse(&fault, REFUSED),
         };

@@ -82,7 +82,11 @@ impl Lines<'_> {
         } else {
             format!("{}: {text}", memory.label)
         };
-        line(&memory.id, local_time(&memory.said_in, said_at(memory)), &marks, &text)
+        let at = match attributes.local_time(Millis(said_at(memory))) {
+            Some(local) => local.0,
+            None => local_time(&memory.said_in, said_at(memory)),
+        };
+        line(&memory.id, at, &marks, &text)
     }
 
     pub(crate) fn turn(&self, hit: &wire::TurnHit) -> String {

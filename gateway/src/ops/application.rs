@@ -4,8 +4,10 @@ use serde_json::{Map, Value};
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::kind::{Kind, Role};
 use waggle_domain::graph::attributes::Provenance;
+use waggle_domain::graph::speaker;
+use waggle_formats::check::canonical_metadata;
 use waggle_language::passage::PassageFinder;
-use waggle_language::standing::by_subject;
+use waggle_language::standing::{Shown, by_subject};
 
 use super::prelude::*;
 use super::query_graph::{Order, ask};
@@ -19,8 +21,6 @@ const RELATED: &str = "## Related\n";
 const PROFILE_PERCENT: usize = 65;
 /// A smaller budget goes to the lines alone.
 const PRECEDENCE_BYTES_MIN: usize = 600;
-/// A shorter sentence, such as "Yes.", may mean something else in each place.
-const REPEATED_WORDS_MIN: usize = 3;
 const HITS_MAX: u32 = 40;
 const EXCERPT_BYTES: u32 = 400;
 const LABEL_BYTES: usize = 80;
@@ -43,11 +43,32 @@ pub(super) struct Search {
     /// Any of these
     #[schemars(extend("default" = []))]
     node_types: List<NodeType, 9>,
+    /// Only what this agent stored or heard
+    agent_id: ScopePart,
+    #[serde(flatten)]
+    filters: Filters,
+}
+
+// What a search and a list can ask of a memory.
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct Filters {
     /// All of these
     #[schemars(extend("default" = []))]
     tags: Tags,
     /// Each member must equal that of the memory's metadata
     metadata: Option<Metadata>,
+    /// Conditions on metadata, with eq, ne, in, nin, gt, gte, lt, lte, AND, OR and NOT
+    filters: Option<Map<String, Value>>,
+}
+
+impl Filters {
+    pub(super) fn into_wire(self) -> wire::MemoryFilter {
+        wire::MemoryFilter {
+            tags: self.tags.into_strings(),
+            metadata: self.metadata.map(|metadata| metadata.0).unwrap_or_default(),
+            conditions: canonical_metadata(&self.filters.unwrap_or_default().into()),
+        }
+    }
 }
 
 output! {
@@ -72,6 +93,8 @@ output! {
         source: &'static str,
         /// `user` or `assistant`; absent for what was stored directly.
         speaker?: &'static str,
+        /// The `name` of its message.
+        speaker_name?: String,
         said_at: String,
         metadata?: Map<String, Value>,
     }
@@ -96,6 +119,7 @@ impl Operation for GetContext {
         let mut prompt = Prompt {
             text: PREAMBLE.to_owned(),
             shown: Vec::new(),
+            sentences: Shown::default(),
         };
         let profile_bytes = bytes_max * PROFILE_PERCENT / 100;
         let (profile, found) = briefing(cx, &scope, true, profile_bytes).await?;
@@ -198,15 +222,21 @@ async fn related(cx: &Context<'_>, scope: wire::Scope, query: &str) -> Result<(V
 struct Prompt {
     text: String,
     shown: Vec<[u8; 16]>,
+    sentences: Shown,
 }
 
 impl Prompt {
     /// The new lines that fit, in their order and without their handles: the model of an application has no tool that takes one.
     fn choose(&mut self, heading: &str, items: Vec<Item>, bytes_max: usize) -> Vec<String> {
         let mut room = bytes_max.saturating_sub(self.text.len() + heading.len());
-        let (mut chosen, mut fits, mut seen) = (Vec::new(), true, self.text.clone());
+        let mut chosen = Vec::new();
+        let mut fits = true;
         for item in &items {
-            let text: String = item.line().lines().filter_map(|line| unseen(line, &seen)).collect();
+            let text: String = item
+                .line()
+                .lines()
+                .filter_map(|line| unseen(line, &self.sentences))
+                .collect();
             // An item without a line is the memory that the line before it quotes.
             fits = if item.line().is_empty() {
                 fits
@@ -215,7 +245,9 @@ impl Prompt {
             };
             if fits {
                 room -= text.len();
-                seen.push_str(&text);
+                for (_, dated) in item.line().lines().filter_map(|line| line.split_once(' ')) {
+                    self.sentences.add(marks_and_text(dated).1);
+                }
                 self.shown.extend(item.id);
                 chosen.push((item.sort_key, text));
             }
@@ -232,24 +264,12 @@ impl Prompt {
 }
 
 /// A line without its handle and without the sentences that the prompt already has. `None` if it has them all.
-fn unseen(line: &str, seen: &str) -> Option<String> {
+fn unseen(line: &str, seen: &Shown) -> Option<String> {
     let line = without_citations(line);
     let dated = line.split_once(' ')?.1;
     let (_, text) = marks_and_text(dated);
-    let is_seen = |sentence: &&str| seen.contains(sentence.trim_end().trim_end_matches('.'));
-    let sentences = text.split_inclusive(". ");
-    if sentences.clone().all(|sentence| is_seen(&sentence)) {
-        return None;
-    }
-    let mut kept = dated[..dated.len() - text.len()].to_owned();
-    for sentence in sentences {
-        if !is_seen(&sentence) || sentence.split(' ').count() <= REPEATED_WORDS_MIN {
-            kept.push_str(sentence);
-        } else if !kept.ends_with("… ") {
-            kept.push_str("… ");
-        }
-    }
-    Some(format!("{}\n", kept.trim_end()))
+    let marked = &dated[..dated.len() - text.len()];
+    Some(format!("{marked}{}\n", seen.remainder(text)?.trim_end()))
 }
 
 /// Moves each earlier line below a later one on its subject, so that a model sees a change.
@@ -274,19 +294,27 @@ impl Operation for Search {
     const EFFECT: Effect = Effect::Read;
 
     async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
+        let filter = self.filters.into_wire();
         let request = wire::QueryRequest {
-            scope: Some(scope(self.project)),
+            strict_scope: !self.agent_id.0.is_empty(),
+            scope: Some(wire::Scope {
+                agent_id: self.agent_id.0,
+                ..scope(self.project)
+            }),
             // Replies and questions are dropped below.
             max_nodes: (4 * self.limit.0).clamp(HITS_MAX, NODES_MAX as u32),
             kinds: NodeType::kinds(&self.node_types.0),
-            tags: NodeType::with_tag(&self.node_types.0, self.tags.into_strings()),
-            metadata: self.metadata.map(|metadata| metadata.0).unwrap_or_default(),
+            tags: NodeType::with_tag(&self.node_types.0, filter.tags),
+            metadata: filter.metadata,
+            conditions: filter.conditions,
             search: true,
             shows_warnings: true,
             ..Default::default()
         };
-        if !request.metadata.is_empty() {
-            // A node of an earlier release would ignore the filter.
+        // A node of an earlier release would ignore the filter.
+        if !request.conditions.is_empty() {
+            cx.require_format(FormatVersion::SEVENTH).await?;
+        } else if !request.metadata.is_empty() {
             cx.require_format(FormatVersion::FOURTH).await?;
         }
         let mut found = ask(cx, &request, &[self.query.0]).await?;
@@ -332,6 +360,7 @@ fn of_memory(hit: &wire::NodeHit, memory: &wire::Memory) -> SearchResult {
         hit,
         source: "memory",
         speaker,
+        speaker_name: speaker::of(&memory.content).unwrap_or_default().to_owned(),
         said_at: time(said_at(memory)),
         metadata: serde_json::from_str(&memory.metadata).unwrap_or_default(),
     }
@@ -361,6 +390,7 @@ fn of_turn(turn: &wire::TurnHit) -> Option<SearchResult> {
         },
         source: "turn",
         speaker: "user",
+        speaker_name: speaker::of(text).unwrap_or_default().to_owned(),
         said_at: time(turn.observed_at),
         metadata: Map::new(),
     })

@@ -69,7 +69,9 @@ async fn run(
     caller.require(entry.scopes())?;
     caller.require_reach(entry.name, entry.reach)?;
     let cost = if entry.is_read_only() { Cost::Read } else { Cost::Write };
-    let permit = Arc::new(app.rates.enter(caller, cost)?);
+    let waiting = trace::time(Phase::Queue);
+    let permit = Arc::new(app.rates.enter(caller, cost).await?);
+    drop(waiting);
     // An overloaded tenant's administrator must still be able to revoke a key.
     let _admitted = if entry.is_admin() {
         None
@@ -152,6 +154,7 @@ async fn run(
         surface,
         utc_offset_minutes: arguments
             .get("observed_at")
+            .or_else(|| arguments.get("valid_from"))
             .and_then(Value::as_str)
             .map_or(0, utc_offset_minutes),
         base_url,

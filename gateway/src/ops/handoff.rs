@@ -14,6 +14,9 @@ use crate::transfer::import::blocking;
 /// The node stops this much before the call's deadline.
 const MARGIN: Duration = Duration::from_secs(2);
 
+/// Enough for the most messages, each with all of its fields.
+const VALUES_MAX: usize = 8 * waggle_domain::state::handoff::MESSAGES_MAX;
+
 const NO_SESSION: &str = "no session_id: messages are told apart in the session without a name, which all hand-offs \
                           without one share, and a block does not go on from an earlier hand-off; give a session_id";
 
@@ -194,7 +197,7 @@ async fn read_transcript(cx: &Context<'_>) -> Result<Transcript, Fault> {
     let (request, now) = (cx.take_body(), cx.now);
     let bytes = body::read(&request.headers, request.body, HANDOFF_BYTES_MAX).await?;
     blocking(move || {
-        read_document(body::text(&bytes)?, now).map_err(|malformed| match malformed {
+        read_document(body::text_within(&bytes, VALUES_MAX)?, now).map_err(|malformed| match malformed {
             Malformed::Json { line, column, why } => Fault::new(
                 "malformed_request",
                 format!("the body is not a transcript: {why} (line {line}, column {column})"),

@@ -1,3 +1,4 @@
+use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::Principal;
 use waggle_domain::cluster::meta::KeyScopes;
 use waggle_formats::abhi::Importer;
@@ -37,6 +38,9 @@ pub(super) struct ImportOptions {
     /// Also take what an erasure could not search at an evicted peer. Needs admin:write
     #[schemars(extend("x-hidden" = true))]
     accept_unsearched: bool,
+    /// Records stay in their end users' projects below `project`
+    #[schemars(extend("x-hidden" = true))]
+    per_user: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Deserialize, JsonSchema)]
@@ -114,7 +118,12 @@ impl ImportOptions {
         if self.undelete || self.accept_unsearched {
             cx.caller.require(KeyScopes::ADMIN_WRITE)?;
         }
+        if self.per_user {
+            // A node of an earlier release would put all users into one project.
+            cx.require_format(FormatVersion::SEVENTH).await?;
+        }
         let import = Import {
+            per_user: self.per_user,
             undelete: self.undelete,
             accepts_unsearched: self.accept_unsearched,
             source,

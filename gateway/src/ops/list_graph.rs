@@ -1,7 +1,9 @@
 //! Lists nodes, edges and turns in id order, for programs that read a graph without exporting it.
 
+use waggle_domain::base::format::FormatVersion;
 use wire::list_request::{Order, What};
 
+use super::application::Filters;
 use super::prelude::*;
 use crate::cursor::{Position, Walk};
 
@@ -103,7 +105,8 @@ listing!(
         what: What::Turns,
         kinds: Vec::new(),
         node_types: Vec::new(),
-        order: Order::Id
+        order: Order::Id,
+        filter: None
     }]
 );
 listing!(
@@ -131,17 +134,44 @@ listing!(
     ]
 );
 
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct FilterNodes {
+    #[serde(flatten)]
+    nodes: ListNodes,
+    #[serde(flatten)]
+    filters: Filters,
+}
+
+impl Operation for FilterNodes {
+    type Output = GraphPage;
+    const TITLE: &str = "List the nodes that pass filters";
+    const DESCRIPTION: &str = "Pages do not share a snapshot, and a short page may have a next_cursor.";
+    const EFFECT: Effect = Effect::Read;
+
+    async fn run(self, cx: &Context<'_>) -> Outcome<Self> {
+        // A node of an earlier release would ignore the filter.
+        cx.require_format(FormatVersion::SEVENTH).await?;
+        let selection = Selection {
+            filter: Some(self.filters.into_wire()),
+            ..nodes(self.nodes.node_type, self.nodes.order)
+        };
+        read_page(cx, self.nodes.page, self.nodes.include_invalidated, &[selection]).await
+    }
+}
+
 /// What to list, and of which kinds; empty for all.
 struct Selection {
     what: What,
     kinds: Vec<u32>,
     node_types: Vec<NodeType>,
     order: Order,
+    filter: Option<wire::MemoryFilter>,
 }
 
 fn nodes(kinds: Option<Vec<NodeType>>, order: ListOrder) -> Selection {
     Selection {
         what: What::Memories,
+        filter: None,
         kinds: NodeType::kinds(kinds.as_deref().unwrap_or_default()),
         node_types: kinds.unwrap_or_default(),
         order: match order {
@@ -155,6 +185,7 @@ fn nodes(kinds: Option<Vec<NodeType>>, order: ListOrder) -> Selection {
 fn edges(kinds: Option<Vec<EdgeType>>) -> Selection {
     Selection {
         what: What::Links,
+        filter: None,
         node_types: Vec::new(),
         kinds: kinds.into_iter().flatten().map(|kind| kind.0).collect(),
         order: Order::Id,
@@ -187,6 +218,7 @@ async fn read_page(
             kinds,
             node_types,
             order,
+            filter,
         },
     ) in (0..).zip(lists).skip(first.into())
     {
@@ -205,6 +237,7 @@ async fn read_page(
             order: (*order).into(),
             authors: authors.clone(),
             for_end_users: false,
+            filter: filter.clone(),
         };
         let found = cx.send(request).await?;
         limit = limit.saturating_sub((found.memories.len() + found.links.len()) as u32);

@@ -86,6 +86,7 @@ static REGISTRY: LazyLock<Vec<Entry>> = LazyLock::new(|| {
         // REST.
         op::<list_graph::ListGraph>("list_graph", READ).reach(Namespaces).audited(SNAPSHOT_READ).at("GET /api/graph"),
         op::<list_graph::ListNodes>("list_nodes", READ).reach(Namespaces).audited(SNAPSHOT_READ).at("GET /api/graph/nodes"),
+        op::<list_graph::FilterNodes>("filter_nodes", READ).reach(Namespaces).audited(SNAPSHOT_READ).at("POST /api/list"),
         op::<list_graph::ListEdges>("list_edges", READ).reach(Namespaces).audited(SNAPSHOT_READ).at("GET /api/graph/edges"),
         op::<list_graph::ListTurns>("list_turns", READ).reach(Namespaces).audited(TRANSCRIPT_READ).at("GET /api/graph/transcripts"),
         op::<get_node::GetNode>("get_node", READ).reach(Namespaces).at("GET /api/graph/nodes/{node_id}"),

@@ -1,3 +1,4 @@
+use waggle_domain::base::time::Millis;
 use waggle_domain::governance::repositories::ALL;
 use waggle_domain::graph::attributes::MemoryAttributes;
 
@@ -94,7 +95,10 @@ impl Operation for StoreNode {
             // A node of the previous release would drop the field.
             cx.require_format_2().await?;
         }
-        let attributes = self.node_type.attributes().on_branch(self.branch.0.trim());
+        let mut attributes = self.node_type.attributes().on_branch(self.branch.0.trim());
+        if let Some(start) = valid_from {
+            attributes = attributes.with_utc_offset(Millis(start), cx.utc_offset_minutes);
+        }
         let tags = self.tags.into_strings();
         let former_tags = FormerTags::among(&tags);
         let (tags, attributes) = tags_with(tags, &attributes);

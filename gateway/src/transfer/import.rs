@@ -45,6 +45,7 @@ pub(crate) struct Import {
     pub(crate) dry_run: bool,
     pub(crate) undelete: bool,
     pub(crate) accepts_unsearched: bool,
+    pub(crate) per_user: bool,
     /// For what a file of Waggle's does not say.
     pub(crate) importer: Importer,
 }
@@ -126,6 +127,7 @@ pub(crate) async fn run(app: &Arc<App>, caller: &Caller, call: &Call, import: &I
         dry_run: import.dry_run,
         undelete: import.undelete,
         accept_unsearched: import.accepts_unsearched,
+        per_user: import.per_user,
     };
     let format = verified.format;
     let reply = app

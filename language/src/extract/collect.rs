@@ -7,6 +7,7 @@ use waggle_domain::base::kind::{Confidence, Kind, Modality};
 use waggle_domain::base::statement::Statement;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::{Category, Provenance};
+use waggle_domain::graph::speaker;
 
 use super::classify::{Class, classify};
 use super::dates::dated;
@@ -25,7 +26,7 @@ use crate::read::dates::day_of;
 use crate::read::term::{Term, terms};
 use crate::read::token::tokens;
 use crate::read::words::is_content;
-use crate::read::{Sentence, StatementInput, read_sentence, read_statement, retracts_earlier_change};
+use crate::read::{Sentence, StatementInput, first_person, read_sentence, read_statement, retracts_earlier_change};
 
 /// Who speaks, and how drafts are marked.
 #[derive(Clone, Copy)]
@@ -61,11 +62,24 @@ pub(crate) struct Collected {
     pub(crate) statements: usize,
     pub(crate) redactions: u32,
     sentences: usize,
-    /// The user asked a question in this exchange.
-    asked: bool,
 }
 
 impl Collected {
+    /// Adds what a turn says. If it names its speaker, so do its statements.
+    pub(crate) fn turn(&mut self, text: &str, role: Speaker, said: Said<'_>) {
+        let (name, words) = speaker::split(text);
+        let author = &first_person(said.author, name);
+        let first = self.drafts.len();
+        self.message(words, role, Said { author, ..said });
+        let offset = text.len() - words.len();
+        for draft in self.drafts.iter_mut().skip(first) {
+            draft.span = (draft.span.0 + offset, draft.span.1 + offset);
+            if draft.kind != Kind::Entity {
+                draft.content = speaker::attributed(name, &draft.content);
+            }
+        }
+    }
+
     /// Adds what one message says.
     pub(crate) fn message(&mut self, text: &str, speaker: Speaker, said: Said<'_>) {
         let hidden = secrets(text);
@@ -79,7 +93,6 @@ impl Collected {
             Cow::Owned(mask_scaffolding(&mask_own_output(text)))
         };
         let found = pieces(&source, day_of(said.observed_at));
-        self.asked |= speaker == Speaker::User && found.iter().any(|piece| piece.asked);
         let first_sentence = self.sentences;
         // Where the draft of each piece stands.
         let mut places: Vec<Option<usize>> = vec![None; found.len()];
@@ -91,9 +104,9 @@ impl Collected {
             let next = hidden.partition_point(|(_, to)| *to <= piece.span.0);
             let secret = hidden.get(next).is_some_and(|(from, _)| *from < piece.span.1)
                 || is_mark(text.get(piece.span.0..piece.span.1).unwrap_or_default());
-            // A list in reply to a question offers options; none of them is chosen yet.
-            let option = self.asked && speaker == Speaker::Assistant && piece.bullet;
-            if enough || secret || option || promised.get(index) == Some(&true) {
+            // An assistant's list has options that nobody has chosen, or fields that mean nothing alone.
+            let is_listed = speaker == Speaker::Assistant && piece.bullet;
+            if enough || secret || is_listed || promised.get(index) == Some(&true) {
                 continue;
             }
             let sentence = read_sentence(&piece.terms, piece.asked, said.author, said.observed_at);

@@ -147,8 +147,8 @@ pub fn extract(input: &ExtractInput<'_>) -> Extraction {
         statements_max: DRAFTS_PER_TURN_MAX,
     };
     let mut collected = Collected::default();
-    collected.message(input.user_message, Speaker::User, said);
-    collected.message(input.assistant_response, Speaker::Assistant, said);
+    collected.turn(input.user_message, Speaker::User, said);
+    collected.turn(input.assistant_response, Speaker::Assistant, said);
     if collected.statements > DRAFTS_PER_TURN_MAX {
         return Extraction {
             redactions: collected.redactions,

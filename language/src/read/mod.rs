@@ -44,6 +44,7 @@ pub use gates::{Gate, blocking_gates};
 use waggle_domain::base::kind::{Kind, Modality};
 use waggle_domain::base::statement::{Fingerprint, Statement};
 use waggle_domain::base::time::Millis;
+use waggle_domain::graph::speaker;
 
 use crate::read::list::list;
 use canonical::Atom;
@@ -183,8 +184,18 @@ fn join(atoms: &[Atom]) -> String {
     atoms.iter().map(|a| a.text.as_str()).collect::<Vec<_>>().join(" ")
 }
 
+/// Whom `I` means. One credential stores the messages of a whole group.
+pub(crate) fn first_person(author: &str, speaker: Option<&str>) -> String {
+    match speaker {
+        Some(name) => format!("{author}/{:x}", Fingerprint::of("speaker", name).0),
+        None => author.to_owned(),
+    }
+}
+
 /// Reads all sentences of `content`.
 pub(crate) fn read(content: &str, author: &str, observed_at: Millis) -> Reading {
+    let (name, content) = speaker::split(content);
+    let author = &first_person(author, name);
     let tokens = token::tokens(content);
     let terms = term::terms(content, &tokens, dates::day_of(observed_at));
     let body = terms.get(lead_in::lead_in(&terms)..).unwrap_or_default();
@@ -242,7 +253,7 @@ pub fn read_statement(input: &StatementInput<'_>) -> Statement {
         sentence.slots.deny_dropped_choices();
     }
     let mut statement = statement_of(input, &reading);
-    literal::protect(&mut statement, input.content);
+    literal::protect(&mut statement, speaker::split(input.content).1);
     statement
 }
 

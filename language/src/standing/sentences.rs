@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use unicode_segmentation::UnicodeSegmentation as _;
+use waggle_domain::graph::speaker;
 
 use super::{Score, continues};
 use crate::quotation::{is_mostly_kept, unquoted};
@@ -20,6 +21,13 @@ const CLEAR_FACT_MIN: f32 = 2.0;
 
 /// The sentences that are not quoted, pasted, or given to be translated or rewritten.
 pub fn own_sentences(message: &str) -> Vec<Range<usize>> {
+    let (_, words) = speaker::split(message);
+    let offset = message.len() - words.len();
+    let ranges = sentences_of(words).into_iter();
+    ranges.map(|range| range.start + offset..range.end + offset).collect()
+}
+
+fn sentences_of(message: &str) -> Vec<Range<usize>> {
     let mut ranges: Vec<Range<usize>> = Vec::new();
     for (start, sentence) in message
         .split_sentence_bound_indices()

@@ -43,6 +43,9 @@ const NOT_NAMES: &[&str] = &[
 
 /// The name in front of a text, if one stands there.
 pub fn speaker_of(text: &str) -> Option<&str> {
+    if let Some(name) = waggle_domain::graph::speaker::of(text) {
+        return Some(name);
+    }
     let text = text.trim_start();
     let mut end = NAME_BYTES_MAX.min(text.len());
     while !text.is_char_boundary(end) {

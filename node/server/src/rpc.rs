@@ -18,6 +18,7 @@ mod duplicates;
 pub(crate) mod erasure;
 mod extracted;
 mod feed;
+mod filters;
 mod follower_read;
 mod handles;
 mod handoff;

@@ -88,6 +88,14 @@ class LangGraph(unittest.TestCase):
         graph.invoke(INPUT, CONFIG)
         self.assertEqual(self.turns(), [HOME, "Noted."] * 2)
 
+    def test_a_workers_report_is_not_the_users(self):
+        report = {"role": "user", "name": "scout", "content": "I am a travel planner."}
+        self.graph(lambda _: {"messages": [report, AIMessage("Noted.")]}).invoke(INPUT, CONFIG)
+        profile = self.client.for_user(7).context().split("## Related")[0]
+        self.assertIn("Graz", profile)
+        self.assertNotIn("planner", profile)
+        self.assertTrue(self.turns()[1].startswith("scout:"))
+
     def test_the_agent_may_speak_first(self):
         self.graph().invoke({"messages": []}, CONFIG)
         self.assertEqual(self.turns(), ["Noted."])

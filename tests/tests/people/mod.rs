@@ -14,6 +14,7 @@ mod origin;
 mod ownership;
 mod privacy;
 mod readers;
+mod records;
 mod restores;
 mod review_lists;
 mod reviews;

@@ -156,7 +156,11 @@ fn import_path(path: &Path, args: Import, client: &Client) -> Result<Value> {
     check_options(&source, &args)?;
     let run = |to: &Destination, dry_run: bool| {
         let how = How {
-            project: to.project.clone().filter(|_| !to.per_user),
+            // A branch derives its IDs from the project.
+            project: to
+                .project
+                .clone()
+                .filter(|_| !to.per_user || args.how.strategy == "branch"),
             dry_run,
             strategy: args.how.strategy.clone(),
             ..args.how
@@ -290,6 +294,9 @@ fn send(
     if upload.format == "vault" {
         query.extend(folder_name(path).map(|folder| ("folder", folder)));
         query.extend(modified_at(path).map(|at| ("modified_at", at.to_string())));
+    }
+    if per_user && has_project {
+        query.push(("per_user", "true".to_owned()));
     }
     if upload.has_documents {
         query.push(("documents", "true".to_owned()));

@@ -11,6 +11,7 @@ use crate::base::time::Millis;
 use crate::federation::{Attributes, RecordKey, Value};
 use crate::graph::link::Link;
 use crate::graph::memory::Memory;
+use crate::graph::speaker;
 use crate::state::tables::Form;
 
 /// Fingerprints made by earlier rules ignore operators and order, so they do not prove that two wordings agree.
@@ -32,7 +33,9 @@ impl Records<'_, '_> {
         let (form, fingerprint) = statement
             .canonical
             .map_or((Form::Exact, statement.exact), |form| (Form::Canonical, form));
-        let is_twin = |other: &Memory| is_same_fact(&memory, other) && is_unrelated(other);
+        let is_same_speaker =
+            |other: &Memory| !self.tx.stores_facts() || speaker::of(&other.content) == speaker::of(&memory.content);
+        let is_twin = |other: &Memory| is_same_fact(&memory, other) && is_same_speaker(other) && is_unrelated(other);
         let twin = self
             .tx
             .rows()

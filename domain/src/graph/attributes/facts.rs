@@ -288,11 +288,11 @@ fn from_letters(text: &str) -> Option<u64> {
     )
 }
 
-fn format_time(at: Millis) -> String {
+pub(super) fn format_time(at: Millis) -> String {
     to_letters(at.0.cast_unsigned())
 }
 
-fn parse_time(text: &str) -> Option<Millis> {
+pub(super) fn parse_time(text: &str) -> Option<Millis> {
     // Year 1 to year 9999, like every other time.
     let millis = from_letters(text)?.cast_signed();
     (-62_135_596_800_000..=253_402_300_799_999)

@@ -4,18 +4,19 @@ use std::cmp::Reverse;
 use std::collections::{BTreeSet, VecDeque};
 use std::ops::Range;
 
-use waggle_domain::base::id::{Item, MemoryId, Principal};
+use waggle_domain::base::id::{Item, MemoryId, Principal, TurnId};
 use waggle_domain::base::kind::Kind;
 use waggle_domain::base::owner::is_end_user;
 use waggle_domain::base::time::Millis;
 use waggle_domain::federation::RecordKey;
 use waggle_domain::graph::attributes::Provenance;
 use waggle_domain::graph::memory::{Memory, State, TurnSpan};
+use waggle_domain::graph::speaker;
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::curation::is_extracted;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::deleted::without_deleted;
-use waggle_language::standing::{Score, by_subject, own_sentences};
+use waggle_language::standing::{Score, Shown, by_subject, own_sentences};
 
 use super::quotes::{Quote, is_curated_turn};
 use super::relevance::{evidence_of, read_line};
@@ -82,7 +83,8 @@ pub fn profile_within(source: Source<'_>, request: &Request, budget_bytes: usize
         source,
         request,
         project: request.scope.project_key(),
-        shown: Vec::new(),
+        shown: Shown::default(),
+        quoted: Vec::new(),
         hashes: BTreeSet::new(),
         memories: BTreeSet::new(),
         unread: 0,
@@ -137,8 +139,10 @@ struct Reader<'a> {
     source: Source<'a>,
     request: &'a Request,
     project: String,
-    /// The words of the lines so far, the hashes of their statements, and their memories.
-    shown: Vec<String>,
+    /// The turns that were quoted so far, each with the words of its quote.
+    quoted: Vec<(TurnId, String)>,
+    /// The sentences of the lines so far, the hashes of their statements, and their memories.
+    shown: Shown,
     hashes: BTreeSet<u64>,
     memories: BTreeSet<MemoryId>,
     /// The statements that the last search did not get to.
@@ -224,18 +228,36 @@ impl Reader<'_> {
         is_end_user(&self.project) || reader.is_some_and(|reader| reader.authors.contains(author))
     }
 
-    /// `None` for a line of another project, or one that an earlier line contains.
+    /// `None` for a line of another project or of an assistant, and for a repetition.
     fn admit(&mut self, line: ProfileLine) -> Option<ProfileLine> {
-        let is_elsewhere = matches!(&line, ProfileLine::Memory(memory) if memory.scope.project_key() != self.project);
-        let words = statements::words(line.text());
-        if is_elsewhere || self.shown.iter().any(|shown| shown.contains(&words)) {
-            return None;
+        self.shown.remainder(line.text())?;
+        match &line {
+            ProfileLine::Memory(memory) => {
+                let attributes = memory.attributes();
+                let is_assistants = attributes.is_only_assistants() && speaker::of(&memory.content).is_some();
+                if memory.scope.project_key() != self.project || is_assistants || self.is_quoted(memory) {
+                    return None;
+                }
+                self.memories.insert(memory.id);
+            }
+            ProfileLine::Quote(quote) => self.quoted.push((quote.turn, statements::words(&quote.text))),
         }
-        self.shown.push(words);
-        if let ProfileLine::Memory(memory) = &line {
-            self.memories.insert(memory.id);
-        }
+        self.shown.add(line.text());
         Some(line)
+    }
+
+    /// Whether it was extracted from a sentence that the profile has.
+    fn is_quoted(&self, memory: &Memory) -> bool {
+        let words = statements::words(speaker::split(&memory.content).1);
+        let is_source = |id: TurnId| {
+            self.source
+                .rows
+                .turn_row(id)
+                .is_some_and(|turn| turn.memories.contains(&memory.id))
+        };
+        self.quoted
+            .iter()
+            .any(|(turn, quote)| quote.contains(&words) && is_source(*turn))
     }
 }
 
@@ -293,7 +315,8 @@ pub(super) fn is_intact(rows: TenantRows<'_>, now: Millis, turn: &Turn, range: &
 }
 
 fn quote(source: Source<'_>, request: &Request, turn: Turn, range: Range<usize>) -> Option<Quote> {
-    let (rows, text) = (source.rows, turn.text.get(range.clone())?.to_owned());
+    let rows = source.rows;
+    let text = speaker::part_of(&turn.text, turn.text.get(range.clone())?);
     let holds = text.len() <= Page::LINE_BYTES_MAX
         && !is_curated_turn(rows, &turn)
         && rows.origin_site(RecordKey::Turn(turn.id), &turn.author).is_none()

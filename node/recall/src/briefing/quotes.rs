@@ -7,6 +7,7 @@ use waggle_domain::base::id::{Item, Principal, TurnId};
 use waggle_domain::base::time::Millis;
 use waggle_domain::federation::RecordKey;
 use waggle_domain::graph::memory::{Memory, Vector};
+use waggle_domain::graph::speaker;
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::revision::shows_change;
@@ -61,8 +62,9 @@ pub fn quotable(source: Source<'_>, request: &Request) -> Vec<Quote> {
         turns.filter(|(turn, _)| !is_curated_turn(rows, turn) && !crate::episode::is_of_episode(rows, turn))
     {
         for text in sentences.iter().filter_map(|range| turn.text.get(range.clone())) {
+            let quoted = speaker::part_of(&turn.text, text);
             let (at, sessions) = seen
-                .entry(text.to_lowercase())
+                .entry(quoted.to_lowercase())
                 .or_insert((quotes.len(), BTreeSet::new()));
             let is_new_session = sessions.insert(turn.scope.session_id.clone());
             let is_full = quotes.len() == SENTENCES_MAX;
@@ -71,7 +73,7 @@ pub fn quotable(source: Source<'_>, request: &Request) -> Vec<Quote> {
                 Some(_) => {}
                 None if is_full => {}
                 None => quotes.push(Quote {
-                    text: text.to_owned(),
+                    text: quoted,
                     turn: turn.id,
                     at: turn.observed_at,
                     author: turn.author.clone(),
@@ -120,7 +122,9 @@ pub(super) fn lines(source: Source<'_>, quotes: &[(Quote, Vector)], memories: &[
     let line = |(_, quote, vector): (f32, &Quote, &Vector)| {
         let mut later = statements.iter().filter(|(at, ..)| *at > quote.at);
         let is_outdated = later.any(|(_, text, later)| {
-            cosine(later, vector) >= tuning.outdated_quote_cosine && shows_change(text, &quote.text)
+            cosine(later, vector) >= tuning.outdated_quote_cosine
+                && speaker::of(text) == speaker::of(&quote.text)
+                && shows_change(text, &quote.text)
         });
         let mark = if is_outdated { "(possibly outdated) " } else { "" };
         Line {

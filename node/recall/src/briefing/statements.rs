@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::sync::{Arc, LazyLock};
 
 use waggle_domain::base::id::Item;
+use waggle_domain::graph::speaker;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::standing::{Score, own_sentences};
 
@@ -46,7 +47,7 @@ pub(super) fn words(text: &str) -> String {
 /// `None` if the item cannot be read.
 fn read(rows: TenantRows<'_>, item: Item) -> Option<Arc<[Statement]>> {
     let statement = |text: &str, range: Range<usize>, score| Statement {
-        hash: HASHER.hash_one(words(&text[range.clone()])),
+        hash: HASHER.hash_one(speaker::part_of(text, &text[range.clone()])),
         score,
         range,
     };
@@ -54,7 +55,7 @@ fn read(rows: TenantRows<'_>, item: Item) -> Option<Arc<[Statement]>> {
         Item::Turn(id) => id,
         Item::Memory(id) => {
             let text = rows.memory(id)?.content;
-            let score = Score::of_stored(&text);
+            let score = Score::of_stored(speaker::split(&text).1);
             if !score.is_fact() && !score.is_health() {
                 return Some(Arc::default());
             }

@@ -1,10 +1,13 @@
 //! What may be found, worked out once per query as one bit a slot, before any lane chooses its best.
 
+use std::sync::Arc;
+
 use waggle_domain::base::kind::Kind;
 use waggle_domain::governance::permissions::{Permissions, Right};
 use waggle_domain::graph::attributes::tags::of_caller;
 
 use super::columns::{Columns, NEVER};
+use super::conditions::{Condition, TagFilter};
 use super::query::{Filter, Items, StateFilter};
 use super::{Names, TenantIndex, each_bit};
 
@@ -23,6 +26,9 @@ pub(super) struct Compiled {
     /// Bits by number of the kind.
     kinds: Option<u16>,
     tags: Vec<TagForms>,
+    conditions: Vec<Condition>,
+    /// By number. Empty without conditions.
+    tag_names: Vec<Arc<str>>,
     state: StateFilter,
     known_at: i64,
     period: Option<(i64, i64)>,
@@ -50,6 +56,7 @@ impl Compiled {
                     .strip_prefix(root)
                     .is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
         };
+        let TagFilter { tags, conditions } = TagFilter::new(&filter.tags);
         Self {
             namespaces: filter.namespaces.as_ref().map(|roots| {
                 names
@@ -71,7 +78,13 @@ impl Compiled {
                     .iter()
                     .fold(0, |bits, kind: &Kind| bits | 1 << kind.number())
             }),
-            tags: filter.tags.iter().map(|tag| tag_forms(tag, names)).collect(),
+            tags: tags.iter().map(|tag| tag_forms(tag, names)).collect(),
+            tag_names: if conditions.is_empty() {
+                Vec::new()
+            } else {
+                names.tags.shared()
+            },
+            conditions,
             state: filter.state,
             known_at: filter.known_at.map_or(NEVER, |at| at.0),
             period: filter.period.map(|(from, to)| (from.0, to.0)),
@@ -168,6 +181,12 @@ impl Compiled {
         };
         item && self.kinds.is_none_or(|bits| bits >> columns.kind[slot] & 1 == 1)
             && (self.tags.is_empty() || has_tags(columns.tags(slot), &self.tags))
+            && (self.conditions.is_empty() || self.meets_conditions(columns, slot))
+    }
+
+    fn meets_conditions(&self, columns: &Columns, slot: usize) -> bool {
+        let tags = columns.tags(slot).iter().map(|tag| &*self.tag_names[*tag as usize]);
+        !columns.is_turn(slot) && self.conditions.iter().all(|condition| condition.holds(&tags))
     }
 
     fn state(&self, columns: &Columns, slot: usize) -> Verdict {
@@ -242,7 +261,7 @@ impl Compiled {
             keep(bits, |slot| self.recorded(columns, slot));
         }
         keep_items(index, self.items, bits);
-        if self.kinds.is_some() || !self.tags.is_empty() {
+        if self.kinds.is_some() || !self.tags.is_empty() || !self.conditions.is_empty() {
             keep(bits, |slot| self.of_type(columns, slot));
         }
         // Where nothing ever ended and everything has begun, which is most of the time, nobody need be asked.
@@ -266,8 +285,7 @@ impl Compiled {
 type TagForms = [Option<u32>; 2];
 
 fn tag_forms(tag: &str, names: &Names) -> TagForms {
-    let tag = tag.to_lowercase();
-    [names.tags.find(&tag), names.tags.find(&of_caller(&tag))]
+    [names.tags.find(tag), names.tags.find(&of_caller(tag))]
 }
 
 fn has_tags(own: &[u32], wanted: &[TagForms]) -> bool {

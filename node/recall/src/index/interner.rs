@@ -49,6 +49,11 @@ impl Interner {
         self.names.get(number as usize).map_or("", |name| name)
     }
 
+    /// The names by number, without copying their text.
+    pub(super) fn shared(&self) -> Vec<Arc<str>> {
+        self.names.clone()
+    }
+
     pub(super) fn all(&self) -> Vec<String> {
         self.names.iter().map(ToString::to_string).collect()
     }

@@ -10,6 +10,7 @@ mod centring;
 mod chains;
 mod columns;
 mod compact;
+mod conditions;
 mod conversations;
 mod document;
 mod encoding;
@@ -51,6 +52,7 @@ use names::{Names, Speakers};
 use segments::Segments;
 use terms::Words;
 
+pub use conditions::{TagFilter, conditions_tag, tags_like_conditions};
 pub use document::Document;
 pub(crate) use encoding::{Body, Rows};
 pub use external::{Candidates, External};

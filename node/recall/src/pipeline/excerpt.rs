@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use waggle_domain::base::id::{Item, MemoryId};
 use waggle_domain::base::kind::Role;
+use waggle_domain::graph::speaker;
 use waggle_language::passage::PassageFinder;
 use waggle_language::text::cues::asks_about_assistant;
 use waggle_language::text::word_terms;
@@ -75,7 +76,7 @@ pub(super) fn cut_turn(cx: &Context<'_>, hit: &mut TurnHit, bytes_max: usize) {
     } else {
         Vec::new()
     };
-    hit.turn.text = match by_meaning(cx, Item::Turn(hit.turn.id), text, &parts) {
+    let excerpt = match by_meaning(cx, Item::Turn(hit.turn.id), text, &parts) {
         Some(0) => PassageFinder::default().excerpt(text, bytes_max),
         Some(start) => {
             // Near the end, unused space goes to what comes before.
@@ -88,11 +89,12 @@ pub(super) fn cut_turn(cx: &Context<'_>, hit: &mut TurnHit, bytes_max: usize) {
         }
         None => cx.passages.excerpt(text, bytes_max),
     };
+    hit.turn.text = speaker::part_of(text, &excerpt);
     hit.truncated = true;
     // The ids of a long turn's memories would take more room than its excerpt.
     let is_quoted = |id: &MemoryId| {
         cx.memory(*id)
-            .is_some_and(|memory| hit.turn.text.contains(&memory.content))
+            .is_some_and(|memory| hit.turn.text.contains(speaker::split(&memory.content).1))
     };
     if hit.memories.len() > MEMORIES_NAMED_MAX {
         hit.memories = hit.memories.iter().copied().filter(is_quoted).collect();

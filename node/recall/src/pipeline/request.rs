@@ -10,7 +10,6 @@ use waggle_domain::base::kind::Kind;
 use waggle_domain::base::scope::Scope;
 use waggle_domain::base::time::Millis;
 use waggle_domain::governance::viewer::Viewer;
-use waggle_domain::graph::attributes::extension;
 use waggle_domain::graph::memory::{Memory, State, Vector};
 use waggle_domain::graph::transcript::{Counters, Turn};
 use waggle_domain::state::tables::typed::TenantRows;
@@ -22,7 +21,7 @@ use super::Source;
 use super::row_cache::RowCache;
 use super::stretch::Terms;
 use crate::graph::{Projects, Wanted};
-use crate::index::{Filter, Items, StateFilter, metadata_tags};
+use crate::index::{Filter, Items, StateFilter, TagFilter};
 use crate::rank::Tuning;
 
 /// A question. Build it with [`Request::new`] and change single fields.
@@ -197,6 +196,7 @@ pub(super) struct Context<'a> {
     /// Whether several conversations have had the order that the query gives.
     pub(super) is_usual_order: OnceCell<bool>,
     strict: Wanted,
+    tags: TagFilter,
 }
 
 impl<'a> Context<'a> {
@@ -234,6 +234,7 @@ impl<'a> Context<'a> {
             turns: RowCache::default(),
             turn_terms: RowCache::default(),
             is_usual_order: OnceCell::new(),
+            tags: TagFilter::new(&request.tags),
             strict: Wanted::new(if request.strict_scope { scope } else { &nowhere }),
         }
     }
@@ -244,14 +245,8 @@ impl<'a> Context<'a> {
     }
 
     pub(super) fn has_type(&self, memory: &Memory) -> bool {
-        let Request { kinds, tags, .. } = self.request;
-        let has_tag = |tag: &String| {
-            extension::visible(&memory.tags)
-                .iter()
-                .any(|own| own.to_lowercase() == tag.to_lowercase())
-                || metadata_tags(&memory.metadata).contains(tag)
-        };
-        (kinds.is_empty() || kinds.contains(&memory.kind)) && tags.iter().all(has_tag)
+        let kinds = &self.request.kinds;
+        (kinds.is_empty() || kinds.contains(&memory.kind)) && self.tags.passes(memory)
     }
 
     /// Whether its state and the time of its recording let a memory into the result.

@@ -7,6 +7,7 @@ use waggle_domain::base::id::Item;
 use waggle_domain::base::kind::{Confidence, Kind, Role};
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::memory::{Memory, State, Vector};
+use waggle_domain::graph::{metadata, speaker};
 use waggle_language::text::cues::is_change;
 use waggle_language::text::word_terms;
 use waggle_language::values::{Value, values};
@@ -46,6 +47,8 @@ pub(super) struct Statement {
     pub(super) asserts: bool,
     /// Its memories have all ended.
     pub(super) retracted: bool,
+    speaker: Option<String>,
+    metadata: String,
     /// The text is analysed at most once, and only if a comparison needs it.
     terms: OnceCell<BTreeSet<String>>,
     values: OnceCell<Vec<Value>>,
@@ -72,6 +75,7 @@ impl Statement {
         if !is_users && memory.is_none() && said.len() > REPLY_BYTES_MAX {
             return None;
         }
+        let speaker = speaker::of(memory.as_ref().map_or(said, |memory| &memory.content)).map(str::to_owned);
         let said = cx.passages.excerpt(said, PASSAGE_BYTES);
         let origin = source.as_ref().map_or(hit.item, |turn| Item::Turn(turn.id));
         let (at, text, asserts) = match &memory {
@@ -83,6 +87,11 @@ impl Statement {
             None => (source?.observed_at, said.clone(), !said.contains('?')),
         };
         Some(Self {
+            speaker,
+            metadata: memory
+                .as_ref()
+                .map(|memory| memory.metadata.clone())
+                .unwrap_or_default(),
             is_reply: !is_users && memory.is_none(),
             is_decision: memory.as_ref().is_some_and(|memory| memory.kind == Kind::Decision),
             terms: OnceCell::new(),
@@ -103,6 +112,11 @@ impl Statement {
             retracted: hit.superseded,
             is_change: OnceCell::new(),
         })
+    }
+
+    /// Whether the two are of different speakers or of different records, so that neither revises the other.
+    pub(super) fn is_apart_from(&self, other: &Self) -> bool {
+        (!self.is_reply && self.speaker != other.speaker) || metadata::differ(&self.metadata, &other.metadata)
     }
 
     pub(super) fn terms(&self) -> &BTreeSet<String> {

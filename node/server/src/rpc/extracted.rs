@@ -5,6 +5,7 @@ use waggle_domain::base::scope::Scope;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::{MemoryAttributes, Provenance};
 use waggle_domain::graph::memory::VectorDraft;
+use waggle_domain::graph::speaker;
 use waggle_domain::state::command::{NewLink, NewMemory};
 use waggle_language::deleted::is_deleted;
 use waggle_language::extract::DraftLink;
@@ -81,7 +82,7 @@ fn is_worth_keeping(new: &NewMemory, tuning: &Tuning) -> bool {
     }
     let rating = rating(new);
     match new.kind {
-        _ if is_fragment(&new.content) => false,
+        _ if is_fragment(speaker::split(&new.content).1) => false,
         _ if is_assistants(new) => rating.durable >= tuning.narration_durability,
         Kind::Fact => true,
         Kind::Concept => rating.durable >= tuning.task_durability || rating.task < 0.5,
@@ -94,7 +95,7 @@ fn rating(new: &NewMemory) -> Rating {
         VectorDraft::Ready(vector) => Some(vector),
         VectorDraft::Pending | VectorDraft::None => None,
     };
-    Rating::of(&new.content, vector)
+    Rating::of(speaker::split(&new.content).1, vector)
 }
 
 /// Whether a sentence of a prompt to a coding agent becomes a suggestion. One that ends an earlier decision always does.

@@ -6,6 +6,7 @@ use waggle_config::limits::MESSAGE_BYTES_MAX;
 use waggle_domain::base::kind::{Origin, Role};
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::memory::{PASTED, VectorDraft};
+use waggle_domain::graph::speaker;
 use waggle_domain::state::command::{Command, NewLink, NewTurn, Remember};
 use waggle_domain::state::outcome::{Outcome, Remembered};
 use waggle_language::extract::{ExtractInput, Extraction, Speaker, extract};
@@ -150,7 +151,10 @@ pub(super) async fn extracted(
                 author: &author,
                 observed_at,
             };
-            let (mut extraction, own) = (extract(&input), unquoted(&user));
+            let mut extraction = extract(&input);
+            // A speaker's name does not introduce a quotation.
+            let (_, words) = speaker::split(&user);
+            let own = " ".repeat(user.len() - words.len()) + &unquoted(words);
             for draft in extraction
                 .drafts
                 .iter_mut()

@@ -13,7 +13,7 @@ use waggle_domain::governance::repositories::{Repositories, personal_project};
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::query_request::Mode;
 use waggle_proto::wire::{self, QueryReply, QueryRequest};
-use waggle_recall::index::{Candidates, Items, TenantIndex, metadata_tags};
+use waggle_recall::index::{Candidates, Items, TenantIndex};
 use waggle_recall::pipeline::{self, Recall, Request, Source};
 use waggle_recall::rank::Tuning;
 
@@ -47,14 +47,17 @@ async fn recall(engine: &Arc<Engine>, message: QueryRequest, rerank: bool) -> Re
         && message.kinds.is_empty()
         && message.tags.is_empty()
         && message.metadata.is_empty()
+        && message.conditions.is_empty()
         && message.mode() != Mode::Replay
     {
         return Err(CallError::invalid("query", "may be blank only with node_types or tags"));
     }
+    let metadata = message.metadata.clone();
     let (mut request, fetched) = fetch(&call, message).await?;
     call.read(move |engine, rows| {
         request.now = engine.now(rows);
         let index = fetched.index(engine)?;
+        super::filters::check_equality(&index.read(), rows, &request.scope, &metadata, request.now)?;
         let reranker = engine
             .reranker
             .get()
@@ -259,8 +262,7 @@ fn checked(message: &QueryRequest, now: Millis) -> Result<Request, CallError> {
         Mode::Replay => Items::Turns,
     };
     request.kinds = kinds.collect::<Result<_, _>>()?;
-    request.tags.clone_from(&message.tags);
-    request.tags.extend(metadata_tags(&message.metadata));
+    request.tags = super::filters::as_tags(&message.tags, &message.metadata, &message.conditions)?;
     (request.compact, request.later_first) = (message.compact, message.search);
     request.include_invalidated = message.include_invalidated;
     request.as_of = message.as_of.map(Millis).or(request.as_of);

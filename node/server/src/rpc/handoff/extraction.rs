@@ -7,6 +7,7 @@ use waggle_domain::base::scope::Scope;
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::attributes::{Category, MemoryAttributes, Provenance};
 use waggle_domain::graph::memory::VectorDraft;
+use waggle_domain::graph::speaker;
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::command::{Command, NewMemory, Remember};
 use waggle_domain::state::handoff::{Joined, RememberMessages};
@@ -95,7 +96,12 @@ fn next_turns(rows: TenantRows<'_>, members: &[TurnId]) -> (Vec<Turn>, usize) {
             &mut assistant_bytes
         };
         *bytes += turn.text.len();
-        if !turns.is_empty() && (*bytes > BLOCK_BYTES_MAX || turns.len() >= BLOCK_MESSAGES_MAX) {
+        // The messages of one role are read as one text, which can have only one name.
+        let is_named = |turn: &Turn| speaker::of(&turn.text).is_some();
+        let is_apart = turns
+            .last()
+            .is_some_and(|last: &Turn| last.role == turn.role && (is_named(last) || is_named(&turn)));
+        if !turns.is_empty() && (is_apart || *bytes > BLOCK_BYTES_MAX || turns.len() >= BLOCK_MESSAGES_MAX) {
             return (turns, at);
         }
         turns.push(turn);

@@ -3,15 +3,18 @@
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 
-use waggle_domain::base::id::MessageId;
+use waggle_domain::base::id::{ErasedId, MessageId};
 use waggle_domain::base::kind::Role;
+use waggle_domain::base::scope::Scope;
 use waggle_domain::base::statement::Fingerprint;
 use waggle_domain::base::time::Millis;
+use waggle_domain::graph::speaker;
 use waggle_domain::state::handoff::{
     Boundary, MESSAGE_BYTES_MAX, MESSAGE_ID_BYTES_MAX, MESSAGES_MAX, Named, content_of, identity_of,
 };
 use waggle_proto::wire::HandoffMessage;
 
+use crate::call::Call;
 use crate::error::CallError;
 
 /// How far a timestamp may lie ahead.
@@ -27,6 +30,8 @@ pub(super) struct Given {
     pub(super) as_other_prompt: Option<Fingerprint>,
     /// Its content before masking, if a hook or an import derived its ID from that. Any text under that ID is the same message.
     pub(super) unmasked: Option<Fingerprint>,
+    /// The identities that earlier releases may have given it. They read no speaker and no `created_at`.
+    former_identities: Vec<MessageId>,
     pub(super) role: Role,
     pub(super) text: String,
     pub(super) observed_at: Millis,
@@ -73,6 +78,41 @@ pub(super) fn checked(
     Ok((given, repeated))
 }
 
+/// Gives each message the identity under which an earlier release stored or cleared it, so that it is not stored again.
+pub(super) async fn adopt_former_identities(
+    call: &Call,
+    scope: &Scope,
+    messages: &mut [Given],
+) -> Result<(), CallError> {
+    for part in messages.chunks_mut(super::sequence::LOOKUPS_MAX) {
+        let mut candidates = Vec::new();
+        for (at, message) in part.iter().enumerate() {
+            for identity in &message.former_identities {
+                candidates.push((at, *identity, content_of(message.role, speaker::split(&message.text).1)));
+            }
+        }
+        if candidates.is_empty() {
+            continue;
+        }
+        let project = scope.project_key();
+        let session = scope.session_id.clone();
+        let known = call.read(move |_, rows| {
+            candidates.retain(
+                |(_, identity, content)| match rows.message(&project, &session, *identity) {
+                    Some(turn) => rows.message_of(turn).is_some_and(|stored| stored.content == *content),
+                    None => rows.is_erased(ErasedId::of_message(&project, &session, *identity, *content)),
+                },
+            );
+            Ok(candidates)
+        });
+        for (at, identity, content) in known.await? {
+            part[at].identity = identity;
+            part[at].content = content;
+        }
+    }
+    Ok(())
+}
+
 /// `ROLE HASH COUNT`
 fn derived_from(id: &str) -> Option<Fingerprint> {
     let parts: Vec<&str> = id.trim_end_matches('+').split(' ').collect();
@@ -114,17 +154,23 @@ fn check_one(index: usize, message: HandoffMessage, first_position: u64, now: Mi
             "is in the future; at most 5 minutes ahead is allowed".to_owned(),
         );
     }
-    let named = if id.is_empty() {
-        Named::ByPlace {
-            position: first_position.saturating_add(u64::try_from(index).unwrap_or(u64::MAX)),
-            timestamp,
-        }
+    let (name, words) = speaker::split(&text);
+    let mut former_identities = Vec::new();
+    let identity = if id.is_empty() {
+        let position = first_position.saturating_add(u64::try_from(index).unwrap_or(u64::MAX));
+        let by_place = |timestamp, text| identity_of(Named::ByPlace { position, timestamp }, role, text);
+        former_identities.extend(name.map(|_| by_place(timestamp, words)));
+        former_identities.extend(timestamp.map(|_| by_place(None, words)));
+        by_place(timestamp, &text)
     } else {
-        Named::ById(&id)
+        former_identities.extend(name.map(|_| identity_of(Named::ById(&id), role, words)));
+        // A client derives IDs from the words, which two speakers may share.
+        identity_of(Named::ById(&speaker::attributed(name, &id)), role, &text)
     };
     Ok(Given {
         index,
-        identity: identity_of(named, role, &text),
+        identity,
+        former_identities,
         content: content_of(role, &text),
         unmasked: derived_from(&id),
         as_other_prompt: match role {

@@ -14,7 +14,7 @@ use crate::error::CallError;
 use crate::plan;
 
 /// Messages that one read looks up, so that a long transcript does not hold a reading thread.
-const LOOKUPS_MAX: usize = 5_000;
+pub(super) const LOOKUPS_MAX: usize = 5_000;
 /// How many stored turns before the first message are looked at for a block that goes on.
 const TURNS_BEFORE_MAX: u32 = 1_000;
 

@@ -15,7 +15,7 @@ use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::list_request::{Order, What};
 use waggle_proto::wire::{self, ListReply, ListRequest, ReadPoint, StoredTurn};
-use waggle_recall::index::{Filter, Items, TenantIndex};
+use waggle_recall::index::{Filter, Items, TagFilter, TenantIndex};
 use waggle_recall::project::Summaries;
 
 use crate::call::Call;
@@ -24,7 +24,7 @@ use crate::engine::indexes::Reach;
 use crate::error::CallError;
 use crate::rpc::scoped::{Also, Scoped, paged};
 use crate::rpc::store_memory::kind_of;
-use crate::rpc::views;
+use crate::rpc::{filters, views};
 
 /// Most items of one page.
 const LISTED_MAX: u32 = 200;
@@ -57,6 +57,8 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ListRequest) -> Result
         ),
     };
     let what = request.what();
+    let filter = request.filter.clone().unwrap_or_default();
+    let tags = filters::as_tags(&filter.tags, &filter.metadata, &filter.conditions)?;
     call.linearize().await?;
     let shard = call.shard;
     let is_by_time = what == What::Memories && request.order() != Order::Id;
@@ -64,9 +66,12 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ListRequest) -> Result
         "" if !request.for_end_users => Reach::Listing,
         _ => Reach::Project(project_key),
     };
-    if is_by_time {
+    // The caller may delete what a page lists before asking for the next one.
+    let checks_equality = after.is_none() && !filter.metadata.is_empty();
+    if is_by_time || checks_equality {
         call.warm_for(reach.clone()).await?;
-    } else if what != What::Turns {
+    }
+    if !is_by_time && what != What::Turns {
         scoped.warm(&call).await?;
     }
     call.read(move |engine, rows| {
@@ -74,7 +79,13 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: ListRequest) -> Result
         if request.for_end_users && !rows.project_keys("", PROJECTS_MAX).iter().any(|key| is_end_user(key)) {
             return Ok(ListReply::default());
         }
+        if checks_equality {
+            let index = engine.index_for(shard, rows.tenant(), &reach)?;
+            filters::check_equality(&index.read(), rows, &scope, &filter.metadata, now)?;
+        }
         let page = Page {
+            filter: TagFilter::new(&tags),
+            tags,
             rows,
             scoped: &scoped.with_other_names(rows),
             request: &request,
@@ -104,6 +115,9 @@ struct Page<'a> {
     rows: TenantRows<'a>,
     scoped: &'a Scoped,
     request: &'a ListRequest,
+    /// The caller's filters, for the index and for rows.
+    tags: Vec<String>,
+    filter: TagFilter,
     now: Millis,
 }
 
@@ -176,6 +190,7 @@ impl Page<'_> {
                 .iter()
                 .filter_map(|kind| kind_of(*kind).ok())
                 .collect(),
+            tags: self.tags.clone(),
             state: self.also().at(self.now),
             ..Filter::current(self.now)
         };
@@ -316,6 +331,7 @@ impl Page<'_> {
         holds
             && (!self.request.for_end_users || reaches_end_users())
             && self.is_by(&memory.author.0)
+            && self.filter.passes(memory)
             && self.scoped.holds(self.rows, memory)
     }
 

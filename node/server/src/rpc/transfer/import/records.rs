@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use waggle_domain::base::id::{ErasedId, MemoryId, Principal};
-use waggle_domain::base::owner::person_of;
+use waggle_domain::base::owner::{end_user_prefix, person_of};
 use waggle_domain::base::scope::{Scope, name_key};
 use waggle_domain::governance::repositories::Repositories;
 use waggle_domain::governance::viewer::Viewer;
@@ -53,6 +53,7 @@ pub(super) struct Reader {
     importer: Arc<Viewer>,
     /// The importer has chosen that everything applies to every repository.
     is_for_all: bool,
+    is_per_user: bool,
 }
 
 /// Records with their sizes.
@@ -102,6 +103,7 @@ impl Reader {
             named: Mutex::default(),
             undelete: head.undelete.then(Mutex::default),
             importer: Arc::clone(viewer),
+            is_per_user: head.per_user,
             is_for_all: head.project.as_deref() == Some(""),
         })
     }
@@ -146,7 +148,7 @@ impl Reader {
                 });
             }
             let personal = Preparation {
-                project: self.personal_project(&list, &record)?,
+                project: self.personal_project(&list, &record)?.or(self.users_project(&record)?),
                 ..Preparation::default()
             };
             let moves = self.preparation.project.is_some() || personal.project.is_some();
@@ -188,17 +190,13 @@ impl Reader {
 
     /// Where a record goes that was personal, or whose project the tenant has not listed: into the importer's personal memory.
     fn personal_project(&self, list: &Repositories, record: &Record) -> Result<Option<String>, CallError> {
-        let project = match record {
-            _ if self.importer.is_privileged => return Ok(None),
-            Record::Session(session) => &session.project,
-            Record::Turn(turn, _) => &turn.scope.project,
-            Record::Memory(record) => &record.memory.scope.project,
-            Record::Link(_) | Record::Redirect(_) | Record::Tombstone(..) => return Ok(None),
+        let Some(project) = project_in(record).filter(|_| !self.importer.is_privileged) else {
+            return Ok(None);
         };
         let chosen = if self.is_for_all {
             Some("")
         } else {
-            self.preparation.project.as_deref()
+            self.preparation.project.as_deref().filter(|_| !self.is_per_user)
         };
         match &self.importer.person {
             Some(person) => {
@@ -212,6 +210,20 @@ impl Reader {
             }
             None => Ok(None),
         }
+    }
+
+    /// The project in which a record stays, if end users are kept apart.
+    fn users_project(&self, record: &Record) -> Result<Option<String>, CallError> {
+        let Some(project) = project_in(record).filter(|_| self.is_per_user) else {
+            return Ok(None);
+        };
+        let application = name_key(self.preparation.project.as_deref().unwrap_or_default());
+        let key = name_key(project);
+        if key != application && !key.starts_with(&end_user_prefix(&application)) {
+            let why = format!("the file has the project {project:?}, which is no end user of {application:?}");
+            return Err(CallError::invalid("per_user", why));
+        }
+        Ok(Some(project.to_owned()))
     }
 
     /// Whether an erasure by author, session or project has named a part of the record, or took the end of a link.
@@ -301,6 +313,15 @@ impl Reader {
         }
         let parts = record.split(RECORD_BYTES_MAX).into_iter();
         Ok(parts.map(|part| Record::Memory(Box::new(part))).collect())
+    }
+}
+
+fn project_in(record: &Record) -> Option<&str> {
+    match record {
+        Record::Session(session) => Some(&session.project),
+        Record::Turn(turn, _) => Some(&turn.scope.project),
+        Record::Memory(record) => Some(&record.memory.scope.project),
+        Record::Link(_) | Record::Redirect(_) | Record::Tombstone(..) => None,
     }
 }
 

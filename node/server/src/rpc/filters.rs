@@ -1,0 +1,48 @@
+//! What searches and lists share of a caller's filters.
+
+use waggle_domain::base::scope::Scope;
+use waggle_domain::base::time::Millis;
+use waggle_domain::state::tables::typed::TenantRows;
+use waggle_recall::index::{Filter, TenantIndex, conditions_tag, metadata_tags, tags_like_conditions};
+
+use super::scoped::Also;
+use crate::error::CallError;
+
+/// The tags under which the index finds what passes all three.
+pub(super) fn as_tags(tags: &[String], metadata: &str, conditions: &str) -> Result<Vec<String>, CallError> {
+    let mut all: Vec<String> = tags.iter().map(|tag| tag.trim().to_owned()).collect();
+    all.extend(metadata_tags(metadata));
+    if !conditions.is_empty() {
+        all.push(conditions_tag(conditions).map_err(|why| CallError::invalid("filters", why))?);
+    }
+    Ok(all)
+}
+
+/// Refuses an operator in `metadata`, unless a memory that the caller can read has that very value.
+pub(super) fn check_equality(
+    index: &TenantIndex,
+    rows: TenantRows<'_>,
+    scope: &Scope,
+    metadata: &str,
+    now: Millis,
+) -> Result<(), CallError> {
+    let tags = tags_like_conditions(metadata);
+    if tags.is_empty() {
+        return Ok(());
+    }
+    let project = scope.project_key();
+    let filter = Filter {
+        projects: (!project.is_empty()).then(|| [rows.searched_with(&project), vec![project]].concat()),
+        tags,
+        state: Also::ScheduledAndClosed.at(now),
+        ..Filter::current(now)
+    };
+    if index
+        .by_time_of(&[], (&filter, rows.permissions()), true, None, 1)
+        .is_empty()
+    {
+        let why = "compares by equality, and no memory has this value; pass operators, AND and OR in 'filters'";
+        return Err(CallError::invalid("metadata", why));
+    }
+    Ok(())
+}
