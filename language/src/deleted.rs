@@ -10,7 +10,7 @@ use waggle_domain::graph::speaker;
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::tables::typed::TenantRows;
 
-use crate::extract::{ExtractInput, extract};
+use crate::extract::{ExtractInput, extract_with_lists};
 use crate::text::cues::informative_terms;
 
 /// How often one note can be cleared or removed and imported again under a derived ID.
@@ -43,7 +43,7 @@ pub fn hidden_passages(rows: TenantRows<'_>, turn: TurnId) -> Option<HiddenPassa
 
 fn deleted_passages(rows: TenantRows<'_>, turn: &Turn) -> Vec<((usize, usize), Fingerprint)> {
     let said_by = |role: Role| if turn.role == role { turn.text.as_str() } else { "" };
-    let extraction = extract(&ExtractInput {
+    let extraction = extract_with_lists(&ExtractInput {
         user_message: said_by(Role::User),
         assistant_response: said_by(Role::Assistant),
         author: &turn.author.0,

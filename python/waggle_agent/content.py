@@ -13,6 +13,7 @@ ROLES = {
 }
 # Where messages have their text. LlamaIndex has `blocks`.
 CONTENT_FIELDS = ("content", "parts", "blocks", "refusal", "text")
+UNREAD_FIELDS = frozenset({"role", "type", "id", "name", "status", "said_at", "reasoning", "reasoning_content"})
 TEXT_TYPES = ("text", "input_text", "output_text")
 OTHER_TYPES = re.compile(r"image|audio|video|file|document|tool|call|reasoning|thinking|mcp_|compaction|reference")
 # The blocks of Gemini and Bedrock have no `type`.
@@ -95,7 +96,7 @@ def _has_known_shape(message: object) -> bool:
     """Whether a message without text is empty, instead of having its text elsewhere."""
     known = CONTENT_FIELDS + OTHER_FIELDS
     if isinstance(message, Mapping):
-        return any(key in message for key in known) or set(message) <= {"role", "type", "id", "name"}
+        return any(key in message for key in known) or not any(message[key] for key in set(message) - UNREAD_FIELDS)
     return isinstance(message, tuple) or any(hasattr(message, key) for key in known)
 
 

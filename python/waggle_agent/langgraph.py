@@ -204,14 +204,14 @@ _unrecorded = _Unrecorded()
 def _read(given: Iterable[object], agents: list[str] | None) -> list[Message]:
     """Workers often report as a human message with their name, which must not become the user's words.
 
-    Without a list of `agents`, a name is a worker's if the user has spoken without one.
+    Without a list of `agents`, a name is a worker's if a message without one still awaits its final reply.
     """
     messages = read_messages(given)
     has_unnamed_user = False
     for at, message in enumerate(messages):
         if message.role != "user":
-            continue
-        if not message.speaker:
+            has_unnamed_user &= message.calls_tools or bool(message.speaker)
+        elif not message.speaker:
             has_unnamed_user = True
         elif has_unnamed_user if agents is None else message.speaker in agents:
             messages[at] = message._replace(role="assistant")

@@ -6,6 +6,7 @@ export type Speaker = "user" | "assistant";
 
 /** Where messages have their text. LlamaIndex has `blocks`. */
 const CONTENT_FIELDS = ["content", "parts", "blocks", "refusal", "text"];
+const UNREAD_FIELDS = ["role", "type", "id", "name", "status", "saidAt", "reasoning", "reasoning_content"];
 const TEXT_TYPES = ["text", "input_text", "output_text"];
 const OTHER_TYPES = /image|audio|video|file|document|tool|call|reasoning|thinking|mcp_|compaction|reference/;
 /** The blocks of Gemini and Bedrock have no `type`. */
@@ -92,7 +93,8 @@ function messageText(given: unknown, name: string, role: Speaker): string {
 
 /** False for a message that may have its text elsewhere. */
 function hasKnownShape(message: object): boolean {
-    const isBare = Object.keys(message).every((key) => ["role", "type", "id", "name"].includes(key));
+    const isEmpty = (value: unknown) => !value || (typeof value === "object" && Object.keys(value).length === 0);
+ const isBare = Object.entries(message).every(([key, value]) => UNREAD_FIELDS.includes(key) || isEmpty(value));
     return isBare || [...CONTENT_FIELDS, ...OTHER_FIELDS].some((key) => key in message);
 }
 

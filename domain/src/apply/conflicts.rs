@@ -11,7 +11,8 @@ use crate::base::time::Millis;
 use crate::graph::attributes::Provenance;
 use crate::graph::link::{Link, Resolution};
 use crate::graph::memory::{ChangeReason, Memory};
-use crate::graph::{chronology, metadata, speaker};
+use crate::graph::metadata::CallerMetadata;
+use crate::graph::{chronology, speaker};
 use crate::state::tables::Form;
 
 /// Most memories of one slot that are compared with a new claim.
@@ -326,7 +327,7 @@ pub(super) fn has_conflict(tx: &Transaction<'_>, a: MemoryId, b: MemoryId) -> bo
 /// From format 7, records whose metadata differ say nothing about each other.
 fn is_comparable(tx: &Transaction<'_>, memory: &Memory, other: &Memory) -> bool {
     other.id != memory.id
-        && (tx.format < FormatVersion::SEVENTH || !metadata::differ(&memory.metadata, &other.metadata))
+        && (tx.format < FormatVersion::SEVENTH || !CallerMetadata::of(memory).differs_from(&CallerMetadata::of(other)))
 }
 
 pub(super) fn in_slot(tx: &Transaction<'_>, memory: &Memory, slot: crate::base::statement::Fingerprint) -> Vec<Memory> {

@@ -8,7 +8,8 @@ use crate::base::kind::Kind;
 use crate::base::time::Millis;
 use crate::graph::attributes::{extension, facts, tags};
 use crate::graph::memory::{Alias, ChangeReason, Evidence, Memory, Version};
-use crate::graph::{metadata, speaker};
+use crate::graph::metadata::CallerMetadata;
+use crate::graph::speaker;
 use crate::state::command::{DedupReason, NewMemory, validity_agrees};
 use crate::state::import::check;
 use crate::state::outcome::StoredMemory;
@@ -80,7 +81,7 @@ fn kinds_states_and_times_agree(tx: &Transaction<'_>, there: &Memory, new: &NewM
 /// Whether one memory can have the expiry, the metadata and the speaker of both.
 fn loses_nothing(there: &Memory, new: &NewMemory) -> bool {
     there.valid_to == new.valid_to
-        && metadata::survives_merge(&there.metadata, &new.metadata)
+        && CallerMetadata::read(&new.metadata, &new.tags).survives_merge(&there.metadata)
         && speaker::of(&there.content) == speaker::of(&new.content)
 }
 

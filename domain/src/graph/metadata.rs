@@ -2,34 +2,56 @@
 
 use std::collections::BTreeMap;
 
-/// Members that an import adds to a caller's.
-const OF_IMPORTS: [&str; 2] = ["claimed_author", "original_id"];
+use super::attributes::{MemoryAttributes, Provenance};
+use super::memory::Memory;
+
+/// The member that an import adds to a caller's.
+const CLAIMED_AUTHOR: &str = "claimed_author";
 /// The whole metadata of an imported note, and of a curator's note.
-const OF_PRODUCT: [&[&str]; 2] = [
-    &["evidence", "note", "part", "revision", "text"],
-    &["branch", "commit", "files"],
-];
+const OF_IMPORT: [&str; 5] = ["evidence", "note", "part", "revision", "text"];
+const OF_CURATOR: [&str; 3] = ["branch", "commit", "files"];
 
-/// Whether the two give one key different values. They are then about different things, such as two orders.
-pub fn differ(one: &str, other: &str) -> bool {
-    let other = of_caller(other);
-    let is_different = |(key, value): (&&str, &&str)| other.get(key).is_some_and(|theirs| theirs != value);
-    of_caller(one).iter().any(is_different)
-}
+/// A memory's metadata without the product's own bookkeeping.
+#[derive(Debug, Default)]
+pub struct CallerMetadata(BTreeMap<String, String>);
 
-/// Whether a merge into a memory with `stored` keeps all of `new`. Only a memory without metadata takes any.
-pub(crate) fn survives_merge(stored: &str, new: &str) -> bool {
-    let kept = members(stored);
-    stored.is_empty() || of_caller(new).iter().all(|(key, value)| kept.get(key) == Some(value))
-}
-
-fn of_caller(metadata: &str) -> BTreeMap<&str, &str> {
-    let mut members = members(metadata);
-    members.retain(|key, _| !OF_IMPORTS.contains(key));
-    if OF_PRODUCT.iter().any(|keys| members.keys().eq(*keys)) {
-        members.clear();
+impl CallerMetadata {
+    /// That of a stored memory.
+    pub fn of(memory: &Memory) -> Self {
+        Self::read(&memory.metadata, &memory.tags)
     }
-    members
+
+    pub(crate) fn read(metadata: &str, tags: &[String]) -> Self {
+        let mut members = members(metadata);
+        members.remove(CLAIMED_AUTHOR);
+        let is_curators = members.keys().eq(&OF_CURATOR) && MemoryAttributes::from_tags(tags).has(Provenance::Curated);
+        if is_curators || members.keys().eq(&OF_IMPORT) {
+            return Self::default();
+        }
+        Self(
+            members
+                .into_iter()
+                .map(|(key, value)| (key.to_owned(), value.to_owned()))
+                .collect(),
+        )
+    }
+
+    /// Whether the two give one key different values. They are then about different things, such as two orders.
+    pub fn differs_from(&self, other: &Self) -> bool {
+        self.0
+            .iter()
+            .any(|(key, value)| other.0.get(key).is_some_and(|theirs| theirs != value))
+    }
+
+    /// Whether a merge into a memory with `stored` keeps all of this. Only a memory without metadata takes any.
+    pub(crate) fn survives_merge(&self, stored: &str) -> bool {
+        let kept = members(stored);
+        stored.is_empty()
+            || self
+                .0
+                .iter()
+                .all(|(key, value)| kept.get(key.as_str()) == Some(&value.as_str()))
+    }
 }
 
 /// The members of a JSON object, as they are spelled. Stored metadata is canonical, so equal values have equal text.
@@ -84,14 +106,18 @@ mod tests {
             (r#"{"a":{"b":[1,"},\""]},"c":1}"#, r#"{"c":1}"#, false, true),
             (r#"{"a":{"b":1}}"#, r#"{"a":{"b":2}}"#, true, false),
             (r#"{"note":"x"}"#, r#"{"note":"y"}"#, true, false),
-            (r#"{"original_id":"x"}"#, r#"{"original_id":"y"}"#, false, true),
+            (r#"{"claimed_author":"x"}"#, r#"{"claimed_author":"y"}"#, false, true),
             (&note(1), &note(2), false, true),
             (&note(1), r#"{"order":1}"#, false, false),
             ("", r#"{"order":1}"#, false, true),
             (r#"{"order":1}"#, "", false, true),
         ] {
+            let given = CallerMetadata::read(new, &[]);
             assert_eq!(
-                (differ(stored, new), survives_merge(stored, new)),
+                (
+                    given.differs_from(&CallerMetadata::read(stored, &[])),
+                    given.survives_merge(stored)
+                ),
                 (differs, survives),
                 "{stored} {new}"
             );

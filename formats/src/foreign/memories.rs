@@ -247,13 +247,12 @@ impl Writer<'_> {
         };
         // mem0 leaves out the subject: "Is allergic to peanuts".
         let is_shared = self.project.is_none() && !user.is_empty() && !content.trim().is_empty();
-        let content = &if name.is_some() && !content.trim().is_empty() {
-            speaker::attributed(name.as_deref(), content)
-        } else if is_shared {
+        let words = if is_shared {
             format!("{user}: {content}")
         } else {
             content.to_owned()
         };
+        let content = &speaker::attributed(name.as_deref().filter(|_| !words.trim().is_empty()), &words);
         let stated_end = ["expiration_date", "expires_at"]
             .map(|name| &value[name])
             .into_iter()

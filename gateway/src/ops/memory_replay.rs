@@ -1,5 +1,6 @@
 use waggle_domain::base::kind::Role;
 use waggle_domain::graph::episode::CODING_CLIENTS;
+use waggle_domain::graph::speaker;
 use waggle_language::passage::PassageFinder;
 
 use super::prelude::*;
@@ -218,7 +219,11 @@ async fn lines(cx: &Context<'_>, mut found: wire::ReplayReply, threads: Vec<wire
         .retain(|entry| !(entry.text.is_empty() && entry.error.is_empty()));
     found.entries.sort_by_key(|entry| entry.neighbour);
     let memory = found.memory.filter(|memory| {
-        memory.state != "current" || !found.entries.iter().any(|entry| entry.text.contains(&memory.content))
+        memory.state != "current"
+            || !found
+                .entries
+                .iter()
+                .any(|entry| entry.text.contains(speaker::split(&memory.content).1))
     });
     let turn = |entry: wire::ReplayEntry| wire::TurnHit {
         text: match entry.text {

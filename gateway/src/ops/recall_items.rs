@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use waggle_domain::graph::speaker;
 use waggle_language::passage::PassageFinder;
 
 use super::prelude::*;
@@ -140,7 +141,9 @@ pub(super) fn items(
 
 /// The turn of the result that contains a memory word for word, if the memory has nothing to add to it.
 fn quoting_turn<'a>(hit: &wire::NodeHit, memory: &wire::Memory, turns: &'a [wire::TurnHit]) -> Option<&'a [u8]> {
-    let quotes = |turn: &&wire::TurnHit| hit.turn_ids.contains(&turn.turn_id) && turn.text.contains(&memory.content);
+    let quotes = |turn: &&wire::TurnHit| {
+        hit.turn_ids.contains(&turn.turn_id) && turn.text.contains(speaker::split(&memory.content).1)
+    };
     let turn = turns.iter().find(quotes)?;
     (memory.state == "current" && memory.conflicts.is_empty()).then_some(turn.turn_id.as_slice())
 }

@@ -62,9 +62,17 @@ pub(crate) struct Collected {
     pub(crate) statements: usize,
     pub(crate) redactions: u32,
     sentences: usize,
+    reads_lists: bool,
 }
 
 impl Collected {
+    pub(crate) fn with_lists() -> Self {
+        Self {
+            reads_lists: true,
+            ..Self::default()
+        }
+    }
+
     /// Adds what a turn says. If it names its speaker, so do its statements.
     pub(crate) fn turn(&mut self, text: &str, role: Speaker, said: Said<'_>) {
         let (name, words) = speaker::split(text);
@@ -105,7 +113,7 @@ impl Collected {
             let secret = hidden.get(next).is_some_and(|(from, _)| *from < piece.span.1)
                 || is_mark(text.get(piece.span.0..piece.span.1).unwrap_or_default());
             // An assistant's list has options that nobody has chosen, or fields that mean nothing alone.
-            let is_listed = speaker == Speaker::Assistant && piece.bullet;
+            let is_listed = speaker == Speaker::Assistant && piece.bullet && !self.reads_lists;
             if enough || secret || is_listed || promised.get(index) == Some(&true) {
                 continue;
             }

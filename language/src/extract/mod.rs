@@ -139,6 +139,15 @@ impl std::error::Error for TooManyPieces {}
 
 /// The memories of one turn. Waggle's own output in a message is skipped.
 pub fn extract(input: &ExtractInput<'_>) -> Extraction {
+    extract_into(Collected::default(), input)
+}
+
+/// Also what earlier releases took from an assistant's lists, which somebody may have deleted.
+pub(crate) fn extract_with_lists(input: &ExtractInput<'_>) -> Extraction {
+    extract_into(Collected::with_lists(), input)
+}
+
+fn extract_into(mut collected: Collected, input: &ExtractInput<'_>) -> Extraction {
     let said = Said {
         author: input.author,
         observed_at: input.observed_at,
@@ -146,7 +155,6 @@ pub fn extract(input: &ExtractInput<'_>) -> Extraction {
         keep_all: false,
         statements_max: DRAFTS_PER_TURN_MAX,
     };
-    let mut collected = Collected::default();
     collected.turn(input.user_message, Speaker::User, said);
     collected.turn(input.assistant_response, Speaker::Assistant, said);
     if collected.statements > DRAFTS_PER_TURN_MAX {

@@ -69,6 +69,8 @@ pub fn identity_of(named: Named<'_>, role: Role, text: &str) -> MessageId {
 /// What a message says, for telling a repetition from another message under the same id. Without the blanks around it,
 /// as in its identity.
 pub fn content_of(role: Role, text: &str) -> Fingerprint {
+    // An earlier client sends the same message without its speaker's name.
+    let (_, text) = crate::graph::speaker::split(text);
     Fingerprint::of(role.word(), text.trim())
 }
 

@@ -7,7 +7,8 @@ use waggle_domain::base::id::Item;
 use waggle_domain::base::kind::{Confidence, Kind, Role};
 use waggle_domain::base::time::Millis;
 use waggle_domain::graph::memory::{Memory, State, Vector};
-use waggle_domain::graph::{metadata, speaker};
+use waggle_domain::graph::metadata::CallerMetadata;
+use waggle_domain::graph::speaker;
 use waggle_language::text::cues::is_change;
 use waggle_language::text::word_terms;
 use waggle_language::values::{Value, values};
@@ -48,7 +49,7 @@ pub(super) struct Statement {
     /// Its memories have all ended.
     pub(super) retracted: bool,
     speaker: Option<String>,
-    metadata: String,
+    metadata: CallerMetadata,
     /// The text is analysed at most once, and only if a comparison needs it.
     terms: OnceCell<BTreeSet<String>>,
     values: OnceCell<Vec<Value>>,
@@ -79,7 +80,7 @@ impl Statement {
         let said = cx.passages.excerpt(said, PASSAGE_BYTES);
         let origin = source.as_ref().map_or(hit.item, |turn| Item::Turn(turn.id));
         let (at, text, asserts) = match &memory {
-            Some(memory) if said.contains(&memory.content) => (cx.time_of(memory), said, true),
+            Some(memory) if said.contains(speaker::split(&memory.content).1) => (cx.time_of(memory), said, true),
             Some(memory) => {
                 let content = cx.passages.excerpt(&memory.content, PASSAGE_BYTES);
                 (cx.time_of(memory), format!("{content} {said}"), true)
@@ -88,10 +89,7 @@ impl Statement {
         };
         Some(Self {
             speaker,
-            metadata: memory
-                .as_ref()
-                .map(|memory| memory.metadata.clone())
-                .unwrap_or_default(),
+            metadata: memory.as_ref().map(CallerMetadata::of).unwrap_or_default(),
             is_reply: !is_users && memory.is_none(),
             is_decision: memory.as_ref().is_some_and(|memory| memory.kind == Kind::Decision),
             terms: OnceCell::new(),
@@ -116,7 +114,7 @@ impl Statement {
 
     /// Whether the two are of different speakers or of different records, so that neither revises the other.
     pub(super) fn is_apart_from(&self, other: &Self) -> bool {
-        (!self.is_reply && self.speaker != other.speaker) || metadata::differ(&self.metadata, &other.metadata)
+        (!self.is_reply && self.speaker != other.speaker) || self.metadata.differs_from(&other.metadata)
     }
 
     pub(super) fn terms(&self) -> &BTreeSet<String> {

@@ -68,7 +68,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: HandoffRequest) -> Res
     if let Some(home) = home::elsewhere(&handoff.call, &handoff.scope).await? {
         (handoff.scope.project, handoff.reply.is_elsewhere) = (home, true);
     }
-    input::adopt_former_identities(&handoff.call, &handoff.scope, &mut messages).await?;
+    messages = input::settle_identities(&handoff.call, &handoff.scope, messages).await?;
     let continues = !handoff.scope.session_id.is_empty() || request.first_position > 0;
     let mut sequence = Sequence::read(&handoff.call, &handoff.scope, &messages, continues).await?;
     if handoff.episodes {

@@ -12,6 +12,7 @@ use waggle_domain::graph::speaker;
 use waggle_domain::state::handoff::{
     Boundary, MESSAGE_BYTES_MAX, MESSAGE_ID_BYTES_MAX, MESSAGES_MAX, Named, content_of, identity_of,
 };
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_proto::wire::HandoffMessage;
 
 use crate::call::Call;
@@ -30,8 +31,10 @@ pub(super) struct Given {
     pub(super) as_other_prompt: Option<Fingerprint>,
     /// Its content before masking, if a hook or an import derived its ID from that. Any text under that ID is the same message.
     pub(super) unmasked: Option<Fingerprint>,
-    /// The identities that earlier releases may have given it. They read no speaker and no `created_at`.
-    former_identities: Vec<MessageId>,
+    /// Its identity if another speaker has taken the first. A client derives IDs from the words, which two speakers may share.
+    of_speaker: Option<MessageId>,
+    /// Its identity from a release that did not read `created_at`.
+    undated: Option<MessageId>,
     pub(super) role: Role,
     pub(super) text: String,
     pub(super) observed_at: Millis,
@@ -78,39 +81,59 @@ pub(super) fn checked(
     Ok((given, repeated))
 }
 
-/// Gives each message the identity under which an earlier release stored or cleared it, so that it is not stored again.
-pub(super) async fn adopt_former_identities(
+/// Settles the identities that depend on what is stored.
+pub(super) async fn settle_identities(
     call: &Call,
     scope: &Scope,
-    messages: &mut [Given],
-) -> Result<(), CallError> {
-    for part in messages.chunks_mut(super::sequence::LOOKUPS_MAX) {
-        let mut candidates = Vec::new();
-        for (at, message) in part.iter().enumerate() {
-            for identity in &message.former_identities {
-                candidates.push((at, *identity, content_of(message.role, speaker::split(&message.text).1)));
+    messages: Vec<Given>,
+) -> Result<Vec<Given>, CallError> {
+    if messages
+        .iter()
+        .all(|message| message.of_speaker.is_none() && message.undated.is_none())
+    {
+        return Ok(messages);
+    }
+    let mut settled = Vec::with_capacity(messages.len());
+    let mut rest = messages.into_iter();
+    while rest.len() > 0 {
+        let mut part: Vec<Given> = rest.by_ref().take(super::sequence::LOOKUPS_MAX).collect();
+        let scope = scope.clone();
+        let read = call.read(move |_, rows| {
+            for message in &mut part {
+                message.identity = settled_identity(rows, &scope, message);
             }
-        }
-        if candidates.is_empty() {
-            continue;
-        }
-        let project = scope.project_key();
-        let session = scope.session_id.clone();
-        let known = call.read(move |_, rows| {
-            candidates.retain(
-                |(_, identity, content)| match rows.message(&project, &session, *identity) {
-                    Some(turn) => rows.message_of(turn).is_some_and(|stored| stored.content == *content),
-                    None => rows.is_erased(ErasedId::of_message(&project, &session, *identity, *content)),
-                },
-            );
-            Ok(candidates)
+            Ok(part)
         });
-        for (at, identity, content) in known.await? {
-            part[at].identity = identity;
-            part[at].content = content;
+        settled.extend(read.await?);
+    }
+    Ok(settled)
+}
+
+fn settled_identity(rows: TenantRows<'_>, scope: &Scope, message: &Given) -> MessageId {
+    let project = scope.project_key();
+    let stored = |identity| rows.turn(rows.message(&project, &scope.session_id, identity)?);
+    if let Some(undated) = message.undated {
+        // What was stored before this was said is another message.
+        let was_stored = stored(undated).is_some_and(|turn| turn.recorded_at > message.observed_at);
+        if was_stored
+            || rows.is_erased(ErasedId::of_message(
+                &project,
+                &scope.session_id,
+                undated,
+                message.content,
+            ))
+        {
+            return undated;
         }
     }
-    Ok(())
+    if let Some(own) = message.of_speaker
+        && let Some(turn) = stored(message.identity)
+        && let Some(name) = speaker::of(&turn.text)
+        && Some(name) != speaker::of(&message.text)
+    {
+        return own;
+    }
+    message.identity
 }
 
 /// `ROLE HASH COUNT`
@@ -155,22 +178,23 @@ fn check_one(index: usize, message: HandoffMessage, first_position: u64, now: Mi
         );
     }
     let (name, words) = speaker::split(&text);
-    let mut former_identities = Vec::new();
-    let identity = if id.is_empty() {
-        let position = first_position.saturating_add(u64::try_from(index).unwrap_or(u64::MAX));
-        let by_place = |timestamp, text| identity_of(Named::ByPlace { position, timestamp }, role, text);
-        former_identities.extend(name.map(|_| by_place(timestamp, words)));
-        former_identities.extend(timestamp.map(|_| by_place(None, words)));
-        by_place(timestamp, &text)
-    } else {
-        former_identities.extend(name.map(|_| identity_of(Named::ById(&id), role, words)));
-        // A client derives IDs from the words, which two speakers may share.
-        identity_of(Named::ById(&speaker::attributed(name, &id)), role, &text)
+    let position = first_position.saturating_add(u64::try_from(index).unwrap_or(u64::MAX));
+    let identity = |name, timestamp| {
+        if id.is_empty() {
+            identity_of(
+                Named::ByPlace { position, timestamp },
+                role,
+                &speaker::attributed(name, words),
+            )
+        } else {
+            identity_of(Named::ById(&speaker::attributed(name, &id)), role, words)
+        }
     };
     Ok(Given {
         index,
-        identity,
-        former_identities,
+        identity: identity(None, timestamp),
+        of_speaker: name.map(|_| identity(name, timestamp)),
+        undated: (id.is_empty() && timestamp.is_some()).then(|| identity(None, None)),
         content: content_of(role, &text),
         unmasked: derived_from(&id),
         as_other_prompt: match role {

@@ -9,7 +9,7 @@ use waggle_domain::base::scope::{Scope, namespace_of};
 use waggle_domain::base::statement::Statement;
 use waggle_domain::governance::repositories::ALL;
 use waggle_domain::graph::memory::{Memory, State, VectorDraft};
-use waggle_domain::graph::metadata;
+use waggle_domain::graph::metadata::CallerMetadata;
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::command::{Command, Remember, RememberLinked, ResolveConflict, StoreLink};
 use waggle_domain::state::outcome::{Outcome, StoredMemory};
@@ -259,7 +259,7 @@ pub(in crate::rpc) async fn possibly_outdated(
                     && old.superseded_by.is_none()
                     && old.state_at(now) == State::Current
                     && old.namespace == new.namespace
-                    && !metadata::differ(&old.metadata, &new.metadata)
+                    && !CallerMetadata::of(&old).differs_from(&CallerMetadata::of(&new))
                     && old.scope.project_key() == project_key
                 {
                     near.push((old, cosine));
