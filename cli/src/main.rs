@@ -60,6 +60,8 @@ enum Command {
     Site(commands::site::Verb),
     /// Summarise the health of the gateway and the nodes.
     Status(commands::status::Args),
+    /// List the busiest tenants and keys.
+    Top(commands::top::Args),
     /// Create, list and delete tenants.
     #[command(subcommand)]
     Tenant(commands::tenant::Verb),
@@ -179,6 +181,7 @@ fn main() -> ExitCode {
         Command::Shard(verb) => commands::shard::run(verb),
         Command::Site(verb) => commands::site::run(verb),
         Command::Status(args) => commands::status::run(args),
+        Command::Top(args) => commands::top::run(&args),
         Command::Tenant(verb) => commands::tenant::run(verb),
         Command::Team(command) => return command.run(),
         Command::Retention(verb) => commands::retention::run(&verb),

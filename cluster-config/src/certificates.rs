@@ -22,7 +22,7 @@ mod load;
 mod make;
 mod renew;
 
-pub use expiry::expiries;
+pub use expiry::{HttpsStatus, expiries};
 pub use load::load;
 pub use make::{create, create_ca, create_from_seed};
 pub use renew::{ensure, renew};

@@ -53,11 +53,19 @@ pub enum GatewayError {
     Options(Vec<String>),
     #[error("prepare the directory of uploads {}: {source}", dir.display())]
     Spool { dir: PathBuf, source: std::io::Error },
-    #[error("listen at {address}: {source}")]
+    #[error("listen at {address}: {source}{}", bind_advice(source))]
     Bind {
         address: SocketAddr,
         source: std::io::Error,
     },
+}
+
+fn bind_advice(error: &std::io::Error) -> &'static str {
+    if error.kind() == std::io::ErrorKind::PermissionDenied {
+        "; for a port below 1024, use the systemd unit, or run `sudo setcap cap_net_bind_service=+ep` on this program"
+    } else {
+        ""
+    }
 }
 
 /// A gateway whose listeners are bound.
@@ -88,6 +96,9 @@ impl Gateway {
         let problems = options.problems();
         if !problems.is_empty() {
             return Err(GatewayError::Options(problems));
+        }
+        if let Err(why) = crate::trace::export::start() {
+            tracing::error!(why, "no traces are exported");
         }
         let bound = |address| move |source| GatewayError::Bind { address, source };
         let public = Listener::bind("public", &options.public)
@@ -323,6 +334,7 @@ impl Gateway {
             people
         );
         self.abandon.cancel();
+        let _ = tokio::task::spawn_blocking(crate::trace::export::finish).await;
         Ok(())
     }
 }

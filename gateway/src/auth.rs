@@ -360,6 +360,7 @@ impl Auth {
                 "unknown",
             ));
         };
+        crate::trace::caller(&info.tenant, key.kid());
         self.holder(info)
     }
 

@@ -1,12 +1,14 @@
 //! What is wrong with the cluster: the one list behind `waggle status`, Studio and the gauge `waggle_condition`.
 
 mod backups;
+mod nodes;
 mod replicas;
 
 use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use waggle_config::certificates::HttpsStatus;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::{NodeId, NodeState, ShardId};
 use waggle_proto::wire;
@@ -61,6 +63,14 @@ kinds! {
     REPLICAS_DISAGREE = "replicas_disagree" Critical,
     NO_SPARE_NODE = "no_spare_node" Critical,
     CERTIFICATE_EXPIRED = "certificate_expired" Critical,
+    CERTIFICATE_MISSING = "certificate_missing" Critical,
+    WRITES_REFUSED = "writes_refused" Critical,
+    CERTIFICATE_ORDER_FAILED = "certificate_order_failed" Warning,
+    DISK_SPACE_LOW = "disk_space_low" Warning,
+    DISK_SLOW = "disk_slow" Warning,
+    NETWORK_SLOW = "network_slow" Warning,
+    EMBEDDING_FAILING = "embedding_failing" Warning,
+    UPGRADE_UNFINISHED = "upgrade_unfinished" Warning,
     REDUNDANCY_LOST = "redundancy_lost" Warning,
     REPLICA_STALLED = "replica_stalled" Warning,
     UNDER_REPLICATED = "under_replicated" Warning,
@@ -153,9 +163,9 @@ pub(crate) fn of(app: &App, statuses: &Statuses) -> Vec<Condition> {
             "start the nodes, and check gateway.nodes, the network and the certificates",
         )],
     };
-    all.extend(certificates(
-        "this gateway",
-        &waggle_config::certificates::expiries(),
+    all.extend(of_gateway(
+        waggle_config::certificates::expiries(),
+        HttpsStatus::current(),
         now,
     ));
     for warning in crate::oauth::warnings(app) {
@@ -170,26 +180,12 @@ pub(crate) fn of(app: &App, statuses: &Statuses) -> Vec<Condition> {
 
 fn of_cluster(cluster: &Cluster<'_>, now: Millis) -> Vec<Condition> {
     let mut all = replicas::conditions(cluster);
-    for info in cluster.nodes() {
-        let (node, id) = (NodeId(info.id), info.id);
-        let Some(status) = cluster.status(id) else {
-            all.push(NODE_UNREACHABLE.with(
-                format!("{node} does not answer, and no erasure completes without it"),
-                format!(
-                    "start it, and check its log, its certificate and its address in gateway.nodes; if it is lost, have a spare node join, and run \
-                     `waggle nodes decommission {id}`"
-                ),
-            ));
-            continue;
-        };
-        // Damage has conditions of its own.
-        for reason in status.degraded.iter().filter(|reason| !reason.starts_with("damage: ")) {
-            let remedy = "see its log, and `waggle explain failures`";
-            all.push(NODE_DEGRADED.with(format!("{node} degraded: {reason}"), remedy));
-        }
-    }
+    nodes::add_conditions(cluster, &mut all);
     for (node, findings) in cluster.findings() {
-        all.extend(certificates(&node.to_string(), &findings.certificates, now));
+        let mut expiries = findings.certificates.clone();
+        // A standalone server reports that one as a gateway.
+        expiries.remove("https");
+        all.extend(certificates(&node.to_string(), &expiries, now));
         for (peer, cause) in &findings.lost_peers {
             let cause = if cause.is_empty() {
                 String::new()
@@ -226,6 +222,27 @@ fn of_cluster(cluster: &Cluster<'_>, now: Millis) -> Vec<Condition> {
     all
 }
 
+fn of_gateway(mut expiries: BTreeMap<String, i64>, https: HttpsStatus, now: Millis) -> Vec<Condition> {
+    let remedy =
+        "let the authority reach this server at port 443 of its name, and then reload it with SIGHUP to order again";
+    let mut all = Vec::new();
+    if https.is_missing || https.overdue_at.is_some_and(|at| now < at) {
+        expiries.remove("https");
+    }
+    let cause = https.order_failure.map(|cause| cause.replace(char::is_control, " "));
+    if https.is_missing {
+        let cause = cause.as_deref().unwrap_or("the first order has not finished");
+        all.push(CERTIFICATE_MISSING.with(
+            format!("this server has no HTTPS certificate, so no client can connect: {cause}"),
+            remedy,
+        ));
+    } else if let Some(cause) = cause {
+        all.push(CERTIFICATE_ORDER_FAILED.with(format!("the HTTPS certificate was not renewed: {cause}"), remedy));
+    }
+    all.extend(certificates("this gateway", &expiries, now));
+    all
+}
+
 fn certificates(owner: &str, expiries: &BTreeMap<String, i64>, now: Millis) -> impl Iterator<Item = Condition> {
     let ending = expiries.iter().filter(move |(_, at)| **at - now.0 < CERTIFICATE_NOTICE);
     ending.map(move |(kind, at)| {
@@ -234,10 +251,7 @@ fn certificates(owner: &str, expiries: &BTreeMap<String, i64>, now: Millis) -> i
                 "CA certificate",
                 "replace the CA, as `waggle explain certificates` describes",
             ),
-            "https" => (
-                "HTTPS certificate",
-                "renew it with its issuer, and replace the files; with --acme, the log says why that fails, and the server may still have its self-signed placeholder",
-            ),
+            "https" => ("HTTPS certificate", "renew it with its issuer, and replace the files"),
             _ => (
                 "certificate",
                 "run `waggle cert renew --all`, and copy the files to their machines",

@@ -13,6 +13,10 @@ pub(crate) fn describe() {
         "waggle_gateway_request_duration_seconds",
         "Request latency, by surface and operation."
     );
+    describe_histogram!(
+        "waggle_gateway_call_duration_seconds",
+        "Latency of calls, by tool or operation."
+    );
     describe_counter!(
         "waggle_gateway_calls_total",
         "Calls over MCP and REST, by surface, operation and outcome."

@@ -66,7 +66,11 @@ async fn keep<R>(
     asked: impl Future<Output = Result<Response<R>, Status>>,
     answer: &Mutex<Option<R>>,
 ) -> Result<Option<u64>, Status> {
-    let response = asked.await?;
+    let sent = std::time::Instant::now();
+    let response = asked
+        .await
+        .inspect_err(|status| trace::answered(sent, status.metadata()))?;
+    trace::answered(sent, response.metadata());
     let rests_on = rests_on::of(response.metadata());
     *answer.lock() = Some(response.into_inner());
     Ok(rests_on)

@@ -1,17 +1,25 @@
-//! Follows one public request, counts its calls, and logs one line if it was slow or failed. Nothing in the line is a user's text.
+//! Follows one public request for the metrics, the log and OpenTelemetry. Nothing in its record is a user's text.
 
+pub(crate) mod export;
+mod log;
+
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use http::HeaderMap;
+use opentelemetry::propagation::TextMapPropagator as _;
+use opentelemetry::trace::{SpanContext, TraceContextExt as _};
+use opentelemetry_sdk::propagation::TraceContextPropagator;
 use parking_lot::Mutex;
-use waggle_domain::base::id::TenantId;
+use tonic::metadata::MetadataMap;
 use waggle_domain::cluster::meta::NodeId;
+use waggle_proto::wire::CallTimings;
 
 use crate::fault::Fault;
 
-const SLOW_FROM: Duration = Duration::from_secs(1);
-const LINES_PER_SECOND_MAX: u32 = 5;
+/// Of the gateway's phases, and of answers from nodes, that a request keeps as spans. Its sums count all.
+const SPANS_MAX: usize = 64;
 
 tokio::task_local! {
     static CURRENT: Trace;
@@ -35,15 +43,43 @@ pub(crate) struct Trace(Arc<Mutex<Record>>);
 struct Record {
     surface: &'static str,
     request_id: String,
-    trace_id: Option<String>,
+    parent: Option<SpanContext>,
     started: Instant,
     operation: Option<&'static str>,
-    tenant: Option<TenantId>,
+    tenant: Option<String>,
+    key_id: Option<String>,
     route: Option<(u32, NodeId)>,
     attempts: u32,
+    /// By [`Phase`], and by the phase of a node.
     spent: [Duration; 4],
-    /// An error code or `ok`, and whether the server is at fault.
-    outcome: Option<(&'static str, bool)>,
+    spent_in_nodes: [Duration; 6],
+    /// Empty unless spans are exported.
+    steps: Vec<Step>,
+    answers: Vec<Answer>,
+    outcome: Outcome,
+    /// An error code, `ok`, or `none` if it ended without an outcome.
+    code: &'static str,
+}
+
+#[derive(Clone, Copy, PartialEq, PartialOrd)]
+enum Outcome {
+    Served,
+    Refused,
+    /// The server is at fault.
+    Failed,
+}
+
+struct Step {
+    phase: Phase,
+    began: Instant,
+    ended: Instant,
+}
+
+struct Answer {
+    route: Option<(u32, NodeId)>,
+    sent: Instant,
+    received: Instant,
+    timings: CallTimings,
 }
 
 impl Trace {
@@ -52,14 +88,19 @@ impl Trace {
         Self(Arc::new(Mutex::new(Record {
             surface,
             request_id: request_id.to_owned(),
-            trace_id: parent.and_then(trace_id),
+            parent: parent.and_then(span_context),
             started: Instant::now(),
             operation: None,
             tenant: None,
+            key_id: None,
             route: None,
             attempts: 0,
             spent: Default::default(),
-            outcome: None,
+            spent_in_nodes: Default::default(),
+            steps: Vec::new(),
+            answers: Vec::new(),
+            outcome: Outcome::Served,
+            code: "none",
         })))
     }
 
@@ -81,32 +122,88 @@ fn update(change: impl FnOnce(&mut Record)) {
     let _ = CURRENT.try_with(|trace| change(&mut trace.0.lock()));
 }
 
-/// Takes the trace ID of a W3C `traceparent`, unless the request has one already.
+/// Takes a W3C `traceparent`, unless the request has one already.
 pub(crate) fn parent(traceparent: Option<&str>) {
-    update(|record| record.trace_id = record.trace_id.take().or_else(|| trace_id(traceparent?)));
+    update(|record| record.parent = record.parent.take().or_else(|| span_context(traceparent?)));
 }
 
-pub(crate) fn operation(name: &'static str, tenant: &TenantId) {
-    update(|record| (record.operation, record.tenant) = (Some(name), Some(tenant.clone())));
+/// Names the holder of a credential whose secret is right, even if it is no longer valid.
+pub(crate) fn caller(tenant: &str, key_id: &str) {
+    update(|record| {
+        record.tenant = Some(tenant.to_owned());
+        record.key_id = Some(key_id.to_owned());
+    });
+}
+
+pub(crate) fn operation(name: &'static str) {
+    update(|record| record.operation = Some(name));
 }
 
 pub(crate) fn attempt(shard: u32, node: NodeId) {
-    update(|record| (record.route, record.attempts) = (Some((shard, node)), record.attempts + 1));
+    update(|record| {
+        record.route = Some((shard, node));
+        record.attempts += 1;
+    });
+}
+
+/// Takes the timings that came with a node's reply or error.
+pub(crate) fn answered(sent: Instant, metadata: &MetadataMap) {
+    let Some(timings) = waggle_proto::timings::of(metadata) else {
+        return;
+    };
+    update(|record| {
+        for step in &timings.steps {
+            record.spent_in_nodes[step.phase() as usize] += Duration::from_micros(step.duration_us);
+        }
+        if export::is_on() && record.answers.len() < SPANS_MAX {
+            record.answers.push(Answer {
+                route: record.route,
+                sent,
+                received: Instant::now(),
+                timings,
+            });
+        }
+    });
 }
 
 /// Counts a call, or a request that ended before it named an operation.
 pub(crate) fn outcome(fault: Option<&Fault>) {
     update(|record| {
-        let (code, has_failed) = fault.map_or(("ok", false), |fault| (fault.code, fault.status >= 500));
+        let code = fault.map_or("ok", |fault| fault.code);
         let operation = record.operation.unwrap_or("unknown");
         metrics::counter!("waggle_gateway_calls_total", "surface" => record.surface, "operation" => operation, "outcome" => code)
             .increment(1);
-        // A failure in a batch is not hidden by a later success.
-        record.outcome = record
-            .outcome
-            .filter(|(_, failed)| *failed)
-            .or(Some((code, has_failed)));
+        metrics::histogram!("waggle_gateway_call_duration_seconds", "operation" => operation)
+            .record(record.started.elapsed());
+        record.end(fault);
     });
+}
+
+/// Notes why a request was refused, without counting it as a call.
+pub(crate) fn refused(fault: &Fault) {
+    update(|record| record.end(Some(fault)));
+}
+
+impl Record {
+    fn end(&mut self, fault: Option<&Fault>) {
+        let outcome = match fault {
+            None => Outcome::Served,
+            Some(fault) if fault.status < 500 => Outcome::Refused,
+            Some(_) => Outcome::Failed,
+        };
+        // A failure in a batch is not hidden by a later success.
+        if outcome >= self.outcome {
+            self.outcome = outcome;
+            self.code = fault.map_or("ok", |fault| fault.code);
+        }
+    }
+}
+
+impl Drop for Record {
+    fn drop(&mut self) {
+        let given = self.parent.as_ref().map(SpanContext::trace_id);
+        log::write(self, export::send(self).or(given));
+    }
 }
 
 /// Adds the time until it is dropped to a phase.
@@ -118,78 +215,22 @@ pub(crate) fn time(phase: Phase) -> Timer {
 
 impl Drop for Timer {
     fn drop(&mut self) {
-        if let Some(trace) = &self.0 {
-            trace.0.lock().spent[self.1 as usize] += self.2.elapsed();
-        }
-    }
-}
-
-fn trace_id(traceparent: &str) -> Option<String> {
-    let is_hex =
-        |part: &str, length| part.len() == length && part.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'));
-    let parts: Vec<&str> = traceparent.trim().splitn(5, '-').collect();
-    let &[version, id, parent, flags, ..] = parts.as_slice() else {
-        return None;
-    };
-    let is_valid = is_hex(version, 2) && is_hex(id, 32) && is_hex(parent, 16) && is_hex(flags, 2);
-    (is_valid && version != "ff" && id.bytes().any(|byte| byte != b'0')).then(|| id.to_owned())
-}
-
-/// The start of the current second, its lines, and the lines left out since the last one.
-struct Budget(Option<Instant>, u32, u64);
-
-static BUDGET: Mutex<Budget> = Mutex::new(Budget(None, 0, 0));
-
-impl Budget {
-    /// If a line may be written, how many were left out before it.
-    fn take(&mut self, now: Instant) -> Option<u64> {
-        if self
-            .0
-            .is_none_or(|since| now.duration_since(since) >= Duration::from_secs(1))
-        {
-            (self.0, self.1) = (Some(now), 0);
-        }
-        if self.1 >= LINES_PER_SECOND_MAX {
-            self.2 += 1;
-            return None;
-        }
-        self.1 += 1;
-        Some(std::mem::take(&mut self.2))
-    }
-}
-
-impl Drop for Record {
-    fn drop(&mut self) {
-        let took = self.started.elapsed();
-        let (outcome, has_failed) = self.outcome.unwrap_or(("none", false));
-        if took < SLOW_FROM && !has_failed {
-            return;
-        }
-        let Some(suppressed) = BUDGET.lock().take(Instant::now()) else {
+        let Self(Some(ref trace), phase, began) = *self else {
             return;
         };
-        let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
-        let [auth_ms, queue_ms, node_ms, backoff_ms] = self.spent.map(millis);
-        tracing::warn!(
-            request_id = self.request_id,
-            trace_id = self.trace_id,
-            surface = self.surface,
-            operation = self.operation,
-            tenant = self.tenant.as_ref().map(TenantId::as_str),
-            shard = self.route.map(|(shard, _)| shard),
-            node = self.route.map(|(_, node)| node.0),
-            attempts = self.attempts,
-            code = outcome,
-            total_ms = millis(took),
-            auth_ms,
-            queue_ms,
-            node_ms,
-            backoff_ms,
-            suppressed,
-            "{}",
-            if has_failed { "a call failed" } else { "a call was slow" }
-        );
+        let ended = Instant::now();
+        let mut record = trace.0.lock();
+        record.spent[phase as usize] += ended - began;
+        if export::is_on() && record.steps.len() < SPANS_MAX {
+            record.steps.push(Step { phase, began, ended });
+        }
     }
+}
+
+fn span_context(traceparent: &str) -> Option<SpanContext> {
+    let carrier = HashMap::from([("traceparent".to_owned(), traceparent.to_owned())]);
+    let context = TraceContextPropagator::new().extract(&carrier);
+    Some(context.span().span_context().clone()).filter(SpanContext::is_valid)
 }
 
 #[cfg(test)]
@@ -199,7 +240,10 @@ mod tests {
     #[test]
     fn only_a_valid_trace_id_is_taken() {
         let id = "0123456789abcdef0123456789abcdef";
-        let of = |version: &str, id: &str, rest: &str| trace_id(&format!("{version}-{id}-00aa00aa00aa00aa-01{rest}"));
+        let of = |version: &str, id: &str, rest: &str| {
+            span_context(&format!("{version}-{id}-00aa00aa00aa00aa-01{rest}"))
+                .map(|parent| parent.trace_id().to_string())
+        };
         assert_eq!(of("00", id, "").as_deref(), Some(id));
         assert_eq!(of("01", id, "-more").as_deref(), Some(id));
         assert_eq!(
@@ -210,12 +254,5 @@ mod tests {
             ],
             [None, None, None]
         );
-    }
-
-    #[test]
-    fn lines_beyond_the_rate_are_counted_in_the_next_one() {
-        let (mut budget, start) = (Budget(None, 0, 0), Instant::now());
-        assert_eq!((0..8).filter_map(|_| budget.take(start)).count(), 5);
-        assert_eq!(budget.take(start + Duration::from_secs(1)), Some(3));
     }
 }

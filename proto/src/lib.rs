@@ -6,4 +6,5 @@ pub mod log;
 pub mod metered;
 pub mod rests_on;
 pub mod seeds;
+pub mod timings;
 pub mod wire;

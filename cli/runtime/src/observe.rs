@@ -56,6 +56,10 @@ fn describe() {
         "waggle_certificate_expires_at_seconds",
         "Expiry of a certificate as Unix time, by kind."
     );
+    metrics::describe_gauge!(
+        "waggle_certificate_overdue_at_seconds",
+        "When three quarters of the HTTPS certificate's life are over."
+    );
     metrics::describe_gauge!("waggle_format_version_active", "Format version of the cluster.");
     metrics::describe_gauge!(
         "waggle_format_version_supported_max",

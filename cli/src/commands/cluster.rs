@@ -221,6 +221,12 @@ fn finalize_upgrade(args: &FinalizeUpgrade) -> Result<()> {
         .client
         .admin()?
         .post("/api/admin/cluster/finalize-upgrade", &body)?;
+    // Gateways are stateless, so the cluster has no list of them to check.
+    if answer["format_version"]["before"] != answer["format_version"]["after"] {
+        waggle_client::output::print_error(
+            "warning: a gateway of the previous release is not ready in the new format; upgrade every gateway",
+        );
+    }
     args.output.show(&answer, || {
         let (before, after) = (&answer["format_version"]["before"], &answer["format_version"]["after"]);
         match (before == after, args.dry_run) {

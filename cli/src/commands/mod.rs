@@ -26,5 +26,6 @@ pub(crate) mod shard;
 pub(crate) mod site;
 pub(crate) mod status;
 pub(crate) mod tenant;
+pub(crate) mod top;
 pub(crate) mod transcript;
 pub(crate) mod version;

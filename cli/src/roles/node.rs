@@ -62,6 +62,29 @@ pub(crate) fn run(args: Args) -> Result<()> {
     dev::runtime()?.block_on(Box::pin(serve(&args, config, tls, clock)))
 }
 
+/// Waits while the database does not open on a full disk, because the data is sound and a restart would not help.
+pub(super) async fn start_when_there_is_space(
+    options: NodeOptions,
+    clock: &Arc<dyn Clock>,
+    tasks: &Tasks,
+) -> Result<Node> {
+    const RETRY_EVERY: std::time::Duration = std::time::Duration::from_secs(5);
+    loop {
+        match Node::start(options.clone(), Arc::clone(clock)).await {
+            Err(error @ waggle_node::StartError::Open(_)) if error.lacks_space() => {
+                tracing::error!(path = %options.data_dir.display(), "the disk is full; waiting for free space to open the database");
+            }
+            started => return Ok(started?),
+        }
+        if tokio::time::timeout(RETRY_EVERY, tasks.stopping().cancelled())
+            .await
+            .is_ok()
+        {
+            anyhow::bail!("stopped while waiting for free disk space");
+        }
+    }
+}
+
 async fn serve(args: &Args, config: NodeConfig, tls: PeerTls, clock: Arc<dyn Clock>) -> Result<()> {
     let tasks = Tasks::new();
     shutdown::on_signals(&tasks)?;
@@ -109,7 +132,7 @@ async fn serve(args: &Args, config: NodeConfig, tls: PeerTls, clock: Arc<dyn Clo
         .with_context(|| format!("listen at {}", config.admin_listen()))?;
     health.serve_admin(admin, stop.clone(), &tasks);
     metrics_listener::serve(config.metrics(), health.routes(), stop.clone(), &tasks).await?;
-    let node = Node::start(options, Arc::clone(&clock))
+    let node = start_when_there_is_space(options, &clock, &tasks)
         .await
         .context("start the node")?;
     if let Some((url, api_key_file)) = config.recall().qdrant() {

@@ -20,6 +20,7 @@ use waggle_proto::introduction::Introduction;
 use waggle_proto::wire::archive_service_client::ArchiveServiceClient;
 use waggle_proto::wire::backup_service_client::BackupServiceClient;
 use waggle_proto::wire::backup_status_service_client::BackupStatusServiceClient;
+use waggle_proto::wire::meta_service_client::MetaServiceClient;
 use waggle_proto::wire::{
     self, BackupPage, BackupReport, BasePage, BeginBackupRequest, FinishBackupRequest, GetParentReply,
     GetParentRequest, ReadBaseRequest, ReadLogsReply, ReadLogsRequest, ReadShardRequest,
@@ -167,6 +168,21 @@ impl ShardReader {
             matches!(timeout(NOTICE_TIME_MAX, node.report(report.clone())).await, Ok(Ok(_)))
         });
         self.runtime.block_on(futures::future::join_all(told)).contains(&true)
+    }
+
+    /// The reports that the nodes have.
+    pub(crate) fn reports(&self) -> Vec<BackupReport> {
+        let asked = self.found.channels.values().map(async |channel| {
+            let mut node = MetaServiceClient::new(self.connection(channel));
+            let status = timeout(
+                NOTICE_TIME_MAX,
+                node.node_status(waggle_proto::wire::NodeStatusRequest {}),
+            )
+            .await;
+            Some(status.ok()?.ok()?.into_inner().findings?.backup_reports)
+        });
+        let answers = self.runtime.block_on(futures::future::join_all(asked));
+        answers.into_iter().flatten().flatten().collect()
     }
 
     fn connection(&self, channel: &Channel) -> Connection {

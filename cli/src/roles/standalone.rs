@@ -161,14 +161,14 @@ async fn serve(
 ) -> Result<()> {
     let (tasks, dir) = (Tasks::new(), &home.claimed.dir);
     shutdown::on_signals(&tasks)?;
-    super::tls::on_hangup(&tasks)?;
+    let reload = super::tls::on_hangup(&tasks)?;
     let metrics = observe::start(&tasks)?;
     let (mut public, admin) = gateway::listeners(config, &clock, &tasks)?;
     if let Some(acme) = &acme {
         public.tls = public.tls.map(|server| acme.answering_challenges(&server));
     }
     let admin_scheme = if admin.tls.is_some() { "https" } else { "http" };
-    let node = start_node(args, home, node_config, &clock).await?;
+    let node = start_node(args, home, node_config, &clock, &tasks).await?;
     let drained = CancellationToken::new();
     let (is_outdated, upgrade) = (
         node.placement().format < waggle_config::format::supported().highest,
@@ -256,7 +256,7 @@ async fn serve(
     tracing::info!(mcp_url, admin_url, "ready");
     backup.map(start_backup).transpose()?;
     if let Some(acme) = acme {
-        tasks.spawn(Kind::Job, "ACME", Box::pin(acme.keep_renewed(tasks.stopping())));
+        tasks.spawn(Kind::Job, "ACME", Box::pin(acme.keep_renewed(reload, tasks.stopping())));
     }
 
     gateway.serve(tasks.stopping()).await?;
@@ -266,13 +266,19 @@ async fn serve(
     dev::ended_well(&tasks)
 }
 
-async fn start_node(args: &Args, home: &Home, config: &NodeConfig, clock: &Arc<dyn Clock>) -> Result<Node> {
+async fn start_node(
+    args: &Args,
+    home: &Home,
+    config: &NodeConfig,
+    clock: &Arc<dyn Clock>,
+    tasks: &Tasks,
+) -> Result<Node> {
     let (store, recall) = (node::store(config, args.accept_damaged_log), config.recall());
     let mut options = node::options(&home.claimed, store, home.place(), config.raft(), recall)?;
     options.no_other_copies = true;
     let models_dir = options.engine.embedding.models_dir.as_deref();
     let reranker = super::rerank::load(models_dir, recall.rerank_model(), recall.rerank_time_max())?;
-    let node = Node::start(options, Arc::clone(clock))
+    let node = node::start_when_there_is_space(options, clock, tasks)
         .await
         .context("start the node")?;
     if let Some(reranker) = reranker {

@@ -30,6 +30,7 @@ pub struct HttpsCertificate {
 
 struct Loaded {
     pair: Arc<CertifiedKey>,
+    from: Millis,
     expires_at: Millis,
 }
 
@@ -55,7 +56,8 @@ impl HttpsCertificate {
     pub async fn watch(self: Arc<Self>, now: Arc<Notify>, stop: CancellationToken) {
         let mut reported: Option<String> = None;
         loop {
-            super::expiry::note("https", self.current.load().expires_at);
+            let current = self.current.load_full();
+            super::HttpsStatus::note_life(current.from, current.expires_at);
             tokio::select! {
                 () = tokio::time::sleep(RELOAD_INTERVAL) => {}
                 () = now.notified() => {}
@@ -140,6 +142,7 @@ fn read_pair(files: &HttpsConfig, now: Millis) -> Result<Loaded, CertificateErro
     })?;
     Ok(Loaded {
         pair: Arc::new(pair),
+        from,
         expires_at,
     })
 }

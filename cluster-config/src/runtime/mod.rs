@@ -2,5 +2,6 @@
 
 pub mod clock;
 pub mod gate;
+pub mod latency;
 pub mod places;
 pub mod tasks;

@@ -25,6 +25,7 @@ fn names(zones: &[&str], change: impl Fn(u64, &mut Option<wire::NodeFindings>)) 
         change(node.id, &mut findings);
         let shards = Vec::from_iter((node.id <= 3).then(|| wire::ShardStatus {
             shard: 1,
+            is_led: true,
             ..Default::default()
         }));
         (
@@ -155,4 +156,68 @@ fn a_stall_a_repair_in_place_and_a_lost_peer_are_conditions() {
             found.idle_peers.insert("tokyo".to_owned(), "share".to_owned())),
         ["peer_shares_nothing"]
     );
+}
+
+#[test]
+fn a_fault_is_charged_to_its_node_and_is_critical_once_it_stops_writes() {
+    let with = |change: fn(u64, &mut wire::NodeFindings)| {
+        names(&["", "", ""], |node, found| change(node, found.as_mut().unwrap()))
+    };
+    assert_eq!(with(|node, found| found.sync_ms = Some(100 * node)), ["disk_slow"]);
+    assert_eq!(with(|node, found| found.reserve_bytes = node / 3), ["disk_space_low"]);
+    assert_eq!(
+        with(|_, found| found.embedding_failure = "500".to_owned()),
+        ["embedding_failing"; 3]
+    );
+    let third_is_far = with(|node, found| {
+        found
+            .round_trip_ms
+            .extend((1..=3).map(|other| (other, 100 * node.max(other))))
+    });
+    assert_eq!(third_is_far, ["network_slow"]);
+    assert!(with(|node, found| found.is_disk_stopped = node > 2).is_empty());
+    assert_eq!(with(|node, found| found.is_disk_stopped = node > 1), ["writes_refused"]);
+}
+
+#[test]
+fn a_certificate_of_a_day_has_one_condition_once_something_is_wrong() {
+    let names = |overdue_in: i64, failure: Option<&str>, is_missing| {
+        let mut https = HttpsStatus::default();
+        https.overdue_at = Some(NOW.plus(overdue_in));
+        https.order_failure = failure.map(str::to_owned);
+        https.is_missing = is_missing;
+        let found = of_gateway([("https".to_owned(), NOW.0 + Millis::DAY)].into(), https, NOW);
+        Vec::from_iter(found.into_iter().map(|condition| condition.name))
+    };
+    assert!(names(1, None, false).is_empty());
+    assert_eq!(names(-1, None, false), ["certificate_expiring"]);
+    assert_eq!(names(1, Some("refused"), false), ["certificate_order_failed"]);
+    assert_eq!(names(-1, Some("refused"), true), ["certificate_missing"]);
+}
+
+#[test]
+fn every_condition_has_one_alert_and_a_remedy_in_the_manual() {
+    let read = |path| std::fs::read_to_string(format!("{}/../{path}", env!("CARGO_MANIFEST_DIR"))).unwrap();
+    let manual = read("docs/operate/conditions.md");
+    let rules = read("deploy/prometheus/alerts.yaml");
+    let rule = |name: &str| rules.split("- alert: ").find(|rule| rule.lines().next() == Some(name));
+    for Kind(name, severity) in KINDS {
+        let row = manual.lines().find(|line| line.starts_with(&format!("| `{name}` |")));
+        let cells: Vec<&str> = row
+            .expect(name)
+            .split('|')
+            .map(|cell| cell.trim_matches([' ', '`']))
+            .collect();
+        let [_, _, _, remedy, alert, _] = cells[..] else {
+            panic!("{name}: {cells:?}")
+        };
+        assert!(!remedy.is_empty() && rule(alert).is_some(), "{name}");
+        let general = if *severity == Severity::Critical {
+            "WaggleCriticalCondition"
+        } else {
+            "WaggleCondition"
+        };
+        let is_excluded = rule(general).unwrap().split(['"', '|']).any(|word| word == *name);
+        assert_eq!(is_excluded, alert != general, "{name}");
+    }
 }

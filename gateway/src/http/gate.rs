@@ -79,7 +79,10 @@ impl Endpoint {
     }
 
     async fn admitted(&self, request: Request<Body>, request_id: &str, op: &mut String) -> Response<Body> {
-        let refuse = |fault: &Fault, number| rpc_fault(fault, number, Value::Null, request_id);
+        let refuse = |fault: &Fault, number| {
+            trace::refused(fault);
+            rpc_fault(fault, number, Value::Null, request_id)
+        };
         let caller = match authenticate(&self.app, request.headers(), request.uri().path()).await {
             Ok(caller) => caller,
             Err(fault) if fault.status == 503 => return self.unavailable(&fault, request, request_id, op).await,
@@ -220,8 +223,10 @@ impl Endpoint {
 pub(super) async fn authenticate(app: &Arc<App>, headers: &HeaderMap, path: &str) -> Result<Caller, Fault> {
     let _timer = trace::time(Phase::Authentication);
     let caller = app.authenticate(headers, path).await;
-    if let Some(fault) = caller.as_ref().err().filter(|fault| fault.status >= 500) {
-        trace::outcome(Some(fault));
+    match &caller {
+        Ok(caller) => trace::caller(caller.tenant.as_str(), &caller.key_id),
+        Err(fault) if fault.status >= 500 => trace::outcome(Some(fault)),
+        Err(fault) => trace::refused(fault),
     }
     caller
 }

@@ -95,7 +95,8 @@ impl Resource {
             }
             Ok(origin) => {
                 let trace = (!self.is_admin).then(|| Trace::new("rest", &request_id, request.headers()));
-                let result = trace::within(trace, Box::pin(self.call(app, request, &request_id, &methods))).await;
+                let call = Box::pin(self.call(app, request, &request_id, &methods));
+                let result = trace::within(trace, async { call.await.inspect_err(trace::refused) }).await;
                 let mut response = result.unwrap_or_else(|fault| self.refuse(&fault, &request_id));
                 origin.mark(response.headers_mut());
                 response

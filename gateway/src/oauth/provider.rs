@@ -19,6 +19,8 @@ const RESPONSE_BYTES_MAX: usize = 128 * 1024;
 const RESPONSE_TIME_MAX: Duration = Duration::from_secs(10);
 /// Nobody waits for a renewal, and its response may hold the only refresh token that still works.
 const RENEWAL_TIME_MAX: Duration = Duration::from_secs(60);
+/// As long as a sign-in without a refresh token lasts.
+const UNCONFIRMED_GROUPS_SECONDS_MAX: i64 = 86_400;
 const RENEWAL: &str = "provider refresh token";
 /// A renewed ID token may leave these out (OpenID Connect Core, 12.2).
 const PROFILE: [&str; 5] = ["email", "email_verified", "xms_edov", "hd", "name"];
@@ -162,8 +164,10 @@ impl<'a> Provider<'a> {
                     "temporarily_unavailable",
                 ]
                 .contains(&error);
+                // Glewlwyd explains no 400. An unexplained 403 is usually a firewall's.
+                let is_refusal = status == 400 || (status == 403 && !error.is_empty());
                 return Err(Refusal {
-                    may_concern_person: matches!(status.as_u16(), 400 | 403) && !error.is_empty() && !is_ours,
+                    may_concern_person: is_refusal && !is_ours,
                     ..unavailable(server, format!("{status} {error} {description}").trim_end())
                 });
             }
@@ -222,6 +226,39 @@ impl<'a> Provider<'a> {
         })
     }
 
+    /// For a renewal without an ID token: from now on, groups that came in one are taken from UserInfo, if that has them.
+    async fn follow_groups(&self, account: &mut Account, response: &Value) -> Result<(), Refusal> {
+        let config = &self.oidc.config;
+        let path = config.groups_claim.as_str();
+        let name = if account.claims[path].is_null() {
+            path.split('.').next().unwrap_or(path)
+        } else {
+            path
+        };
+        let is_followed = account.from_user_info.iter().any(|known| known == name);
+        let mut claims = account.claims.clone();
+        if is_followed || claims[name].take().is_null() || config.grants.iter().all(|grant| grant.group.is_none()) {
+            return Ok(());
+        }
+        let completed = self.complete(&mut claims, response).await;
+        if let Err(failure) = completed
+            && failure.is_worth_waiting
+        {
+            return Err(unavailable(self.server, &failure.why));
+        }
+        // Otherwise the person has left their last group, or the provider tells groups only at a sign-in.
+        if !claims[name].is_null() {
+            account.from_user_info.push(name.to_owned());
+        } else if let Some((issued, now)) = claims["iat"].as_i64().zip(account.checking_since)
+            && (now / 1_000).saturating_sub(issued) > UNCONFIRMED_GROUPS_SECONDS_MAX
+        {
+            return Err(denied(
+                "the identity provider has not confirmed your groups for a day; sign in again",
+            ));
+        }
+        Ok(())
+    }
+
     /// Asks whether the person is still there, and for their groups. The refresh token may be replaced even if that fails.
     pub(super) async fn renew(&self, account: &mut Account) -> Result<(), Refusal> {
         let token = account
@@ -234,14 +271,17 @@ impl<'a> Provider<'a> {
             .tokens(&[("grant_type", "refresh_token"), ("refresh_token", &token)])
             .await?;
         account.renewal = self.renewal(&response)?.or(account.renewal.take());
-        let mut new = self.id_claims(&response).await?.unwrap_or_else(|| {
-            let mut earlier = account.claims.clone();
-            account
-                .from_user_info
-                .iter()
-                .for_each(|name| earlier[name] = Value::Null);
-            earlier
-        });
+        let mut new = match self.id_claims(&response).await? {
+            Some(claims) => claims,
+            None => {
+                self.follow_groups(account, &response).await?;
+                let mut earlier = account.claims.clone();
+                for name in &account.from_user_info {
+                    earlier[name] = Value::Null;
+                }
+                earlier
+            }
+        };
         if new["sub"] != account.claims["sub"] {
             return Err(denied("the identity provider now names another person"));
         }

@@ -76,7 +76,14 @@ pub(super) async fn confirm(exchange: &Exchange<'_>, mut grant: Stored<Grant>) -
         }) {
             return Ok(grant);
         }
-        return Err(failure.unwrap_or_else(|| provider::outage("it has not confirmed this sign-in")));
+        return Err(match failure {
+            // The grant stays, because the cause may be the gateway's own secret.
+            Some(refusal) if refusal.may_concern_person => {
+                Refusal::grant("the identity provider has refused to renew this sign-in; sign in again")
+            }
+            Some(refusal) => refusal,
+            None => provider::outage("it has not confirmed this sign-in"),
+        });
     }
     Err(Fault::unavailable("this sign-in keeps changing; try again", POLL).into())
 }

@@ -8,6 +8,7 @@ pub(crate) mod erase;
 pub(crate) mod finalize_upgrade;
 pub(crate) mod get_cluster;
 pub(crate) mod keys;
+pub(crate) mod list_busiest;
 pub(crate) mod moves;
 pub(crate) mod nodes;
 pub(crate) mod plan_cluster;

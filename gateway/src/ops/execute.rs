@@ -45,7 +45,7 @@ pub(crate) async fn execute(
     request: impl Future<Output = Result<Request, Fault>>,
 ) -> Result<Response, Fault> {
     let (caller, mut named) = (&*caller.for_scopes(entry.scopes()), None);
-    trace::operation(entry.name, &caller.tenant);
+    trace::operation(entry.name);
     let running = AssertUnwindSafe(Box::pin(run(app, caller, entry, request, &mut named)));
     let result = running.catch_unwind().await.unwrap_or_else(|_| {
         tracing::error!(operation = entry.name, "a call panicked");

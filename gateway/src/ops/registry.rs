@@ -176,6 +176,7 @@ static REGISTRY: LazyLock<Vec<Entry>> = LazyLock::new(|| {
         op::<rotate_key::RotateKey>("rotate_key", ADMIN_WRITE).reach(Team).at("POST /api/admin/keys/{id}/rotate").status(StatusCode::CREATED),
         op::<get_cluster::GetCluster>("get_cluster", OPERATOR_READ).at("GET /api/admin/cluster"),
         op::<get_cluster::ListConditions>("list_conditions", OPERATOR_READ).at("GET /api/admin/cluster/conditions"),
+        op::<list_busiest::ListBusiest>("list_busiest", OPERATOR_READ).at("GET /api/admin/cluster/busiest"),
         op::<shards::GetLoad>("get_load", OPERATOR_READ).at("GET /api/admin/cluster/load"),
         op::<plan_cluster::PlanCluster>("plan_cluster", OPERATOR_WRITE).at("POST /api/admin/cluster/plan"),
         op::<finalize_upgrade::FinalizeUpgrade>("finalize_upgrade", OPERATOR_WRITE).at("POST /api/admin/cluster/finalize-upgrade"),

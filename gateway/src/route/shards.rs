@@ -116,17 +116,22 @@ impl Cluster {
 
     /// The size and the calls of every replica that answers, or those of one tenant in them.
     pub(crate) async fn load(&self, tenant: &str) -> Vec<wire::ReplicaLoad> {
+        let replies = self.loads(tenant, 0).await;
+        replies.into_iter().flat_map(|reply| reply.replicas).collect()
+    }
+
+    /// The replies of the nodes that answer.
+    pub(crate) async fn loads(&self, tenant: &str, busiest: u32) -> Vec<wire::GetLoadReply> {
         let asked = self.nodes.all().into_iter().map(|(_, channel)| async move {
-            let (mut client, tenant) = (HealthServiceClient::new(channel), tenant.to_owned());
-            let reply = tokio::time::timeout(STATUS_TIME_MAX, client.get_load(wire::GetLoadRequest { tenant })).await;
-            Some(reply.ok()?.ok()?.into_inner().replicas)
+            let mut client = HealthServiceClient::new(channel);
+            let request = wire::GetLoadRequest {
+                tenant: tenant.to_owned(),
+                busiest,
+            };
+            let reply = tokio::time::timeout(STATUS_TIME_MAX, client.get_load(request)).await;
+            Some(reply.ok()?.ok()?.into_inner())
         });
-        futures::future::join_all(asked)
-            .await
-            .into_iter()
-            .flatten()
-            .flatten()
-            .collect()
+        futures::future::join_all(asked).await.into_iter().flatten().collect()
     }
 }
 

@@ -19,6 +19,7 @@ use crate::engine::embed::CacheScope;
 use crate::engine::indexes::{Cover, Reach};
 use crate::engine::{Engine, fitness};
 use crate::error::CallError;
+use crate::timings::{self, Phase};
 
 /// Longest wait of a bounded read for a replica that lags.
 const BOUNDED_WAIT_MAX: Duration = Duration::from_millis(250);
@@ -80,7 +81,9 @@ impl Call {
         if context.shard != owner.0 || engine.shards.get(owner).is_none() {
             return Err(CallError::wrong_shard(owner.0, placement.version));
         }
-        engine.load.count(owner, &tenant, engine.clock.monotonic());
+        engine
+            .load
+            .count(owner, &tenant, &context.principal, engine.clock.monotonic());
         let permissions = context.permissions.as_ref().map(|rules| rules.read()).transpose()?;
         let hides_end_users = context.viewer.as_ref().is_some_and(|viewer| viewer.hides_end_users);
         let viewer = Arc::new(crate::guards::viewer::read(context.viewer.unwrap_or_default()));
@@ -191,6 +194,7 @@ impl Call {
 
     /// Waits until the tables show every write acknowledged before this call began (I-11).
     pub(crate) async fn linearize(&self) -> Result<u64, CallError> {
+        let _timer = timings::time(Phase::ConfirmRead);
         let point = self
             .engine
             .shard(self.shard)?

@@ -51,6 +51,7 @@ use waggle_shard::{Position, ShardHandle, Shards};
 use waggle_store::{Database, RaftStore};
 
 use crate::error::CallError;
+use crate::timings::{self, Phase};
 use disks::Disks;
 use embed::Embedder;
 use known::Known;
@@ -258,7 +259,9 @@ impl Engine {
 
     /// Tokio's task machinery is compiled again for each type of closure and result, so all reads share one.
     async fn blocking_any(self: &Arc<Self>, read: AnyRead) -> Result<Box<dyn Any + Send>, CallError> {
+        let waiting = timings::time(Phase::Wait);
         let permit = Arc::clone(&self.reads).acquire_owned().await;
+        drop(waiting);
         let engine = Arc::clone(self);
         let done = tokio::task::spawn_blocking(move || {
             let _permit = permit;

@@ -24,6 +24,7 @@ mod start;
 mod start_error;
 mod status;
 mod telemetry;
+mod timings;
 mod tls_dial;
 mod wiring;
 

@@ -479,12 +479,18 @@ impl Node {
                     shards,
                     storage,
                     verifier,
+                    database,
                     ..
                 } = engine;
                 shards.shutdown(time_max).await.map_err(|late| late.to_string())?;
                 tokio::task::spawn_blocking(move || {
                     verifier.close();
                     storage.close();
+                    if database.may_flush()
+                        && let Err(fault) = database.flush()
+                    {
+                        tracing::warn!(%fault, "the next start will replay the write-ahead log");
+                    }
                 })
                 .await
                 .map_err(|failed| failed.to_string())

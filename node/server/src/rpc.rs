@@ -120,19 +120,22 @@ macro_rules! calls {
         impl $service for $calls {
             $(
                 async fn $name(&self, request: Request<$request>) -> Result<Response<$reply>, Status> {
-                    let started = self.engine.clock.monotonic();
-                    let shard = request.get_ref().context.as_ref().map(|context| ShardId(context.shard));
-                    let (request, masked) = crate::guards::redaction::apply(&self.engine, request.into_inner()).await?;
-                    let result = crate::error::caught(stringify!($name), $module::handle(&self.engine, $(&self.$state,)? request)).await;
-                    let spent = self.engine.clock.monotonic().saturating_sub(started);
-                    metrics::histogram!("waggle_node_call_duration_seconds", "call" => stringify!($name))
-                        .record(spent.as_secs_f64());
-                    let mut response = Response::new(result?);
-                    crate::guards::redaction::report(response.get_mut(), masked);
-                    if let Some(handle) = shard.and_then(|shard| self.engine.shards.get(shard)) {
-                        rests_on::put(response.metadata_mut(), handle.answered_index());
-                    }
-                    Ok(response)
+                    let call = Box::pin(async move {
+                        let started = self.engine.clock.monotonic();
+                        let shard = request.get_ref().context.as_ref().map(|context| ShardId(context.shard));
+                        let (request, masked) = crate::guards::redaction::apply(&self.engine, request.into_inner()).await?;
+                        let result = crate::error::caught(stringify!($name), $module::handle(&self.engine, $(&self.$state,)? request)).await;
+                        let spent = self.engine.clock.monotonic().saturating_sub(started);
+                        metrics::histogram!("waggle_node_call_duration_seconds", "call" => stringify!($name))
+                            .record(spent.as_secs_f64());
+                        let mut response = Response::new(result?);
+                        crate::guards::redaction::report(response.get_mut(), masked);
+                        if let Some(handle) = shard.and_then(|shard| self.engine.shards.get(shard)) {
+                            rests_on::put(response.metadata_mut(), handle.answered_index());
+                        }
+                        Ok(response)
+                    });
+                    crate::timings::measured(call).await
                 }
             )*
         }

@@ -50,12 +50,19 @@ impl StartError {
     pub fn is_lasting(&self) -> bool {
         use waggle_shard::StartError as Shards;
         match self {
+            _ if self.lacks_space() => false,
             Self::Open(_) | Self::Format(_) | Self::NoPlacement | Self::OtherCopies { .. } => true,
             Self::Shards(Shards::Settings(_) | Shards::ReplicaMissing { .. } | Shards::NotAMember { .. }) => true,
             Self::Shards(Shards::Storage { fault, .. }) => fault.code != waggle_shard::Fault::FILES,
             Self::Shards(_) | Self::Fault(_) => self.is_corruption(),
             Self::Cluster(_) | Self::Init(_) => false,
         }
+    }
+
+    /// Whether the disk was full. RocksDB passes on only the system's words.
+    pub fn lacks_space(&self) -> bool {
+        let text = self.to_string();
+        text.contains("No space left on device") || text.contains("Disk quota exceeded")
     }
 
     /// Whether stored bytes are wrong. A full disk, a missing mount or a downgrade is no reason to discard anything.

@@ -10,6 +10,13 @@ use rustix::fs::{FallocateFlags, fallocate};
 /// Its name in the data directory.
 pub(crate) const NAME: &str = "ballast";
 
+/// At most a sixteenth of the volume, so that a small one has a ballast too.
+pub(crate) fn size(directory: &Path, bytes_max: u64) -> u64 {
+    let volume =
+        rustix::fs::statvfs(directory).map_or(u64::MAX, |volume| volume.f_blocks.saturating_mul(volume.f_frsize));
+    bytes_max.min(volume / 16)
+}
+
 /// Gives the room back when less than `bytes` are free. Returns whether there was something to give.
 pub(crate) fn release(directory: &Path, free: u64, bytes: u64) -> io::Result<bool> {
     if free >= bytes {

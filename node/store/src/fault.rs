@@ -1,6 +1,8 @@
 //! What ends a replica: a broken invariant of the storage. Nobody retries a fault, because after a failed sync nobody
 //! knows what the page cache still holds, and after a row that cannot be read nobody knows what else is wrong.
 
+use rustix::io::Errno;
+
 /// A broken invariant of the storage. The replica halts (or the process ends, after a failed write); an operator acts.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Fault {
@@ -95,6 +97,28 @@ impl Fault {
             Self::ScanAcrossTenants { .. } => "store_scan_across_tenants",
             Self::FileSystem { .. } => waggle_shard::Fault::FILES,
         }
+    }
+
+    /// Whether the machine lacked something, so that the stored bytes may be sound.
+    pub fn is_shortage(&self) -> bool {
+        // RocksDB passes on only the system's words, and calls some of them corruption.
+        let text = self.to_string();
+        let is_named = |errno: &Errno| {
+            errno
+                .to_string()
+                .split(" (")
+                .next()
+                .is_some_and(|words| text.contains(words))
+        };
+        let shortages = [
+            Errno::MFILE,
+            Errno::NFILE,
+            Errno::NOMEM,
+            Errno::NOSPC,
+            Errno::DQUOT,
+            Errno::AGAIN,
+        ];
+        matches!(self, Self::FileSystem { .. }) || shortages.iter().any(is_named)
     }
 
     pub(crate) fn read(operation: &'static str, error: rocksdb::Error) -> Self {

@@ -1,13 +1,11 @@
 //! Reads a shard's table files as the next start would, with their footers and the manifest.
 //!
-//! The open database has all of that in its caches, so a second, read-only instance does the reading. It lives for a short time,
-//! because no file may be deleted meanwhile, and it holds its own copy of the write buffers.
-
-use std::time::{Duration, Instant};
+//! The open database has all of that in its caches, so a read-only instance on a checkpoint does the reading.
 
 use rocksdb::{ColumnFamilyDescriptor, DB, DBRecoveryMode, Options, ReadOptions};
 use waggle_domain::cluster::meta::ShardId;
 
+use crate::checkpoint::{Checkpoint, check_room};
 use crate::fault::Fault;
 use crate::key_kind::Family;
 use crate::keys;
@@ -15,15 +13,11 @@ use crate::open::Database;
 use crate::options::{Start, StoreOptions};
 use crate::tuning::{block_cache, family_options};
 
-const INSTANCE_TIME_MAX: Duration = Duration::from_secs(30);
 const OPEN_FILES_MAX: i32 = 64;
 const CACHE_BYTES: usize = 4 << 20;
 const READAHEAD_BYTES: usize = 1 << 20;
 /// A scan reads no filter, so one row of so many is also looked up. A partition of a filter covers thousands.
 const ROWS_PER_LOOKUP: usize = 128;
-
-/// A position in [`Family::ALL`], and a key.
-type Position = (usize, Vec<u8>);
 
 fn lacks_direct_io(fault: &Fault) -> bool {
     matches!(fault, Fault::ReadFailed { detail, .. } if ["Invalid argument", "not supported"].iter().any(|text| detail.contains(text)))
@@ -32,28 +26,16 @@ fn lacks_direct_io(fault: &Fault) -> bool {
 impl Database {
     /// `go_on` is called between rows. It may sleep, and ends the pass by returning false, which this then returns too.
     pub fn check_files(&self, shard: ShardId, go_on: &mut dyn FnMut() -> bool) -> Result<bool, Fault> {
-        let mut next = Some((0, keys::shard_range(shard).0));
-        while let Some(from) = next {
-            if !go_on() {
-                return Ok(false);
-            }
-            next = self.without_file_deletions(|| {
-                // Direct I/O passes the page cache too, but not every file system has it. A finding must repeat.
-                self.read_files(shard, &from, true, go_on)
-                    .or_else(|fault| self.read_files(shard, &from, !lacks_direct_io(&fault), go_on))
-            })?;
+        if !go_on() {
+            return Ok(false);
         }
-        Ok(true)
+        // Direct I/O passes the page cache too, but not every file system has it. A finding must repeat.
+        self.read_files(shard, true, go_on)
+            .or_else(|fault| self.read_files(shard, !lacks_direct_io(&fault), go_on))
     }
 
-    /// Returns where to continue.
-    fn read_files(
-        &self,
-        shard: ShardId,
-        from: &Position,
-        is_direct: bool,
-        go_on: &mut dyn FnMut() -> bool,
-    ) -> Result<Option<Position>, Fault> {
+    fn read_files(&self, shard: ShardId, is_direct: bool, go_on: &mut dyn FnMut() -> bool) -> Result<bool, Fault> {
+        let checkpoint = Checkpoint::create(self)?;
         let failed = |error| Fault::read("read the files of a shard", error);
         let (mut options, cache) = (Options::default(), block_cache(CACHE_BYTES));
         options.set_max_open_files(OPEN_FILES_MAX);
@@ -64,10 +46,9 @@ impl Database {
         let sizes = StoreOptions::development(Start::Any);
         let families = Family::ALL
             .map(|family| ColumnFamilyDescriptor::new(family.name(), family_options(family, &sizes, &cache)));
-        let reader =
-            DB::open_cf_descriptors_read_only(&options, self.database_path(), families, false).map_err(failed)?;
-        let (began, (first, end)) = (Instant::now(), keys::shard_range(shard));
-        for (number, family) in Family::ALL.iter().enumerate().skip(from.0) {
+        let reader = DB::open_cf_descriptors_read_only(&options, checkpoint.path(), families, false).map_err(failed)?;
+        let (first, end) = keys::shard_range(shard);
+        for family in Family::ALL {
             let Some(family) = reader.cf_handle(family.name()) else {
                 continue;
             };
@@ -75,12 +56,13 @@ impl Database {
             options.set_iterate_upper_bound(end.as_slice());
             options.set_readahead_size(READAHEAD_BYTES);
             let (mut rows, mut count) = (reader.raw_iterator_cf_opt(family, options), 0_usize);
-            rows.seek(if number == from.0 { &from.1 } else { &first });
+            rows.seek(&first);
             while let Some(key) = rows.key() {
                 if count.is_multiple_of(ROWS_PER_LOOKUP) {
                     reader.get_pinned_cf(family, key).map_err(failed)?;
-                    if count > 0 && (began.elapsed() > INSTANCE_TIME_MAX || !go_on()) {
-                        return Ok(Some((number, key.to_vec())));
+                    check_room(self)?;
+                    if count > 0 && !go_on() {
+                        return Ok(false);
                     }
                 }
                 count += 1;
@@ -88,7 +70,7 @@ impl Database {
             }
             rows.status().map_err(failed)?;
         }
-        Ok(None)
+        Ok(true)
     }
 }
 
@@ -101,7 +83,7 @@ mod tests {
     use crate::options::Identity;
 
     #[test]
-    fn files_are_read_while_closed_write_ahead_logs_are_still_needed() {
+    fn a_checkpoint_is_read_beside_writes_and_outlasts_no_erasure_or_restart() {
         let directory = tempfile::tempdir().expect("a folder");
         let identity = Identity {
             cluster: ClusterId([1; 16]),
@@ -122,5 +104,33 @@ mod tests {
             assert_eq!(database.check_files(ShardId(0), &mut || true), Ok(true));
             database.rocks().flush_cf(flushed).expect("a flush");
         }
+
+        let checkpoint = Checkpoint::create(&database).expect("a checkpoint");
+        let mut scrub = database.begin_scrub(&"acme".parse().expect("a tenant"), Default::default());
+        assert_eq!(
+            database.scrub(&mut scrub, &|| false),
+            Ok(Some("a verification is still reading the old files"))
+        );
+        drop(checkpoint);
+        let later = std::mem::ManuallyDrop::new(Checkpoint::create(&database).expect("a checkpoint"));
+        assert_eq!(database.scrub(&mut scrub, &|| false), Ok(None));
+        drop(database);
+        Database::open(&directory.path().join("data"), &StoreOptions::development(Start::Any)).expect("a database");
+        assert!(!later.path().exists());
+    }
+
+    #[test]
+    fn a_shortage_is_no_damage_whatever_rocksdb_calls_it() {
+        let is_shortage = |detail: &str| {
+            Fault::Damaged {
+                operation: "read",
+                detail: detail.to_owned(),
+            }
+            .is_shortage()
+        };
+        assert!(is_shortage(
+            "Corruption: While open a file: 12.sst: Too many open files"
+        ));
+        assert!(!is_shortage("12.sst: Input/output error"));
     }
 }

@@ -230,6 +230,7 @@ fn write_round(database: &Database, round: &[Write]) -> Result<(), Fault> {
     }
     let started = Instant::now();
     database.write_synced(batch, "append to the log")?;
+    database.log_syncs.lock().record(started.elapsed());
     metrics::histogram!("waggle_raft_append_fsync_duration_seconds").record(started.elapsed());
     Ok(())
 }

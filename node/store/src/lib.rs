@@ -5,6 +5,7 @@
 
 mod backup;
 mod ballast;
+mod checkpoint;
 mod damage;
 mod derived;
 mod fault;

@@ -38,6 +38,9 @@ pub(crate) fn find_damage(directory: &Path, raft_log: u32) -> io::Result<Option<
         if let Some(offset) = check.file(File::open(&path)?)? {
             return Ok(Some(Damage { file: path, offset }));
         }
+        if check.has_tail {
+            tracing::warn!(file = %path.display(), offset = check.stop, "discarding the unreadable end of the write-ahead log; that is expected only after a crash");
+        }
     }
     Ok(None)
 }
@@ -113,6 +116,8 @@ struct Check {
     inside: bool,
     log_entries_seen: bool,
     proven: bool,
+    /// Something of this use of the file is at or behind the stop.
+    has_tail: bool,
 }
 
 /// A piece of a record with a right sum.
@@ -142,6 +147,7 @@ impl Check {
             inside: false,
             log_entries_seen: false,
             proven: false,
+            has_tail: false,
         }
     }
 
@@ -169,7 +175,10 @@ impl Check {
         while self.stop.is_none() && block.len() - at >= RECYCLABLE_HEADER_BYTES {
             match piece(block.get(at..).unwrap_or_default(), self.number) {
                 Some(piece) => at += piece.bytes,
-                None => self.stop = Some(start + at as u64),
+                None => {
+                    self.stop = Some(start + at as u64);
+                    self.has_tail = block[at + HEADER_BYTES..].starts_with(&self.number.to_le_bytes());
+                }
             }
         }
         if self.stop.is_none() {
@@ -190,6 +199,7 @@ impl Check {
 
     /// A piece behind the stop.
     fn found(&mut self, kind: PieceKind, payload: &[u8]) {
+        self.has_tail = true;
         match kind {
             PieceKind::Full | PieceKind::First => {
                 self.record.clear();

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
 use rocksdb::{ColumnFamily, ColumnFamilyDescriptor, DB, WriteBatch, WriteOptions};
+use waggle_config::runtime::latency::Latency;
 use waggle_domain::cluster::meta::{NodeId, ShardId};
 
 use crate::damage::{Damage, FOUND_BY_COMPACTION};
@@ -37,6 +38,7 @@ pub struct Database {
     damage: Damage,
     are_compactions_off: parking_lot::Mutex<bool>,
     pub(crate) row_sums: RowSums,
+    pub(crate) log_syncs: parking_lot::Mutex<Latency>,
     pub(crate) tracked: crate::derived::TrackedLock,
     #[cfg(feature = "planted-bugs")]
     syncs: crate::planted::Syncs,
@@ -73,6 +75,11 @@ impl Database {
         });
         let rocks_options = database_options(options, fresh).map_err(failed)?;
         if !fresh {
+            crate::checkpoint::remove_all(directory.path()).map_err(|source| OpenError::FileSystem {
+                path: path.to_owned(),
+                operation: "delete the checkpoints of an earlier process",
+                source,
+            })?;
             make_room(&directory, options);
             check_log(&directory, options)?;
         }
@@ -84,6 +91,7 @@ impl Database {
             damage,
             are_compactions_off: is_corrupt.into(),
             row_sums: RowSums::default(),
+            log_syncs: Default::default(),
             tracked: Default::default(),
             directory,
             identity,
@@ -146,7 +154,7 @@ impl Database {
         self.identity
     }
 
-    /// The data directory. Names beside `lock`, `creating`, `identity`, `damage`, `damaged` and `db` are free for others.
+    /// The data directory. Names beside `lock`, `creating`, `identity`, `damage`, `damaged`, `checkpoints` and `db` are free for others.
     pub fn path(&self) -> &Path {
         self.directory.path()
     }
@@ -187,7 +195,7 @@ impl Database {
 
     /// Records a checksum mismatch. Other read errors may pass, such as a lack of file descriptors, so a verification decides.
     pub(crate) fn note_corruption(&self, shard: ShardId, fault: &Fault) {
-        if matches!(fault, Fault::Damaged { .. }) {
+        if matches!(fault, Fault::Damaged { .. }) && !fault.is_shortage() {
             self.damage.record(shard, &fault.to_string());
             self.adapt_compactions();
         }
@@ -197,7 +205,7 @@ impl Database {
         self.note_corruption(shard, fault);
         // A malformed row is whole on the disk, so it is the same in all copies.
         let is_damage = matches!(fault, Fault::ReadFailed { .. } | Fault::Damaged { .. });
-        if is_damage {
+        if is_damage && !fault.is_shortage() {
             let _ = self.unreadable.set(fault.clone());
         }
     }
@@ -208,6 +216,28 @@ impl Database {
             operation: "check free disk space",
             detail: error.to_string(),
         })
+    }
+
+    /// The fastest of the latest syncs of the log, in milliseconds.
+    pub fn fastest_sync_ms(&self) -> Option<u64> {
+        self.log_syncs.lock().fastest_ms()
+    }
+
+    /// Writes the write buffers to table files, so that nothing depends on the write-ahead log. Blocks.
+    pub fn flush(&self) -> Result<(), Fault> {
+        self.unless_halted()?;
+        let failed = |error| Fault::write("flush the write buffers", error);
+        // RocksDB's own family has the identity.
+        self.rocks.flush().map_err(failed)?;
+        for family in Family::ALL {
+            self.rocks.flush_cf(self.family(family)?).map_err(failed)?;
+        }
+        Ok(())
+    }
+
+    /// Whether a flush has room, and waits for no compaction that is turned off.
+    pub fn may_flush(&self) -> bool {
+        self.fault().is_none() && self.is_below_reserve() == Ok(false) && !self.damage.has_corruption()
     }
 
     /// Bytes that must stay free.
@@ -308,13 +338,14 @@ impl Database {
 
 /// On a full disk the ballast goes, so that the log can be replayed.
 fn make_room(directory: &Directory, options: &StoreOptions) {
+    let bytes = ballast::size(directory.path(), options.ballast_bytes);
     let released = directory
         .free_bytes()
-        .and_then(|free| ballast::release(directory.path(), free, options.ballast_bytes));
+        .and_then(|free| ballast::release(directory.path(), free, bytes));
     match released {
         Ok(true) => tracing::warn!(
             path = %directory.path().display(),
-            bytes = options.ballast_bytes,
+            bytes,
             "the disk is full: deleted the ballast file to open the database; free space, or add a disk"
         ),
         Ok(false) => {}
@@ -324,9 +355,10 @@ fn make_room(directory: &Directory, options: &StoreOptions) {
 }
 
 fn take_ballast(directory: &Directory, options: &StoreOptions) {
+    let bytes = ballast::size(directory.path(), options.ballast_bytes);
     let taken = directory
         .free_bytes()
-        .and_then(|free| ballast::take(directory.path(), free, options.ballast_bytes, options.reserve_bytes));
+        .and_then(|free| ballast::take(directory.path(), free, bytes, options.reserve_bytes));
     if let Err(error) = taken {
         tracing::warn!(%error, "no ballast: a process killed on a full disk will need free space before it starts");
     }

@@ -18,6 +18,7 @@ use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::cluster::unit::Unit;
 use waggle_shard::decode_log_id;
 
+use crate::checkpoint;
 use crate::derived::{self, Obsolete};
 use crate::fault::Fault;
 use crate::key_kind::{Family, MetaKind};
@@ -44,6 +45,8 @@ pub struct Scrub {
     sequence: u64,
     /// The table files that were not live after the compaction. `None` before it.
     replaced: Option<BTreeSet<PathBuf>>,
+    /// Those that existed at the end of the compaction.
+    checkpoints: Vec<std::path::PathBuf>,
 }
 
 impl Database {
@@ -67,6 +70,7 @@ impl Database {
             small_bytes_max: SMALL_BYTES_MAX,
             sequence: self.rocks().latest_sequence_number(),
             replaced: None,
+            checkpoints: Vec::new(),
         }
     }
 
@@ -90,7 +94,15 @@ impl Database {
             if !self.compact(scrub, is_cancelled)? {
                 return Ok(Some("the compaction did not finish"));
             }
+            scrub.checkpoints = checkpoint::existing(self.path()).map_err(file_fault)?;
             scrub.replaced = Some(self.table_files_not_live()?);
+        }
+        let checkpoints = checkpoint::existing(self.path()).map_err(file_fault)?;
+        if checkpoints
+            .iter()
+            .any(|checkpoint| scrub.checkpoints.contains(checkpoint))
+        {
+            return Ok(Some("a verification is still reading the old files"));
         }
         // Enabling deletions makes RocksDB look for obsolete files.
         self.without_file_deletions(|| Ok(()))?;
@@ -150,10 +162,7 @@ impl Database {
         barrier.delete(BARRIER_KEY);
         self.write_unsynced(barrier, OPERATION)?;
         let old = log_check::logs(&self.database_path()).map_err(file_fault)?;
-        self.rocks().flush().map_err(rocks_fault)?;
-        for family in Family::ALL {
-            self.rocks().flush_cf(self.family(family)?).map_err(rocks_fault)?;
-        }
+        self.flush()?;
         let first_needed = self.property(properties::MIN_LOG_NUMBER_TO_KEEP.as_str())?;
         for (_, path) in old {
             let number = path.file_stem().and_then(|stem| stem.to_str()?.parse::<u64>().ok());

@@ -82,6 +82,7 @@ fn once(args: &Args) -> Result<()> {
             findings: Vec::from_iter(failed.map(|error| findings::failed_drill(&args.from, error))),
             valid_for: findings::valid_for(args.every.unwrap_or(7 * REPORT_TIME_MIN)),
             has_passed_drill: done.is_ok(),
+            has_found_corruption: failed.is_some_and(|error| Failure::from_error(error).exit == failure::CHECK_FAILED),
             ..BackupReport::default()
         };
         if !cluster.report(&report) {

@@ -165,6 +165,8 @@ pub(super) struct Monitor<'a> {
     /// What the location held at the last survey.
     listing: Listing,
     printed: Vec<BackupFinding>,
+    /// When the last corruption that led to a new base was reported, by the clock of a node.
+    corrupt_at: i64,
     reported: Option<(Instant, Vec<BackupFinding>)>,
 }
 
@@ -185,6 +187,7 @@ impl<'a> Monitor<'a> {
             failure: None,
             listing: Listing::default(),
             printed: Vec::new(),
+            corrupt_at: 0,
             reported: None,
         }
     }
@@ -217,6 +220,18 @@ impl<'a> Monitor<'a> {
         self.of_location.retain(|known| known.name != "backup_same_disk");
         self.of_location.extend(same_disk);
         self.publish();
+    }
+
+    /// Whether a drill has found corruption after a base began. Each drill counts once.
+    pub(super) fn has_new_corruption(&mut self, base_started_at: i64) -> bool {
+        let Some(Ok(cluster)) = self.schedule.map(|(_, connect)| connect()) else {
+            return false;
+        };
+        let known = self.corrupt_at.max(base_started_at);
+        for report in cluster.reports().iter().filter(|report| report.has_found_corruption) {
+            self.corrupt_at = self.corrupt_at.max(report.received_at);
+        }
+        self.corrupt_at > known
     }
 
     /// The next survey reports it.

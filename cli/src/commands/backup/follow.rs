@@ -105,6 +105,10 @@ impl Following {
                 }
                 monitor.survey(location, &self.shared.manifest.line());
                 surveyed_at = Some(Instant::now());
+                // Entries behind a corrupt file could never be restored.
+                if monitor.has_new_corruption(self.shared.manifest.started_at) {
+                    return Some(Trouble::Ended("a drill has found the archive corrupt".to_owned()));
+                }
             }
             let left = self.due.saturating_duration_since(Instant::now());
             match self.troubles.recv_timeout(left.min(FAILURE_CHECK_EVERY)) {

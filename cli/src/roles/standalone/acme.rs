@@ -1,7 +1,6 @@
 //! Obtains and renews the server's certificate by ACME (RFC 8555). The challenge is TLS-ALPN-01 (RFC 8737), which needs no second port.
 //!
-//! The certificate goes into a file that the listener reloads like any other. Until the first one comes, that file has a self-signed one
-//! which lasts a week, so that `waggle status` reports it.
+//! The certificate goes into a file that the listener reloads like any other. Until the first one comes, that file has a self-signed one.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -20,8 +19,10 @@ use rustls::ServerConfig;
 use rustls::pki_types::PrivatePkcs8KeyDer;
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
+use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 use waggle_client::failure::{self, Failure};
+use waggle_config::certificates::HttpsStatus;
 use waggle_config::identity::{self, Access, DataDir};
 use waggle_config::runtime::clock::Clock;
 use waggle_domain::base::time::Millis;
@@ -75,6 +76,7 @@ impl Acme {
             clock: Arc::clone(clock),
         };
         if acme.life().is_none() {
+            HttpsStatus::note_order(None, true);
             let (key, mut params) = (KeyPair::generate()?, acme.params()?);
             let now = rcgen::date_time_ymd(1970, 1, 1) + Duration::from_millis(u64::try_from(clock.wall().0)?);
             params.not_after = now + PLACEHOLDER_LIFE;
@@ -120,8 +122,8 @@ impl Acme {
         Arc::new(server)
     }
 
-    /// Orders a certificate whenever two thirds of the last one's life are over.
-    pub(super) async fn keep_renewed(self, stop: CancellationToken) {
+    /// Orders a certificate whenever two thirds of the last one's life are over. `reload` ends the pause after a failure.
+    pub(super) async fn keep_renewed(self, reload: Arc<Notify>, stop: CancellationToken) {
         let renewing = async {
             let mut retry = RETRY_MIN;
             loop {
@@ -136,6 +138,7 @@ impl Acme {
                     match ordered.context("the order took too long").flatten() {
                         Ok(()) => {
                             tracing::info!(host = self.host, "obtained an HTTPS certificate");
+                            HttpsStatus::note_order(None, false);
                             retry = RETRY_MIN;
                             Duration::ZERO
                         }
@@ -146,13 +149,14 @@ impl Acme {
                                 error,
                                 "obtained no HTTPS certificate; trying again in {seconds} s"
                             );
+                            HttpsStatus::note_order(Some(error), self.life().is_none());
                             let pause = retry;
                             retry = (retry * 3).min(PAUSE_MAX);
                             pause
                         }
                     }
                 };
-                tokio::time::sleep(pause.min(PAUSE_MAX)).await;
+                let _ = tokio::time::timeout(pause.min(PAUSE_MAX), reload.notified()).await;
             }
         };
         stop.run_until_cancelled(renewing).await;

@@ -41,7 +41,18 @@ impl Job for NodeProbes {
                 let status = tokio::time::timeout(DISKS_EVERY, client.node_status(wire::NodeStatusRequest {})).await;
                 Some(status.ok()?.ok()?.into_inner())
             };
-            (node.id, status.await)
+            let began = Instant::now();
+            let status = status.await;
+            if status.is_some() {
+                engine
+                    .repair
+                    .round_trips
+                    .lock()
+                    .entry(node.id.0)
+                    .or_default()
+                    .record(began.elapsed());
+            }
+            (node.id, status)
         });
         let heard = futures::future::join_all(asked).await;
         engine.repair.stalls.observe(&engine.shards.handles());

@@ -3,6 +3,8 @@
 //! It deletes nothing until the placement has none of its replicas, which means that each removal is committed. It then sets its
 //! database aside and starts again. The new replicas have new IDs, so no vote that it has forgotten counts.
 
+mod decision;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -21,6 +23,7 @@ use crate::engine::Engine;
 use crate::engine::in_place::InPlace;
 use crate::node::{ClusterOrigin, NodeOptions};
 use crate::start_error::StartError;
+use decision::{Situation, Standing, Step, next_step};
 
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(3);
 /// The folder of the database on which a node runs while its own does not open.
@@ -128,33 +131,34 @@ impl Keeper {
         let is_willing = obstacle.is_none();
         *state.offer.write() = obstacle.map_or_else(|| Ok(held.values().map(|entry| entry.replica).collect()), Err);
 
-        let state_of = |id: u64| {
-            let placed = placement.replicas_on(engine.node).find(|(_, replica)| replica.id == id);
-            placed
-                .map(|(_, replica)| replica.state)
-                .or((id >= placement.next_replica).then_some(ReplicaState::Joining))
-        };
-        let (gone, staying): (Vec<_>, Vec<_>) = held.iter().partition(|(_, entry)| state_of(entry.replica).is_none());
+        let mut replicas = Vec::new();
+        let mut gone = Vec::new();
+        for (&shard, entry) in &held {
+            let standing = Standing::of(placement, engine.node, entry.replica);
+            if standing == Standing::Removed {
+                gone.push((shard, entry));
+            }
+            replicas.push(standing);
+        }
         // A shard that a spare node has made whole does not need this one.
         let is_needed = |shard: ShardId| other_voters(placement, shard, engine.node) < wanted_replicas(placement);
-        let is_leaving = staying
-            .iter()
-            .all(|(_, entry)| state_of(entry.replica) == Some(ReplicaState::Leaving));
-        // A repair that has begun is finished, whatever the policy says by then.
-        let has_begun = is_leaving && held.keys().copied().any(is_needed);
-        let is_asked =
-            is_willing && is_leaving && placement.replicas_on(engine.node).any(|(shard, _)| is_needed(shard));
-        if !has_begun && !is_asked {
+        let step = next_step(&Situation {
+            replicas: &replicas,
+            holds_needed: held.keys().copied().any(is_needed),
+            is_placed_as_needed: placement.replicas_on(engine.node).any(|(shard, _)| is_needed(shard)),
+            is_willing,
+        });
+        if step == Step::Keep {
             return state.unopened.is_some();
         }
-        for (&shard, entry) in gone {
+        for (shard, entry) in gone {
             if engine.shards.remove(shard, STOP_TIME_MAX).await.is_ok() && !entry.joining {
                 let this = Arc::clone(self);
                 self.on_disk(move || this.hosted.leaves(shard).map_err(|error| error.to_string()))
                     .await;
             }
         }
-        if staying.is_empty() {
+        if step == Step::Discard {
             let this = Arc::clone(self);
             self.on_disk(move || {
                 Database::remove_set_aside(&this.store_dir).map_err(|error| error.to_string())?;

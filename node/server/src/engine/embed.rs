@@ -25,6 +25,7 @@ use crate::engine::EngineOptions;
 use crate::engine::known::Known;
 use crate::engine::peers::Peers;
 use crate::error::CallError;
+use crate::timings::{self, Phase};
 use endpoint::Endpoint;
 use offload::Offload;
 
@@ -155,6 +156,11 @@ impl Embedder {
         }
     }
 
+    /// The endpoint's failure, if that is recent enough to report.
+    pub(crate) fn recent_failure(&self) -> Option<String> {
+        self.endpoint.as_ref()?.recent_failure()
+    }
+
     /// Whether a text can be embedded right now.
     pub(crate) async fn works(&self) -> bool {
         self.late(vec![endpoint::PROBE.to_owned()]).await.is_some()
@@ -189,6 +195,7 @@ impl Embedder {
     /// Vectors for texts about to be stored. When the encoder is so far behind that they would wait too long, none is
     /// made: the text is committed at once, and the vectors follow.
     pub(crate) async fn for_write(&self, scope: CacheScope<'_>, texts: Vec<String>) -> Vec<VectorDraft> {
+        let _timer = timings::time(Phase::Embed);
         let (texts, positions) = distinct(texts);
         let cached = |text: &str| self.cache.get(&cache_key(scope, text));
         let known: Vec<_> = texts
@@ -292,6 +299,7 @@ impl Embedder {
 
     /// Vectors for texts that were stored before; waits as long as it takes, and lets everybody else go first.
     pub(crate) async fn late(&self, texts: Vec<String>) -> Option<Vec<Option<Vector>>> {
+        let _timer = timings::time(Phase::Embed);
         let (texts, positions) = distinct(texts);
         let texts = texts.iter().map(|text| prefixed(&self.passage_prefix, text)).collect();
         let vectors = self.embed_when_idle(texts).await?;
@@ -313,6 +321,7 @@ impl Embedder {
     /// The vector of a query; None without a model, for a text it has nothing to say about, or when the encoder cannot
     /// take more: words carry the answer then.
     pub(crate) async fn for_query(&self, scope: CacheScope<'_>, text: String) -> Option<Vector> {
+        let _timer = timings::time(Phase::Embed);
         let text = prefixed(&self.query_prefix, &text);
         if let Some(endpoint) = &self.endpoint {
             return self.vector(Box::pin(endpoint.embed_query(text)).await);

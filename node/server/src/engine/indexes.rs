@@ -16,6 +16,7 @@ use waggle_recall::index::TenantIndex;
 use super::Engine;
 use crate::engine::indexing::{PartScan, RowSource};
 use crate::error::CallError;
+use crate::timings::{self, Phase};
 pub(crate) use cover::{Cover, Reach, occupied_projects};
 
 type Index = Arc<RwLock<TenantIndex>>;
@@ -61,6 +62,7 @@ impl Engine {
 
     /// As [`Self::warm`], with another number of changes that each may lack. While they are read more may come.
     pub(crate) async fn warm_up_to(self: &Arc<Self>, cover: &Cover, behind_max: usize) -> Result<(), CallError> {
+        let _timer = timings::time(Phase::LoadIndex);
         // The first choice rests on estimated sizes.
         for _ in 0..=usize::from(cover.may_be_cut) {
             for part in self.chosen(cover) {

@@ -18,6 +18,7 @@ use waggle_shard::{CHECKPOINT_AUTHOR, Proposal, Proposed};
 
 use super::{Engine, SYSTEM};
 use crate::error::CallError;
+use crate::timings::{self, Phase};
 
 impl Engine {
     /// Proposes a command, unless it needs a format that the cluster has not finalized.
@@ -30,6 +31,7 @@ impl Engine {
         proposal: Proposal,
         timeout: Duration,
     ) -> Result<Proposed, CallError> {
+        let _timer = timings::time(Phase::Commit);
         let format = self.require_format(proposal.command.min_format())?;
         self.activate(shard, format, timeout).await?;
         self.refuse_if_deleted(shard, &proposal.command, timeout).await?;

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
+use waggle_config::runtime::latency::Latency;
 use waggle_domain::cluster::meta::{NodeId, ShardId};
 use waggle_domain::cluster::placement::repair::Monitor;
 use waggle_domain::state::tables::typed;
@@ -35,6 +36,8 @@ pub(crate) struct Repair {
     /// `repair.in_place`, likewise.
     pub(crate) is_in_place: Mutex<Option<bool>>,
     pub(crate) stalls: Stalls,
+    /// Of the probes of other nodes.
+    pub(crate) round_trips: Mutex<BTreeMap<u64, Latency>>,
     /// The cause for each peer that is disconnected, if this node leads the meta shard.
     pub(crate) lost_peers: Mutex<BTreeMap<String, String>>,
     /// Likewise, what is missing for each peer with which nothing is shared.
@@ -57,7 +60,16 @@ impl Engine {
         let disputed = verified.filter(|(shard, last)| last.is_disputed && self.shards.get(*shard).is_some());
         let leads_meta = self.shards.get(ShardId::META).is_some_and(|meta| meta.leads());
         let offer = self.in_place.offer.read().clone();
+        let mut round_trip_ms = BTreeMap::new();
+        for (node, latency) in &*self.repair.round_trips.lock() {
+            round_trip_ms.extend(latency.fastest_ms().map(|fastest| (*node, fastest)));
+        }
         NodeFindings {
+            round_trip_ms,
+            is_disk_stopped: self.database.fault().is_some() || super::fitness::stands_still(self),
+            sync_ms: self.database.fastest_sync_ms(),
+            reserve_bytes: self.database.reserve_bytes(),
+            embedding_failure: self.embedder.recent_failure().unwrap_or_default(),
             reverted_replicas: self
                 .shards
                 .handles()

@@ -196,6 +196,10 @@ impl Shared {
         let finding = match digest {
             Ok(Some(digest)) => Finding::Digest(digest),
             Ok(None) | Err(Fault::Installing) => Finding::Cancelled("a snapshot replaced the rows"),
+            Err(fault) if fault.is_shortage() => {
+                tracing::warn!(shard = %run.shard, %fault, "a verification was cancelled");
+                Finding::Cancelled("the node lacks disk space, memory or file descriptors; its log says which")
+            }
             Err(fault) => {
                 self.database.damage().record(run.shard, &fault.to_string());
                 self.database.adapt_compactions();

@@ -72,9 +72,20 @@ impl HealthService for HealthCalls {
     }
 
     async fn get_load(&self, request: Request<GetLoadRequest>) -> Result<Response<GetLoadReply>, Status> {
-        let tenant = Some(request.into_inner().tenant).filter(|tenant| !tenant.is_empty());
+        let GetLoadRequest { tenant, busiest } = request.into_inner();
+        let tenant = Some(tenant).filter(|tenant| !tenant.is_empty());
         let tenant = tenant.map(|tenant| tenant.parse::<TenantId>()).transpose();
         let tenant = tenant.map_err(|bad| CallError::invalid("tenant", bad.to_string()))?;
+        // It must not wait behind the calls that it is to explain.
+        if busiest > 0 {
+            return Ok(Response::new(GetLoadReply {
+                callers: self
+                    .engine
+                    .load
+                    .busiest(tenant.as_ref(), busiest as usize, self.engine.clock.monotonic()),
+                replicas: Vec::new(),
+            }));
+        }
         let replicas = self.engine.blocking(move |engine| {
             let calls = engine.load.per_minute(tenant.as_ref(), engine.clock.monotonic());
             let owner = tenant.as_ref().map(|tenant| engine.placement.load().shard_of(tenant));
@@ -95,6 +106,7 @@ impl HealthService for HealthCalls {
         });
         Ok(Response::new(GetLoadReply {
             replicas: replicas.await?,
+            callers: Vec::new(),
         }))
     }
 }

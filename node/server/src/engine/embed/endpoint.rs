@@ -25,6 +25,8 @@ const TEXTS_PER_REQUEST: usize = 32;
 const TEXT_BYTES_MAX: usize = 2_048;
 const RESPONSE_BYTES_MAX: usize = 8 << 20;
 const CONCURRENT_REQUESTS_MAX: usize = 16;
+/// A node without calls never learns that a failure is over.
+const REPORTED_FOR: Duration = Duration::from_secs(600);
 /// After a failure, calls fail at once for this long, or as long as `Retry-After` says.
 const BACKOFF: Duration = Duration::from_secs(2);
 /// A shorter text that fails is not split further.
@@ -146,6 +148,11 @@ impl Endpoint {
         let mut vectors = vectors.into_iter();
         let vector_of = |text: &String| input_of(text).and_then(|_| vectors.next().flatten());
         Some(texts.iter().map(vector_of).collect())
+    }
+
+    pub(super) fn recent_failure(&self) -> Option<String> {
+        let (retry_at, cause) = self.failure.lock().clone()?;
+        (retry_at.elapsed() < REPORTED_FOR).then_some(cause)
     }
 
     fn fail(&self, cause: String, wait: Duration) {

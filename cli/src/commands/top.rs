@@ -1,0 +1,40 @@
+//! `waggle top`: who causes the load.
+
+use anyhow::Result;
+use serde_json::Value;
+use waggle_client::client::ClientArgs;
+use waggle_client::output::{OutputArgs, cell, table};
+
+#[derive(clap::Args)]
+pub(crate) struct Args {
+    /// How many tenants and keys to list, up to 100.
+    #[arg(long, default_value_t = 10)]
+    limit: u32,
+    #[command(flatten)]
+    client: ClientArgs,
+    #[command(flatten)]
+    output: OutputArgs,
+}
+
+pub(crate) fn run(args: &Args) -> Result<()> {
+    let busiest = args
+        .client
+        .admin()?
+        .get(&format!("/api/admin/cluster/busiest?limit={}", args.limit))?;
+    args.output.show(&busiest, || {
+        let tenants = rows(&busiest["tenants"], &["tenant_id", "calls_per_minute"]);
+        if tenants.is_empty() {
+            return "No node has served a call in the last minute.\n".to_owned();
+        }
+        let keys = rows(
+            &busiest["keys"],
+            &["tenant_id", "credential", "name", "calls_per_minute"],
+        );
+        table(&["TENANT", "CALLS/MIN"], &tenants) + "\n" + &table(&["TENANT", "CREDENTIAL", "NAME", "CALLS/MIN"], &keys)
+    })
+}
+
+fn rows(list: &Value, fields: &[&str]) -> Vec<Vec<String>> {
+    let row = |item: &Value| fields.iter().map(|field| cell(&item[field])).collect();
+    list.as_array().into_iter().flatten().map(row).collect()
+}
