@@ -57,6 +57,7 @@ if [ "${1:-}" = --deploy ]; then
     need nginx nginx-light
     need openssl openssl
     need pebble pebble
+    need glewlwyd glewlwyd
     need systemd-analyze systemd
 fi
 if [ "${1:-}" = --only ]; then

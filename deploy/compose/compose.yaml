@@ -78,6 +78,21 @@ services:
     env_file: [{ path: backup.env, required: false }]
     volumes: [backups:/var/lib/waggle-backups, seed:/var/lib/waggle-seed:ro, ./gateway.toml:/etc/waggle/gateway.toml:ro]
 
+  # Optional: `docker compose --profile drill up` restores the backups into a temporary volume once a day. For encrypted ones,
+  # mount the private key, and name it as BACKUP_IDENTITY_FILE in backup.env.
+  drill:
+    <<: *waggle
+    profiles: [drill]
+    command:
+      - >-
+        set -- --config /etc/waggle/gateway.toml --seed-file /var/lib/waggle-seed/seed;
+        waggle cluster bootstrap "$$@";
+        waggle cluster bootstrap "$$@" --renew-every 24h &
+        exec waggle backup drill --config /etc/waggle/gateway.toml --from "$${BACKUP_TO:-/var/lib/waggle-backups}"
+        --every 24h $${BACKUP_IDENTITY_FILE:+--identity-file "$$BACKUP_IDENTITY_FILE"}
+    env_file: [{ path: backup.env, required: false }]
+    volumes: [/tmp, backups:/var/lib/waggle-backups:ro, seed:/var/lib/waggle-seed:ro, ./gateway.toml:/etc/waggle/gateway.toml:ro]
+
   # `docker compose run --rm restore` fills the empty volume of node 1 from the newest backup, while nodes 2 and 3 wait.
   # With BACKUP_RECIPIENT, it reads the private key from standard input. `-e BACKUP_ID=ID` names another backup.
   restore:

@@ -57,19 +57,20 @@ def overview() -> list[Panel]:
     lacking = f"{series('waggle_shard_replicas_healthy')} < bool {series('waggle_shard_voters')}"
     leaderless = f"max by (site, shard) ({series('waggle_raft_has_leader')}) == bool 0"
     free = f"{series('waggle_storage_available_bytes')} / {series('waggle_storage_capacity_bytes')}"
-    conditions = f"max by (name) ({series('waggle_condition')}) > 0"
+    conditions = f"max by (severity, name) ({series('waggle_condition')}) > 0"
     expiry = f"min({series('waggle_certificate_expires_at_seconds')}) - time()"
     return [
+        graph("Conditions", "none", f"{conditions} or on () vector(0)", "{{severity}} {{name}}").span(24).height(6),
         number("Processes down", "none", f"sum(1 - {series('up', JOBS)})", red_from=1),
         number("Shards without a leader", "none", f"sum({leaderless})", red_from=1),
         number("Shards missing a replica", "none", f"sum(({lacking}) {on_leader})", red_from=1),
         number("Halted replicas", "none", f"sum({series('waggle_raft_halted')})", red_from=1),
         number("Least free disk", "percentunit", f"min({free})", red_below=0.15),
         number("Next certificate expiry", "s", expiry, red_below=14 * 86400),
-        graph("Conditions", "none", f"{conditions} or on () vector(0)", "{{name}}"),
         graph("Calls", "reqps", rate(calls, "operation"), "{{operation}}"),
         graph("Server errors", "reqps", events(calls, "outcome", SERVER_ERRORS), "{{outcome}}"),
         graph("Request latency, p99", "s", quantile(0.99, "waggle_gateway_request_duration_seconds", "op"), "{{op}}"),
+        graph("Latency by tool, p99", "s", quantile(0.99, "waggle_gateway_call_duration_seconds", "operation"), "{{operation}}"),
         graph("Rejected requests", "reqps", events("waggle_gateway_rejected_requests_total", "reason"), "{{reason}}"),
         graph("Requests in flight", "none", series("waggle_gateway_inflight_requests")),
         graph("Scheduler lag, p99", "s", quantile(0.99, "waggle_runtime_late_seconds", "instance")),

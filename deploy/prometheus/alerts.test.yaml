@@ -488,3 +488,48 @@ tests:
       - { series: 'waggle_replication_factor{job="waggle-gateway",instance="one"}', values: 1+0x30 }
     alert_rule_test:
       - { alertname: WaggleTargetsMissing, eval_time: 20m }
+  - interval: 1m
+    input_series:
+      - { series: 'waggle_condition{site="a",name="certificate_missing",severity="critical"}', values: 0+0x30 1+0x90 }
+    alert_rule_test:
+      - { alertname: WaggleCriticalCondition, eval_time: 30m }
+      - alertname: WaggleCriticalCondition
+        eval_time: 110m
+        exp_alerts:
+          - exp_labels: { site: a, name: certificate_missing, severity: page }
+            exp_annotations:
+              summary: "The condition certificate_missing holds; waggle status has its cause"
+              runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglecriticalcondition
+  - interval: 1m
+    input_series:
+      - { series: 'waggle_condition{site="a",name="backup_failing",severity="warning"}', values: 0+0x30 1+0x90 }
+    alert_rule_test:
+      - { alertname: WaggleCondition, eval_time: 30m }
+      - alertname: WaggleCondition
+        eval_time: 110m
+        exp_alerts:
+          - exp_labels: { site: a, name: backup_failing, severity: ticket }
+            exp_annotations:
+              summary: "The condition backup_failing holds; waggle status has its cause"
+              runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglecondition
+  - interval: 1m
+    input_series:
+      - { series: 'waggle_condition{site="a",name="upgrade_unfinished",severity="warning"}', values: 0+0x30 1+0x4400 }
+    alert_rule_test:
+      - { alertname: WaggleUpgradeUnfinished, eval_time: 30m }
+      - alertname: WaggleUpgradeUnfinished
+        eval_time: 73h
+        exp_alerts:
+          - exp_labels: { site: a, name: upgrade_unfinished, severity: ticket }
+            exp_annotations:
+              summary: "The condition upgrade_unfinished holds; waggle status has its cause"
+              runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#waggleupgradeunfinished
+  # A full disk pages once.
+  - interval: 1m
+    input_series:
+      - { series: 'waggle_condition{site="a",name="writes_refused",severity="critical"}', values: 1+0x30 }
+      - { series: 'waggle_storage_read_only{site="a",instance="n1"}', values: 1+0x30 }
+    promql_expr_test:
+      - expr: count(max_over_time(ALERTS{site="a",severity="page",alertstate="firing"}[30m]))
+        eval_time: 30m
+        exp_samples: [{ value: 1 }]

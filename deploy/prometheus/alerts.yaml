@@ -117,6 +117,32 @@ groups:
         annotations:
           summary: "One zone holds a majority of a shard's replicas"
           runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglezonemajority
+      - alert: WaggleCriticalCondition
+        # It leaves out the conditions that have an alert of their own, and faults that page already.
+        expr: |
+          max by (site, name) (waggle_condition{severity="critical",name!~"replica_damaged|replicas_disagree|no_spare_node"}) > 0
+          unless on (site) ALERTS{alertname=~"Waggle(Outage|ShardWithoutLeader|ReplicaHalted|DiskStandsStill|DiskReserveReached)",alertstate="firing"}
+        for: 4m
+        labels: { severity: page }
+        annotations:
+          summary: "The condition {{ $labels.name }} holds; waggle status has its cause"
+          runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglecriticalcondition
+      - alert: WaggleCondition
+        expr: |
+          max by (site, name) (waggle_condition{severity="warning",name!~"under_replicated|node_damaged|embedding_failing|upgrade_unfinished|peer_disconnected|repair_paused|zone_majority|certificate_expiring|backup_missing|backup_old|archive_behind"}) > 0
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "The condition {{ $labels.name }} holds; waggle status has its cause"
+          runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglecondition
+      - alert: WaggleUpgradeUnfinished
+        expr: |
+          max by (site, name) (waggle_condition{name="upgrade_unfinished"}) > 0
+        for: 3d
+        labels: { severity: ticket }
+        annotations:
+          summary: "The condition {{ $labels.name }} holds; waggle status has its cause"
+          runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#waggleupgradeunfinished
       - alert: WaggleLeaderFlapping
         expr: max by (site, shard) (increase(waggle_raft_leader_changes_total[15m])) > 10
         for: 15m
@@ -158,6 +184,7 @@ groups:
         expr: |
           sum by (site) (rate(waggle_gateway_calls_total{outcome=~"service_unavailable|internal_error"}[5m]))
             / sum by (site) (rate(waggle_gateway_calls_total[5m])) > 0.02
+          unless on (site) ALERTS{alertname=~"Waggle(Outage|ShardWithoutLeader|ReplicaHalted|DiskStandsStill|DiskReserveReached|CriticalCondition)",alertstate="firing"}
         for: 5m
         labels: { severity: page }
         annotations:
@@ -192,7 +219,7 @@ groups:
           summary: "{{ $labels.instance }} uses over 80% of its file descriptors"
           runbook_url: https://github.com/waggle-cluster/waggle/blob/main/docs/operate/alerts.md#wagglefiledescriptorslow
       - alert: WaggleCertificateEnds
-        expr: waggle_certificate_expires_at_seconds - time() < 14 * 86400
+        expr: waggle_certificate_expires_at_seconds - time() < 14 * 86400 unless waggle_certificate_overdue_at_seconds > time()
         for: 1h
         labels: { severity: ticket }
         annotations:

@@ -61,4 +61,4 @@ class Acme(Case):
         self.start_server(directory)
         until("the cause", lambda: "could not confirm this server" in (self.dir / f"{Path(WAGGLE).name}.log").read_text())
         key = ["--url", f"http://{self.admin}", "--key-file", self.dir / "data/secrets/operator-key"]
-        self.assertIn("HTTPS certificate", run(WAGGLE, "status", *key, env=clean_environment(self.dir)))
+        self.assertRegex(run(WAGGLE, "status", *key, env=clean_environment(self.dir)), "critical: .*could not confirm")

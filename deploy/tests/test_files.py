@@ -75,8 +75,16 @@ class Files(Case):
         run("docker-compose", "-f", DEPLOY / "compose/compose.yaml", "--profile=*", "config", "-q")
         run("promtool", "check", "config", "--syntax-only", DEPLOY / "compose/prometheus.yaml")
 
+    def test_the_chart_can_schedule_a_drill(self) -> None:
+        rendered = render_chart("backup.to=s3://bucket", "backup.drillSchedule=@daily", "backup.drillIdentitySecret=age")
+        (drill,) = (one for one in rendered if one["metadata"]["name"].endswith("-drill"))
+        pod = drill["spec"]["jobTemplate"]["spec"]["template"]["spec"]
+        (container,) = pod["containers"]
+        self.assertIn("--from=s3://bucket", container["args"])
+        self.assertEqual([container["volumeMounts"][-1]["name"], pod["volumes"][-1]["name"]], ["identity"] * 2)
+
     def test_systemd_units(self) -> None:
-        for role in ("node", "gateway", "curator", "backup", "standalone"):
+        for role in ("node", "gateway", "curator", "backup", "drill", "standalone"):
             text = (DEPLOY / f"systemd/waggle-{role}.service").read_text()
             unit = self.dir / f"waggle-{role}.service"
             unit.write_text(text.replace("ExecStart=waggle", f"ExecStart={WAGGLE}"))

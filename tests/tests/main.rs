@@ -61,6 +61,7 @@ mod standalone;
 mod stored_indexes;
 mod tenant_delete;
 mod tidy;
+mod traces;
 mod transcripts;
 mod transfers;
 mod upgrade;

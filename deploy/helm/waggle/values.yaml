@@ -63,6 +63,10 @@ backup:
   # For full backups, without `follow`.
   schedule: "0 */6 * * *"
   keep: 28
+  # When to run a restore drill, such as "30 3 * * *". Default: never.
+  drillSchedule: ""
+  # For encrypted backups: an existing Secret whose key "identity" is the private key.
+  drillIdentitySecret: ""
   # Public keys from `waggle backup keygen`. Default: no encryption.
   recipients: []
   # An existing Secret with the AWS_ variables. A restore uses it too.

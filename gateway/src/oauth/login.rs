@@ -134,13 +134,18 @@ async fn identify(exchange: &Exchange<'_>, secrets: &Secrets) -> Result<Subject,
     let mut claims = claims.ok_or_else(|| denied("the identity provider sent no ID token for this sign-in"))?;
     let completed = provider.complete(&mut claims, &response).await;
     let allowed = check_domain(&exchange.server.config.allowed_domains, &claims);
-    let subject = Subject::Provider(Account {
+    let mut account = Account {
         claims,
         from_user_info: completed.as_ref().ok().cloned().unwrap_or_default(),
         renewal: provider.renewal(&response)?,
         checked_at: exchange.now().0,
         ..Account::default()
-    });
+    };
+    if account.renewal.is_some() && completed.is_ok() {
+        // Later, an absent claim would not show whether the person has left their last group. A recheck asks again after a failure.
+        let _ = Box::pin(provider.follow_groups(&mut account, &response)).await;
+    }
+    let subject = Subject::Provider(account);
     // Where UserInfo never works, the ID token decides.
     if let Err(failure) = completed
         && (failure.is_worth_waiting

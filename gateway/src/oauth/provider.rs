@@ -36,6 +36,8 @@ pub(super) struct Incomplete {
     pub(super) why: String,
     /// It may pass, and a missing claim decides what the person may do.
     pub(super) is_worth_waiting: bool,
+    /// It does not know the person of a new token.
+    is_refusal: bool,
 }
 
 pub(super) fn requests(outcome: &'static str) -> metrics::Counter {
@@ -168,6 +170,7 @@ impl<'a> Provider<'a> {
                 let is_refusal = status == 400 || (status == 403 && !error.is_empty());
                 return Err(Refusal {
                     may_concern_person: is_refusal && !is_ours,
+                    is_explained: is_refusal && !is_ours && !error.is_empty(),
                     ..unavailable(server, format!("{status} {error} {description}").trim_end())
                 });
             }
@@ -212,9 +215,11 @@ impl<'a> Provider<'a> {
         };
         let request = self.oidc.keys.http.get(url).bearer_auth(token);
         let decides = missing.iter().any(|name| user_info::decides_access(name));
-        let (why, is_passing) = match crate::outbound::json(request.timeout(RESPONSE_TIME_MAX), RESPONSE_BYTES_MAX)
-            .await
-        {
+        let answer = crate::outbound::json(request.timeout(RESPONSE_TIME_MAX), RESPONSE_BYTES_MAX).await;
+        let is_refusal = answer
+            .as_ref()
+            .is_ok_and(|(status, _)| matches!(status.as_u16(), 400 | 401 | 404));
+        let (why, is_passing) = match answer {
             Ok((status, _)) if !status.is_success() => (status.to_string(), status.is_server_error() || status == 429),
             Ok((_, info)) if info["sub"] != claims["sub"] => ("it names another person".to_owned(), false),
             Ok((_, info)) => return Ok(user_info::merge(claims, &info, missing)),
@@ -223,11 +228,12 @@ impl<'a> Provider<'a> {
         Err(Incomplete {
             why: format!("UserInfo: {why}"),
             is_worth_waiting: is_passing && decides,
+            is_refusal,
         })
     }
 
-    /// For a renewal without an ID token: from now on, groups that came in one are taken from UserInfo, if that has them.
-    async fn follow_groups(&self, account: &mut Account, response: &Value) -> Result<(), Refusal> {
+    /// If UserInfo has the groups that came in an ID token, a renewal without one takes them from there.
+    pub(super) async fn follow_groups(&self, account: &mut Account, response: &Value) -> Result<(), Refusal> {
         let config = &self.oidc.config;
         let path = config.groups_claim.as_str();
         let name = if account.claims[path].is_null() {
@@ -240,11 +246,9 @@ impl<'a> Provider<'a> {
         if is_followed || claims[name].take().is_null() || config.grants.iter().all(|grant| grant.group.is_none()) {
             return Ok(());
         }
-        let completed = self.complete(&mut claims, response).await;
-        if let Err(failure) = completed
-            && failure.is_worth_waiting
-        {
-            return Err(unavailable(self.server, &failure.why));
+        match self.complete(&mut claims, response).await {
+            Err(failure) if failure.is_worth_waiting => return Err(unavailable(self.server, &failure.why)),
+            _ => {}
         }
         // Otherwise the person has left their last group, or the provider tells groups only at a sign-in.
         if !claims[name].is_null() {
@@ -252,9 +256,10 @@ impl<'a> Provider<'a> {
         } else if let Some((issued, now)) = claims["iat"].as_i64().zip(account.checking_since)
             && (now / 1_000).saturating_sub(issued) > UNCONFIRMED_GROUPS_SECONDS_MAX
         {
-            return Err(denied(
-                "the identity provider has not confirmed your groups for a day; sign in again",
-            ));
+            return Err(Refusal {
+                may_concern_person: true,
+                ..outage("it has not confirmed the groups for a day")
+            });
         }
         Ok(())
     }
@@ -293,7 +298,10 @@ impl<'a> Provider<'a> {
                     .iter()
                     .any(|name| user_info::decides_access(name)) =>
             {
-                return Err(unavailable(self.server, &failure.why));
+                return Err(Refusal {
+                    may_concern_person: failure.is_refusal,
+                    ..unavailable(self.server, &failure.why)
+                });
             }
             Err(_) => account
                 .from_user_info

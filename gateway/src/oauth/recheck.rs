@@ -23,6 +23,7 @@ const WAIT: Duration = Duration::from_secs(2);
 /// The same where no outage is bridged.
 const WAIT_MAX: Duration = Duration::from_secs(15);
 const POLL: Duration = Duration::from_millis(200);
+const REFUSED: &str = "the identity provider has refused to renew this sign-in; sign in again";
 const ATTEMPTS_MAX: usize = 10;
 
 type Check = JoinHandle<Result<(), Refusal>>;
@@ -77,10 +78,12 @@ pub(super) async fn confirm(exchange: &Exchange<'_>, mut grant: Stored<Grant>) -
             return Ok(grant);
         }
         return Err(match failure {
-            // The grant stays, because the cause may be the gateway's own secret.
-            Some(refusal) if refusal.may_concern_person => {
-                Refusal::grant("the identity provider has refused to renew this sign-in; sign in again")
-            }
+            Some(refusal) if refusal.is_explained => Refusal::grant(REFUSED),
+            // The cause may be the gateway's own secret, and `invalid_grant` would make the client discard its tokens.
+            Some(refusal) if refusal.may_concern_person => Refusal {
+                description: REFUSED.to_owned(),
+                ..refusal
+            },
             Some(refusal) => refusal,
             None => provider::outage("it has not confirmed this sign-in"),
         });

@@ -14,6 +14,8 @@ pub(super) struct Refusal {
     pub(super) back: Option<String>,
     /// A working provider has said no in words that do not prove that the person is gone. That is no outage to bridge.
     pub(super) may_concern_person: bool,
+    /// It has named an error, and that is not about the gateway.
+    pub(super) is_explained: bool,
 }
 
 impl Refusal {
@@ -25,6 +27,7 @@ impl Refusal {
             retry_after: None,
             back: None,
             may_concern_person: false,
+            is_explained: false,
         }
     }
 

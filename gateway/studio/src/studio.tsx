@@ -14,7 +14,7 @@ import { loadApprovals } from "./inbox/Approvals.tsx";
 import { Inbox } from "./inbox/Inbox.tsx";
 import { Overview } from "./overview/Overview.tsx";
 import { ClaimKey } from "./people/ClaimKey.tsx";
-import { loadNames } from "./people/load.ts";
+import { loadNames, loadPeople } from "./people/load.ts";
 import { People } from "./people/People.tsx";
 import { isRepository, loadProjects } from "./project/names.ts";
 import { Project } from "./project/Project.tsx";
@@ -81,7 +81,10 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
     const pages = isAdministrator ? [...PAGES, PEOPLE] : PAGES;
     const more = isAdministrator ? [...MORE_PAGES, OVERVIEW] : MORE_PAGES;
     const isFirst = me?.person?.name === FIRST_ADMINISTRATOR && team?.administrators.length === 1;
-    const start = isFirst && names && (names.length > 1 ? "restored" : team.repositories === null && "setup");
+    const people = useLoad(useCallback(async () => (isFirst ? (await loadPeople()).people : undefined), [isFirst])).data;
+    // A service's key may be made before the first visit, so only other people mean a restore.
+    const colleagues = people?.filter(({ id, kind, removed_at }) => id !== me?.person?.id && kind === "person" && !removed_at);
+    const start = isFirst && colleagues && (colleagues.length > 0 ? "restored" : team.repositories === null && "setup");
     useEffect(() => {
         if (start && !route.page) navigate({ page: start });
     }, [start, route.page]);

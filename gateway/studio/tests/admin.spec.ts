@@ -57,6 +57,7 @@ test("an operator sees nodes, shards and peers with their lag", async ({ page, d
     await signIn(page, { url: dev.adminUrl, key: dev.operatorKey }, "#page=cluster");
     const firstRow = (name: string) => page.getByRole("table", { name }).getByRole("row").nth(1);
     await expect(firstRow("Nodes")).toContainText("active");
+    await expect(firstRow("Busiest keys")).toContainText("key:");
     await expect(firstRow("Shards")).toContainText("node 1: 0");
     await expect(firstRow("Peers")).toContainText(/^site-2connected.*0 records, 0\.0 s/);
     await expectAccessible(page);

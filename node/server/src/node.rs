@@ -486,7 +486,7 @@ impl Node {
                 tokio::task::spawn_blocking(move || {
                     verifier.close();
                     storage.close();
-                    if database.may_flush()
+                    if database.is_below_reserve() == Ok(false)
                         && let Err(fault) = database.flush()
                     {
                         tracing::warn!(%fault, "the next start will replay the write-ahead log");

@@ -25,6 +25,15 @@ fn not_made(cause: impl std::fmt::Display) -> Fault {
     }
 }
 
+/// Only a table or manifest that is gone or unreadable is damage. A file system may also have no hard links.
+fn failure(error: rocksdb::Error) -> Fault {
+    let names = |words: &[&str]| words.iter().any(|word| error.as_ref().contains(word));
+    if names(&[".sst", "MANIFEST"]) && names(&["No such file", "Input/output error", "Corruption"]) {
+        return Fault::read(OPERATION, error);
+    }
+    not_made(error)
+}
+
 /// A checkpoint keeps the files that compactions replace, so it must go when the disk fills.
 pub(crate) fn check_room(database: &Database) -> Result<(), Fault> {
     if database.is_below_reserve()? {
@@ -39,13 +48,14 @@ impl Checkpoint {
         check_room(database)?;
         let spare: io::Result<Vec<File>> = (0..DESCRIPTORS_MIN).map(|_| File::open(database.path())).collect();
         drop(spare.map_err(not_made)?);
+        database.flush().map_err(not_made)?;
         let number = NEXT.fetch_add(1, Ordering::Relaxed);
         // The folder exists before it has any data, so that an erasure cannot miss it.
         let checkpoint = Self(database.path().join(FOLDER).join(number.to_string()));
         fs::create_dir_all(&checkpoint.0).map_err(not_made)?;
         rocksdb::checkpoint::Checkpoint::new(database.rocks())
             .and_then(|maker| maker.create_checkpoint(checkpoint.path()))
-            .map_err(|error| Fault::read(OPERATION, error))?;
+            .map_err(failure)?;
         Ok(checkpoint)
     }
 

@@ -34,8 +34,26 @@ impl Database {
             .or_else(|fault| self.read_files(shard, !lacks_direct_io(&fault), go_on))
     }
 
+    /// A checkpoint has a file `CURRENT` of its own, so it says nothing about the one that the next start reads.
+    fn check_current(&self) -> Result<(), Fault> {
+        let operation = "read the file CURRENT";
+        let folder = self.database_path();
+        let bytes = std::fs::read(folder.join("CURRENT")).map_err(|error| Fault::ReadFailed {
+            operation,
+            detail: error.to_string(),
+        })?;
+        match String::from_utf8_lossy(&bytes).strip_suffix('\n') {
+            Some(manifest) if folder.join(manifest).is_file() => Ok(()),
+            _ => Err(Fault::Damaged {
+                operation,
+                detail: "it names no manifest".to_owned(),
+            }),
+        }
+    }
+
     fn read_files(&self, shard: ShardId, is_direct: bool, go_on: &mut dyn FnMut() -> bool) -> Result<bool, Fault> {
         let checkpoint = Checkpoint::create(self)?;
+        self.without_file_deletions(|| self.check_current())?;
         let failed = |error| Fault::read("read the files of a shard", error);
         let (mut options, cache) = (Options::default(), block_cache(CACHE_BYTES));
         options.set_max_open_files(OPEN_FILES_MAX);

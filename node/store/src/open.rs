@@ -225,7 +225,11 @@ impl Database {
 
     /// Writes the write buffers to table files, so that nothing depends on the write-ahead log. Blocks.
     pub fn flush(&self) -> Result<(), Fault> {
-        self.unless_halted()?;
+        // The old files would stay to be recycled, and a start would refuse one that is corrupt.
+        self.without_file_deletions(|| self.truncate_old_wal_files()).map(drop)
+    }
+
+    pub(crate) fn flush_families(&self) -> Result<(), Fault> {
         let failed = |error| Fault::write("flush the write buffers", error);
         // RocksDB's own family has the identity.
         self.rocks.flush().map_err(failed)?;
@@ -233,11 +237,6 @@ impl Database {
             self.rocks.flush_cf(self.family(family)?).map_err(failed)?;
         }
         Ok(())
-    }
-
-    /// Whether a flush has room, and waits for no compaction that is turned off.
-    pub fn may_flush(&self) -> bool {
-        self.fault().is_none() && self.is_below_reserve() == Ok(false) && !self.damage.has_corruption()
     }
 
     /// Bytes that must stay free.

@@ -156,13 +156,13 @@ impl Database {
     ///
     /// File deletions must be disabled: RocksDB then recycles no file, so the new one has no old bytes. The older ones are
     /// truncated and not removed, because RocksDB fails if a file on its recycle list is missing.
-    fn truncate_old_wal_files(&self) -> Result<bool, Fault> {
+    pub(crate) fn truncate_old_wal_files(&self) -> Result<bool, Fault> {
         // A write waits for a switch that is in progress, and makes the next flush switch files.
         let mut barrier = WriteBatch::default();
         barrier.delete(BARRIER_KEY);
         self.write_unsynced(barrier, OPERATION)?;
         let old = log_check::logs(&self.database_path()).map_err(file_fault)?;
-        self.flush()?;
+        self.flush_families()?;
         let first_needed = self.property(properties::MIN_LOG_NUMBER_TO_KEEP.as_str())?;
         for (_, path) in old {
             let number = path.file_stem().and_then(|stem| stem.to_str()?.parse::<u64>().ok());

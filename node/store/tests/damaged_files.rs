@@ -48,10 +48,11 @@ async fn a_flipped_bit_is_found_in_a_cached_block_a_footer_and_the_manifest() {
     filled(&path).await.damage().record(SHARD, "Corruption: a checksum");
     let database = Database::open(&path, &StoreOptions::development(Start::Known(OURS))).unwrap();
     let check = || database.check_files(SHARD, &mut || true);
-    let places: [(&str, Offset); 3] = [
+    let places: [(&str, Offset); 4] = [
         (".sst", |size| size / 3),
         (".sst", |size| size - 3),
         ("MANIFEST", |_| 20),
+        ("CURRENT", |_| 2),
     ];
     for (part, place) in places {
         assert_eq!(check(), Ok(true));

@@ -111,6 +111,11 @@ impl Dev {
     pub fn errors(&self) -> Result<Vec<String>> {
         self.server.errors()
     }
+
+    /// Waits for a log entry that contains `text`.
+    pub fn logged(&self, text: &str) -> Result<Value> {
+        self.server.logged(text)
+    }
 }
 
 /// Later lines are read and discarded, so that the server never blocks on its output.

@@ -78,7 +78,7 @@ fn once(args: &Args) -> Result<()> {
     if let Some(cluster) = cluster {
         let failed = done.as_ref().err();
         let report = BackupReport {
-            subject: format!("drills of {}", args.from),
+            subject: format!("{}{}", findings::DRILLS_OF, args.from),
             findings: Vec::from_iter(failed.map(|error| findings::failed_drill(&args.from, error))),
             valid_for: findings::valid_for(args.every.unwrap_or(7 * REPORT_TIME_MIN)),
             has_passed_drill: done.is_ok(),

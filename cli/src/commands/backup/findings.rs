@@ -14,6 +14,8 @@ use crate::roles::shard_reader::ShardReader;
 
 /// A report counts for this long beyond the interval of its schedule.
 pub(super) const REPORT_TIME_MIN: Duration = Duration::from_secs(24 * 3_600);
+/// Precedes the location in the subject of a drill's report.
+pub(super) const DRILLS_OF: &str = "drills of ";
 /// An unchanged report is repeated this often, for nodes that have missed it.
 const REPEAT_EVERY: Duration = Duration::from_secs(3_600);
 /// Tells that the bucket has the lifecycle rule, which the S3 client cannot read.
@@ -228,7 +230,15 @@ impl<'a> Monitor<'a> {
             return false;
         };
         let known = self.corrupt_at.max(base_started_at);
-        for report in cluster.reports().iter().filter(|report| report.has_found_corruption) {
+        // A drill may reach the same folder by another path.
+        let folder = Path::new(self.location).file_name();
+        let is_ours =
+            |report: &BackupReport| Path::new(report.subject.trim_start_matches(DRILLS_OF)).file_name() == folder;
+        for report in cluster
+            .reports()
+            .iter()
+            .filter(|report| report.has_found_corruption && is_ours(report))
+        {
             self.corrupt_at = self.corrupt_at.max(report.received_at);
         }
         self.corrupt_at > known

@@ -52,6 +52,18 @@ pub(super) fn connect(args: &Connect, places: &Places, target: &Target, lines: &
     lines.extend(added);
 }
 
+/// Whether a client has our hooks, and `connect` would now write others.
+pub(crate) fn are_outdated(client: &str, places: &Places) -> bool {
+    let Some(hooks) = Hooks::find(client) else { return false };
+    let Ok(Some(text)) = file::read(&hooks.file(places, None)) else {
+        return false;
+    };
+    let Some(command) = hooks.installed(&text).unwrap_or_default().pop() else {
+        return false;
+    };
+    !command.contains(EXPLANATIONS_FLAG.trim()) || hooks.is_installed(&text, &command).is_ok_and(|is_whole| !is_whole)
+}
+
 fn install(
     args: &Connect,
     hooks: &Hooks,

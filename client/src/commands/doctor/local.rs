@@ -120,6 +120,14 @@ pub(super) fn clients(client: &ClientArgs) -> Vec<Check> {
             );
             let next = || format!("`waggle connect {}`", line.client.id);
             match line.state {
+                State::Connected
+                    if places
+                        .iter()
+                        .any(|places| connect::hooks::are_outdated(line.client.id, places)) =>
+                {
+                    let next = format!("`waggle connect {} --hooks`", line.client.id);
+                    Check::warn("clients", format!("{what}, but its hooks are outdated"), next)
+                }
                 State::Connected | State::ByHand => Check::ok("clients", what),
                 State::Unreadable => Check {
                     status: Status::Fail,

@@ -1,6 +1,6 @@
 import { useEffect } from "preact/hooks";
 import { hasStatus, request } from "../api/client.ts";
-import type { Cluster, Conditions, Sites } from "../api/types.ts";
+import type { Cluster, Conditions, Schemas, Sites } from "../api/types.ts";
 import { useLoad } from "../ui/async.ts";
 import { count, formatNumber } from "../ui/format.ts";
 import { Await, Empty } from "../ui/states.tsx";
@@ -10,6 +10,7 @@ const REFRESH_SECONDS = 5;
 
 const loadCluster = () => request<Cluster>("GET", "api/admin/cluster");
 const loadConditions = () => request<Conditions>("GET", "api/admin/cluster/conditions");
+const loadBusiest = () => request<Schemas["Busiest"]>("GET", "api/admin/cluster/busiest");
 const loadSites = () => request<Sites>("GET", "api/admin/sites");
 
 function usePolling<T>(load: () => Promise<T>) {
@@ -51,7 +52,7 @@ export function ClusterPage() {
                                 <Nodes nodes={nodes} />
                             </section>
                             <section class="stack">
-                                <h2>Peers</h2>
+                                <h2>Load</h2><Busiest /></section><section class="stack"><h2>Peers</h2>
                                 {format_version < 2 ? <Empty title="Federation needs data format 2" /> : <Peers />}
                             </section>
                             <section class="stack">
@@ -90,6 +91,27 @@ function ConditionList() {
                     </Table>
                 )
             }
+        </Await>
+    );
+}
+
+function Busiest() {
+    return (
+        <Await value={usePolling(loadBusiest)}>
+            {({ tenants, keys }) => tenants.length === 0 ? <p>No node has served a call in the last minute.</p> : (
+                <>
+                    <Table label="Busiest tenants" columns={["Tenant", "Calls a minute"]}>
+                        {tenants.map(({ tenant_id, calls_per_minute }) => (
+                            <tr key={tenant_id}><th scope="row">{tenant_id}</th><td>{formatNumber(calls_per_minute)}</td></tr>
+                        ))}
+                    </Table>
+                    <Table label="Busiest keys" columns={["Credential", "Name", "Tenant", "Calls a minute"]}>
+                        {keys.map(({ credential, name, tenant_id, calls_per_minute }) => (
+                            <tr key={`${tenant_id} ${credential}`}><th scope="row">{credential}</th><td>{name ?? "–"}</td><td>{tenant_id}</td><td>{formatNumber(calls_per_minute)}</td></tr>
+                        ))}
+                    </Table>
+                </>
+            )}
         </Await>
     );
 }

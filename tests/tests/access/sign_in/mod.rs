@@ -241,3 +241,22 @@ async fn codes_invitations_registrations_and_grants_have_their_limits() -> Resul
     ensure!(site.renew(&all[1]).await?["error"].is_null());
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unexplained_refusal_suspends_access_and_keeps_the_sign_in() -> Result<()> {
+    let clock = Arc::default();
+    let mut tasks = JoinSet::new();
+    let (site, provider) = with_provider(&clock, &mut tasks).await?;
+    let tokens = site.sign_in(&mut Browser::new(), "").await?;
+    clock.advance(DAY);
+    for (refuses, error) in [(true, json!("temporarily_unavailable")), (false, Value::Null)] {
+        provider.switches.lock().expect("switches").refuses_without_a_reason = refuses;
+        eventually(async || {
+            let reply = site.renew(&tokens).await?;
+            ensure!(reply["error"] == error, "{reply}");
+            Ok(())
+        })
+        .await?;
+    }
+    Ok(())
+}

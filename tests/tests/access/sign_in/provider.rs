@@ -20,6 +20,7 @@ use super::site::Ahead;
 #[derive(Default)]
 pub(super) struct Switches {
     pub(super) is_down: bool,
+    pub(super) refuses_without_a_reason: bool,
     pub(super) refuses_offline_access: bool,
     /// The only refresh token that works.
     serial: u64,
@@ -79,6 +80,9 @@ async fn token(State(provider): State<Arc<Provider>>, body: String) -> (StatusCo
     let mut switches = provider.switches.lock().expect("switches");
     if switches.is_down {
         return (StatusCode::SERVICE_UNAVAILABLE, Json(Value::Null));
+    }
+    if switches.refuses_without_a_reason {
+        return (StatusCode::BAD_REQUEST, Json(Value::Null));
     }
     switches.serial += 1;
     if form
