@@ -66,6 +66,8 @@ pub(crate) struct Recall {
 pub(crate) struct Turn {
     pub(crate) turn_id: String,
     pub(crate) text: String,
+    pub(crate) superseded: bool,
+    pub(crate) possibly_outdated: bool,
     pub(crate) observed_at: String,
     pub(crate) origin_site: String,
     pub(crate) written_by: String,

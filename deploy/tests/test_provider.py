@@ -150,7 +150,6 @@ class Provider(Case):
     def test_a_sign_in_outlasts_a_wrong_client_secret(self):
         before = self.tokens
         self.call_glewlwyd("PUT", "client/waggle", self.client | {"client_secret": "another"})
-        # The refusal may count as an outage or as one of the person. Neither may end the sign-in.
         self.assertEqual(self.renew(), (503, "temporarily_unavailable"))
         until("the refusal", lambda: "provider cannot be used" in (self.dir / f"{WAGGLE.name}.log").read_text(), 10)
         self.call_glewlwyd("PUT", "client/waggle", self.client)

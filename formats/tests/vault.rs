@@ -333,7 +333,10 @@ fn new_files_are_stored_and_their_relations_find_each_other() {
         (decision.kind, decision.scope.project.as_str()),
         (Kind::Decision, "Payments")
     );
-    assert_eq!(decision.tags, ["money"]);
+    assert_eq!(
+        waggle_domain::graph::attributes::facts::without(&decision.tags),
+        ["money"]
+    );
     assert!(decision.evidence.is_empty());
     let targets = [a.target, b.target];
     assert!(targets.contains(&MemoryRef::New(decision.key)) && targets.contains(&MemoryRef::Known(memory_id(1))));

@@ -286,7 +286,7 @@ class Client:
                 return users
 
     def export(self, *, secrets: str = "redact") -> Json:
-        """All memories and conversations, in the format that `waggle import` reads."""
+        """All memories and conversations."""
         return self._api.call(with_query("/api/graph/export", project=self.project, secrets=secrets))
 
     def delete_user(self) -> Json:

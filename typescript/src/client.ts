@@ -212,7 +212,7 @@ export class Client {
         return pages.flatMap((page) => page.users);
     }
 
-    /** All memories and conversations, in the format that `waggle import` reads. */
+    /** All memories and conversations. */
     export(options: CallOptions & { secrets?: "redact" | "refuse" | "include" } = {}): Promise<Record<string, unknown>> {
         return this.#api(options).call(withQuery("/api/graph/export", { project: this.project, secrets: options.secrets ?? "redact" }));
     }

@@ -24,7 +24,11 @@ pub(crate) fn check_scheme(url: &str) -> Result<()> {
 
 /// People paste the URL that they gave their client.
 pub fn without_mcp(url: &str) -> &str {
-    let url = url.trim_end_matches('/');
+    // A query has a connection's defaults.
+    let url = url
+        .split_once('?')
+        .map_or(url, |(address, _)| address)
+        .trim_end_matches('/');
     let known = ToolSet::SERVED
         .into_iter()
         .map(ToolSet::path)

@@ -282,7 +282,11 @@ fn found(recall: &Recall) -> String {
             let row = Memory {
                 id: turn.turn_id.clone(),
                 node_type: "turn".to_owned(),
-                content: turn.text.clone(),
+                content: match turn {
+                    _ if turn.superseded => format!("[outdated] {}", turn.text),
+                    _ if turn.possibly_outdated => format!("[possibly outdated] {}", turn.text),
+                    _ => turn.text.clone(),
+                },
                 updated_at: turn.observed_at.clone(),
                 origin_site: turn.origin_site.clone(),
                 written_by: turn.written_by.clone(),

@@ -171,6 +171,14 @@ fn show(args: &Show) -> Result<()> {
             } else {
                 origin.to_owned()
             };
+            let marks = marks_of(&line.text, &[]);
+            let origin = &match marks
+                .split(", ")
+                .find(|mark| mark.starts_with("by ") && mark.contains(" at "))
+            {
+                Some(elsewhere) => format!("{origin}, {elsewhere}"),
+                None => origin.clone(),
+            };
             let cells: [&str; 6] = [
                 &line.node_id,
                 title,

@@ -27,6 +27,7 @@ fn a_transcript_is_read_with_its_scope_and_what_nobody_reads_is_named() {
         ("P", "s1")
     );
     assert_eq!(found.messages[0].message_id, "m1");
+    assert_eq!(found.messages[0].content, "Eva:\u{2002}hello");
     assert_eq!(
         found.messages[1].timestamp.map(|at| at.to_string()).as_deref(),
         Some("2026-07-28T07:30:00.000Z")
@@ -35,7 +36,7 @@ fn a_transcript_is_read_with_its_scope_and_what_nobody_reads_is_named() {
         found.ignored.warnings(),
         [
             "member 'source' is ignored",
-            "member 'name' of messages is ignored (2 times)"
+            "member 'name' of messages is ignored (1 times)"
         ]
     );
 }

@@ -22,7 +22,7 @@ const RATIO_FREE_BYTES: u64 = 32 << 20;
 /// Longest merge base: a line for each of the most files that there can be, with their relations.
 const BASE_BYTES_MAX: usize = 128 << 20;
 
-const NOT_A_NOTE: &str = "only '.md' files are imported";
+const NOT_A_NOTE: &str = "only '.md' files are imported, and '.txt' files as documents";
 
 /// Bounds of reading.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -13,9 +13,8 @@ use crate::ops::{Entry, ToolSet, registry};
 /// The MCP App that draws a result as a graph. It is not listed as a resource: hosts find it through the tool.
 pub(crate) const GRAPH_APP_URI: &str = "ui://waggle/graph.html";
 
-const PROJECT: &str = "A shared project, or a repository as host/owner/name";
-const PROJECT_OF_WRITE: &str =
-    "Decides who can read it: a shared project or repository, .all for the whole team, or .personal";
+const PROJECT: &str = "Shared project, or host/owner/repository";
+const PROJECT_OF_WRITE: &str = "Who can read it: a shared project or repository, .all for the team, or .personal";
 
 static DEFINITIONS: LazyLock<Vec<Tool>> = LazyLock::new(|| registry::tools().map(|tool| define(tool, None)).collect());
 

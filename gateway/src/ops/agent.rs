@@ -156,6 +156,9 @@ pub(super) fn confirm(entry: &Entry, mut result: Fitted) -> Fitted {
             old,
         ]);
     }
+    if fields["verbatim_stored"] == true {
+        lines.push("If it changes an earlier fact, also call store_node, which shows what to supersede.".to_owned());
+    }
     let open = list("conflicts").filter(|conflict| conflict["state"] == "open");
     lines.extend(open.map(|conflict| format!("Open conflict: edge {}", conflict["edge_id"])));
     let (retired, current): (Vec<&Value>, Vec<&Value>) = list("nearest").partition(|line| line["retired"] == true);

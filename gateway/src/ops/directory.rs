@@ -2,6 +2,7 @@
 
 use waggle_domain::base::owner::{PERSONAL, person_of};
 use waggle_domain::base::scope::name_key;
+use waggle_domain::governance::permissions::Right;
 use waggle_domain::governance::repositories::is_shared_name;
 
 use super::prelude::*;
@@ -96,12 +97,17 @@ pub(super) async fn advice(cx: &Context<'_>, asked: &str) -> Option<String> {
         return None;
     }
     let places = Directory::fit(fetch(cx, true).await.unwrap_or_default(), ADVICE_BYTES_MAX).to_text();
-    let mut advice =
-        "became_personal: it names no shared project. If the user wants colleagues to find it, delete it and store it \
-                      again with the project .all for the whole team"
-            .to_owned();
-    if !places.is_empty() {
-        advice += &format!(", or with one of: {places}");
+    let may_write_all = cx
+        .caller
+        .permissions
+        .as_ref()
+        .is_none_or(|rules| rules.allows_project(Right::Write, ""));
+    let mut choices = Vec::from_iter(may_write_all.then(|| "the project .all for the whole team".to_owned()));
+    choices.extend((!places.is_empty()).then(|| format!("one of: {places}")));
+    let mut advice = "became_personal: it names no shared project".to_owned();
+    if !choices.is_empty() {
+        advice += ". If the user wants colleagues to find it, delete it and store it again with ";
+        advice += &choices.join(", or with ");
     }
     Some(advice)
 }

@@ -11,6 +11,8 @@ const TEXT_OVERHEAD_BYTES: u32 = 20;
 const JSON_OVERHEAD_BYTES: u32 = 160;
 /// The list of projects takes at most this part of the budget.
 const PROJECTS_ONE_IN: u32 = 4;
+/// In JSON, a smaller budget has room only for the best line of each section.
+const PROJECTS_FROM_BYTES: u32 = 2_000;
 
 #[derive(Deserialize, JsonSchema)]
 #[expect(
@@ -131,8 +133,9 @@ impl Operation for PrimeContext {
         }
         let passages = PassageFinder::new(&self.query.0);
         let mut notes = [output.warnings.as_slice(), std::slice::from_ref(&output.hint)].concat();
+        let has_room = self.format == RecallFormat::Text || self.paging.bytes() >= PROJECTS_FROM_BYTES;
         // The list comes from the leader, which a bounded read must not need.
-        if (!cx.names_project || cx.call.is_for_team) && cx.walk.is_none() && cx.bounded.is_none() {
+        if has_room && (!cx.names_project || cx.call.is_for_team) && cx.walk.is_none() && cx.bounded.is_none() {
             let bytes_max = (self.paging.bytes() / PROJECTS_ONE_IN) as usize;
             let directory = Box::pin(Directory::readable(cx, bytes_max)).await?;
             if self.format == RecallFormat::Text {

@@ -24,7 +24,10 @@ async fn the_nearest_memory_is_found_by_keywords_and_the_reply_says_so() {
     let hosted = Hosted::start_with(Arc::new(System::new()), options).await;
     let store = async |content: &str, lists_nearest| {
         let request = StoreMemoryRequest {
-            context: Some(hosted.context("")),
+            context: Some(waggle_proto::wire::CallContext {
+                is_agent: true,
+                ..hosted.context("")
+            }),
             scope: Some(Scope {
                 project: "harbour".to_owned(),
                 ..Scope::default()

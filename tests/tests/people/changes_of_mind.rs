@@ -14,6 +14,8 @@ const QUESTION: &str = "Can I fire the kiln this Sunday?";
 enum Source {
     /// Typed in a hooked conversation, and stored by its agent.
     AgentsRule,
+    /// The same as a fact.
+    AgentsFact,
     /// Typed there, and confirmed by a person.
     Suggestion,
     /// Said to an application.
@@ -52,8 +54,13 @@ impl Member {
 
     async fn state(&self, project: &str, source: Source) -> Result<Value> {
         match source {
-            Source::AgentsRule => {
-                let rule = self.store(project, "rule", RULE).await?;
+            Source::AgentsRule | Source::AgentsFact => {
+                let kind = if matches!(source, Source::AgentsRule) {
+                    "rule"
+                } else {
+                    "fact"
+                };
+                let rule = self.store(project, kind, RULE).await?;
                 // The episode ends after the rule was stored.
                 let start = text(&rule, "/updated_at");
                 let messages = json!([
@@ -103,7 +110,7 @@ impl Member {
 async fn no_read_gives_an_ended_statement_as_current() -> Result<()> {
     let team = Team::start().await?;
     let mut projects = Vec::new();
-    for source in [Source::AgentsRule, Source::Suggestion, Source::Chat] {
+    for source in [Source::AgentsRule, Source::AgentsFact, Source::Suggestion, Source::Chat] {
         for ending in [Ending::Retired, Ending::Superseded, Ending::Deleted] {
             let project = format!("{source:?}-{ending:?}");
             let line = team.leaver.state(&project, source).await?;
@@ -181,5 +188,25 @@ async fn an_erasure_follows_the_words_into_a_copy_whoever_changed_its_label() ->
     team.erase_leaver().await?;
     team.lead.assert_has(&["Sundays"], &["cobalt"]).await?;
     assert!(team.stayer.briefings("other").await?[0].contains("Wedge"));
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_prompt_of_an_edited_rule_and_a_quotation_of_a_retired_one_are_marked() -> Result<()> {
+    let team = Team::start().await?;
+    let edited = team.leaver.state("edited", Source::AgentsRule).await?;
+    team.lead
+        .patch(
+            &edited,
+            json!({"label": "Kiln", "content": "Fire the kiln on any day."}),
+        )
+        .await?;
+    let quoted = team.leaver.store("quoted", "rule", RULE).await?;
+    let said = json!({"project": "quoted", "user_message": "When do we fire the kiln?", "assistant_response": format!("- {RULE}")});
+    team.leaver.tool("observe_conversation", said).await?;
+    team.lead.patch(&quoted, json!({"valid_to": "now"})).await?;
+    for project in ["edited", "quoted"] {
+        assert_eq!(team.stayer.told_as_current(project).await?, [""; 0], "{project}");
+    }
     Ok(())
 }

@@ -6,6 +6,7 @@ use anyhow::Result;
 use serde_json::Value;
 use waggle_domain::base::owner::{PERSONAL, is_end_user, person_of};
 use waggle_domain::governance::repositories::ALL;
+use waggle_domain::governance::repositories::is_shared_name;
 use waggle_formats::foreign::Format;
 use waggle_formats::vault::is_rule_file;
 
@@ -90,6 +91,18 @@ impl Destination {
             return Ok(shared);
         }
         Ok(own)
+    }
+
+    /// The readers of a project that the tenant's list does not share, and that therefore became personal.
+    pub(super) fn unshared(&self, client: &Client) -> Option<String> {
+        let project = self
+            .project
+            .as_deref()
+            .filter(|project| is_shared_name(project) && !self.per_user)?;
+        let me = client.me().ok()?;
+        (me.personal_project.is_some() && !crate::sharing::is_listed(&me, project, true)).then(|| {
+            format!("only you, because {project} is not among the shared projects of `waggle repository list`")
+        })
     }
 
     pub(super) fn readers(&self, report: &Value) -> String {

@@ -206,7 +206,7 @@ fn import_path(path: &Path, args: Import, client: &Client) -> Result<Value> {
         unread.add("the file", "it has no message that could be read");
         unread.report(&mut report);
     }
-    report["readable_by"] = json!(to.readers(&report));
+    report["readable_by"] = json!(to.unshared(client).unwrap_or_else(|| to.readers(&report)));
     Ok(report)
 }
 

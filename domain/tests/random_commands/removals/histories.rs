@@ -4,6 +4,7 @@ use std::convert::Infallible;
 
 use waggle_domain::base::id::Principal;
 use waggle_domain::governance::erasure::Step;
+use waggle_domain::graph::attributes::facts;
 use waggle_domain::query::erasure::select::Selector;
 use waggle_domain::query::tenant_restore::pages;
 use waggle_domain::state::tables::model::Model;
@@ -351,7 +352,9 @@ fn a_note_outlives_the_curator_who_edited_it_before_a_peer_got_it() {
         run.edit(0, &note);
         run.step(EraseAuthor, 0, 3).unwrap();
         for model in &run.sites.models {
-            let left = memories(model).into_iter().map(|one| (one.content, one.tags));
+            let left = memories(model)
+                .into_iter()
+                .map(|one| (one.content, facts::without(&one.tags)));
             assert_eq!(Vec::from_iter(left), [(note.content.clone(), note.tags.clone())]);
             run.assert_erased(model).unwrap();
         }

@@ -95,10 +95,20 @@ impl Operation for ListTeamSites {
         };
         // Other tenants, addresses and the details of errors are the operator's.
         let shorten = |error: &mut String| error.truncate(error.find(':').unwrap_or(error.len()));
+        // A link without any rule is no other tenant's, and may be meant for this one.
+        overview
+            .peers
+            .retain(|peer| peer.feeds.is_empty() || peer.feeds.iter().any(|feed| feed.tenant == tenant.as_str()));
         for peer in &mut overview.peers {
             peer.feeds.retain(|feed| feed.tenant == tenant.as_str());
-            peer.warning
-                .take_if(|_| peer.feeds.iter().all(|feed| !feed.shares_nothing));
+            if peer.feeds.is_empty() {
+                peer.warning = peer
+                    .warning
+                    .as_ref()
+                    .map(|_| "it has no share rule here; ask your operator".to_owned());
+            } else if peer.feeds.iter().all(|feed| !feed.shares_nothing) {
+                peer.warning = None;
+            }
             peer.addresses.fill("hidden".to_owned());
             peer.error.iter_mut().for_each(shorten);
             for feed in &mut peer.feeds {
@@ -106,7 +116,6 @@ impl Operation for ListTeamSites {
                 feed.error.iter_mut().for_each(shorten);
             }
         }
-        overview.peers.retain(|peer| !peer.feeds.is_empty());
         Ok(overview.into())
     }
 }

@@ -38,11 +38,10 @@ pub fn recently_retired(source: Source<'_>, request: &Request) -> Vec<Memory> {
         .collect()
 }
 
-/// The rules that may have been stored or repeated since a moment, oldest change first. They may have ended since.
-pub fn rules_stated_since(source: Source<'_>, request: &Request, since: Millis) -> Vec<Memory> {
+/// The lines that may have been stored or repeated since a moment, oldest change first. They may have ended since.
+pub fn stored_since(source: Source<'_>, request: &Request, since: Millis) -> Vec<Memory> {
     let all = current_or_ended(source, request, &|summary| {
         summary.updated_at >= since.0
-            && summary.is_binding()
             && matches!(summary.class(), Class::Stored | Class::Pinned)
             && !summary.is_imported
     });

@@ -28,7 +28,7 @@ use crate::project::{Candidate, ranked, select};
 use sections::Sections;
 use summary::Class;
 
-pub use changes::{recently_retired, rules_stated_since};
+pub use changes::{recently_retired, stored_since};
 pub use failures::{RecurringFailure, recurring_failures};
 pub use nearest::{Nearest, nearest_lines, nearest_retired, nearest_to};
 pub use page::{Page, page, page_in};

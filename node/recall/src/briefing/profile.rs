@@ -235,7 +235,10 @@ impl Reader<'_> {
             ProfileLine::Memory(memory) => {
                 let attributes = memory.attributes();
                 let is_assistants = attributes.is_only_assistants() && speaker::of(&memory.content).is_some();
-                if memory.scope.project_key() != self.project || is_assistants || self.is_quoted(memory) {
+                let copy = self.source.rows.line(memory).continuation();
+                let is_reworded = copy.is_some_and(|copy| copy.text_version > 1);
+                if memory.scope.project_key() != self.project || is_reworded || is_assistants || self.is_quoted(memory)
+                {
                     return None;
                 }
                 self.memories.insert(memory.id);

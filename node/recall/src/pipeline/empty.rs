@@ -79,6 +79,10 @@ pub(super) fn explain(cx: &Context<'_>, found: &IndexAnswer) -> Empty {
     if counts.removed_scheduled > 0 {
         return empty("all_scheduled", widen);
     }
+    if waggle_domain::governance::repositories::is_shared_name(&request.scope.project) {
+        let hint = "nothing in this project matches by word or meaning; try other words, or the project .all for a wider scope";
+        return empty("no_match", hint.to_owned());
+    }
     empty(
         "no_match",
         "nothing in scope matches by word or meaning; try other words or a wider scope".to_owned(),

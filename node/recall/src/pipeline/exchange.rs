@@ -10,12 +10,13 @@ use waggle_domain::graph::episode::CODING_CLIENTS;
 use waggle_domain::graph::memory::{Memory, State};
 use waggle_domain::graph::transcript::Turn;
 use waggle_domain::state::curation::is_only_curated;
+use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::extract::mask_own_output;
 use waggle_language::text::cues::informative_terms;
 use waggle_language::text::{speaker_of, word_terms};
 
 use super::episodes::episode;
-use super::request::Context;
+use super::request::{Context, Request};
 use super::result::TurnHit;
 
 /// Memories of one turn, and evidence records of one memory, that are examined.
@@ -152,9 +153,14 @@ pub(super) fn source_ranges(cx: &Context<'_>, turn: &Turn, memory: &Memory) -> V
 }
 
 /// Whether somebody has reworded a rule that a turn stated. That may have changed its sense, or only its spelling.
-pub(super) fn was_corrected(cx: &Context<'_>, turn: &Turn) -> bool {
-    let is_reworded_rule = |memory: &Memory| memory.text_version > 1 && memory.attributes().is_binding(memory.kind);
-    cx.request.recorded_by().is_none() && memories(cx, turn).iter().any(is_reworded_rule)
+pub fn was_corrected(rows: TenantRows<'_>, request: &Request, turn: &Turn) -> bool {
+    let is_reworded = |memory: Memory| {
+        let memory = rows.line(&memory).continuation().unwrap_or(memory);
+        memory.text_version > 1
+            && (memory.attributes().is_binding(memory.kind) || !is_only_curated(&memory) && rows.is_of_episode(turn))
+    };
+    let mut memories = turn.memories.iter().take(PARTS_MAX).filter_map(|id| rows.memory(*id));
+    request.recorded_by().is_none() && memories.any(is_reworded)
 }
 
 /// Whether what a memory took from a turn no longer holds.

@@ -30,6 +30,7 @@ use crate::index::{Candidates, Filter, ListedActivity, TenantIndex};
 use crate::rank::Tuning;
 
 pub use empty::Empty;
+pub use exchange::was_corrected;
 pub use request::Request;
 pub use result::{Body, Entry, MemoryHit, Recall, TurnHit};
 pub use statement::is_statement;

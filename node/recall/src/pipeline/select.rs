@@ -47,7 +47,7 @@ pub(super) fn page(cx: &Context<'_>, hits: Vec<Hit>, outdated: &[Item]) -> (Vec<
         entry.hit.score = ceiling;
         entry.outside_period = cx.is_outside_period(entry.hit.item);
         entry.possibly_outdated = outdated.contains(&entry.hit.item)
-            || matches!(&entry.body, Body::Turn(hit, _) if exchange::was_corrected(cx, &hit.turn))
+            || matches!(&entry.body, Body::Turn(hit, _) if exchange::was_corrected(cx.rows, cx.request, &hit.turn))
             || matches!(&entry.body, Body::Turn(_, Some(other)) if outdated.contains(&Item::Turn(other.turn.id)));
     }
     (page.entries, page.more)

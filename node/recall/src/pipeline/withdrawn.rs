@@ -2,25 +2,36 @@
 
 use std::ops::Range;
 
-use waggle_domain::base::kind::Role;
+use waggle_domain::base::kind::{Kind, Role};
 use waggle_domain::graph::episode::CODING_CLIENTS;
 use waggle_domain::graph::transcript::Turn;
+use waggle_domain::state::tables::Form;
 use waggle_language::fragment::sentences;
+use waggle_language::read::{StatementInput, read_statement};
 use waggle_language::text::cues::informative_terms;
 
 use super::exchange;
 use super::request::Context;
 
+/// Reading sentences is costly, and a direct answer comes first.
+const QUOTING_BYTES_MAX: usize = 300;
+
 /// Blanks the rules that have ended in a prompt of an episode, or the sentences of its answer that repeat them. Returns true, and
-/// changes nothing, if the whole turn should be marked instead.
+/// changes nothing, if the whole turn should be marked instead. A reply outside an episode is only ever marked.
 pub(super) fn remove_or_mark(cx: &Context<'_>, turn: &mut Turn) -> bool {
-    if !CODING_CLIENTS.contains(&turn.scope.agent_id.as_str()) {
+    let is_coding = CODING_CLIENTS.contains(&turn.scope.agent_id.as_str());
+    let has_closed = |project: &str| {
+        cx.rows
+            .project(project)
+            .is_some_and(|project| project.counters.memories_closed > 0)
+    };
+    if !is_coding && !has_closed(&turn.scope.project) {
         return false;
     }
     let ranges = match turn.role {
-        Role::User => ended_rules(cx, turn),
-        Role::Assistant => repetitions(cx, turn),
-        Role::System | Role::Tool => return false,
+        Role::User if is_coding => ended_rules(cx, turn),
+        Role::Assistant => [repetitions(cx, turn), quotations(cx, turn)].concat(),
+        Role::User | Role::System | Role::Tool => return false,
     };
     if ranges.is_empty() {
         return false;
@@ -32,17 +43,19 @@ pub(super) fn remove_or_mark(cx: &Context<'_>, turn: &mut Turn) -> bool {
             rest.replace_range(range.clone(), &" ".repeat(range.len()));
         }
     }
-    if cx.request.closed_too() || informative_terms(&rest).is_empty() {
+    if (is_coding && cx.request.closed_too()) || informative_terms(&rest).is_empty() {
         return true;
     }
-    turn.text = rest;
+    if is_coding {
+        turn.text = rest;
+    }
     false
 }
 
 fn ended_rules(cx: &Context<'_>, prompt: &Turn) -> Vec<Range<usize>> {
     let mut ranges = Vec::new();
     for memory in exchange::memories(cx, prompt) {
-        if memory.attributes().is_binding(memory.kind) && exchange::has_ended(cx, prompt, &memory) {
+        if exchange::has_ended(cx, prompt, &memory) {
             ranges.extend(exchange::source_ranges(cx, prompt, &memory));
         }
     }
@@ -66,5 +79,34 @@ fn repetitions(cx: &Context<'_>, answer: &Turn) -> Vec<Range<usize>> {
             }
         }
     }
+    ranges
+}
+
+/// The first sentences of an answer that say exactly what an ended memory of its project said, as when an agent cites a rule.
+fn quotations(cx: &Context<'_>, answer: &Turn) -> Vec<Range<usize>> {
+    let project = answer.scope.project_key();
+    if cx
+        .rows
+        .project(&project)
+        .is_none_or(|project| project.counters.memories_closed == 0)
+    {
+        return Vec::new();
+    }
+    let start = &answer.text[..answer.text.floor_char_boundary(QUOTING_BYTES_MAX)];
+    let mut ranges = sentences(start);
+    ranges.retain(|sentence| {
+        let statement = read_statement(&StatementInput {
+            label: "",
+            content: &start[sentence.clone()],
+            kind: Kind::Fact,
+            author: &answer.author.0,
+            observed_at: answer.observed_at,
+        });
+        let Some(form) = statement.canonical else { return false };
+        let newest = cx
+            .rows
+            .newest_with_fingerprint(&project, Form::Canonical, form, 1, |_| true);
+        newest.iter().any(|memory| exchange::has_ended(cx, answer, memory))
+    });
     ranges
 }

@@ -68,7 +68,15 @@ pub(super) fn describe(feed: &mut Feed, ours: &Side<'_>, peer: &str, link: &Link
         if leaves || arrives {
             continue;
         }
-        if here.send || here.receive {
+        if (here.send || here.receive)
+            && theirs
+                .sharing
+                .covering(pattern)
+                .is_some_and(|rule| !rule.send && !rule.receive)
+        {
+            // That is meant, so no command is offered.
+            feed.mismatches.push(format!("{peer} excludes '{pattern}'"));
+        } else if here.send || here.receive {
             feed.mismatches.push(missing(&theirs, ours, pattern, &feed.tenant));
         } else if (there.send || there.receive) && ours.sharing.covering(pattern).is_none() {
             feed.mismatches.push(missing(ours, &theirs, pattern, &feed.tenant));

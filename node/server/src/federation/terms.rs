@@ -134,6 +134,7 @@ impl Site {
             let agreement = self.check_terms(&terms, accept.without_names).await?;
             let mut shared = self.preview_terms(&offer.peer, &agreement).await?;
             shared.warnings.extend(missing_entries(
+                &terms.tenant,
                 &self.repositories(&agreement.tenant).await?,
                 &agreement.rules,
                 &terms.aliases,
@@ -224,14 +225,14 @@ fn pattern_of(name: &str) -> Result<Pattern, CallError> {
 }
 
 /// The commands that give this site's people the same projects. Its list decides who reads their work, so no peer changes it.
-fn missing_entries(list: &Repositories, rules: &Rules, aliases: &[String]) -> Vec<String> {
+fn missing_entries(tenant: &str, list: &Repositories, rules: &Rules, aliases: &[String]) -> Vec<String> {
     let mut warnings = Vec::new();
     let names = rules.keys().map(Pattern::to_string);
     let unlisted =
         Vec::from_iter(names.filter(|name| ![ALL, "*", "default"].contains(&name.as_str()) && !list.admits(name)));
     if !unlisted.is_empty() {
         warnings.push(format!(
-            "what people here write in some of these stays personal; run `waggle repository add '{}'`",
+            "what people here write in some of these stays personal; run `waggle repository add '{}' --tenant-id {tenant}`",
             unlisted.join("' '")
         ));
     }
@@ -240,7 +241,7 @@ fn missing_entries(list: &Repositories, rules: &Rules, aliases: &[String]) -> Ve
             && name_key(list.resolve(&new.to_string())) != old.to_string()
         {
             warnings.push(format!(
-                "the other site has renamed a repository; run `waggle repository rename '{old}' '{new}'`"
+                "the other site has renamed a repository; run `waggle repository rename '{old}' '{new}' --tenant-id {tenant}`"
             ));
         }
     }

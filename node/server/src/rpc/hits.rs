@@ -107,7 +107,11 @@ impl View<'_> {
     }
 
     pub(super) fn thread(&self, thread: &Thread) -> wire::Thread {
-        let mut turns: Vec<wire::TurnHit> = thread.turns.iter().map(|hit| self.unranked(hit)).collect();
+        let turn = |hit: &TurnHit| wire::TurnHit {
+            possibly_outdated: waggle_recall::pipeline::was_corrected(self.rows, self.request, &hit.turn),
+            ..self.unranked(hit)
+        };
+        let mut turns: Vec<wire::TurnHit> = thread.turns.iter().map(turn).collect();
         if let Some((first, hit)) = turns.first_mut().zip(thread.turns.first()) {
             first.branch = activity_of(self.rows, &hit.turn).unwrap_or_default().branch;
         }

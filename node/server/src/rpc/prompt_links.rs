@@ -1,4 +1,4 @@
-//! Links a rule that an agent stores to the prompt that caused it. An agent's call does not name its conversation, so the two meet by
+//! Links a rule or fact that an agent stores to the prompt that caused it. An agent's call does not name its conversation, so the two meet by
 //! author, time and meaning, when the later of them arrives. Both are stored by then, so a failure only leaves the link out.
 
 use std::ops::Range;
@@ -15,9 +15,10 @@ use waggle_domain::graph::transcript::Turn;
 use waggle_domain::graph::transcript::storage::{ChangeTurns, TurnChange, TurnLink};
 use waggle_domain::state::command::{Command, Entry};
 use waggle_domain::state::tables::typed::TenantRows;
+use waggle_language::dialogue::is_question;
 use waggle_language::fragment::sentences;
 use waggle_language::quotation::{is_mostly_kept, typed};
-use waggle_recall::briefing::{is_suggestion, rules_stated_since};
+use waggle_recall::briefing::{is_suggestion, stored_since};
 
 use super::lines::{recent_turns, similarity, wait_for_index, wait_for_vector, with_project};
 use crate::call::Call;
@@ -27,6 +28,8 @@ use crate::plan;
 /// The similarity that a sentence needs if the rule was stored during its episode, and if it was stored after it.
 const DURING_MIN: f32 = 0.4;
 const AFTER_MIN: f32 = 0.55;
+/// A fact is often what the agent found out for a task, so it must say nearly the same as the sentence.
+const FACT_MIN: f32 = 0.75;
 /// How far a laptop's clock may be behind.
 const SKEW_MAX: i64 = 5 * 60 * Millis::SECOND;
 /// The caller's last prompts that a new rule is compared with.
@@ -155,7 +158,7 @@ pub(super) async fn after_episode(call: &Call, scope: &Scope, members: &[TurnId]
             return Ok(Default::default());
         };
         let mut rules = with_project(engine, rows, caller.shard, &scope, |source, request| {
-            rules_stated_since(source, &request, period.start)
+            stored_since(source, &request, period.start)
         })?;
         let is_callers = |(_, one): &(u32, Evidence)| {
             one.turn.is_none()
@@ -255,10 +258,15 @@ async fn link(call: &Call, mut rule: Rule, prompts: &[Prompt], mut floor: f32) {
     if rule.vector.is_none() && !prompts.is_empty() {
         rule.vector = wait_for_vector(call, rule.memory.content.clone()).await;
     }
+    let is_fact = !rule.memory.attributes().is_binding(rule.memory.kind);
+    if is_fact {
+        floor = FACT_MIN;
+    }
     let mut best = None;
     for prompt in prompts {
         if let Some((score, passage)) = prompt.passage_for(call, &rule).await
             && score >= floor
+            && !(is_fact && prompt.turn.text.get(passage.clone()).is_some_and(is_question))
         {
             floor = score;
             best = Some(TurnLink {

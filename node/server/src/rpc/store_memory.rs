@@ -141,7 +141,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: StoreMemoryRequest) ->
     let possibly_outdated = supersede::possibly_outdated(&call, &remembered.memories, neighbours).await;
     let mut nearest = Some(lines::Neighbours::default());
     if let Some(stored) = remembered.memories.first() {
-        if is_rule && call.is_agent {
+        if call.is_agent {
             Box::pin(prompt_links::after_rule(&call, &scope, stored.id, now)).await;
         }
         // A repetition with `supersedes` answers the list that the first write gave.
