@@ -360,7 +360,7 @@ impl Auth {
                 "unknown",
             ));
         };
-        crate::trace::caller(&info.tenant, key.kid());
+        crate::trace::caller(&info.tenant_id, key.kid());
         self.holder(info)
     }
 

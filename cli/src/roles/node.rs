@@ -68,7 +68,7 @@ pub(super) async fn start_when_there_is_space(
     clock: &Arc<dyn Clock>,
     tasks: &Tasks,
 ) -> Result<Node> {
-    const RETRY_EVERY: std::time::Duration = std::time::Duration::from_secs(5);
+    const RETRY_EVERY: Duration = Duration::from_secs(5);
     loop {
         match Node::start(options.clone(), Arc::clone(clock)).await {
             Err(error @ waggle_node::StartError::Open(_)) if error.lacks_space() => {

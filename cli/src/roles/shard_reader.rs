@@ -174,11 +174,7 @@ impl ShardReader {
     pub(crate) fn reports(&self) -> Vec<BackupReport> {
         let asked = self.found.channels.values().map(async |channel| {
             let mut node = MetaServiceClient::new(self.connection(channel));
-            let status = timeout(
-                NOTICE_TIME_MAX,
-                node.node_status(waggle_proto::wire::NodeStatusRequest {}),
-            )
-            .await;
+            let status = timeout(NOTICE_TIME_MAX, node.node_status(wire::NodeStatusRequest {})).await;
             Some(status.ok()?.ok()?.into_inner().findings?.backup_reports)
         });
         let answers = self.runtime.block_on(futures::future::join_all(asked));

@@ -145,7 +145,10 @@ impl Tenant {
             },
             namespace: waggle_domain::base::scope::namespace_of(self.project),
             origin: Origin::Observe,
-            pair: PairId::from_bytes(self.next_id()),
+            pair: match PairId::from_bytes(self.next_id()) {
+                pair if self.author.starts_with("site:") => pair.in_episode(),
+                pair => pair,
+            },
             turns,
             memories,
             links: Vec::new(),

@@ -46,7 +46,7 @@ pub struct Scrub {
     /// The table files that were not live after the compaction. `None` before it.
     replaced: Option<BTreeSet<PathBuf>>,
     /// Those that existed at the end of the compaction.
-    checkpoints: Vec<std::path::PathBuf>,
+    checkpoints: Vec<PathBuf>,
 }
 
 impl Database {

@@ -40,6 +40,8 @@ fn effect_of(operation: &str) -> Result<Option<Effect>> {
         "claim_key" | "delete_user" | "erase_user" | "erase_conversation" | "restore_trash" | "empty_trash" => {
             return Ok(None);
         }
+        // It takes no text, and writes its copy as `store_node` does.
+        "change_scope" => return Ok(None),
         // An administrator's, which stores no text.
         "withdraw_end_user_note" => return Ok(None),
         // Stores nothing: its result goes to an import or a hand-off.

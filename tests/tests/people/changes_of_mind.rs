@@ -78,7 +78,7 @@ impl Member {
                     .await
             }
             Source::Chat => {
-                let said = json!({"project": project, "user_message": "I always fire the kiln on a Sunday.", "assistant_response": "Noted."});
+                let said = json!({"project": project, "user_message": "I prefer firing the kiln on Sundays.", "assistant_response": "Noted."});
                 self.tool("observe_conversation", said).await?;
                 self.find(project, "Sunday").await
             }

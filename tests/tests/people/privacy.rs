@@ -20,7 +20,7 @@ const OTHER_USER: &str = "shop/users/zebracort";
 
 /// Reads that must show the owner something private, which proves that the sample request reaches it.
 const SHOW_DATA: &str = "download_export export_context_bundle get_edge get_node get_node_history get_page get_related get_stats \
-    get_topics graph_diff list_conflicts list_context_scopes list_edges list_graph list_nodes list_transcripts list_turns \
+    get_topics graph_diff list_conflicts list_context_scopes list_edges list_graph list_nodes filter_nodes list_transcripts list_turns \
     list_uncurated memory_replay prime_context query_graph recall_for_prompt search get_context show_recalled timeline";
 /// Reads that return counts, links to a download, settings, or what the sample lacks. They are searched all the same.
 const SHOW_NO_DATA: &str = "dedup_candidates download_link export_graph_backup export_graph_html export_markdown_vault \

@@ -12,7 +12,7 @@ const HANDOFF: &str = "POST /api/transcripts/handoff";
 async fn a_filter_finds_nothing_of_a_colleagues_personal_memory() -> Result<()> {
     let team = Team::start().await?;
     let metadata = json!({"salary": {"gte": 5}});
-    let memory = json!({"label": "Pay", "content": "I want a raise.", "node_type": "fact", "metadata": metadata});
+    let memory = json!({"project": ".personal", "label": "Pay", "content": "I want a raise.", "node_type": "fact", "metadata": metadata});
     team.leaver.tool("store_node", memory).await?;
     for route in ["POST /api/list", "POST /api/search"] {
         for (member, is_theirs) in [(&team.leaver, true), (&team.stayer, false)] {

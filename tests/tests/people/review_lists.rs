@@ -89,6 +89,11 @@ async fn a_colleagues_copy_for_every_repository_is_listed_with_its_original() ->
     assert!(confirmed.status.success(), "{confirmed:?}");
     let copy: serde_json::Value = serde_json::from_slice(&confirmed.stdout)?;
     assert_ne!(copy["content"], original["content"], "the copy is the whole sentence");
+    let linked = team.erase("--session s --dry-run", "").await?;
+    assert_eq!(linked["removed"], json!([original["id"], copy["id"]]));
+    // An earlier release stored a copy without a link.
+    let unlinked = json!({"project": ".all", "label": copy["label"], "content": copy["content"], "node_type": "rule", "valid_to": "2999-01-01"});
+    let copy = team.stayer.tool("store_node", unlinked).await?;
     team.stayer.store(".all", "rule", "Wear a life jacket on deck").await?;
     for selector in [
         "--session s",
