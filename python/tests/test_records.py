@@ -23,13 +23,20 @@ class Records(unittest.TestCase):
         self.ana = self.shop.for_user("ana")
 
     def test_a_merge_loses_neither_metadata_nor_permanence(self):
-        writes = [{"metadata": {"seat": 1}}, {"metadata": {"seat": 2}}, {"metadata": {"row": 1}}, {"expires_at": "2999-01-01"}]
+        writes = [
+            {"metadata": {"seat": 1}},
+            {"metadata": {"seat": 2}},
+            {"metadata": {"row": 1}},
+            {"expires_at": "2999-01-01"},
+        ]
         ids = [self.ana.add("The team uses Redis.", **options)["id"] for options in writes * 2]
         self.assertEqual(len(set(ids)), 4)
         self.assertEqual(self.ana.context("Redis").count("Redis"), 1)
         self.assertNotIn("valid_to", self.ana.update(ids[3], remove_expiry=True))
         self.ana.add("The team no longer uses Redis.", metadata={"seat": 2})
-        self.assertEqual(texts(self.ana.list(filters={"seat": "*"})), ["The team no longer uses Redis", "The team uses Redis"])
+        self.assertEqual(
+            texts(self.ana.list(filters={"seat": "*"})), ["The team no longer uses Redis", "The team uses Redis"]
+        )
 
     def test_speakers_are_named_and_close_only_their_own_statements(self):
         said = [("Ada", "I use Redis."), ("ben_2", "I use Redis."), ("ben_2", "I no longer use Redis.")]
@@ -54,7 +61,7 @@ class Records(unittest.TestCase):
         for call in (self.ana.list, lambda **options: self.ana.search("refund", **options)):
             self.assertEqual(texts(call(filters=wanted)), ["Refund 0", "Refund 3"])
             with self.assertRaisesRegex(InvalidRequestError, "filters"):
-                call(metadata=wanted)
+                call(metadata=wanted["OR"][0])
         self.assertEqual(texts(self.ana.list_page(limit=1, metadata={"rank": 0})["memories"]), ["Refund 0"])
         self.assertEqual(self.shop.for_user("ben").list(filters=wanted), [])
         with mock.patch.object(Api, "call_if_served", return_value=None):

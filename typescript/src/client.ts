@@ -121,7 +121,11 @@ export class Client {
     /** Replaces what is given. A turn cannot change, so a memory with a new ID takes its place. */
     async update(id: string, content: Content, options: UpdateOptions = {}): Promise<Memory> {
         if (options.removeExpiry && options.expiresAt) throw new TypeError("give either expiresAt or removeExpiry");
-        const change = { ...fieldsOf(content, options), expected_version: options.expectedVersion ?? undefined, ...(options.removeExpiry && { reopen: true }) };
+        const change = {
+            ...fieldsOf(content, options),
+            expected_version: options.expectedVersion ?? undefined,
+            ...(options.removeExpiry && { reopen: true }),
+        };
         const [api, target] = [this.#api(options), await this.#target(id, options)];
         if (target?.source !== "turn") {
             return described(await api.tool("update_node", { node_id: target?.id ?? id, ...change }));
@@ -182,7 +186,12 @@ export class Client {
             randomUUID();
         const messages: Message[] = [
             { id, role: "user", name: speakerOf(userMessage), content: textOf(userMessage, "userMessage", "user") },
-            { id, role: "assistant", name: speakerOf(assistantResponse), content: textOf(assistantResponse, "assistantResponse", "assistant") },
+            {
+                id,
+                role: "assistant",
+                name: speakerOf(assistantResponse),
+                content: textOf(assistantResponse, "assistantResponse", "assistant"),
+            },
         ];
         return this.#handOff(messages, options);
     }
@@ -213,8 +222,12 @@ export class Client {
     }
 
     /** All memories and conversations. */
-    export(options: CallOptions & { secrets?: "redact" | "refuse" | "include" } = {}): Promise<Record<string, unknown>> {
-        return this.#api(options).call(withQuery("/api/graph/export", { project: this.project, secrets: options.secrets ?? "redact" }));
+    export(
+        options: CallOptions & { secrets?: "redact" | "refuse" | "include" } = {},
+    ): Promise<Record<string, unknown>> {
+        return this.#api(options).call(
+            withQuery("/api/graph/export", { project: this.project, secrets: options.secrets ?? "redact" }),
+        );
     }
 
     /** Deletes this user's memories and conversations. */
@@ -262,7 +275,13 @@ export class Client {
         };
         const messages = handoffOf(said, options.saidAt);
         if (messages.length) return this.#api(options).call(HANDOFF, { ...scope, messages });
-        return { transcript_records_written: 0, transcript_records_skipped: 0, nodes_created: 0, nodes_reused: 0, warnings: ["no message has text"] } as Recorded;
+        return {
+            transcript_records_written: 0,
+            transcript_records_skipped: 0,
+            nodes_created: 0,
+            nodes_reused: 0,
+            warnings: ["no message has text"],
+        } as Recorded;
     }
 
     /** Without a user, the server decides on what cannot be read: a handle, a deleted memory, a write-only key. */

@@ -94,7 +94,7 @@ function messageText(given: unknown, name: string, role: Speaker): string {
 /** False for a message that may have its text elsewhere. */
 function hasKnownShape(message: object): boolean {
     const isEmpty = (value: unknown) => !value || (typeof value === "object" && Object.keys(value).length === 0);
- const isBare = Object.entries(message).every(([key, value]) => UNREAD_FIELDS.includes(key) || isEmpty(value));
+    const isBare = Object.entries(message).every(([key, value]) => UNREAD_FIELDS.includes(key) || isEmpty(value));
     return isBare || [...CONTENT_FIELDS, ...OTHER_FIELDS].some((key) => key in message);
 }
 

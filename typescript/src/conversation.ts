@@ -45,7 +45,14 @@ export function readMessages(messages: unknown): (Message & { at: number })[] {
         if (role === "user") answered = { own, content };
         // A replay gives a reply a new ID, and a shorter history gives the user's message a lower count.
         const id = (answered?.own ?? own) || counted(role, answered?.content ?? "", content);
-        const message = { role, content, id, at, name: speakerOf(given), saidAt: timeOf(field(given, "saidAt"), `${name}.saidAt`) };
+        const message = {
+            role,
+            content,
+            id,
+            at,
+            name: speakerOf(given),
+            saidAt: timeOf(field(given, "saidAt"), `${name}.saidAt`),
+        };
         identified.add(message);
         return [message];
     });

@@ -36,7 +36,10 @@ export async function context(
     return found.empty_reason || !found.text ? "" : NOTICE + found.text;
 }
 
-export async function search(api: Api, { metadata = {}, filters, agent_id, limit, ...input }: Search): Promise<MemoryHit[]> {
+export async function search(
+    api: Api,
+    { metadata = {}, filters, agent_id, limit, ...input }: Search,
+): Promise<MemoryHit[]> {
     if (Object.keys(metadata).length) unsupported("the metadata filter");
     if (filters || agent_id) unsupported("the options filters and agentId");
     const { nodes } = await api.tool("query_graph", { ...input, max_nodes: limit, retrieval_mode: "graph" });

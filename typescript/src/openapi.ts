@@ -2,10 +2,10 @@
 // e6b1ad5834809637 delete_node
 // 87545ec2ea3f423b get_node
 // c09b72994a992b22 get_node_history
-// 3d1e283f8bb0b969 prime_context
-// 8441bcdfe769caa7 query_graph
-// ccba51f57682a19a store_node
-// 8e89bbe8248350f9 update_node
+// 54d5ad9c2e82a943 prime_context
+// ef38a67c69a67526 query_graph
+// bffbb5d424a7b08c store_node
+// 9ed44f62764937f9 update_node
 export interface paths {
     "/api/graph/nodes/{node_id}": {
         parameters: {
@@ -147,6 +147,8 @@ export interface components {
             nodes: components["schemas"]["NodeHit"][];
             notice?: string;
             project?: string;
+            projects?: components["schemas"]["SharedProject"][];
+            projects_omitted?: number;
             read_at?: string;
             replay_hits?: components["schemas"]["TurnHit"][];
             sections?: components["schemas"]["Section"][];
@@ -379,7 +381,9 @@ export interface components {
             project?: string;
             score?: number | null;
             state?: string | null;
+            stated_at?: string | null;
             submitted_by?: string;
+            suggested?: boolean;
             superseded_by?: string;
             support?: boolean;
             tags?: string[];
@@ -459,6 +463,7 @@ export interface components {
             age: string;
             content: string;
             id: string;
+            project?: string;
             retired?: boolean;
             text: string;
         };
@@ -483,6 +488,10 @@ export interface components {
             text?: string;
             written_as?: string;
             written_by?: string;
+        };
+        SharedProject: {
+            description?: string;
+            name: string;
         };
         Stored: {
             access_count?: number | null;

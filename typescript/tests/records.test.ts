@@ -26,7 +26,9 @@ await test("a permanent write gains no expiry, and an expiry can be removed", as
 
 await test("the profile has speakers, their dates and each fact, and no list of the assistant", async () => {
     const ana = project().forUser("ana");
-    await ana.record({ role: "user", name: "Ben", content: "I live in Graz." }, "Booked:\n- **Seat Number:** 4A", { sessionId: 1 });
+    await ana.record({ role: "user", name: "Ben", content: "I live in Graz." }, "Booked:\n- **Seat Number:** 4A", {
+        sessionId: 1,
+    });
     await ana.add("Plays chess", { saidAt: "2026-03-01T01:00:00+09:00" });
     await ana.add("Brother plays chess");
     assert.match(await ana.context(), /Ben: I live in Graz/);

@@ -26,8 +26,8 @@ at() {
 }
 operate() { at "$1" "$1/secrets/operator-key" "${@:2}"; }
 hire() {
-    operate "$1" waggle key create --tenant-id team --name "$2" --scopes graph:read,graph:write,admin:read |
-        python3 -c 'import json, sys; print(json.load(sys.stdin)["raw_api_key"])' > "$2"
+    operate "$1" waggle key create --tenant-id team --name "$2" --scopes graph:read,graph:write,admin:read > created.json
+    python3 -c 'import json, sys; print(json.load(sys.stdin)["raw_api_key"])' < created.json > "$2"
 }
 
 for site in paris tokyo; do

@@ -91,6 +91,7 @@ const ARROWS: &[(&str, &[&str])] = &[
         &[
             "waggle-client",
             "waggle-runtime",
+            "waggle-federation",
             "waggle-language",
             "waggle-gateway",
             "waggle-formats",

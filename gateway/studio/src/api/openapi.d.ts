@@ -15,12 +15,12 @@
 // bf45f0ad29bde4ba get_me
 // 87545ec2ea3f423b get_node
 // c09b72994a992b22 get_node_history
-// c9ca11effc6c1933 get_page
+// 22ba15a1bb682924 get_page
 // 6da1e767bc3c18a1 get_stats
-// 01949bbee3bdc9d1 get_team
+// 730b951dacdc2c6a get_team
 // a8da51e2adab05ec get_usage
 // 36e5796aca0943e3 handoff
-// 526c6a1d6663472d import_file
+// 31c60d886e0a077f import_file
 // 76f46d2938b57763 invite
 // 9b89de51a2cd7c52 list_approvals
 // 82b081c8a62db1c7 list_audit_events
@@ -33,23 +33,24 @@
 // fd874897548aa35e list_keys
 // 02dd7aa1396b5752 list_names
 // c0d66f2059a5026e list_people
-// 5106b5ce1dbcc857 list_sites
+// a2f6b68140722648 list_sites
 // d3a89892610b75e4 list_tenants
 // bc264428691015da list_trash
 // 866cd081c85a07a3 list_turns
 // ea57bc28d5ba0c16 memory_capabilities
 // 238917442732ff13 memory_replay
 // 5e3fceb504234426 name_authors
-// 3d1e283f8bb0b969 prime_context
-// 8441bcdfe769caa7 query_graph
+// 54d5ad9c2e82a943 prime_context
+// ef38a67c69a67526 query_graph
 // cbf27528e262029a read_audit_chain
-// 92993994dd2a1a26 recall_for_prompt
+// 4abe36366adecbab recall_for_prompt
 // c1dd722a900dbf5b remove_person
 // 5519dfba553d8841 resolve_conflict
 // 6df75b80bbb1370b restore_trash
-// 00cc7ab6f546b481 show_recalled
+// 4e1d1b15ba1b0d1a show_recalled
 // b802c632faecc61f store_edge
-// ccba51f57682a19a store_node
+// bffbb5d424a7b08c store_node
+// b6d0d4ee406e2094 timeline
 // 733299c1d711e0e7 update_person
 export interface paths {
     "/api/admin/audit-chain": {
@@ -740,6 +741,22 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/tools/timeline": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post: operations["timeline"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/transcripts/handoff": {
         parameters: {
             query?: never;
@@ -832,6 +849,7 @@ export interface components {
             others?: components["schemas"]["ContextLine"][];
             readers?: string;
             records_recalled?: boolean;
+            retired?: components["schemas"]["ContextLine"][];
             sections?: string[];
             warnings?: string[];
         };
@@ -949,6 +967,8 @@ export interface components {
             nodes: components["schemas"]["NodeHit"][];
             notice?: string;
             project?: string;
+            projects?: components["schemas"]["SharedProject"][];
+            projects_omitted?: number;
             read_at?: string;
             replay_hits?: components["schemas"]["TurnHit"][];
             sections?: components["schemas"]["Section"][];
@@ -1197,6 +1217,30 @@ export interface components {
             retry_after_s?: number;
             status_code: number;
         };
+        Event: {
+            author?: string;
+            edge_id?: string;
+            kind: string;
+            label?: string;
+            line?: components["schemas"]["BriefNode"] | null;
+            node_id?: string;
+            said_at?: string | null;
+            successor?: components["schemas"]["BriefNode"] | null;
+            summary?: string;
+            timestamp: string;
+        };
+        EventFilter: {
+            agent_id?: string;
+            node_id?: string;
+            project?: string;
+            query?: string;
+            session_id?: string;
+        };
+        Events: {
+            items: components["schemas"]["Event"][];
+            scope: components["schemas"]["EventFilter"];
+            warnings?: string[];
+        };
         Evicted: {
             memories: number;
             next: number | null;
@@ -1218,13 +1262,19 @@ export interface components {
         };
         Feed: {
             error: string | null;
+            inbound: string[];
             inbound_lag_records: number;
+            mismatches: string[];
+            outbound: string[];
             outbound_lag_records: number;
             outbound_lag_seconds: number;
+            peer_rules: components["schemas"]["Rule"][];
             quarantined: number;
             refused_by_peer: number;
             rules: components["schemas"]["Rule"][];
             scanning: boolean;
+            sends_names: boolean;
+            shares_nothing: boolean;
             skipped_deletions: number;
             tenant: string;
             truncated: boolean;
@@ -1388,6 +1438,7 @@ export interface components {
             addresses: string[];
             expires_at: string;
             invitation: string;
+            offer: components["schemas"]["Offer"] | null;
         };
         KeyPage: {
             keys: components["schemas"]["ListedKey"][];
@@ -1512,7 +1563,9 @@ export interface components {
             project?: string;
             score?: number | null;
             state?: string | null;
+            stated_at?: string | null;
             submitted_by?: string;
+            suggested?: boolean;
             superseded_by?: string;
             support?: boolean;
             tags?: string[];
@@ -1554,6 +1607,11 @@ export interface components {
             valid_to?: string | null;
             version: number;
         };
+        Offer: {
+            peer: string;
+            shared: components["schemas"]["Shared"] | null;
+            terms: components["schemas"]["Terms"] | null;
+        };
         Overview: {
             fingerprint: string;
             name: string;
@@ -1571,6 +1629,7 @@ export interface components {
             fingerprint: string;
             name: string;
             state: string;
+            warning: string | null;
         };
         PeoplePage: {
             next?: string | null;
@@ -1690,6 +1749,7 @@ export interface components {
             age: string;
             content: string;
             id: string;
+            project?: string;
             retired?: boolean;
             text: string;
         };
@@ -1761,7 +1821,7 @@ export interface components {
             target_node?: components["schemas"]["BriefNode"] | null;
             winner?: string;
         };
-        Result: components["schemas"]["Overview"] | components["schemas"]["Invited"] | components["schemas"]["Shared"] | components["schemas"]["Verified"] | components["schemas"]["Quarantine"] | components["schemas"]["Evicted"];
+        Result: components["schemas"]["Overview"] | components["schemas"]["Invited"] | components["schemas"]["Shared"] | components["schemas"]["Verified"] | components["schemas"]["Quarantine"] | components["schemas"]["Evicted"] | components["schemas"]["Offer"];
         Rule: {
             pattern: string;
             receive: boolean;
@@ -1829,6 +1889,12 @@ export interface components {
             old_deletions: number;
             outbound: components["schemas"]["Planned"][];
             rules: components["schemas"]["Rule"][];
+            sends_names: boolean;
+            warnings: string[];
+        };
+        SharedProject: {
+            description?: string;
+            name: string;
         };
         SkippedFile: {
             place: string;
@@ -1940,7 +2006,9 @@ export interface components {
         Team: {
             administrators: string[];
             aliases: string[];
+            descriptions?: string[];
             has_redaction: boolean;
+            no_longer_shared?: string[];
             repositories: string[] | null;
             tenant_id: string;
         };
@@ -1948,6 +2016,13 @@ export interface components {
             next?: string | null;
             tenants: components["schemas"]["PlacedTenant"][];
             truncated: boolean;
+        };
+        Terms: {
+            aliases: string[];
+            memories: number;
+            rules: components["schemas"]["Rule"][];
+            tenant: string;
+            turns: number;
         };
         Tombstone: {
             agent_id?: string;
@@ -2725,10 +2800,12 @@ export interface operations {
             query?: {
                 accept_unsearched?: boolean;
                 allow_dangling?: boolean;
+                documents?: boolean;
                 dry_run?: boolean;
                 folder?: string;
                 format?: "auto" | "backup" | "vault";
                 modified_at?: string | null;
+                per_user?: boolean;
                 project?: string | null;
                 strategy?: "merge" | "skip-existing" | "overwrite" | "branch";
                 undelete?: boolean;
@@ -3699,6 +3776,51 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Stored"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Error"];
+                };
+            };
+        };
+    };
+    timeline: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    agent_id?: string;
+                    cursor?: string | null;
+                    include_evidence?: boolean;
+                    limit?: number;
+                    lines?: boolean;
+                    max_depth?: number;
+                    node_id?: string | null;
+                    order?: "stored" | "said" | null;
+                    project?: string;
+                    query?: string;
+                    session_id?: string;
+                    since?: string | null;
+                    token_budget?: number;
+                };
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Events"] & components["schemas"]["Page"];
                 };
             };
             default: {
