@@ -20,7 +20,7 @@ const GROUPS: [(&str, &str); 7] = [
     ),
     (
         "Run a cluster",
-        "node gateway status cluster nodes shard site backup config cert model debug",
+        "node gateway status top cluster nodes shard site backup config cert model debug",
     ),
     ("Started by clients", "mcp agent-hook"),
     ("Help", "explain features version completions"),

@@ -65,6 +65,7 @@ kinds! {
     CERTIFICATE_EXPIRED = "certificate_expired" Critical,
     CERTIFICATE_MISSING = "certificate_missing" Critical,
     WRITES_REFUSED = "writes_refused" Critical,
+    HOOK_FAILING = "hook_failing" Critical,
     CERTIFICATE_ORDER_FAILED = "certificate_order_failed" Warning,
     DISK_SPACE_LOW = "disk_space_low" Warning,
     DISK_SLOW = "disk_slow" Warning,
@@ -168,6 +169,12 @@ pub(crate) fn of(app: &App, statuses: &Statuses) -> Vec<Condition> {
         HttpsStatus::current(),
         now,
     ));
+    for hook in app.hooks.blocking_writes() {
+        all.push(HOOK_FAILING.with(
+            format!("the hook '{hook}' keeps failing, so the writes that it covers are refused"),
+            "this gateway's log has the cause; fix or disable the hook, and reload with SIGHUP",
+        ));
+    }
     for warning in crate::oauth::warnings(app) {
         all.push(match warning.rsplit_once("; ") {
             Some((message, remedy)) => GATEWAY_WARNING.with(message, remedy),

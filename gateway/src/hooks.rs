@@ -9,6 +9,7 @@ mod process;
 use std::fs::File;
 use std::io::Read as _;
 use std::path::Path;
+use std::sync::atomic::Ordering;
 
 use arc_swap::ArcSwap;
 use waggle_domain::base::encoding::{LineEndings, decode};
@@ -29,6 +30,20 @@ pub struct Hooks {
 }
 
 impl Hooks {
+    /// The names of those that keep failing, and refuse writes when they do.
+    pub(crate) fn blocking_writes(&self) -> Vec<String> {
+        // One failure may be the fault of one input.
+        const FAILURES_MIN: u32 = 3;
+        let is_blocking =
+            |hook: &&Hook| !hook.fails_open && hook.failures_in_a_row.load(Ordering::Relaxed) >= FAILURES_MIN;
+        self.installed
+            .load()
+            .iter()
+            .filter(is_blocking)
+            .map(|hook| hook.name.clone())
+            .collect()
+    }
+
     /// Replaces all hooks with those of a file, and returns how many are enabled. If the file has problems, returns all
     /// of them and keeps the current hooks. Requests in flight finish with the hooks that they started with. Blocks.
     pub fn load(&self, path: &Path) -> Result<usize, Vec<String>> {

@@ -122,6 +122,20 @@ async fn a_hook_that_hangs_crashes_or_floods_is_killed_and_its_fail_mode_applies
         assert!(failed.text.contains(*cause), "{}", failed.text);
         store(&site, &format!("open/{number}"), "Stored anyway").await?.ok()?;
     }
+    for project in ["closed/2", "open/2"].repeat(2) {
+        store(&site, project, "Once more").await?;
+    }
+    let http = reqwest::Client::builder().no_proxy().build()?;
+    let metrics = http
+        .get(format!("{}/metrics", dev.admin_url))
+        .send()
+        .await?
+        .text()
+        .await?;
+    assert!(
+        metrics.contains(r#"name="hook_failing",severity="critical"} 1"#),
+        "{metrics}"
+    );
     assert!(!site.export().await?.contains("Not stored"));
     let child = std::fs::read_to_string(child)?;
     eventually(async || {

@@ -31,6 +31,7 @@ import type {
 const DELETED_TURNS_MAX = 1000;
 
 /** A program for an earlier release may return this where it has declared `void`. */
+// eslint-disable-next-line @typescript-eslint/no-invalid-void-type
 type Recorded = RecordReport & void;
 
 export interface Options extends Connection {

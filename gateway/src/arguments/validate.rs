@@ -104,7 +104,8 @@ fn check(name: &str, kind: &FieldKind, value: &Value, now: Millis) -> Result<Val
             let text = canonical_metadata(value);
             check_size(name, text.len(), *bytes_max, "payload_too_large")?;
             check_no_nul(name, value)?;
-            check_metadata(&text).map_err(|why| Fault::validation(name, format!("field '{name}': {why}")))?;
+            let advice = "a search or a list takes conditions in 'filters'";
+            check_metadata(&text).map_err(|why| Fault::validation(name, format!("field '{name}': {why}; {advice}")))?;
             text.into()
         }
         FieldKind::Id => {

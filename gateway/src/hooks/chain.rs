@@ -1,5 +1,6 @@
 //! Runs the `pre_store` hooks of one write: first the raw ones, then redaction, then the others.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use serde::Deserialize;
@@ -183,5 +184,10 @@ fn denied(hook: &Hook, code: &str, reason: &str) -> Fault {
 }
 
 fn count(hook: &Hook, outcome: &'static str) {
+    if outcome == "failed" {
+        hook.failures_in_a_row.fetch_add(1, Ordering::Relaxed);
+    } else {
+        hook.failures_in_a_row.store(0, Ordering::Relaxed);
+    }
     metrics::counter!("waggle_gateway_hook_runs_total", "hook" => hook.name.clone(), "outcome" => outcome).increment(1);
 }

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
+use std::sync::atomic::AtomicU32;
 use std::time::Duration;
 
 use toml::{Table, Value};
@@ -22,6 +23,7 @@ pub(super) struct Hook {
     pub(super) timeout: Duration,
     /// Whether the write continues when the hook fails.
     pub(super) fails_open: bool,
+    pub(super) failures_in_a_row: AtomicU32,
     /// Whether the hook sees the text before redaction.
     pub(super) raw: bool,
     priority: i64,
@@ -136,6 +138,7 @@ impl Fields {
             program,
             timeout: Duration::from_millis(timeout_ms.unwrap_or(TIMEOUT_MS_DEFAULT)),
             fails_open,
+            failures_in_a_row: AtomicU32::new(0),
             raw,
             priority,
             namespace,

@@ -253,7 +253,7 @@ fn why_empty(recall: &Recall, by_query: bool) -> Empty {
         Some(empty) if by_query || empty.reason == Empty::WARMING => return empty.clone(),
         _ if recall.total_in_scope > 0 => (
             "all_closed",
-            "nothing current is stored here; query_graph with include_invalidated shows the rest",
+            "nothing here is for a briefing; query_graph searches documents and conversations, and with include_invalidated what has ended",
         ),
         _ => ("no_memories_in_scope", "nothing is stored here yet"),
     };
