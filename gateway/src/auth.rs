@@ -8,6 +8,7 @@ mod jwks;
 pub(crate) mod oidc;
 mod request;
 mod restricted;
+mod single_flight;
 pub(crate) mod token_error;
 
 use std::sync::{Arc, OnceLock};
@@ -35,6 +36,7 @@ use crate::people::People;
 use crate::route::{Cluster, timed};
 use identity::Identity;
 use oidc::{Oidc, OidcError};
+use single_flight::SingleFlight;
 use token_error::TokenError;
 
 /// Keys of this tenant administer the whole cluster; keys of any other only their own tenant.
@@ -147,6 +149,8 @@ pub(crate) struct Auth {
     /// Keys that were revoked here a moment ago, and when: an answer to an older question must not bring them back.
     revoked: Cache<String, Duration>,
     unknown: Semaphore,
+    /// Without sharing, the calls whose lookup ends first keep the threads busy while those of the same key run out of time.
+    lookups: SingleFlight<Result<wire::FindKeyReply, Fault>>,
     oidc: OnceLock<Oidc>,
     /// Tenants that tokens named and that exist.
     tenants: Cache<String, ()>,
@@ -170,6 +174,7 @@ impl Auth {
             rows: kept_for(KNOWN_KEPT),
             revoked: kept_for(REVOKED_KEPT),
             unknown: Semaphore::new(UNKNOWN_AT_ONCE),
+            lookups: SingleFlight::new(),
             oidc: OnceLock::new(),
             tenants: kept_for(KNOWN_KEPT),
         }
@@ -407,6 +412,17 @@ impl Auth {
     }
 
     async fn find(&self, kid: &str) -> Result<wire::FindKeyReply, Fault> {
+        if let Some(row) = self.rows.get(kid) {
+            let age = self.clock.monotonic().saturating_sub(row.fetched);
+            metrics::gauge!("waggle_auth_key_cache_age_seconds").set(age.as_secs_f64());
+            if age < FRESH {
+                return Ok(row.reply.clone());
+            }
+        }
+        self.lookups.run(kid, Box::pin(self.look_up(kid))).await
+    }
+
+    async fn look_up(&self, kid: &str) -> Result<wire::FindKeyReply, Fault> {
         let Some(row) = self.rows.get(kid) else {
             let late = || {
                 Fault::unavailable(
@@ -416,17 +432,9 @@ impl Auth {
             };
             let place = tokio::time::timeout(UNKNOWN_WAIT_MAX, self.unknown.acquire()).await;
             let _place = place.map_err(|_| late())?.map_err(|_| late())?;
-            // Others may have asked for the same key meanwhile.
-            return match self.rows.get(kid) {
-                Some(row) => Ok(row.reply.clone()),
-                None => self.ask(kid).await,
-            };
+            return self.ask(kid).await;
         };
         let age = self.clock.monotonic().saturating_sub(row.fetched);
-        metrics::gauge!("waggle_auth_key_cache_age_seconds").set(age.as_secs_f64());
-        if age < FRESH {
-            return Ok(row.reply.clone());
-        }
         if age >= STALE {
             return self.ask(kid).await;
         }
@@ -502,6 +510,7 @@ impl Auth {
     pub(crate) fn forget(&self, kid: &str) {
         self.revoked.insert(kid.to_owned(), self.clock.monotonic());
         self.rows.invalidate(kid);
+        self.lookups.forget(kid);
     }
 }
 

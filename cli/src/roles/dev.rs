@@ -177,6 +177,8 @@ pub(crate) fn runtime() -> Result<tokio::runtime::Runtime> {
     tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .thread_name("waggle")
+        // A busy thread sees sockets and timers only after this many tasks. Heartbeats and key lookups wait for that at each hop.
+        .event_interval(7)
         .build()
         .context("start the runtime")
 }

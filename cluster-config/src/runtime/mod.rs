@@ -1,6 +1,7 @@
-//! What crates above need to run: a closed list of four, not a place for odds and ends.
+//! What crates above need to run: time, queues and tasks.
 
 pub mod clock;
+pub mod fair_queue;
 pub mod gate;
 pub mod latency;
 pub mod places;

@@ -76,8 +76,7 @@ async fn run(
     let _admitted = if entry.is_admin() {
         None
     } else {
-        let _timer = trace::time(Phase::Queue);
-        Some(app.rates.admit(caller).await?)
+        Some(app.rates.admit(caller)?)
     };
     if matches!(entry.access, Access::Operator(_)) {
         caller.require_operator()?;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use waggle_config::limits::REQUEST_ID_BYTES_MAX;
+use waggle_config::runtime::fair_queue::Flow;
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::{Principal, RequestId, TenantId};
 use waggle_domain::cluster::meta::ShardId;
@@ -38,6 +39,8 @@ pub(crate) struct Call {
     pub(crate) tenant: TenantId,
     pub(crate) principal: Principal,
     pub(crate) shard: ShardId,
+    /// Whose turns its work takes.
+    pub(crate) flow: Flow,
     /// None for an unrestricted caller. Every read and proposal of the call applies them.
     pub(crate) permissions: Option<Permissions>,
     pub(crate) viewer: Arc<Viewer>,
@@ -104,6 +107,7 @@ impl Call {
         });
         Ok(Self {
             engine: Arc::clone(engine),
+            flow: Flow::new(tenant.as_str(), &principal.0),
             tenant,
             principal,
             shard: owner,
@@ -247,7 +251,7 @@ impl Call {
     pub(crate) async fn cover(&self, reach: Reach) -> Result<Cover, CallError> {
         let (shard, tenant, permissions) = (self.shard, self.tenant.clone(), self.view());
         self.engine
-            .few_rows(shard, move |engine, tables| {
+            .few_rows_for(Some(&self.flow), shard, move |engine, tables| {
                 engine.cover(shard, TenantRows::new(tables, &tenant), &reach, permissions.as_ref())
             })
             .await
@@ -289,7 +293,7 @@ impl Call {
     {
         let (shard, tenant, permissions) = (self.shard, self.tenant.clone(), self.view());
         self.engine
-            .blocking(move |engine| {
+            .blocking_for(Some(&self.flow), move |engine| {
                 engine.with_rows(shard, &tenant, |rows| {
                     rows.permitted(permissions.as_ref(), |rows| read(engine, rows))
                 })
@@ -305,7 +309,7 @@ impl Call {
     {
         let (shard, tenant, permissions) = (self.shard, self.tenant.clone(), self.view());
         self.engine
-            .few_rows(shard, move |engine, tables| {
+            .few_rows_for(Some(&self.flow), shard, move |engine, tables| {
                 engine.gated(shard, &tenant, tables, |rows| {
                     rows.permitted(permissions.as_ref(), |rows| read(engine, rows))
                 })

@@ -12,6 +12,7 @@ pub(crate) mod known;
 pub(crate) mod load;
 pub(crate) mod move_board;
 pub(crate) mod peers;
+pub(crate) mod permits;
 mod propose;
 pub(crate) mod qdrant;
 pub(crate) mod repair;
@@ -34,6 +35,7 @@ use waggle_config::checked::embedding::EmbeddingConfig;
 use waggle_config::format;
 use waggle_config::limits::TENANTS_MAX;
 use waggle_config::runtime::clock::Clock;
+use waggle_config::runtime::fair_queue::Flow;
 use waggle_config::runtime::places::Places;
 use waggle_domain::base::format::{FormatRange, FormatVersion};
 use waggle_domain::base::id::TenantId;
@@ -57,6 +59,7 @@ use embed::Embedder;
 use known::Known;
 use move_board::MoveBoard;
 use peers::Peers;
+use permits::Permits;
 
 /// The author of a node's own commands.
 pub(crate) const SYSTEM: &str = "system";
@@ -126,9 +129,9 @@ pub(crate) struct Engine {
     pub(crate) tuning: Tuning,
     pub(crate) reranker: std::sync::OnceLock<crate::Reranker>,
     pub(crate) options: EngineOptions,
-    pub(crate) reads: Arc<Semaphore>,
+    pub(crate) reads: Arc<Permits>,
     /// Long texts that are taken apart at the same time, one for each processor: more would only keep short calls waiting.
-    pub(crate) long_texts: Arc<Semaphore>,
+    pub(crate) long_texts: Arc<Permits>,
     /// Recall indexes that are loaded at the same time.
     pub(crate) loads: Arc<Semaphore>,
     /// Tenants whose projects are being loaded for a search that has stopped waiting.
@@ -248,8 +251,17 @@ impl Engine {
         T: Send + 'static,
         F: FnOnce(&Engine) -> Result<T, CallError> + Send + 'static,
     {
+        self.blocking_for(Some(&Flow::default()), read).await
+    }
+
+    /// The same in the turn of a caller. Without one, the read does not wait.
+    pub(crate) async fn blocking_for<T, F>(self: &Arc<Self>, flow: Option<&Flow>, read: F) -> Result<T, CallError>
+    where
+        T: Send + 'static,
+        F: FnOnce(&Engine) -> Result<T, CallError> + Send + 'static,
+    {
         let value = self
-            .blocking_any(Box::new(move |engine| Ok(Box::new(read(engine)?))))
+            .blocking_any(flow, Box::new(move |engine| Ok(Box::new(read(engine)?))))
             .await?;
         value
             .downcast()
@@ -258,9 +270,16 @@ impl Engine {
     }
 
     /// Tokio's task machinery is compiled again for each type of closure and result, so all reads share one.
-    async fn blocking_any(self: &Arc<Self>, read: AnyRead) -> Result<Box<dyn Any + Send>, CallError> {
+    async fn blocking_any(
+        self: &Arc<Self>,
+        flow: Option<&Flow>,
+        read: AnyRead,
+    ) -> Result<Box<dyn Any + Send>, CallError> {
         let waiting = timings::time(Phase::Wait);
-        let permit = Arc::clone(&self.reads).acquire_owned().await;
+        let permit = match flow {
+            Some(flow) => Some(self.reads.acquire(flow).await),
+            None => None,
+        };
         drop(waiting);
         let engine = Arc::clone(self);
         let done = tokio::task::spawn_blocking(move || {
@@ -274,18 +293,18 @@ impl Engine {
     }
 
     /// Takes a text of so many bytes apart on a blocking thread; a long one waits for its turn.
-    pub(crate) async fn with_text<T, F>(self: &Arc<Self>, bytes: usize, read: F) -> Result<T, CallError>
+    pub(crate) async fn with_text<T, F>(self: &Arc<Self>, flow: &Flow, bytes: usize, read: F) -> Result<T, CallError>
     where
         T: Send + 'static,
         F: FnOnce(&Engine) -> Result<T, CallError> + Send + 'static,
     {
         let turn = if bytes > LONG_TEXT_BYTES {
-            Arc::clone(&self.long_texts).acquire_owned().await.ok()
+            Some(self.long_texts.acquire(flow).await)
         } else {
             None
         };
         // The work outlives a call that times out, and must keep its turn until it ends.
-        self.blocking(move |engine| {
+        self.blocking_for(Some(flow), move |engine| {
             let _turn = turn;
             read(engine)
         })
@@ -299,12 +318,28 @@ impl Engine {
         T: Send + 'static,
         F: Fn(&Self, &dyn ReadTables) -> T + Send + 'static,
     {
+        // Every call begins with the lookup of its key, which must not wait behind searches.
+        let flow = (shard != ShardId::META).then(Flow::default);
+        self.few_rows_for(flow.as_ref(), shard, read).await
+    }
+
+    /// The same in the turn of a caller.
+    pub(crate) async fn few_rows_for<T, F>(
+        self: &Arc<Self>,
+        flow: Option<&Flow>,
+        shard: ShardId,
+        read: F,
+    ) -> Result<T, CallError>
+    where
+        T: Send + 'static,
+        F: Fn(&Self, &dyn ReadTables) -> T + Send + 'static,
+    {
         let failed = |fault: waggle_store::Fault| CallError::unreadable("read rows", &fault);
         let resident = self.database.read_resident(shard, |tables| read(self, tables));
         if let Some(answer) = resident.map_err(failed)? {
             return self.still_here(shard, answer);
         }
-        self.blocking(move |engine| {
+        self.blocking_for(flow, move |engine| {
             let read = engine.database.read(shard, |tables| read(engine, tables));
             engine.still_here(shard, read.map_err(failed)?)
         })

@@ -29,6 +29,7 @@ use crate::engine::embed::Embedder;
 use crate::engine::in_place::InPlace;
 use crate::engine::indexing::IndexObserver;
 use crate::engine::move_board::MoveBoard;
+use crate::engine::permits::Permits;
 use crate::engine::verifier::{self, Verifier};
 use crate::engine::{Engine, EngineOptions};
 use crate::node::{ClusterOrigin, NodeOptions};
@@ -149,7 +150,8 @@ async fn open(
     if matches!(options.origin, ClusterOrigin::New { .. }) {
         init_cluster(&shards, &placement).await?;
     }
-    let reads = Arc::new(Semaphore::new(engine_options.reads_max.max(1)));
+    // A running read cannot be interrupted, so one key's slow reads must not hold all permits.
+    let reads = Permits::new(engine_options.reads_max, engine_options.reads_max / 2);
     let processors = std::thread::available_parallelism().map_or(1, usize::from);
     let engine = Arc::new(Engine {
         node,
@@ -171,7 +173,7 @@ async fn open(
         reranker: Default::default(),
         options: engine_options,
         reads,
-        long_texts: Arc::new(Semaphore::new(processors)),
+        long_texts: Permits::new(processors, processors),
         loads: Arc::new(Semaphore::new(processors)),
         warming: Default::default(),
         exports: Places::new(EXPORTS_MAX, EXPORTS_PER_TENANT_MAX),

@@ -14,6 +14,11 @@ const COUNTERS: &[(&str, &str)] = &[
         "Batches of texts that this node sent to another one to embed, by outcome.",
     ),
     (
+        "waggle_embedding_tokens_total",
+        "Tokens that this node's encoder has embedded.",
+    ),
+    ("waggle_storage_rows_read_total", "Point reads, seeks and scanned rows."),
+    (
         "waggle_follower_reads_total",
         "Recalls that reached this node as a follower: served, or why the leader had to.",
     ),

@@ -1,8 +1,8 @@
 //! The threads that embed, and the one queue in front of them.
 //!
 //! Texts wait one by one, not in batches: padding a batch would cost a third more, and a long import must not hold back
-//! a query. Queries go before writes, and writes before texts that were stored without their vectors. The queue is
-//! bounded in texts; who is refused retries or defers the vector.
+//! a query. Tenants and their keys take turns, and a key's queries go before its writes. Texts that were stored without their
+//! vectors get few turns while anybody waits. The queue is bounded in texts; who is refused retries or defers the vector.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};
 use tokio::sync::oneshot;
+use waggle_config::runtime::fair_queue::{FairQueue, Flow};
 
 use super::{Embedding, Encoder};
 
@@ -19,6 +20,8 @@ use super::{Embedding, Encoder};
 const NANOS_PER_TOKEN_ASSUMED: u64 = 180_000;
 /// English text has a little more than four bytes per token, code a little less.
 const BYTES_PER_TOKEN: usize = 4;
+/// One late text follows so many others, so that a flood of queries cannot keep another tenant's vectors away for ever.
+const LATE_AFTER: usize = 64;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Priority {
@@ -85,8 +88,10 @@ struct Shared {
 
 #[derive(Default)]
 struct Queue {
-    queries: VecDeque<Text>,
-    writes: VecDeque<Text>,
+    /// Queries and writes.
+    awaited: FairQueue<Text>,
+    /// How many of those have overtaken the first late text.
+    overtaken: usize,
     late: VecDeque<Text>,
     /// Estimated tokens of the queries and writes that wait or are being encoded.
     tokens: usize,
@@ -97,6 +102,7 @@ struct Text {
     batch: Arc<Mutex<Batch>>,
     index: usize,
     text: String,
+    priority: Priority,
     tokens: usize,
 }
 
@@ -138,6 +144,11 @@ impl EncoderPool {
 
     /// Takes all texts or none. After [`shutdown`](Self::shutdown) the receiver gives [`PoolStopped`].
     pub fn submit(&self, priority: Priority, texts: Vec<String>) -> Result<Receiver, QueueFull> {
+        self.submit_for(&Flow::default(), priority, texts)
+    }
+
+    /// As [`submit`](Self::submit), in the turns of one key. A key that fills half of the queue gets no more room.
+    pub fn submit_for(&self, flow: &Flow, priority: Priority, texts: Vec<String>) -> Result<Receiver, QueueFull> {
         let (answer, receiver) = oneshot::channel();
         let receiver = Receiver(receiver);
         if texts.is_empty() {
@@ -157,7 +168,9 @@ impl EncoderPool {
             return Ok(receiver);
         }
         let waiting = queue.len();
-        if waiting + texts.len() > shared.queue_texts_max {
+        let has_its_share =
+            *flow != Flow::default() && 2 * queue.awaited.items_of(flow).count() >= shared.queue_texts_max;
+        if has_its_share || waiting + texts.len() > shared.queue_texts_max {
             return Err(QueueFull {
                 waiting,
                 refused: texts.len(),
@@ -171,17 +184,16 @@ impl EncoderPool {
                 estimated_tokens(&text, encoder.tokens_max())
             };
             queue.tokens += tokens;
-            let line = match priority {
-                Priority::Query => &mut queue.queries,
-                Priority::Write => &mut queue.writes,
-                Priority::Late => &mut queue.late,
-            };
-            line.push_back(Text {
-                batch: Arc::clone(&batch),
-                index,
-                text,
-                tokens,
-            });
+            queue.push(
+                flow,
+                Text {
+                    batch: Arc::clone(&batch),
+                    index,
+                    text,
+                    priority,
+                    tokens,
+                },
+            );
             shared.work.notify_one();
         }
         Ok(receiver)
@@ -190,6 +202,18 @@ impl EncoderPool {
     /// How long a write of `extra_tokens` would take from now, by the speed measured here lately.
     pub fn estimated_wait(&self, extra_tokens: usize) -> Duration {
         let tokens = self.0.shared.queue.lock().tokens + extra_tokens;
+        self.time_of(tokens)
+    }
+
+    /// The same for one key, which does not wait for all that others have queued.
+    pub fn estimated_wait_for(&self, flow: &Flow, extra_tokens: usize) -> Duration {
+        let queue = self.0.shared.queue.lock();
+        let queued: usize = queue.awaited.items_of(flow).map(|text| text.tokens).sum();
+        let in_turns = (queued + extra_tokens) * queue.awaited.turns_per_item(flow);
+        self.time_of(in_turns.min(queue.tokens + extra_tokens))
+    }
+
+    fn time_of(&self, tokens: usize) -> Duration {
         let nanos = self.0.shared.nanos_per_token.load(Ordering::Relaxed);
         Duration::from_nanos((tokens as u64).saturating_mul(nanos) / self.0.threads_count as u64)
     }
@@ -224,8 +248,7 @@ impl Owner {
         let dropped = {
             let mut queue = self.shared.queue.lock();
             queue.closed = true;
-            let queue = &mut *queue;
-            [&mut queue.queries, &mut queue.writes, &mut queue.late].map(std::mem::take)
+            (std::mem::take(&mut queue.awaited), std::mem::take(&mut queue.late))
         };
         self.shared.work.notify_all();
         // Outside of the lock: with the texts go their answers, and waiters wake up.
@@ -241,12 +264,26 @@ impl Drop for Owner {
 
 impl Queue {
     fn len(&self) -> usize {
-        self.queries.len() + self.writes.len() + self.late.len()
+        self.awaited.len() + self.late.len()
+    }
+
+    fn push(&mut self, flow: &Flow, text: Text) {
+        match text.priority {
+            Priority::Query => self
+                .awaited
+                .insert(flow, text, |other| other.priority == Priority::Query),
+            Priority::Write => self.awaited.insert(flow, text, |_| true),
+            Priority::Late => self.late.push_back(text),
+        }
     }
 
     fn next(&mut self) -> Option<Text> {
-        let lines = [&mut self.queries, &mut self.writes, &mut self.late];
-        lines.into_iter().find_map(VecDeque::pop_front)
+        if self.awaited.is_empty() || self.overtaken >= LATE_AFTER {
+            self.overtaken = 0;
+            return self.late.pop_front();
+        }
+        self.overtaken += usize::from(!self.late.is_empty());
+        self.awaited.pop(|_| true).map(|(_, text)| text)
     }
 }
 

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use waggle_config::limits::ENCODER_QUEUE_MAX;
+use waggle_config::runtime::fair_queue::Flow;
 use waggle_domain::base::id::{Principal, TenantId};
 use waggle_domain::cluster::meta::NodeId;
 use waggle_domain::graph::memory::{Vector, VectorDraft};
@@ -204,7 +205,10 @@ impl Embedder {
             .collect();
         let missing = texts.iter().zip(&known).filter(|(_, known)| known.is_none());
         let mut embedded = self
-            .embed_in_time(missing.map(|(text, _)| prefixed(&self.passage_prefix, text)).collect())
+            .embed_in_time(
+                &flow_of(scope),
+                missing.map(|(text, _)| prefixed(&self.passage_prefix, text)).collect(),
+            )
             .await
             .into_iter();
         let complete = |(text, known): (&String, Option<Vector>)| {
@@ -228,7 +232,7 @@ impl Embedder {
         }
     }
 
-    async fn embed_in_time(&self, texts: Vec<String>) -> Vec<VectorDraft> {
+    async fn embed_in_time(&self, flow: &Flow, texts: Vec<String>) -> Vec<VectorDraft> {
         let count = texts.len();
         if let Some(endpoint) = &self.endpoint {
             return match Box::pin(endpoint.embed_within(&texts, self.wait_max)).await {
@@ -239,14 +243,14 @@ impl Embedder {
         if self.pool.is_none() || texts.is_empty() {
             return vec![VectorDraft::None; count];
         }
-        match self.encode_anywhere(Priority::Write, texts).await {
+        match self.encode_anywhere(flow, Priority::Write, texts).await {
             Some(vectors) => vectors.into_iter().map(|vector| self.draft(vector)).collect(),
             None => vec![VectorDraft::Pending; count],
         }
     }
 
     /// An idle encoder takes the texts itself. A busy one prefers a peer, because a leader has other work too.
-    async fn encode_anywhere(&self, priority: Priority, texts: Vec<String>) -> Option<Encoded> {
+    async fn encode_anywhere(&self, flow: &Flow, priority: Priority, texts: Vec<String>) -> Option<Encoded> {
         let wait_max = match priority {
             Priority::Late => offload::BACKGROUND_WAIT_MAX,
             _ => self.wait_max.saturating_mul(2).min(offload::WRITE_WAIT_MAX),
@@ -266,18 +270,20 @@ impl Embedder {
                 return Some(vectors);
             }
         }
-        self.encode_here(priority, texts).await
+        self.encode_here(flow, priority, texts).await
     }
 
     /// `None` if the queue is full, or a write would wait too long.
-    async fn encode_here(&self, priority: Priority, texts: Vec<String>) -> Option<Encoded> {
+    async fn encode_here(&self, flow: &Flow, priority: Priority, texts: Vec<String>) -> Option<Encoded> {
         let pool = self.pool.as_ref()?;
         let tokens: usize = texts.iter().map(|text| pool.estimated_tokens(text)).sum();
-        if priority == Priority::Write && pool.estimated_wait(tokens) > self.wait_max {
+        if priority == Priority::Write && pool.estimated_wait_for(flow, tokens) > self.wait_max {
             return None;
         }
         let _counted = InFlight::add(&self.in_flight, texts.len());
-        let embeddings = pool.submit(priority, texts).ok()?.wait().await.ok()?;
+        let embeddings = pool.submit_for(flow, priority, texts).ok()?.wait().await.ok()?;
+        let tokens: usize = embeddings.iter().map(|embedding| embedding.tokens).sum();
+        metrics::counter!("waggle_embedding_tokens_total").increment(tokens as u64);
         Some(embeddings.into_iter().map(|embedding| embedding.vector).collect())
     }
 
@@ -294,7 +300,9 @@ impl Embedder {
         } else {
             Priority::Write
         };
-        Ok(offload::reply(self.encode_here(priority, request.texts).await))
+        Ok(offload::reply(
+            self.encode_here(&Flow::default(), priority, request.texts).await,
+        ))
     }
 
     /// Vectors for texts that were stored before; waits as long as it takes, and lets everybody else go first.
@@ -311,9 +319,10 @@ impl Embedder {
             let vectors = Box::pin(endpoint.embed(&texts)).await?;
             return Some(vectors.into_iter().map(|vector| self.vector(vector)).collect());
         }
+        let own = Flow::default();
         let parts = texts
             .chunks(BACKGROUND_PART)
-            .map(|part| self.encode_anywhere(Priority::Late, part.to_vec()));
+            .map(|part| self.encode_anywhere(&own, Priority::Late, part.to_vec()));
         let parts: Option<Vec<Encoded>> = futures::future::join_all(parts).await.into_iter().collect();
         Some(parts?.into_iter().flatten().map(|vector| self.vector(vector)).collect())
     }
@@ -330,7 +339,11 @@ impl Embedder {
         if let Some(vector) = self.cache.get(&key) {
             return Some(vector);
         }
-        let vector = self.vector(self.encode_here(Priority::Query, vec![text]).await?.pop()?)?;
+        let vector = self.vector(
+            self.encode_here(&flow_of(scope), Priority::Query, vec![text])
+                .await?
+                .pop()?,
+        )?;
         self.remember(key, &vector);
         Some(vector)
     }
@@ -381,6 +394,10 @@ fn prefixed(prefix: &str, text: &str) -> String {
         prefix if prefix.is_empty() || text.trim().is_empty() => text.to_owned(),
         prefix => format!("{prefix} {text}"),
     }
+}
+
+fn flow_of((tenant, principal): CacheScope<'_>) -> Flow {
+    Flow::new(tenant.as_str(), &principal.0)
 }
 
 fn cache_key((tenant, principal): CacheScope<'_>, text: &str) -> blake3::Hash {

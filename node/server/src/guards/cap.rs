@@ -84,7 +84,9 @@ pub(crate) async fn decode_frame(call: &Call, project: &str, frame: Vec<u8>) -> 
     let cap = cap_of(call, &namespace).await?;
     // As a long text: waiting for the budget then ties up few of the threads that reads need.
     call.engine
-        .with_text(usize::MAX, move |_| decode(&tenant, &namespace, cap, &frame))
+        .with_text(&call.flow, usize::MAX, move |_| {
+            decode(&tenant, &namespace, cap, &frame)
+        })
         .await
 }
 

@@ -105,7 +105,7 @@ pub(crate) async fn redact<R: Redactable>(
     }
     let bytes = request.encoded_len();
     engine
-        .with_text(bytes, move |engine| {
+        .with_text(&call.flow, bytes, move |engine| {
             let masked = with_pass(engine, &policies, |pass| -> Result<usize, Error> {
                 for namespace in &namespaces {
                     request.redact(pass, namespace)?;

@@ -73,7 +73,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: DecomposeRequest) -> R
 async fn taken_apart(call: &Call, content: String, about: String, now: Millis) -> Result<Extraction, CallError> {
     let author = call.principal.0.clone();
     call.engine
-        .with_text(content.len(), move |_| {
+        .with_text(&call.flow, content.len(), move |_| {
             decompose(&content, &about, &author, now).map_err(|many| {
                 let why = format!(
                     "content has at least {} pieces, the limit is {PIECES_MAX}; nothing was stored: split it into several calls",

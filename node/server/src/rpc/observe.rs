@@ -144,7 +144,7 @@ pub(super) async fn extracted(
 ) -> Result<Extraction, CallError> {
     let (user, assistant, author) = (user.to_owned(), assistant.to_owned(), call.principal.0.clone());
     call.engine
-        .with_text(user.len() + assistant.len(), move |_| {
+        .with_text(&call.flow, user.len() + assistant.len(), move |_| {
             let input = ExtractInput {
                 user_message: &user,
                 assistant_response: &assistant,

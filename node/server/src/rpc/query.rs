@@ -62,7 +62,7 @@ async fn recall(engine: &Arc<Engine>, message: QueryRequest, rerank: bool) -> Re
             .reranker
             .get()
             .filter(|_| rerank && !request.query.trim().is_empty());
-        let has_idle_readers = engine.reads.available_permits() > 0;
+        let has_idle_readers = engine.reads.has_spare();
         let slot = reranker.and_then(|reranker| reranker.slots.try_acquire().ok().filter(|_| has_idle_readers));
         let (began, was_cut) = (OnceCell::new(), Cell::new(false));
         let model = |query: &str, text: &str| {

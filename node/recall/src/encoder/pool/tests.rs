@@ -29,24 +29,67 @@ fn a_batch_comes_back_in_order_whatever_thread_did_it() {
     assert_eq!(empty.wait_blocking(), Ok(Vec::new()));
 }
 
+/// The positions of these texts, in the order in which they are embedded.
+fn order(texts: &[(&str, &str, Priority)]) -> Vec<usize> {
+    let mut queue = Queue::default();
+    for (index, &(tenant, key, priority)) in texts.iter().enumerate() {
+        let batch = Arc::new(Mutex::new(Batch {
+            done: Vec::new(),
+            missing: 0,
+            answer: None,
+        }));
+        queue.push(
+            &Flow::new(tenant, key),
+            Text {
+                batch,
+                index,
+                text: String::new(),
+                priority,
+                tokens: 1,
+            },
+        );
+    }
+    std::iter::from_fn(|| queue.next()).map(|text| text.index).collect()
+}
+
 #[test]
 fn queries_go_before_writes_that_came_first() {
-    let mut queue = Queue::default();
-    let batch = Arc::new(Mutex::new(Batch {
-        done: Vec::new(),
-        missing: 0,
-        answer: None,
-    }));
-    let text = |name: &str| Text {
-        batch: Arc::clone(&batch),
-        index: 0,
-        text: name.to_owned(),
-        tokens: 1,
-    };
-    queue.writes.extend([text("write 1"), text("write 2")]);
-    queue.queries.extend([text("query 1"), text("query 2")]);
-    let order: Vec<String> = std::iter::from_fn(|| queue.next()).map(|t| t.text).collect();
-    assert_eq!(order, ["query 1", "query 2", "write 1", "write 2"]);
+    let priorities = [
+        Priority::Late,
+        Priority::Write,
+        Priority::Write,
+        Priority::Query,
+        Priority::Query,
+    ];
+    assert_eq!(order(&priorities.map(|priority| ("a", "x", priority))), [3, 4, 1, 2, 0]);
+}
+
+#[test]
+fn a_flood_of_queries_holds_up_no_other_tenant_or_key() {
+    for (ours, ahead) in [
+        (("b", "x", Priority::Query), 1),
+        (("a", "y", Priority::Query), 1),
+        (("b", "x", Priority::Write), 1),
+        (("b", "x", Priority::Late), LATE_AFTER),
+    ] {
+        let mut texts = vec![("a", "x", Priority::Query); 100];
+        texts.push(ours);
+        assert_eq!(order(&texts)[ahead], 100, "{ours:?}");
+    }
+}
+
+#[test]
+fn a_flood_leaves_others_room_and_time_for_their_vectors() {
+    let pool = pool(1, 100);
+    let _stalled = stall(&pool);
+    let noisy = Flow::new("a", "x");
+    let quiet = Flow::new("a", "y");
+    let _flood = pool
+        .submit_for(&noisy, Priority::Query, texts(60, "ferry"))
+        .expect("there is room");
+    assert!(pool.submit_for(&noisy, Priority::Query, texts(1, "ferry")).is_err());
+    assert!(10 * pool.estimated_wait_for(&quiet, 5) < pool.estimated_wait_for(&noisy, 5));
+    assert!(pool.submit_for(&quiet, Priority::Write, texts(1, "tug")).is_ok());
 }
 
 #[test]
@@ -92,8 +135,9 @@ fn a_receiver_that_went_away_costs_no_encoding() {
         .shared
         .queue
         .lock()
-        .writes
-        .back()
+        .awaited
+        .items_of(&Flow::default())
+        .last()
         .map(|text| Arc::clone(&text.batch));
     let batch = last.expect("one thread cannot hold all of them");
     drop(gone);

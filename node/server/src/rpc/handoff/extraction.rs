@@ -184,9 +184,9 @@ async fn remember(
         if is_explicit(&own) {
             let (prompt, author) = (blocks.user.text().to_owned(), call.principal.0.clone());
             let size = prompt.len();
-            let more = call
-                .engine
-                .with_text(size, move |_| Ok(unparsed_rules(&prompt, &own, &author, observed_at)));
+            let more = call.engine.with_text(&call.flow, size, move |_| {
+                Ok(unparsed_rules(&prompt, &own, &author, observed_at))
+            });
             extraction.drafts.extend(more.await?);
         }
     }
