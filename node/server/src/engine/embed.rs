@@ -30,10 +30,11 @@ use crate::timings::{self, Phase};
 use endpoint::Endpoint;
 use offload::Offload;
 
-/// Vectors of recent texts, and for how long they are kept. A prompt is embedded for recall and as a turn, and a sentence for
-/// every briefing.
+/// Vectors of recent texts, and for how long they are kept. A prompt is embedded for recall and as a turn.
 const CACHED_MAX: u64 = 8_192;
 const CACHED_FOR: Duration = Duration::from_secs(600);
+/// Every briefing needs the same quotes, so theirs stay for this long after their last use.
+const QUOTES_CACHED_FOR: Duration = Duration::from_secs(7 * 24 * 3_600);
 /// Texts of the background work that go to one node at a time.
 const BACKGROUND_PART: usize = 12;
 
@@ -61,6 +62,7 @@ pub(crate) struct Embedder {
     /// Tenants with turns that lack their sentence vectors, as loading an index found them.
     pub(crate) without_sentences: Arc<Mutex<BTreeSet<Home>>>,
     cache: moka::sync::Cache<blake3::Hash, Vector>,
+    quotes: moka::sync::Cache<blake3::Hash, Vector>,
     offload: Arc<OnceLock<Offload>>,
     /// Texts that wait for the local encoder or are in it.
     in_flight: Arc<AtomicUsize>,
@@ -139,6 +141,10 @@ impl Embedder {
                 .max_capacity(CACHED_MAX)
                 .time_to_live(CACHED_FOR)
                 .build(),
+            quotes: moka::sync::Cache::builder()
+                .max_capacity(CACHED_MAX)
+                .time_to_idle(QUOTES_CACHED_FOR)
+                .build(),
             offload: Arc::default(),
             in_flight: Arc::default(),
         }
@@ -198,11 +204,7 @@ impl Embedder {
     pub(crate) async fn for_write(&self, scope: CacheScope<'_>, texts: Vec<String>) -> Vec<VectorDraft> {
         let _timer = timings::time(Phase::Embed);
         let (texts, positions) = distinct(texts);
-        let cached = |text: &str| self.cache.get(&cache_key(scope, text));
-        let known: Vec<_> = texts
-            .iter()
-            .map(|text| cached(text).or_else(|| cached(&format!("{text}."))))
-            .collect();
+        let known: Vec<_> = texts.iter().map(|text| self.cached(scope, text)).collect();
         let missing = texts.iter().zip(&known).filter(|(_, known)| known.is_none());
         let mut embedded = self
             .embed_in_time(
@@ -223,6 +225,12 @@ impl Embedder {
         };
         let drafts: Vec<VectorDraft> = texts.iter().zip(known).map(complete).collect();
         positions.into_iter().map(|at| drafts[at].clone()).collect()
+    }
+
+    /// A memory is often a sentence without its full stop.
+    pub(crate) fn cached(&self, scope: CacheScope<'_>, text: &str) -> Option<Vector> {
+        let exact = self.cache.get(&cache_key(scope, text));
+        exact.or_else(|| self.cache.get(&cache_key(scope, &format!("{text}."))))
     }
 
     /// An endpoint may embed a query and a document differently, so its vectors are not kept.
@@ -348,6 +356,22 @@ impl Embedder {
         Some(vector)
     }
 
+    /// Quotes are stored text that the caller may read, so the whole tenant shares their vectors.
+    pub(crate) async fn for_quote(&self, scope: CacheScope<'_>, text: &str) -> Option<Vector> {
+        let key = cache_key((scope.0, &Principal(String::new())), text);
+        if let Some(vector) = self.quotes.get(&key) {
+            return Some(vector);
+        }
+        let vector = self.for_query(scope, text.to_owned()).await?;
+        self.quotes.insert(key, vector.clone());
+        Some(vector)
+    }
+
+    pub(crate) fn forget_quotes(&self) {
+        self.quotes.invalidate_all();
+        self.quotes.run_pending_tasks();
+    }
+
     fn draft(&self, vector: Option<encoder::Vector>) -> VectorDraft {
         self.vector(vector).map_or(VectorDraft::None, VectorDraft::Ready)
     }
@@ -402,7 +426,7 @@ fn flow_of((tenant, principal): CacheScope<'_>) -> Flow {
 
 fn cache_key((tenant, principal): CacheScope<'_>, text: &str) -> blake3::Hash {
     let mut hasher = blake3::Hasher::new();
-    for part in [tenant.as_str(), &principal.0, text] {
+    for part in [tenant.as_str(), &principal.0, text.trim()] {
         hasher.update(&part.len().to_be_bytes()).update(part.as_bytes());
     }
     hasher.finalize()

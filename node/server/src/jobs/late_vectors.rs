@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::mpsc;
-use waggle_domain::base::id::{Item, TenantId};
+use waggle_domain::base::id::{Item, Principal, TenantId};
 use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::state::command::{AttachVectors, Command, LateVector};
 use waggle_domain::state::tables::typed::TenantRows;
@@ -149,27 +149,13 @@ async fn attach_batch(
     if texts.is_empty() || engine.has_no_room(shard) {
         return Ok(Attached::None);
     }
-    let items: Vec<(Item, u32, usize)> = texts
-        .iter()
-        .map(|(item, version, texts)| (*item, *version, texts.len()))
-        .collect();
-    let last_turn = items
+    let last_turn = texts
         .last()
-        .map(|(item, ..)| *item)
+        .map(|last| last.item)
         .filter(|item| matches!(item, Item::Turn(_)));
-    let texts = texts.into_iter().flat_map(|(.., texts)| texts).collect();
-    let Some(vectors) = engine.embedder.late(texts).await else {
+    let Some(items) = embed(engine, tenant, texts).await else {
         return Ok(Attached::None);
     };
-    let mut vectors = vectors.into_iter();
-    let items = items
-        .into_iter()
-        .map(|(item, text_version, count)| LateVector {
-            item,
-            text_version,
-            vector: passages::join(vectors.by_ref().take(count).collect()),
-        })
-        .collect();
     let command = Command::AttachVectors(AttachVectors {
         tenant: tenant.clone(),
         items,
@@ -179,7 +165,40 @@ async fn attach_batch(
     Ok(Attached::Some)
 }
 
-fn waiting_texts(engine: &Engine, rows: TenantRows<'_>, after: Option<Item>) -> Vec<(Item, u32, Vec<String>)> {
+/// An item that waits, with a text for each row of its vector.
+struct Waiting {
+    item: Item,
+    text_version: u32,
+    author: Principal,
+    texts: Vec<String>,
+}
+
+/// A prompt was embedded a moment ago for its recall, and a long memory for finding similar ones.
+async fn embed(engine: &Engine, tenant: &TenantId, waiting: Vec<Waiting>) -> Option<Vec<LateVector>> {
+    let mut rows = Vec::new();
+    let mut missing = Vec::new();
+    for one in &waiting {
+        for text in &one.texts {
+            let cached = engine.embedder.cached((tenant, &one.author), text);
+            if cached.is_none() {
+                missing.push(text.clone());
+            }
+            rows.push(cached);
+        }
+    }
+    let embedded = engine.embedder.late(missing).await?;
+    for (row, vector) in rows.iter_mut().filter(|row| row.is_none()).zip(embedded) {
+        *row = vector;
+    }
+    let joined = waiting.into_iter().map(|one| LateVector {
+        item: one.item,
+        text_version: one.text_version,
+        vector: passages::join(rows.drain(..one.texts.len()).collect()),
+    });
+    Some(joined.collect())
+}
+
+fn waiting_texts(engine: &Engine, rows: TenantRows<'_>, after: Option<Item>) -> Vec<Waiting> {
     let (mut waiting, mut count) = (Vec::new(), 0);
     let mut items = rows.memories_awaiting_vectors(LATE_BATCH);
     items.extend(
@@ -192,19 +211,27 @@ fn waiting_texts(engine: &Engine, rows: TenantRows<'_>, after: Option<Item>) -> 
     }
     for item in items {
         let found = match item {
-            Item::Memory(id) => rows.memory(id).map(|memory| {
-                (
-                    memory.text_version,
-                    passages::texts(engine, &memory.label, &memory.content),
-                )
+            Item::Memory(id) => rows.memory(id).map(|memory| Waiting {
+                item,
+                text_version: memory.text_version,
+                texts: passages::texts(engine, &memory.label, &memory.content),
+                author: memory.author,
             }),
-            Item::Turn(id) => rows
-                .turn(id)
-                .map(|turn| (0, passages::turn_texts(engine, turn.role, &turn.text))),
+            Item::Turn(id) => rows.turn(id).map(|turn| Waiting {
+                item,
+                text_version: 0,
+                texts: passages::turn_texts(engine, turn.role, &turn.text),
+                author: turn.author,
+            }),
         };
-        let (version, texts) = found.unwrap_or((0, vec![String::new()]));
-        count += texts.len();
-        waiting.push((item, version, texts));
+        let found = found.unwrap_or_else(|| Waiting {
+            item,
+            text_version: 0,
+            texts: vec![String::new()],
+            author: Principal(String::new()),
+        });
+        count += found.texts.len();
+        waiting.push(found);
         if count >= LATE_BATCH {
             break;
         }

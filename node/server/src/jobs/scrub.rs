@@ -124,6 +124,7 @@ impl super::Job for Scrubber {
             }
         }
         for progress in &mut self.active {
+            self.engine.embedder.forget_quotes();
             let result = progress.advance(&self.engine, &self.incoming, &self.stop).await;
             self.scrubs.report(&progress.request, result.err());
             round.next_in = Some(POLL_EVERY);

@@ -8,7 +8,7 @@ use waggle_domain::graph::memory::VectorDraft;
 use waggle_domain::graph::speaker;
 use waggle_domain::state::command::{NewLink, NewMemory};
 use waggle_language::deleted::is_deleted;
-use waggle_language::extract::DraftLink;
+use waggle_language::extract::{Draft, DraftLink};
 use waggle_recall::durability::{Rating, is_fragment};
 use waggle_recall::episode::may_be_rule;
 use waggle_recall::rank::Tuning;
@@ -99,6 +99,6 @@ fn rating(new: &NewMemory) -> Rating {
 }
 
 /// Whether a sentence of a prompt to a coding agent becomes a suggestion. One that ends an earlier decision always does.
-pub(super) fn is_suggested(new: &NewMemory) -> bool {
+pub(super) fn is_suggested(new: &Draft) -> bool {
     !new.statement.ends.is_empty() || may_be_rule(new.kind, &new.tags, &new.content)
 }

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use waggle_config::limits::NODES_MAX;
-use waggle_domain::base::id::Principal;
 use waggle_domain::base::kind::Role;
 use waggle_domain::graph::memory::{Memory, Vector};
 use waggle_domain::state::tables::typed::TenantRows;
@@ -207,10 +206,8 @@ async fn quotes(call: &Call, request: &Request, fetched: &Arc<Fetched>) -> Resul
         let index = fetched.index(engine)?;
         Ok(briefing::quotable(fetched.source(engine, rows, &index), &request))
     });
-    // Quotes are stored text that the caller may read, so the whole tenant shares their vectors.
-    let everyone = Principal(String::new());
     let embed = async |quote: Quote| {
-        let vector = embedder.for_query((&call.tenant, &everyone), quote.text.clone()).await;
+        let vector = embedder.for_quote(call.cache_scope(), &quote.text).await;
         Some((quote, vector?))
     };
     let embedded = futures::future::join_all(quotable.await?.into_iter().map(embed)).await;

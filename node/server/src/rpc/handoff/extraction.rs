@@ -189,12 +189,12 @@ async fn remember(
             });
             extraction.drafts.extend(more.await?);
         }
+        extraction.drafts.retain(crate::rpc::extracted::is_suggested);
     }
     let (over_limit, redactions) = (extraction.over_limit, extraction.redactions);
     let links = extraction.links.clone();
-    let mut found = planned(call, &blocks, extraction).await;
+    let found = planned(call, &blocks, extraction).await;
     let (memories, links) = if is_episode {
-        found.retain(crate::rpc::extracted::is_suggested);
         (
             plan::with_repeats(call, &scope.project_key(), found, observed_at).await?,
             Vec::new(),
