@@ -1,5 +1,6 @@
 //! What every call uses: the replicas, the database, the placement, the indexes, the encoder, the clock.
 
+pub(crate) mod agenda;
 mod corrupt;
 pub(crate) mod disks;
 pub(crate) mod embed;
@@ -42,7 +43,7 @@ use waggle_domain::base::id::TenantId;
 use waggle_domain::base::time::Millis;
 use waggle_domain::cluster::meta::{NodeId, Placement, ShardId, Slot};
 use waggle_domain::cluster::placement::moves::MoveState;
-use waggle_domain::cluster::unit::{MoveId, Unit};
+use waggle_domain::cluster::unit::MoveId;
 use waggle_domain::state::moving::Access;
 use waggle_domain::state::outcome::Rejection;
 use waggle_domain::state::tables::ReadTables;
@@ -118,6 +119,7 @@ pub(crate) struct Engine {
     pub(crate) peers: Arc<Peers>,
     /// What the moves are doing that this node drives.
     pub(crate) moves: MoveBoard,
+    pub(crate) agenda: Arc<agenda::Agenda>,
     /// Shared from reading turns until their frames are in the log; exclusive for a removal. Otherwise the frame of an erased
     /// turn could enter the log after the index that a scrub purges.
     pub(crate) compressing: tokio::sync::RwLock<()>,
@@ -416,24 +418,9 @@ pub(crate) fn tenants_with(
 ) -> Result<Vec<TenantId>, CallError> {
     let failed = |fault: waggle_store::Fault| CallError::unreadable("list the tenants of a shard", &fault);
     let placement = engine.placement.load();
-    let slots = (0..)
-        .map(Slot)
-        .zip(&placement.slots)
-        .filter(|(_, owner)| **owner == shard);
-    let pinned = placement.pins.iter().filter(|(_, owner)| *owner == shard);
-    let units = slots
-        .map(|(slot, _)| Unit::Slot(slot))
-        .chain(pinned.map(|(tenant, _)| Unit::Tenant(tenant.clone())));
     let view = engine.database.view(shard);
-    let mut waiting = Vec::new();
-    for unit in units {
-        let tenants = view.tenants_of(&unit).map_err(failed)?;
-        waiting.extend(
-            tenants
-                .into_iter()
-                .filter(|tenant| wanted(TenantRows::new(&view, tenant))),
-        );
-    }
+    let mut waiting = view.tenants().map_err(failed)?;
+    waiting.retain(|tenant| placement.shard_of(tenant) == Some(shard) && wanted(TenantRows::new(&view, tenant)));
     view.check().map_err(failed)?;
     Ok(waiting)
 }

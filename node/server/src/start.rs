@@ -164,6 +164,7 @@ async fn open(
         placement: known,
         peers,
         moves: MoveBoard::default(),
+        agenda: Arc::clone(&observer.agenda),
         qdrant,
         indexes,
         stored: Default::default(),

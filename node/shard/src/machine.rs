@@ -281,6 +281,7 @@ fn apply_run(
     let mut transaction = state.begin();
     let mut answers: Vec<(ApplyResponder<Types>, Outcome)> = Vec::with_capacity(run.len());
     let mut effects: Vec<Effects> = Vec::new();
+    let mut commands = Vec::with_capacity(run.len());
     for (entry, responder) in run {
         check_order(&position, &entry)?;
         let index = entry.log_id.index;
@@ -307,13 +308,14 @@ fn apply_run(
                 if crate::planted::applies_twice(index) {
                     let again = waggle_domain::state::command::Entry {
                         request: None,
-                        ..decoded
+                        ..decoded.clone()
                     };
                     waggle_domain::apply::apply(&mut *transaction, &again);
                 }
                 if applied.effects.has_work() {
                     effects.push(applied.effects);
                 }
+                commands.push(decoded.command);
                 applied.outcome
             }
         };
@@ -328,6 +330,7 @@ fn apply_run(
         }
     }
     transaction.commit(&position)?;
+    observer.committed(shard, &commands);
     if let Some(last) = position.applied.filter(|_| !effects.is_empty()) {
         observer.applied(shard, last.index, &effects);
     }

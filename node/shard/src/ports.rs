@@ -79,6 +79,9 @@ pub trait ApplyObserver: Send + Sync + 'static {
     /// `effects` of the entries up to `log_index`, in their order; entries without effects are left out.
     fn applied(&self, shard: ShardId, log_index: u64, effects: &[Effects]);
 
+    /// All commands of those entries, also the rejected ones. It is called before [`Self::applied`].
+    fn committed(&self, _shard: ShardId, _commands: &[waggle_domain::state::command::Command]) {}
+
     /// The whole state of the shard was replaced by a snapshot: derived indexes are to be rebuilt.
     fn replaced(&self, shard: ShardId);
 

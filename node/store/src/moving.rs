@@ -3,6 +3,7 @@
 
 use rocksdb::ReadOptions;
 use waggle_domain::base::id::TenantId;
+use waggle_domain::cluster::meta::Slot;
 use waggle_domain::cluster::unit::Unit;
 use waggle_domain::query::turns::decompressed_bytes;
 use waggle_domain::state::moving::{Chunk, MovedRow};
@@ -158,11 +159,22 @@ impl ShardView<'_> {
         if let Unit::Tenant(tenant) = unit {
             return Ok(vec![tenant.clone()]);
         }
+        self.tenants_in(&keys::unit_range(self.shard(), unit))
+    }
+
+    /// All tenants that have rows here, at one seek each.
+    pub fn tenants(&self) -> Result<Vec<TenantId>, Fault> {
+        let (first, _) = keys::unit_range(self.shard(), &Unit::Slot(Slot(0)));
+        let (_, end) = keys::unit_range(self.shard(), &Unit::Slot(Slot(Slot::COUNT - 1)));
+        self.tenants_in(&(first, end))
+    }
+
+    fn tenants_in(&self, range: &(Vec<u8>, Vec<u8>)) -> Result<Vec<TenantId>, Fault> {
         let mut tenants: Vec<TenantId> = Vec::new();
         let mut after = Vec::new();
         loop {
             let mut found = None;
-            self.walk(unit, Family::State, &after, |key, _, _| {
+            self.walk_range(range.clone(), Family::State, &after, |key, _, _| {
                 if let Key::Tenant(tenant, _) = key {
                     found = Some(tenant);
                 }
@@ -182,9 +194,18 @@ impl ShardView<'_> {
         unit: &Unit,
         family: Family,
         after: &[u8],
+        visit: impl FnMut(Key, &[u8], &[u8]) -> Result<bool, Fault>,
+    ) -> Result<(), Fault> {
+        self.walk_range(keys::unit_range(self.shard(), unit), family, after, visit)
+    }
+
+    fn walk_range(
+        &self,
+        (first, end): (Vec<u8>, Vec<u8>),
+        family: Family,
+        after: &[u8],
         mut visit: impl FnMut(Key, &[u8], &[u8]) -> Result<bool, Fault>,
     ) -> Result<(), Fault> {
-        let (first, end) = keys::unit_range(self.shard(), unit);
         let mut options = ReadOptions::default();
         self.at_this_moment(&mut options);
         options.set_iterate_upper_bound(end);
@@ -197,12 +218,14 @@ impl ShardView<'_> {
             [&self.shard().0.to_be_bytes()[..], after, &[0]].concat()
         };
         rows.seek(&from);
+        self.count_read();
         while let Some((bytes, value)) = rows.item() {
             let key = self.key_of(bytes)?;
             if !visit(key, value, bytes.get(SHARD_BYTES..).unwrap_or_default())? {
                 break;
             }
             rows.next();
+            self.count_read();
         }
         rows.status()
             .map_err(|error| Fault::read("read the rows of a slot", error))

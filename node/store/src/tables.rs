@@ -6,6 +6,7 @@
 //! view or transaction asks for the fault before he uses the answer.
 
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use rocksdb::{DBPinnableSlice, ReadOptions, ReadTier, Snapshot};
 use waggle_domain::cluster::meta::ShardId;
@@ -87,6 +88,10 @@ impl ShardView<'_> {
         self.rows.database
     }
 
+    pub(crate) fn count_read(&self) {
+        self.rows.reads.add_one();
+    }
+
     /// Lets an iterator see what this view sees.
     pub(crate) fn at_this_moment(&self, options: &mut ReadOptions) {
         if let Some(snapshot) = &self.rows.snapshot {
@@ -151,6 +156,23 @@ struct StoredRows<'a> {
     resident_only: bool,
     /// Shared by all point reads.
     get_options: ReadOptions,
+    reads: ReadCount,
+}
+
+/// Adds to the metric once, when it is dropped.
+#[derive(Default)]
+struct ReadCount(AtomicU64);
+
+impl ReadCount {
+    fn add_one(&self) {
+        self.0.fetch_add(1, Ordering::Relaxed);
+    }
+}
+
+impl Drop for ReadCount {
+    fn drop(&mut self) {
+        metrics::counter!("waggle_storage_rows_read_total").increment(*self.0.get_mut());
+    }
 }
 
 fn read_options(snapshot: Option<&Snapshot<'_>>, resident_only: bool) -> ReadOptions {
@@ -172,10 +194,12 @@ impl<'a> StoredRows<'a> {
             get_options: read_options(snapshot.as_ref(), resident_only),
             snapshot,
             resident_only,
+            reads: ReadCount::default(),
         }
     }
 
     fn get(&self, key: &Key, bytes: &[u8]) -> Result<Option<Row>, Fault> {
+        self.reads.add_one();
         let kind = KeyKind::of(key);
         let family = self.database.family(kind.family())?;
         let found: Option<DBPinnableSlice<'_>> = self
@@ -255,6 +279,7 @@ impl<'a> StoredRows<'a> {
         }
         let mut over = next_over();
         while rows.len() < limit {
+            self.reads.add_one();
             let below = stored.key();
             let takes_over = match (below, over) {
                 (_, None) => false,

@@ -18,19 +18,20 @@ use waggle_domain::cluster::placement::{self, growth, repair};
 use waggle_domain::state::tables::typed;
 use waggle_proto::wire;
 use waggle_proto::wire::meta_service_client::MetaServiceClient;
-use waggle_shard::{Member, Origin, Ports, Position, ReplicaConfig};
+use waggle_shard::{Member, Origin, Ports, Position, ReplicaConfig, ShardHandle};
 use waggle_store::RaftStore;
 
 use super::change::change_placement;
 use super::{Hosted, Incoming, leading};
+use crate::engine::agenda::MetaChanges;
 use crate::engine::{Engine, fitness};
 use crate::error::CallError;
 use crate::jobs::{Job, Jobs, Round};
 
 /// Longest pause between two rounds; a new placement begins one at once.
 const ROUND_EVERY: Duration = Duration::from_millis(200);
-/// How often the meta shard's rows are looked at for a new placement.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+/// The same while every replica is dormant.
+const IDLE_ROUND_EVERY: Duration = Duration::from_secs(2);
 /// A shard whose leader or placement changed is left alone this long before it is handed to its preferred leader.
 const SETTLE_TIME: Duration = Duration::from_secs(10);
 /// Handovers of one round.
@@ -79,6 +80,7 @@ impl Keeper {
         let changed = || keeper.engine.placement.watch();
         jobs.start(LocalPlacement {
             keeper: Arc::clone(&keeper),
+            changes: keeper.engine.agenda.meta_changes(),
             applied: None,
         });
         jobs.start(RemotePlacement {
@@ -97,8 +99,9 @@ impl Job for Replicas {
     const NAME: &str = "replicas";
     const INTERVAL: Duration = ROUND_EVERY;
 
-    async fn run(&mut self, _: &mut Round) {
+    async fn run(&mut self, round: &mut Round) {
         self.0.host().await;
+        round.next_in = self.0.idle_pause();
     }
 
     async fn woken(&mut self) {
@@ -113,8 +116,9 @@ impl Job for Leadership {
     const NAME: &str = "leadership";
     const INTERVAL: Duration = ROUND_EVERY;
 
-    async fn run(&mut self, _: &mut Round) {
+    async fn run(&mut self, round: &mut Round) {
         self.0.lead().await;
+        round.next_in = self.0.idle_pause();
     }
 
     async fn woken(&mut self) {
@@ -125,23 +129,21 @@ impl Job for Leadership {
 /// Takes placements, and whether repair is paused, from our own replica of the meta shard.
 struct LocalPlacement {
     keeper: Arc<Keeper>,
+    changes: MetaChanges,
     applied: Option<u64>,
 }
 
 impl Job for LocalPlacement {
     const NAME: &str = "local_placement";
-    const INTERVAL: Duration = LOOK_EVERY;
+    const INTERVAL: Duration = IDLE_ROUND_EVERY;
 
     async fn run(&mut self, round: &mut Round) {
         let engine = &self.keeper.engine;
-        let Some(meta) = engine.shards.get(ShardId::META) else {
-            return;
-        };
-        let now = meta.status().applied_index;
-        if now == self.applied {
+        let now = Some(self.changes.count());
+        if now == self.applied || engine.shards.get(ShardId::META).is_none() {
             return;
         }
-        let learned = engine.blocking(|engine| {
+        let learned = engine.blocking_for(None, |engine| {
             if let Ok(Some(placement)) = engine.database.read(ShardId::META, typed::placement) {
                 engine.learn(&placement);
             }
@@ -153,6 +155,10 @@ impl Job for LocalPlacement {
             Ok(())
         });
         self.applied = round.check(learned.await).and(now);
+    }
+
+    async fn woken(&mut self) {
+        self.changes.next().await;
     }
 }
 
@@ -225,6 +231,13 @@ async fn watch(keeper: &Arc<Keeper>, channel: tonic::transport::Channel, known_v
 }
 
 impl Keeper {
+    /// Any change of membership or leadership wakes its shard.
+    fn idle_pause(&self) -> Option<Duration> {
+        let handles = self.engine.shards.handles();
+        let is_idle = !handles.is_empty() && handles.iter().all(ShardHandle::is_dormant);
+        (is_idle && !fitness::is_unfit(&self.engine)).then_some(IDLE_ROUND_EVERY)
+    }
+
     /// Starts the replicas that this node is to hold and removes those that it is not.
     async fn host(self: &Arc<Self>) {
         let placement = self.engine.placement.load().clone();

@@ -17,6 +17,7 @@ use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::cluster::unit::Unit;
 use waggle_domain::graph::memory::{Evidence, Memory, Vector};
 use waggle_domain::graph::transcript::Turn;
+use waggle_domain::state::command::Command;
 use waggle_domain::state::outcome::Effects;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_recall::cache::{Home, IndexCache, Source};
@@ -24,6 +25,8 @@ use waggle_recall::index::Document;
 use waggle_recall::project::Summaries;
 use waggle_shard::ApplyObserver;
 use waggle_store::{Database, Fault};
+
+use super::agenda::Agenda;
 
 /// Turns that one memory is shown together with.
 const TURNS_OF_A_MEMORY_MAX: usize = 32;
@@ -217,6 +220,7 @@ pub(crate) struct IndexObserver {
     unheard: Mutex<BTreeSet<ShardId>>,
     /// The tenants that have been written to, for the job that stores indexes.
     pub(crate) written: Mutex<BTreeSet<Home>>,
+    pub(crate) agenda: Arc<Agenda>,
 }
 
 impl IndexObserver {
@@ -227,6 +231,7 @@ impl IndexObserver {
             late: OnceLock::new(),
             unheard: Mutex::default(),
             written: Mutex::default(),
+            agenda: Arc::default(),
         }
     }
 
@@ -269,6 +274,10 @@ impl IndexObserver {
 }
 
 impl ApplyObserver for IndexObserver {
+    fn committed(&self, shard: ShardId, commands: &[Command]) {
+        self.agenda.committed(shard, commands);
+    }
+
     fn applied(&self, shard: ShardId, _log_index: u64, effects: &[Effects]) {
         for effects in effects {
             if let Some(unit) = &effects.moved {
@@ -298,6 +307,7 @@ impl ApplyObserver for IndexObserver {
     }
 
     fn replaced(&self, shard: ShardId) {
+        self.agenda.replaced(shard);
         self.indexes.forget_where(|home| home.shard == shard);
         self.look_through(shard);
     }

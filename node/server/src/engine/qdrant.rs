@@ -15,6 +15,7 @@ use tokio::time::Instant;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::cluster::meta::ShardId;
 use waggle_domain::graph::memory::Vector;
+use waggle_domain::state::command::Command;
 use waggle_domain::state::outcome::Effects;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_recall::cache::Home;
@@ -215,6 +216,10 @@ pub(crate) struct Observer {
 }
 
 impl ApplyObserver for Observer {
+    fn committed(&self, shard: ShardId, commands: &[Command]) {
+        self.next.committed(shard, commands);
+    }
+
     fn applied(&self, shard: ShardId, log_index: u64, effects: &[Effects]) {
         if self.qdrant.is_configured() {
             let mut mirrors = self.qdrant.mirrors.lock();

@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::state::command::Command;
 use waggle_domain::state::outcome::Effects;
 use waggle_shard::ApplyObserver;
 use waggle_store::{Database, Fault};
@@ -218,6 +219,10 @@ pub(crate) struct Observer {
 }
 
 impl ApplyObserver for Observer {
+    fn committed(&self, shard: ShardId, commands: &[Command]) {
+        self.next.committed(shard, commands);
+    }
+
     fn applied(&self, shard: ShardId, log_index: u64, effects: &[Effects]) {
         self.next.applied(shard, log_index, effects);
     }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::sync::watch::Receiver;
 use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::id::TenantId;
 use waggle_domain::cluster::meta::ShardId;
@@ -14,7 +15,8 @@ use waggle_proto::wire::site::Peer;
 use super::policy::ClusterPolicy;
 use super::registry::encode_policy;
 use super::verification::Verification;
-use super::{Site, call};
+use super::{Directory, Site, call};
+use crate::engine::agenda::MetaChanges;
 use crate::jobs::{Job, Jobs, Round};
 
 const ROUND_EVERY: Duration = Duration::from_millis(100);
@@ -31,10 +33,11 @@ impl Site {
         let site = || Arc::clone(self);
         jobs.start(Connections {
             site: site(),
+            changes: self.engine.agenda.meta_changes(),
             loaded_at: None,
             cannot_listen: false,
         });
-        jobs.start(TenantPolicies(site(), BTreeMap::new()));
+        jobs.start(TenantPolicies(site(), BTreeMap::new(), self.directory.subscribe()));
         jobs.start(ClusterPolicy(site(), BTreeMap::new()));
         jobs.start(PeerGauges(site(), BTreeMap::new()));
         jobs.start(Verification::new(site()));
@@ -47,7 +50,8 @@ impl Site {
 
 struct Connections {
     site: Arc<Site>,
-    /// The meta shard's applied index when the directory was last loaded.
+    changes: MetaChanges,
+    /// Their count when the directory was last loaded.
     loaded_at: Option<u64>,
     cannot_listen: bool,
 }
@@ -59,7 +63,7 @@ impl Job for Connections {
     async fn run(&mut self, round: &mut Round) {
         let site = &self.site;
         let meta = site.engine.shards.get(ShardId::META);
-        let applied = meta.and_then(|meta| meta.status().applied_index);
+        let applied = meta.and(Some(self.changes.count()));
         let is_active = site.engine.placement.load().may_use(FormatVersion::SECOND);
         if is_active && (applied.is_none() || applied != self.loaded_at) && site.refresh().await.is_ok() {
             self.loaded_at = applied;
@@ -76,21 +80,29 @@ impl Job for Connections {
             tracing::error!(%error, "peers cannot reach this node; retrying");
         }
         site.network.dial_peers();
-        round.next_in = applied.is_none().then_some(FETCH_EVERY);
+        round.next_in = (applied.is_none() || directory.sites.peers.is_empty()).then_some(FETCH_EVERY);
+    }
+
+    async fn woken(&mut self) {
+        self.changes.next().await;
     }
 }
 
 /// The meta leader installs each policy in its data shard and drives the scan that it needs. Holds the installed versions.
-struct TenantPolicies(Arc<Site>, BTreeMap<TenantId, u64>);
+struct TenantPolicies(Arc<Site>, BTreeMap<TenantId, u64>, Receiver<Arc<Directory>>);
 
 impl Job for TenantPolicies {
     const NAME: &str = "tenant_policies";
-    const INTERVAL: Duration = ROUND_EVERY;
+    const INTERVAL: Duration = FETCH_EVERY;
     /// The other tenants wait as long as the one that failed.
     const BACKOFF_MAX: Duration = FETCH_EVERY;
 
+    async fn woken(&mut self) {
+        let _ = self.2.changed().await;
+    }
+
     async fn run(&mut self, round: &mut Round) {
-        let Self(site, installed) = self;
+        let Self(site, installed, _) = self;
         for (tenant, policy) in &site.directory().policies {
             if installed.get(tenant) == Some(&policy.version) || !site.leads(ShardId::META) {
                 continue;

@@ -17,7 +17,8 @@ use waggle_domain::state::tables::typed::TenantRows;
 
 use super::scrub::Scrubs;
 use super::{Job, Round, Scope};
-use crate::engine::{Engine, tenants_with};
+use crate::engine::Engine;
+use crate::engine::agenda::{Due, Topic, due_tenants};
 use crate::error::CallError;
 
 pub(crate) struct RetentionRuns {
@@ -34,13 +35,17 @@ impl Job for RetentionRuns {
 
     async fn run(&mut self, round: &mut Round) {
         let (engine, now) = (&self.engine, round.now);
-        let has_work = move |rows: TenantRows<'_>| {
+        let when = move |rows: TenantRows<'_>| {
             let row = rows.retention();
-            let is_due = row.next_due_at().zip(now).is_some_and(|(due, now)| due <= now);
-            row.scrubbed < row.erasures || row.running().is_some() || is_due
+            match row.next_due_at() {
+                _ if row.scrubbed < row.erasures || row.running().is_some() => Due::Now,
+                Some(due) if Some(due) <= now => Due::Now,
+                Some(_) => Due::Later,
+                None => Due::Never,
+            }
         };
         for shard in round.shards.clone() {
-            let found = engine.blocking(move |engine| tenants_with(engine, shard, &has_work));
+            let found = engine.blocking(move |engine| due_tenants(engine, shard, Topic::Retention, &when));
             for tenant in round.check(found.await).unwrap_or_default() {
                 if let Some(row) = round.check(read(engine, shard, &tenant).await) {
                     round.check(Box::pin(self.scrubs.collect(engine, shard, &tenant, &row)).await);

@@ -19,6 +19,7 @@ use waggle_proto::wire::{CallContext, SweepReport};
 
 use super::{Job, Round, Scope};
 use crate::call::Call;
+use crate::engine::agenda::{Due, Topic, due_tenants};
 use crate::engine::{Engine, tenants_with};
 use crate::error::CallError;
 pub(crate) use due::{DUE_COUNT_MAX, count_due};
@@ -79,13 +80,10 @@ impl Job for Sweeps {
         }
         let started = Instant::now();
         for shard in round.shards.clone() {
-            sweep_shard(
-                &self.engine,
-                shard,
-                if ages { QUEUES } else { &[Queue::Compress] },
-                round,
-            )
-            .await;
+            if ages {
+                sweep_shard(&self.engine, shard, Topic::Ageing, round).await;
+            }
+            sweep_shard(&self.engine, shard, Topic::Compression, round).await;
         }
         if !round.has_failed() {
             self.compressed_at = started;
@@ -107,8 +105,23 @@ pub(crate) fn tenants(engine: &Engine, shard: ShardId) -> Result<Vec<TenantId>, 
     tenants_with(engine, shard, &|rows| rows.state().counters.turns > 0)
 }
 
-async fn sweep_shard(engine: &Arc<Engine>, shard: ShardId, queues: &'static [Queue], round: &mut Round) {
-    let found = round.check(engine.blocking(move |engine| tenants(engine, shard)).await);
+fn when(rows: TenantRows<'_>, topic: Topic) -> Due {
+    let has_work = match topic {
+        _ if rows.state().counters.turns == 0 => false,
+        Topic::Ageing => rows.policies().has_section(settings::SECTION),
+        _ => rows.unindexed_turns() > 0 || !due_queues(rows, &[Queue::Compress], Millis(i64::MAX)).is_empty(),
+    };
+    if has_work { Due::Now } else { Due::Never }
+}
+
+async fn sweep_shard(engine: &Arc<Engine>, shard: ShardId, topic: Topic, round: &mut Round) {
+    let queues = if topic == Topic::Ageing {
+        QUEUES
+    } else {
+        &[Queue::Compress]
+    };
+    let found = engine.blocking(move |engine| due_tenants(engine, shard, topic, &|rows| when(rows, topic)));
+    let found = round.check(found.await);
     for tenant in found.unwrap_or_default() {
         let context = CallContext {
             tenant: tenant.to_string(),

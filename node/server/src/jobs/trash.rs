@@ -11,7 +11,8 @@ use waggle_domain::state::recovery::{Recovery, RecoveryStep, RemovalState};
 use waggle_domain::state::tables::typed::TenantRows;
 
 use super::{Job, Round, Scope};
-use crate::engine::{Engine, tenants_with};
+use crate::engine::Engine;
+use crate::engine::agenda::{Due, Topic, due_tenants};
 use crate::error::CallError;
 
 /// How long a restore can be undone.
@@ -61,6 +62,18 @@ fn next_step(rows: TenantRows<'_>, now: Option<Millis>) -> Option<RecoveryStep> 
     })
 }
 
+fn when(rows: TenantRows<'_>, now: Option<Millis>) -> Due {
+    if next_step(rows, now).is_some() {
+        return Due::Now;
+    }
+    let state = rows.removal_state();
+    if state.staging.is_some() || state.undo.is_some() || !rows.trash_due(Millis(i64::MAX), 1).is_empty() {
+        Due::Later
+    } else {
+        Due::Never
+    }
+}
+
 pub(crate) struct Trash(pub(crate) Arc<Engine>);
 
 impl Job for Trash {
@@ -73,7 +86,7 @@ impl Job for Trash {
         let (engine, now) = (&self.0, round.now);
         for shard in round.shards.clone() {
             let found =
-                engine.blocking(move |engine| tenants_with(engine, shard, &|rows| next_step(rows, now).is_some()));
+                engine.blocking(move |engine| due_tenants(engine, shard, Topic::Trash, &|rows| when(rows, now)));
             for tenant in round.check(found.await).unwrap_or_default() {
                 round.check(Box::pin(work_off(engine, shard, &tenant, now)).await);
             }
