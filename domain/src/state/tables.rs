@@ -198,6 +198,18 @@ pub enum TenantKey {
     Trash(Box<Self>),
 }
 
+impl TenantKey {
+    /// The item whose entry in a recall index is made from this row.
+    pub const fn indexed_item(&self) -> Option<Item> {
+        match *self {
+            Self::Memory(id) | Self::Evidence(id, _) => Some(Item::Memory(id)),
+            Self::Turn(id) | Self::Transcript(TranscriptKey::Body(id)) => Some(Item::Turn(id)),
+            Self::Vector(item) | Self::AwaitsVector(item) => Some(item),
+            _ => None,
+        }
+    }
+}
+
 /// A row.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Row {

@@ -1,6 +1,7 @@
 //! What every call uses: the replicas, the database, the placement, the indexes, the encoder, the clock.
 
 pub(crate) mod agenda;
+mod arrivals;
 mod corrupt;
 pub(crate) mod disks;
 pub(crate) mod embed;
@@ -120,6 +121,7 @@ pub(crate) struct Engine {
     /// What the moves are doing that this node drives.
     pub(crate) moves: MoveBoard,
     pub(crate) agenda: Arc<agenda::Agenda>,
+    pub(crate) arrivals: Arc<arrivals::Arrivals>,
     /// Shared from reading turns until their frames are in the log; exclusive for a removal. Otherwise the frame of an erased
     /// turn could enter the log after the index that a scrub purges.
     pub(crate) compressing: tokio::sync::RwLock<()>,

@@ -31,7 +31,7 @@ use crate::engine::Engine;
 pub(crate) use expiry::{Files, RequestIds};
 pub(crate) use key_expiry::KeyExpiry;
 pub(crate) use late_vectors::LateVectors;
-pub(crate) use preload::{Preload, in_use, is_worth_loading};
+pub(crate) use preload::{Preload, in_use, is_worth_loading, written_since};
 pub(crate) use qdrant::QdrantSync;
 pub use runner::JobStatus;
 pub(crate) use runner::{Board, Job, Round, Scope};

@@ -165,6 +165,7 @@ async fn open(
         peers,
         moves: MoveBoard::default(),
         agenda: Arc::clone(&observer.agenda),
+        arrivals: Arc::clone(&observer.arrivals),
         qdrant,
         indexes,
         stored: Default::default(),

@@ -15,7 +15,9 @@ use crate::cluster::unit::Unit;
 /// Most data shards.
 pub const SHARDS_MAX: u32 = 1_024;
 /// Most unfinished moves. A committed move only waits to drop the source's rows, so it does not hold up the next one.
-const UNFINISHED_MAX: usize = 256;
+const UNFINISHED_MAX: usize = 1_024;
+/// Slots without a tenant that move together. They pass the same fences as any other, because a tenant may be created meanwhile.
+const EMPTY_AT_ONCE: usize = 64;
 
 /// The number of data shards.
 pub fn data_shards(placement: &Placement) -> u32 {
@@ -24,6 +26,17 @@ pub fn data_shards(placement: &Placement) -> u32 {
 
 /// Adds the missing shards, or else starts the next moves. Returns whether anything changed; the caller raises the version.
 pub fn grow(next: &mut Placement, shards: u32, health: &dyn Fn(NodeId) -> Health, at: Millis) -> Result<bool, Refused> {
+    grow_with_empty(next, shards, health, &|_| false, at)
+}
+
+/// As [`grow`], and moves many of the slots at once that have no tenant.
+pub fn grow_with_empty(
+    next: &mut Placement,
+    shards: u32,
+    health: &dyn Fn(NodeId) -> Health,
+    is_empty: &dyn Fn(Slot) -> bool,
+    at: Millis,
+) -> Result<bool, Refused> {
     let before = data_shards(next);
     if !(before..=SHARDS_MAX).contains(&shards) {
         return Err(Refused(format!(
@@ -37,7 +50,7 @@ pub fn grow(next: &mut Placement, shards: u32, health: &dyn Fn(NodeId) -> Health
         ));
     }
     if shards == before {
-        return Ok(start_moves(next, at));
+        return Ok(start_moves(next, is_empty, at));
     }
     for number in before + 1..=shards {
         let mut shard = ShardPlacement {
@@ -76,17 +89,25 @@ pub fn slots_to_move(placement: &Placement) -> usize {
 
 /// Moves that are still copying, or being undone.
 fn undecided(placement: &Placement) -> usize {
-    let states = placement.moves.iter().map(|known| known.state);
-    states
-        .filter(|state| matches!(state, MoveState::Copying | MoveState::Aborting))
-        .count()
+    undecided_moves(placement).count()
 }
 
-fn start_moves(next: &mut Placement, at: Millis) -> bool {
+fn undecided_moves(placement: &Placement) -> impl Iterator<Item = &moves::Move> {
+    let all = placement.moves.iter();
+    all.filter(|known| matches!(known.state, MoveState::Copying | MoveState::Aborting))
+}
+
+fn start_moves(next: &mut Placement, is_empty: &dyn Fn(Slot) -> bool, at: Millis) -> bool {
     let unfinished = next.moves.iter().filter(|known| !known.state.is_over()).count();
-    let room = moves::ACTIVE_MAX
-        .saturating_sub(undecided(next))
-        .min(UNFINISHED_MAX.saturating_sub(unfinished));
+    let mut room = moves::ACTIVE_MAX;
+    let mut room_for_empty = EMPTY_AT_ONCE;
+    for known in undecided_moves(next) {
+        if is_empty(known.unit.slot()) {
+            room_for_empty = 0;
+        } else {
+            room = room.saturating_sub(1);
+        }
+    }
     // Data must not land in a shard that has fewer copies than it should.
     let is_replicated = |shard: &&ShardPlacement| {
         let voters = shard.replicas.iter().filter(|it| it.state == ReplicaState::Voting);
@@ -95,7 +116,18 @@ fn start_moves(next: &mut Placement, at: Millis) -> bool {
     let ready: BTreeSet<ShardId> = next.shards.iter().filter(is_replicated).map(|it| it.shard).collect();
     let mut chosen = planned(next);
     chosen.retain(|(_, _, target)| ready.contains(target));
-    chosen.truncate(room);
+    // The plan is drawn anew each time. Passing over slots with tenants would leave the new shard without any, and the reverse with all.
+    let fitting = chosen.iter().take_while(|(slot, ..)| {
+        let left = if is_empty(*slot) {
+            &mut room_for_empty
+        } else {
+            &mut room
+        };
+        let fits = *left > 0;
+        *left = left.saturating_sub(1);
+        fits
+    });
+    chosen.truncate(fitting.count().min(UNFINISHED_MAX.saturating_sub(unfinished)));
     for &(slot, source, target) in &chosen {
         moves::add(next, Unit::Slot(slot), source, target, at);
     }
@@ -197,5 +229,22 @@ mod tests {
             placement.format = FormatVersion(format);
             assert!(grow(&mut placement, shards, &able, Millis(1)).is_err(), "{shards}");
         }
+    }
+
+    #[test]
+    fn empty_slots_move_together_beside_few_others() {
+        let added = settle(step(&cluster(7, 1, &[]), 8).expect("a new shard"));
+        let started = |is_empty: fn(Slot) -> bool| {
+            let mut next = added.clone();
+            next.version += 1;
+            for _ in 0..3 {
+                grow_with_empty(&mut next, 8, &able, &is_empty, Millis(1)).expect("growth is allowed");
+            }
+            check(&added, &next).expect("an allowed step");
+            let empty = next.moves.iter().filter(|known| is_empty(known.unit.slot())).count();
+            (empty, next.moves.len() - empty)
+        };
+        assert_eq!(started(|_| true), (EMPTY_AT_ONCE, 0));
+        assert_eq!(started(|slot| slot.0 % 2 == 0).1, moves::ACTIVE_MAX);
     }
 }

@@ -4,38 +4,39 @@
 //! Copy; then, within [`FREEZE_MAX`]: freeze the source, take in the rest, prove that both have the same rows, seal the
 //! target, fence the source, change the owner. After that only forward; before it, whatever goes wrong ends in an abort.
 
+mod changes;
 mod proof;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::StreamExt as _;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
+use futures::{FutureExt as _, StreamExt as _};
 use tokio::sync::watch::Receiver;
 use tokio::time::Instant;
 use tonic::Status;
 use waggle_domain::base::format::FormatVersion;
-use waggle_domain::cluster::meta::{Placement, ShardId};
-use waggle_domain::cluster::placement::Refused;
-use waggle_domain::cluster::placement::moves::{self, Move, MoveState, with_measured};
+use waggle_domain::cluster::meta::ShardId;
+use waggle_domain::cluster::placement::moves::{self, Move, MoveState};
 use waggle_domain::cluster::unit::MoveId;
 use waggle_domain::state::moving::{Gate, Phase};
-use waggle_domain::state::tables::typed;
 use waggle_proto::log::decode_gate;
 use waggle_proto::wire::step_move_request::Step;
 use waggle_proto::wire::{self, ProveMoveReply, ProveMoveRequest, PullMoveReply, PullMoveRequest, StepMoveRequest};
 
-use super::change::change_placement_here;
 use super::moving::{at_leader, is_refusal, prove_here, pull_here, step_here};
 use crate::engine::Engine;
 use crate::error::CallError;
 use crate::jobs::{Job, Round, Scope};
+use changes::change;
 use proof::{check_stamps, evidence};
 
 /// Pause between two rounds.
 const ROUND_EVERY: Duration = Duration::from_millis(100);
+/// The same without a move. A new placement begins a round at once.
+const IDLE_ROUND_EVERY: Duration = Duration::from_secs(5);
 /// Pause between two rounds of a move whose target already serves.
 const GRACE_POLL: Duration = Duration::from_secs(2);
 /// Writes wait at most this long; then the move is given up.
@@ -48,8 +49,6 @@ const NOTES_MAX: u64 = 4_000_000;
 const MOVE_TIME_MAX: Duration = Duration::from_secs(6 * 3_600);
 /// How much longer than the longest call the source keeps the rows.
 const GRACE_MORE: Duration = Duration::from_secs(5);
-/// Tries when somebody else changes the placement at the same time.
-const TRIES_MAX: usize = 16;
 
 /// Tests of several moves in a row set `WAGGLE_TEST_MOVE_GRACE_SECONDS`. A release ignores it.
 fn shortened_grace() -> Option<Duration> {
@@ -83,20 +82,28 @@ impl Job for Moves {
     const INTERVAL: Duration = ROUND_EVERY;
 
     async fn run(&mut self, round: &mut Round) {
+        let placement = self.engine.placement.load().clone();
+        if placement.moves.iter().all(|known| known.state.is_over()) {
+            round.next_in = Some(IDLE_ROUND_EVERY);
+        }
         if round.shards.is_empty() {
             return self.reset();
         }
-        let placement = self.engine.placement.load().clone();
         self.engine.moves.keep(&placement.moves);
         for known in placement.moves.iter().filter(|known| !known.state.is_over()) {
             // The placement allows only so many at a time.
             if self.busy.insert(known.id) {
                 let (engine, known) = (Arc::clone(&self.engine), known.clone());
                 self.driven.push(Box::pin(async move {
+                    let rows_before = engine.moves.seen(known.id).rows;
                     drive(&engine, &known).await;
-                    // While shards are added, hundreds of moves wait to drop their source's rows.
-                    let only_waits = engine.moves.seen(known.id).activated;
-                    tokio::time::sleep(if only_waits { GRACE_POLL } else { ROUND_EVERY }).await;
+                    let seen = engine.moves.seen(known.id);
+                    if seen.activated {
+                        // While shards are added, hundreds of moves wait to drop their source's rows.
+                        tokio::time::sleep(GRACE_POLL).await;
+                    } else if seen.rows == rows_before {
+                        tokio::time::sleep(ROUND_EVERY).await;
+                    }
                     known.id
                 }));
             }
@@ -107,6 +114,9 @@ impl Job for Moves {
         tokio::select! {
             _ = self.changed.changed() => {}
             Some(id) = self.driven.next() => { self.busy.remove(&id); }
+        }
+        while let Some(Some(id)) = self.driven.next().now_or_never() {
+            self.busy.remove(&id);
         }
     }
 
@@ -241,7 +251,8 @@ async fn switch(engine: &Arc<Engine>, known: &Move) -> Result<(), Status> {
     step(engine, known, known.source, Step::FenceReads, |_| {}).await?;
     says("committing");
     let at = engine.clock.wall();
-    change(engine, known.id, |now| moves::commit(now, known.id, &evidence, at)).await?;
+    let id = known.id;
+    change(engine, id, move |now| moves::commit(now, id, &evidence, at)).await?;
     engine.moves.thaw(known.id);
     tracing::info!(
         id = %known.id,
@@ -278,7 +289,8 @@ async fn complete(engine: &Arc<Engine>, known: &Move) -> Result<(), Status> {
     })
     .await?;
     let at = engine.clock.wall();
-    change(engine, known.id, |now| moves::finish(now, known.id, at)).await?;
+    let id = known.id;
+    change(engine, id, move |now| moves::finish(now, id, at)).await?;
     tracing::info!(id = %known.id, unit = %known.unit, "a move is done");
     Ok(())
 }
@@ -290,13 +302,16 @@ async fn undo(engine: &Arc<Engine>, known: &Move) -> Result<(), Status> {
     engine.moves.thaw(known.id);
     step(engine, known, known.target, Step::Discard, |_| {}).await?;
     let at = engine.clock.wall();
-    change(engine, known.id, |now| moves::finish(now, known.id, at)).await
+    let id = known.id;
+    change(engine, id, move |now| moves::finish(now, id, at)).await
 }
 
 async fn give_up(engine: &Arc<Engine>, known: &Move, why: &str) -> Result<(), Status> {
     tracing::warn!(id = %known.id, unit = %known.unit, why, "a move was aborted; the source shard keeps serving");
     let at = engine.clock.wall();
-    change(engine, known.id, |now| moves::abort(now, known.id, why, at)).await?;
+    let id = known.id;
+    let why = why.to_owned();
+    change(engine, id, move |now| moves::abort(now, id, &why, at)).await?;
     // At once: until then writes of the unit wait.
     undo(engine, known).await
 }
@@ -377,40 +392,4 @@ async fn ask_for_proof(
         },
     )
     .await
-}
-
-/// One change of a move, from what the meta shard has stored, with what was measured so far. Refused changes are never tried
-/// again.
-async fn change(
-    engine: &Arc<Engine>,
-    id: MoveId,
-    next: impl Fn(&Placement) -> Result<Placement, Refused>,
-) -> Result<(), Status> {
-    for _ in 0..TRIES_MAX {
-        let now = engine
-            .blocking(|engine| {
-                let stored = engine.database.read(ShardId::META, typed::placement);
-                stored.map_err(|fault| CallError::unreadable("read the placement", &fault))
-            })
-            .await?;
-        let Some(now) = now else {
-            return Err(Status::unavailable("no placement is stored here"));
-        };
-        let next = next(&now).map_err(|refused| Status::from(CallError::invalid("move", refused.0)))?;
-        let next = with_measured(next, id, engine.moves.measured(id));
-        match change_placement_here(engine, next).await {
-            Ok(changed) => {
-                engine
-                    .blocking(move |engine| {
-                        engine.learn(&changed);
-                        Ok(())
-                    })
-                    .await?;
-                return Ok(());
-            }
-            Err(error) if error.is_version_conflict() => {}
-            Err(error) => return Err(error.into()),
-        }
-    }
-    Err(Status::unavailable("the placement keeps changing"))
 }

@@ -1,6 +1,8 @@
 //! Moves as the leaders of the two shards see them: steps in the log, rows that are read and taken in, and the proof that
 //! both have the same. What is decided here is decided by the logs; who asks may be wrong, late or gone.
 
+mod import;
+
 use std::collections::BTreeSet;
 use std::future::Future;
 use std::sync::Arc;
@@ -18,11 +20,10 @@ use waggle_domain::state::command::Command;
 use waggle_domain::state::moving::{Chunk, Gate, MoveStep, MovedRow, Phase, Progress, Step};
 use waggle_domain::state::outcome::Outcome;
 use waggle_domain::state::tables::{Key, ReadTables, Row, ShardKey, typed};
-use waggle_proto::log::{decode_chunk, encode_chunk, encode_gate, encode_row};
+use waggle_proto::log::{encode_chunk, encode_gate, encode_row};
 use waggle_proto::wire::step_move_request::Step as WireStep;
 use waggle_proto::wire::{
-    self, ExportMoveReply, ExportMoveRequest, ProveMoveReply, ProveMoveRequest, PullMoveReply, PullMoveRequest,
-    StepMoveReply, StepMoveRequest,
+    self, ExportMoveReply, ExportMoveRequest, ProveMoveReply, ProveMoveRequest, StepMoveReply, StepMoveRequest,
 };
 use waggle_shard::Proposal;
 use waggle_store::{Fault, Proof, ShardView};
@@ -30,13 +31,12 @@ use waggle_store::{Fault, Proof, ShardView};
 use crate::engine::Engine;
 use crate::engine::peers::{ClusterClient, elsewhere};
 use crate::error::CallError;
+pub(crate) use import::pull_here;
 
 /// Bytes of rows in one chunk: one entry of the log.
 const CHUNK_BYTES: usize = 512 * 1024;
 /// Notes that are looked at for one chunk.
 const NOTES_MAX: usize = 2_048;
-/// How long rows are taken in for one call.
-const PULL_TIME: Duration = Duration::from_millis(500);
 /// Longest search for a leader on other nodes before we look at ourselves again.
 const ASK_TIME_MAX: Duration = Duration::from_secs(3);
 const ASK_AGAIN: Duration = Duration::from_millis(20);
@@ -280,88 +280,6 @@ fn changed_rows(view: &ShardView<'_>, id: MoveId, reached: Progress) -> Chunk {
     chunk
 }
 
-/// Takes rows in until there are no more, or for a moment.
-pub(crate) async fn pull_here(engine: &Arc<Engine>, request: PullMoveRequest) -> Result<PullMoveReply, CallError> {
-    let (id, unit) = (MoveId(request.id), wire::unit_of(request.unit)?);
-    let (source, target) = (ShardId(request.source), ShardId(request.target));
-    // A new leader first applies what was committed before it.
-    engine.shard(target)?.linearizable_read(STEP_TIME_MAX).await?;
-    let started = Instant::now();
-    loop {
-        let looked_for = unit.clone();
-        let phase = read(engine, target, move |view| phase_of(view, id, &looked_for)).await?;
-        let reached = match phase {
-            Phase::Importing(reached) => reached,
-            Phase::Sealed(reached) => return Ok(pulled(&reached, 0, true)),
-            _ => return Err(not_yet(id)),
-        };
-        let ask = ExportMoveRequest {
-            shard: source.0,
-            id: id.0,
-            unit: Some(wire::unit(&unit)),
-            chunks: reached.chunks,
-            cursor: reached.cursor.clone(),
-            copied: reached.copied,
-            noted: reached.noted,
-        };
-        let answer = at_leader(
-            engine,
-            source,
-            || export_here(engine, ask.clone()),
-            |mut client| {
-                let ask = ask.clone();
-                async move { client.export_move(ask).await }
-            },
-        )
-        .await
-        .map_err(|status| {
-            CallError::unavailable(
-                format!("the source returned no rows: {}", status.message()),
-                Duration::from_millis(50),
-            )
-        })?;
-        let chunk = decode_chunk(&answer.chunk).map_err(|why| CallError::invalid("chunk", why.to_string()))?;
-        let lag = answer.noted.saturating_sub(chunk.noted);
-        let now = Progress {
-            chunks: reached.chunks + 1,
-            rows: reached.rows + u64::try_from(chunk.rows.len()).unwrap_or(0),
-            cursor: Vec::new(),
-            copied: chunk.copied,
-            noted: chunk.noted,
-        };
-        let is_news = !chunk.rows.is_empty() || now.copied != reached.copied || now.noted != reached.noted;
-        if is_news {
-            // The move waits: not even a deletion could be committed on disks that it had filled.
-            if engine.has_no_room(target) {
-                return Err(CallError::unavailable(
-                    format!("the disks of {target} have reached their reserve"),
-                    Duration::from_secs(1),
-                ));
-            }
-            let step = MoveStep {
-                id,
-                unit: unit.clone(),
-                step: Step::Import(Box::new(chunk)),
-            };
-            propose(engine, target, step).await?;
-        }
-        let at_end = now.copied && lag == 0;
-        if at_end || started.elapsed() >= PULL_TIME {
-            return Ok(pulled(&now, lag, at_end));
-        }
-    }
-}
-
-fn pulled(reached: &Progress, lag: u64, at_end: bool) -> PullMoveReply {
-    PullMoveReply {
-        rows: reached.rows,
-        lag,
-        copied: reached.copied,
-        noted: reached.noted,
-        at_end,
-    }
-}
-
 /// Counts and hashes the rows of a move. With a number of notes it is the target that is asked.
 pub(crate) async fn prove_here(engine: &Arc<Engine>, request: ProveMoveRequest) -> Result<ProveMoveReply, CallError> {
     let (id, unit, shard) = (MoveId(request.id), wire::unit_of(request.unit)?, ShardId(request.shard));
@@ -369,7 +287,11 @@ pub(crate) async fn prove_here(engine: &Arc<Engine>, request: ProveMoveRequest) 
     if request.is_summed {
         let sum = running_sum(engine, shard, id, &unit).await?;
         if request.prepare {
-            let hash = sum.map(|sum| sum.hash.to_vec()).unwrap_or_default();
+            let has_indexes = import::load_indexes(engine, shard, id).await;
+            let hash = sum
+                .filter(|_| has_indexes)
+                .map(|sum| sum.hash.to_vec())
+                .unwrap_or_default();
             return Ok(ProveMoveReply {
                 hash,
                 ..ProveMoveReply::default()

@@ -27,6 +27,7 @@ use waggle_shard::ApplyObserver;
 use waggle_store::{Database, Fault};
 
 use super::agenda::Agenda;
+use super::arrivals::Arrivals;
 
 /// Turns that one memory is shown together with.
 const TURNS_OF_A_MEMORY_MAX: usize = 32;
@@ -221,6 +222,7 @@ pub(crate) struct IndexObserver {
     /// The tenants that have been written to, for the job that stores indexes.
     pub(crate) written: Mutex<BTreeSet<Home>>,
     pub(crate) agenda: Arc<Agenda>,
+    pub(crate) arrivals: Arc<Arrivals>,
 }
 
 impl IndexObserver {
@@ -232,6 +234,7 @@ impl IndexObserver {
             unheard: Mutex::default(),
             written: Mutex::default(),
             agenda: Arc::default(),
+            arrivals: Arc::default(),
         }
     }
 
@@ -261,11 +264,15 @@ impl IndexObserver {
 }
 
 impl IndexObserver {
-    /// Rows came or went as a whole: indexes are built again on their next use, and what waits for vectors goes on waiting
-    /// here.
+    /// Rows came or went as a whole: indexes that were not preloaded are built again on their next use, and what waits for
+    /// vectors goes on waiting here.
     fn moved(&self, shard: ShardId, unit: &Unit) {
+        let preloaded = self.arrivals.finish(shard, unit);
         self.indexes
-            .forget_where(|home| home.shard == shard && unit.contains(&home.tenant));
+            .forget_where(|home| home.shard == shard && unit.contains(&home.tenant) && !preloaded.contains_key(home));
+        for (home, changed) in &preloaded {
+            self.indexes.changed_in(home, changed, |_| None);
+        }
         match self.database.view(shard).tenants_of(unit) {
             Ok(tenants) => tenants.into_iter().for_each(|tenant| self.announce(shard, tenant)),
             Err(fault) => tracing::error!(%fault, "look for tenants that arrived"),
@@ -276,6 +283,11 @@ impl IndexObserver {
 impl ApplyObserver for IndexObserver {
     fn committed(&self, shard: ShardId, commands: &[Command]) {
         self.agenda.committed(shard, commands);
+        for command in commands {
+            if let Command::MoveStep(step) = command {
+                self.arrivals.committed(shard, step);
+            }
+        }
     }
 
     fn applied(&self, shard: ShardId, _log_index: u64, effects: &[Effects]) {
@@ -308,6 +320,7 @@ impl ApplyObserver for IndexObserver {
 
     fn replaced(&self, shard: ShardId) {
         self.agenda.replaced(shard);
+        self.arrivals.replaced(shard);
         self.indexes.forget_where(|home| home.shard == shard);
         self.look_through(shard);
     }

@@ -1,9 +1,13 @@
 //! What this node knows of the moves that it drives.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 use parking_lot::Mutex;
+use tokio::sync::oneshot;
 use tokio::time::Instant;
+use tonic::Status;
+use waggle_domain::cluster::meta::Placement;
+use waggle_domain::cluster::placement::Refused;
 use waggle_domain::cluster::placement::moves::{Measured, Move};
 use waggle_domain::cluster::unit::MoveId;
 use waggle_proto::wire::{self, MoveInfo};
@@ -11,7 +15,22 @@ use waggle_proto::wire::{self, MoveInfo};
 /// What is known of the moves that this node drives. For answers, and for measuring time; nothing depends on it that a new
 /// driver could not find out or begin to measure anew.
 #[derive(Default)]
-pub(crate) struct MoveBoard(Mutex<HashMap<MoveId, Seen>>);
+pub(crate) struct MoveBoard {
+    seen: Mutex<HashMap<MoveId, Seen>>,
+    /// They wait for the next change of the placement.
+    pub(crate) decisions: Mutex<Vec<Decision>>,
+    /// Held by the move that commits them.
+    pub(crate) deciding: tokio::sync::Mutex<()>,
+}
+
+type Change = dyn Fn(&Placement) -> Result<Placement, Refused> + Send + Sync;
+
+/// The commit, abort or end of a move.
+pub(crate) struct Decision {
+    pub(crate) id: MoveId,
+    pub(crate) next: Box<Change>,
+    pub(crate) done: oneshot::Sender<Result<(), Status>>,
+}
 
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Seen {
@@ -26,16 +45,16 @@ pub(crate) struct Seen {
 
 impl MoveBoard {
     pub(crate) fn note(&self, id: MoveId, change: impl FnOnce(&mut Seen)) {
-        change(self.0.lock().entry(id).or_default());
+        change(self.seen.lock().entry(id).or_default());
     }
 
     pub(crate) fn seen(&self, id: MoveId) -> Seen {
-        self.0.lock().get(&id).copied().unwrap_or_default()
+        self.seen.lock().get(&id).copied().unwrap_or_default()
     }
 
     /// Since when this driver knows that writes wait.
     pub(crate) fn frozen_since(&self, id: MoveId) -> Instant {
-        let mut all = self.0.lock();
+        let mut all = self.seen.lock();
         *all.entry(id).or_default().frozen.get_or_insert_with(Instant::now)
     }
 
@@ -59,11 +78,12 @@ impl MoveBoard {
 
     /// Keeps what belongs to these.
     pub(crate) fn keep(&self, known: &[Move]) {
-        self.0.lock().retain(|id, _| known.iter().any(|known| known.id == *id));
+        let ids: BTreeSet<MoveId> = known.iter().map(|known| known.id).collect();
+        self.seen.lock().retain(|id, _| ids.contains(id));
     }
 
     pub(crate) fn clear(&self) {
-        self.0.lock().clear();
+        self.seen.lock().clear();
     }
 
     /// A move with what is known of it here.

@@ -81,6 +81,15 @@ impl Job for Preload {
 /// The one index of a small tenant, or the projects of a large one that were lately written to, the last one first.
 pub(crate) async fn in_use(engine: &Arc<Engine>, shard: ShardId, tenant: TenantId) -> Result<Vec<Cover>, CallError> {
     let since = engine.clock.wall().plus(-WRITTEN_WITHIN);
+    written_since(engine, shard, tenant, since).await
+}
+
+pub(crate) async fn written_since(
+    engine: &Arc<Engine>,
+    shard: ShardId,
+    tenant: TenantId,
+    since: Millis,
+) -> Result<Vec<Cover>, CallError> {
     let read = engine.few_rows(shard, move |engine, tables| {
         let rows = TenantRows::new(tables, &tenant);
         let whole = engine.cover(shard, rows, &Reach::Listing, None);

@@ -1,14 +1,15 @@
 //! What operators and gateways ask about the shape of the cluster: its placement, who may join, what a node is for, who
 //! leads, and whether replicas are equal.
 
+use std::collections::BTreeSet;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::{Stream, StreamExt as _};
-use waggle_domain::base::id::Principal;
+use waggle_domain::base::id::{Principal, TenantId};
 use waggle_domain::base::time::Millis;
-use waggle_domain::cluster::meta::{JoinToken, KeyId, NodeId, NodeState, Placement, ShardId};
+use waggle_domain::cluster::meta::{JoinToken, KeyId, NodeId, NodeState, Placement, ShardId, Slot};
 use waggle_domain::cluster::placement::{self, growth};
 use waggle_domain::state::command::Command;
 use waggle_domain::state::outcome::{Outcome, Rejection};
@@ -153,6 +154,18 @@ pub(super) async fn set_node_state(
     ))
 }
 
+/// `None` with so many tenants that few slots are empty.
+async fn occupied_slots(engine: &Arc<Engine>) -> Result<Option<BTreeSet<Slot>>, CallError> {
+    let read = engine.blocking(|engine| {
+        let page = engine.database.read(ShardId::META, |tables| {
+            super::lists::tenants(tables, None, TenantId::before_all())
+        });
+        page.map_err(|fault| CallError::unreadable("list the tenants", &fault))
+    });
+    let (tenants, has_more) = read.await?;
+    Ok((!has_more).then(|| tenants.iter().map(|tenant| Slot::of(&tenant.id)).collect()))
+}
+
 /// What a change of the cluster's shape would do; does it if asked.
 pub(super) async fn plan(engine: &Arc<Engine>, request: PlanClusterRequest) -> Result<PlanClusterReply, CallError> {
     for _ in 0..TRIES_MAX {
@@ -167,7 +180,9 @@ pub(super) async fn plan(engine: &Arc<Engine>, request: PlanClusterRequest) -> R
         let (mut grows, mut slots_to_move) = (false, 0);
         if request.shards != 0 {
             let health = |node| fitness::health(engine, node);
-            grows = growth::grow(&mut next, request.shards, &health, engine.clock.wall())
+            let occupied = occupied_slots(engine).await?;
+            let is_empty = |slot| occupied.as_ref().is_some_and(|occupied| !occupied.contains(&slot));
+            grows = growth::grow_with_empty(&mut next, request.shards, &health, &is_empty, engine.clock.wall())
                 .map_err(|refused| CallError::invalid("shards", refused.0))?;
             slots_to_move = growth::slots_to_move(&next);
         }

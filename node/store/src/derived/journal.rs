@@ -5,8 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use rocksdb::WriteBatch;
 use waggle_domain::base::id::{Item, MemoryId, TenantId, TurnId};
 use waggle_domain::cluster::meta::ShardId;
-use waggle_domain::graph::transcript::storage::TranscriptKey;
-use waggle_domain::state::tables::TenantKey;
 
 use super::{Change, Kind, OPERATION, key_of};
 use crate::fault::Fault;
@@ -53,13 +51,7 @@ pub(super) fn decode_items(bytes: &[u8]) -> impl Iterator<Item = Item> {
 
 /// The items that a transaction has changed any indexed row of.
 pub(super) fn entry(changes: &[Change<'_>]) -> Option<Vec<u8>> {
-    let item = |change: &Change<'_>| match *change.key {
-        TenantKey::Memory(id) | TenantKey::Evidence(id, _) => Some(Item::Memory(id)),
-        TenantKey::Turn(id) | TenantKey::Transcript(TranscriptKey::Body(id)) => Some(Item::Turn(id)),
-        TenantKey::Vector(item) | TenantKey::AwaitsVector(item) => Some(item),
-        _ => None,
-    };
-    let items: BTreeSet<Item> = changes.iter().filter_map(item).collect();
+    let items: BTreeSet<Item> = changes.iter().filter_map(|change| change.key.indexed_item()).collect();
     (!items.is_empty()).then(|| items.into_iter().flat_map(encode_item).collect())
 }
 
