@@ -43,7 +43,7 @@ pub(crate) async fn apply<R: Redactable>(engine: &Arc<Engine>, request: R) -> Re
         return Ok((request, 0));
     }
     let namespaces = namespaces(&call, target).await?;
-    redact(engine, policies, namespaces, request).await
+    redact(&call, policies, namespaces, request).await
 }
 
 /// Puts the number of masked places into the one response that has a field for it.
@@ -95,7 +95,7 @@ pub(crate) fn project_of(rows: TenantRows<'_>, id: MemoryId) -> Option<String> {
 }
 
 pub(crate) async fn redact<R: Redactable>(
-    engine: &Arc<Engine>,
+    call: &Call,
     policies: Policies,
     namespaces: Vec<String>,
     mut request: R,
@@ -104,7 +104,7 @@ pub(crate) async fn redact<R: Redactable>(
         return Ok((request, 0));
     }
     let bytes = request.encoded_len();
-    engine
+    call.engine
         .with_text(&call.flow, bytes, move |engine| {
             let masked = with_pass(engine, &policies, |pass| -> Result<usize, Error> {
                 for namespace in &namespaces {

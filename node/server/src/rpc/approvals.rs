@@ -54,7 +54,7 @@ async fn decide(engine: &Arc<Engine>, mut request: DecideApprovalRequest) -> Res
     let (policies, approvals) = call.read(|_, rows| Ok((rows.policies(), rows.approvals()))).await?;
     let namespace = approvals.find(id).map(|approval| approval.namespace.clone());
     let namespace = namespace.ok_or_else(|| CallError::rejected("not_found", format!("no approval '{id}'")))?;
-    let (request, _) = redaction::redact(engine, policies, vec![namespace], request).await?;
+    let (request, _) = redaction::redact(&call, policies, vec![namespace], request).await?;
     let command = Command::Decide(Decide {
         tenant: call.tenant.clone(),
         id,

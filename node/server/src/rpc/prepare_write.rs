@@ -26,7 +26,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: PrepareWriteRequest) -
     let auto_extract = policies.number("transcripts.auto_extract", &namespace) == Some(1);
     let holds = crate::guards::approvals::holds(&policies, &namespace);
     if request.redact {
-        write = redaction::redact(engine, policies, namespaces, write).await?.0;
+        write = redaction::redact(&call, policies, namespaces, write).await?.0;
     }
     Ok(PrepareWriteReply {
         write: Some(write),
