@@ -173,6 +173,8 @@ pub(crate) struct Answer {
     pub(crate) more: bool,
     /// Lines of sections that are beyond the budget, and that the node only counted.
     pub(crate) lines_unread: usize,
+    /// The same for hits.
+    pub(crate) beyond: Left,
     /// The state that was read; goes into the cursor.
     pub(crate) read_stamp: i64,
     /// Selects what to keep of an item that exceeds the budget.
@@ -262,17 +264,21 @@ impl Answer {
             };
         }
         let bytes_max = tokens * BYTES_PER_TOKEN;
+        let mut sizes = self.sizes_up_to(bytes_max);
         if self.is_best_effort {
-            self.items.truncate(self.count_fitting(bytes_max, TAIL_BYTES, false));
+            sizes.truncate(count_fitting(&sizes, bytes_max, TAIL_BYTES, false));
+            self.items.truncate(sizes.len());
         }
         let all = self.items.len();
-        let mut shown = self.count_fitting(bytes_max, if seal.is_some() { 40 } else { 0 }, false);
+        let mut shown = count_fitting(&sizes, bytes_max, if seal.is_some() { 40 } else { 0 }, false);
         if shown < all || self.more {
-            shown = self.count_fitting(bytes_max, TAIL_BYTES, seal.is_some());
+            shown = count_fitting(&sizes, bytes_max, TAIL_BYTES, seal.is_some());
         }
         loop {
             let built = self.build(shown, shown < all || self.more, seal);
-            if built.bytes() <= bytes_max {
+            // A page has measured itself, and never too low.
+            let estimate = seal.and(built.structured["token_estimate"].as_u64());
+            if estimate.is_some_and(|estimate| estimate <= tokens as u64) || built.bytes() <= bytes_max {
                 return built;
             }
             match shown {
@@ -283,16 +289,16 @@ impl Answer {
         }
     }
 
-    /// How many items fit by the sum of their sizes; at least one, which is cut later if it must be.
-    fn count_fitting(&self, bytes_max: usize, tail: usize, cursor: bool) -> usize {
+    /// The size of the answer with one item, with two and so on, up to the first that is too large.
+    fn sizes_up_to(&self, bytes_max: usize) -> Vec<usize> {
         let empty = self.build(0, false, None);
-        let mut structured = json_bytes(&empty.structured) + tail;
-        let mut written = empty.text.len() + tail;
-        let mut cursor_bytes = 0;
+        let mut structured = json_bytes(&empty.structured);
+        let mut written = empty.text.len();
+        let mut sizes = Vec::new();
         let mut known_lists: Vec<&str> = self.lists.iter().map(String::as_str).collect();
         let mut waiting: Vec<&Attached> = self.attached.iter().collect();
         let mut ids = Vec::new();
-        for (at, item) in self.items.iter().enumerate() {
+        for item in &self.items {
             let mut add = |list: &'static str, value: &Value| {
                 structured += json_bytes(value) + 1;
                 written += text::bullet(list, value).len() + 3;
@@ -315,16 +321,12 @@ impl Answer {
                 }
                 !ready
             });
-            if cursor {
-                cursor_bytes = (cursor_bytes + CURSOR_BYTES_PER_ITEM)
-                    .min(bytes_max / 4)
-                    .min(CURSOR_BYTES_MAX);
-            }
-            if structured.max(written) + cursor_bytes > bytes_max {
-                return at.max(1).min(self.items.len());
+            sizes.push(structured.max(written));
+            if structured.max(written) > bytes_max {
+                break;
             }
         }
-        self.items.len()
+        sizes
     }
 
     fn build(&self, shown: usize, truncated: bool, seal: Option<Seal<'_>>) -> Fitted {
@@ -374,7 +376,7 @@ impl Answer {
             let hashes: Vec<u32> = items.iter().map(|item| item.hash).collect();
             let cursor = seal(
                 &hashes,
-                left_in(self.items.get(shown..).unwrap_or_default()),
+                left_in(self.items.get(shown..).unwrap_or_default(), self.beyond),
                 self.read_stamp,
             );
             structured.insert("next_cursor".into(), cursor.into());
@@ -386,15 +388,25 @@ impl Answer {
                 text
             }
         });
-        let render = |structured: &Map<String, Value>| plain.clone().unwrap_or_else(|| text::render(structured));
+        let is_plain = plain.is_some();
+        let mut text = plain.unwrap_or_else(|| text::render(&structured));
         if seal.is_some() {
+            let line = |tokens: usize| {
+                if is_plain {
+                    String::new()
+                } else {
+                    format!("token_estimate: {tokens}\n")
+                }
+            };
             // Its own digits count: measured with as many digits as the largest budget has.
             structured.insert("token_estimate".into(), json!(20_000));
-            let bytes = render(&structured).len().max(json_bytes(&structured));
-            structured.insert("token_estimate".into(), bytes.div_ceil(BYTES_PER_TOKEN).into());
+            let bytes = json_bytes(&structured).max(text.len() + line(20_000).len());
+            let tokens = bytes.div_ceil(BYTES_PER_TOKEN);
+            structured.insert("token_estimate".into(), tokens.into());
+            text += &line(tokens);
         }
         Fitted {
-            text: render(&structured),
+            text,
             structured: Value::Object(structured),
             link: None,
             read_at: None,
@@ -494,6 +506,21 @@ impl Needs {
     }
 }
 
+/// How many items fit beside `tail` and a cursor; at least one, which is cut later if it must be.
+fn count_fitting(sizes: &[usize], bytes_max: usize, tail: usize, has_cursor: bool) -> usize {
+    let cursor_bytes_max = if has_cursor {
+        CURSOR_BYTES_MAX.min(bytes_max / 4)
+    } else {
+        0
+    };
+    for (at, size) in sizes.iter().enumerate() {
+        if size + tail + cursor_bytes_max.min((at + 1) * CURSOR_BYTES_PER_ITEM) > bytes_max {
+            return at.max(1);
+        }
+    }
+    sizes.len()
+}
+
 fn sorted(items: &[Item]) -> Cow<'_, [Item]> {
     let mut items = Cow::Borrowed(items);
     if !items.is_sorted_by_key(|item| item.sort_key) {
@@ -502,11 +529,11 @@ fn sorted(items: &[Item]) -> Cow<'_, [Item]> {
     items
 }
 
-fn left_in(items: &[Item]) -> Left {
+fn left_in(items: &[Item], beyond: Left) -> Left {
     let count = |what: Count| u16::try_from(items.iter().filter(|item| item.count == what).count()).unwrap_or(u16::MAX);
     Left {
-        nodes: count(Count::Node),
-        turns: count(Count::Turn),
+        nodes: count(Count::Node).saturating_add(beyond.nodes),
+        turns: count(Count::Turn).saturating_add(beyond.turns),
     }
 }
 

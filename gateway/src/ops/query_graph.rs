@@ -160,7 +160,14 @@ impl Operation for QueryGraph {
         let (mode, retrieval_mode) = self.retrieval_mode.names();
         let (queries, compact) = (self.all_queries()?, cx.surface == Surface::Agent);
         let wants_thread = compact && matches!(self.order, Order::Relevance);
+        // Otherwise hits are merged, dropped or folded into each other here, and the node cannot tell how many fit.
+        let shows_hits_as_they_are = self.format == RecallFormat::Json
+            && !compact
+            && queries.len() == 1
+            && self.node_types.0.is_empty()
+            && cx.walk.is_none();
         let request = wire::QueryRequest {
+            json_bytes_max: if shows_hits_as_they_are { self.paging.bytes() } else { 0 },
             scope: Some(self.scope.into_wire()),
             query: self.query.0,
             max_nodes: self.max_nodes.0,
@@ -249,7 +256,12 @@ impl Operation for QueryGraph {
         }
         reply.answer.read_stamp = found.read_at.map_or(0, |point| point.stamp);
         reply.answer.passages = passages;
-        (reply.answer.is_weak, reply.answer.more) = (found.weak, compact && found.more);
+        reply.answer.is_weak = found.weak;
+        reply.answer.more = (compact && found.more) || found.memories_beyond + found.turns_beyond > 0;
+        reply.answer.beyond = Left {
+            nodes: u16::try_from(found.memories_beyond).unwrap_or(u16::MAX),
+            turns: u16::try_from(found.turns_beyond).unwrap_or(u16::MAX),
+        };
         reply.answer.counts_as_use = found.closest.is_empty();
         reply.answer.is_best_effort = !found.closest.is_empty();
         if reader.is_some() {

@@ -57,10 +57,16 @@ pub fn quotable(source: Source<'_>, request: &Request) -> Vec<Quote> {
     let mut quotes: Vec<Quote> = Vec::new();
     let mut seen: BTreeMap<String, (usize, BTreeSet<String>)> = BTreeMap::new();
     let factor = source.tuning.context_odds;
-    // What mattered in a curated turn is a memory by now.
-    for (turn, sentences) in
-        turns.filter(|(turn, _)| !is_curated_turn(rows, turn) && !crate::episode::is_of_episode(rows, turn))
-    {
+    let mut curated_by_session = BTreeMap::new();
+    for (turn, sentences) in turns {
+        let session = (turn.scope.project.clone(), turn.scope.session_id.clone());
+        let curated = *curated_by_session
+            .entry(session)
+            .or_insert_with(|| curated_turns(rows, &turn));
+        // What mattered in a curated turn is a memory by now.
+        if turn.turn_index < curated || crate::episode::is_of_episode(rows, &turn) {
+            continue;
+        }
         for text in sentences.iter().filter_map(|range| turn.text.get(range.clone())) {
             let quoted = speaker::part_of(&turn.text, text);
             let (at, sessions) = seen
@@ -86,8 +92,12 @@ pub fn quotable(source: Source<'_>, request: &Request) -> Vec<Quote> {
 }
 
 pub(super) fn is_curated_turn(rows: TenantRows<'_>, turn: &Turn) -> bool {
+    turn.turn_index < curated_turns(rows, turn)
+}
+
+fn curated_turns(rows: TenantRows<'_>, turn: &Turn) -> u32 {
     let session = rows.session(&turn.scope.project_key(), &turn.scope.session_id);
-    session.is_some_and(|session| turn.turn_index < session.curated_turns)
+    session.map_or(0, |session| session.curated_turns)
 }
 
 /// The most durable quotes, newest first, and then the others. Each is marked where a later quote or one of `memories` shows a change.

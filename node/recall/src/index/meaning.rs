@@ -1,6 +1,7 @@
 //! The candidates by embedding, and the meaning and cosine of every candidate.
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 
 use crate::lexical::bit;
 use crate::vectors::Query;
@@ -13,9 +14,14 @@ use super::search::{Found, Scratch, Segment};
 use super::top::Top;
 use super::{TenantIndex, each_bit};
 
-/// Rows that the sign scan hands to the exact comparison. A segment gets the square root of its share of the scope, because
-/// the nearest rows may all be in a small one.
-const SHORTLIST: usize = 2_000;
+/// Rows that the sign scan hands to the exact comparison, of so many that pass the filter. Among 15,000 real vectors, 400 hold the
+/// nearest ten. The list grows with the square root from there.
+fn shortlist_length(passed: usize) -> f32 {
+    (400.0 * (passed as f32 / 15_000.0).sqrt()).clamp(400.0, 2_000.0)
+}
+
+/// A segment gets the square root of its share of the scope, and at least this, because the nearest rows may all be in a small one.
+const SEGMENT_SHORTLIST_MIN: usize = 200;
 
 /// Which vectors are compared exactly.
 #[derive(Clone, Copy)]
@@ -67,9 +73,15 @@ pub(super) fn search(
         let (whole, part) = index.dots(&prepared, slot, &mut buffer.borrow_mut())?;
         Some(index.meaning(slot, whole, part) - centred.offset)
     };
+    let cosine_of = |index: &TenantIndex, slot: u32| {
+        let (whole, part) = index.dots(&given, slot, &mut buffer.borrow_mut())?;
+        Some(whole.max(part))
+    };
+    // By segment and slot. Comparing a row while it is in the buffer costs less than reading it from its file again.
+    let cosines = RefCell::new(BTreeMap::new());
     let compared = compared(segments, query.tuning.exact_scan_max);
     let passed: usize = segments.iter().map(|one| one.passed).sum();
-    let found = segments.iter_mut().map(|one| {
+    let found = segments.iter_mut().enumerate().map(|(number, one)| {
         let (index, passes) = (one.index, &one.scratch.passes);
         let slots = match compared {
             _ if one.passed == 0 => return Found::new(),
@@ -78,35 +90,44 @@ pub(super) fn search(
             }
             Compared::All | Compared::Passing => each_bit(passes).collect(),
             Compared::Shortlist => {
-                let count = SHORTLIST as f32 * (one.passed as f32 / passed as f32).sqrt();
-                index.shortlist(&prepared, (count as usize).max(SHORTLIST / 10), passes)
+                let count = shortlist_length(passed) * (one.passed as f32 / passed as f32).sqrt();
+                index.shortlist(&prepared, (count as usize).max(SEGMENT_SHORTLIST_MIN), passes)
             }
         };
-        index.nearest_of(query, &slots, one.scratch, |slot| meaning_of(index, slot))
+        index.nearest_of(query, &slots, one.scratch, |slot| {
+            if matches!(compared, Compared::Shortlist) && !index.stored.is_empty() {
+                cosines.borrow_mut().insert((number, slot), cosine_of(index, slot)?);
+            }
+            meaning_of(index, slot)
+        })
     });
     let nearest = lanes::best(indexes, found.collect(), query.tuning);
-    let pools = segments
-        .iter_mut()
-        .zip(by_words)
-        .zip(nearest)
-        .map(|((one, by_words), nearest)| {
-            let index = one.index;
-            let cosine_of = |slot: u32| {
-                index
-                    .dots(&given, slot, &mut buffer.borrow_mut())
-                    .map(|(whole, part)| whole.max(part))
-            };
-            Pool {
-                is_centred: centred.is_centred,
-                ..index.pool(
-                    by_words,
-                    nearest,
-                    one.scratch,
-                    |slot| meaning_of(index, slot),
-                    cosine_of,
-                )
-            }
-        });
+    let pools =
+        segments
+            .iter_mut()
+            .zip(by_words)
+            .zip(nearest)
+            .enumerate()
+            .map(|(number, ((one, by_words), nearest))| {
+                let index = one.index;
+                let cosine_of = |slot: u32| {
+                    cosines
+                        .borrow()
+                        .get(&(number, slot))
+                        .copied()
+                        .or_else(|| cosine_of(index, slot))
+                };
+                Pool {
+                    is_centred: centred.is_centred,
+                    ..index.pool(
+                        by_words,
+                        nearest,
+                        one.scratch,
+                        |slot| meaning_of(index, slot),
+                        cosine_of,
+                    )
+                }
+            });
     pools.collect()
 }
 

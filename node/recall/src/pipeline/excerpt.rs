@@ -21,10 +21,10 @@ const MATCH_SHARE: f32 = 0.6;
 const OUTCOME_SHARE: f32 = 0.5;
 const PROMPT_SHARE: f32 = 0.17;
 
-pub(super) fn cut(cx: &Context<'_>, entries: &mut [Entry]) {
-    let tuning = cx.tuning;
+pub(super) fn cut(cx: &Context<'_>, entries: &mut [Entry], bytes_max: usize) {
     let wants_replies = asks_about_assistant(&cx.request.query);
     let mut rank = cx.request.shown.len();
+    let mut bytes = 0;
     for entry in entries {
         match &mut entry.body {
             // The stored vectors belong to the current text.
@@ -34,36 +34,36 @@ pub(super) fn cut(cx: &Context<'_>, entries: &mut [Entry]) {
             }
             Body::Memory(_) => {}
             Body::Turn(hit, other) => {
-                let Some(full) = cx.request.excerpt_bytes else { continue };
-                if episode(cx, entry.hit.item).is_some() {
-                    cut_turn(cx, hit, (full as f32 * MATCH_SHARE) as usize);
-                    if let Some(other) = other {
-                        let share = if other.turn.role != Role::Assistant {
-                            PROMPT_SHARE
-                        } else {
-                            OUTCOME_SHARE
-                        };
-                        cut_turn(cx, other, (full as f32 * share) as usize);
-                    }
-                    rank += 1;
-                    continue;
-                }
-                let is_detailed = rank < tuning.detailed_hits;
-                let own = full as f32 * if is_detailed { 1.0 } else { tuning.brief_excerpt_share };
-                cut_turn(cx, hit, own as usize);
-                if let Some(other) = other {
-                    let is_wanted = wants_replies && other.turn.role == Role::Assistant;
-                    let bytes = if is_wanted {
-                        own
-                    } else {
-                        full as f32 * tuning.other_side_share
-                    };
-                    cut_turn(cx, other, bytes as usize);
-                }
+                cut_exchange(cx, hit, other.as_deref_mut(), rank, wants_replies);
                 rank += 1;
             }
         }
+        bytes += super::budget::least_bytes(entry);
+        if bytes > bytes_max {
+            break;
+        }
     }
+}
+
+fn cut_exchange(cx: &Context<'_>, hit: &mut TurnHit, other: Option<&mut TurnHit>, rank: usize, wants_replies: bool) {
+    let Some(full) = cx.request.excerpt_bytes else { return };
+    let is_episode = episode(cx, Item::Turn(hit.turn.id)).is_some();
+    let own_share = if is_episode {
+        MATCH_SHARE
+    } else if rank < cx.tuning.detailed_hits {
+        1.0
+    } else {
+        cx.tuning.brief_excerpt_share
+    };
+    cut_turn(cx, hit, (full as f32 * own_share) as usize);
+    let Some(other) = other else { return };
+    let share = match other.turn.role {
+        Role::Assistant if is_episode => OUTCOME_SHARE,
+        _ if is_episode => PROMPT_SHARE,
+        Role::Assistant if wants_replies => own_share,
+        _ => cx.tuning.other_side_share,
+    };
+    cut_turn(cx, other, (full as f32 * share) as usize);
 }
 
 pub(super) fn cut_turn(cx: &Context<'_>, hit: &mut TurnHit, bytes_max: usize) {

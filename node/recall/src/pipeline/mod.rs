@@ -2,6 +2,7 @@
 //!
 //! The weights and thresholds are in [`Tuning`], except those for episodes and prompts, which are beside their rules.
 
+mod budget;
 mod candidates;
 mod empty;
 mod episodes;
@@ -29,6 +30,7 @@ use waggle_domain::state::tables::typed::TenantRows;
 use crate::index::{Candidates, Filter, ListedActivity, TenantIndex};
 use crate::rank::Tuning;
 
+pub use budget::entries_within;
 pub use empty::Empty;
 pub use exchange::was_corrected;
 pub use request::Request;
@@ -140,8 +142,8 @@ pub fn recall_with_threads(source: Source<'_>, request: &Request) -> (Recall, Ve
     };
 
     // Excerpt.
-    excerpt::cut(&cx, &mut entries);
-    excerpt::cut(&cx, &mut closest);
+    excerpt::cut(&cx, &mut entries, request.json_bytes_max);
+    excerpt::cut(&cx, &mut closest, usize::MAX);
 
     let recall = Recall {
         weak: weak && !entries.is_empty(),

@@ -60,6 +60,8 @@ pub struct Request {
     pub expand_depth: u32,
     /// Bytes that a long turn is cut to; None keeps it whole.
     pub excerpt_bytes: Option<usize>,
+    /// The size of the JSON response. Entries beyond [`super::entries_within`] are not cut to their excerpts.
+    pub json_bytes_max: usize,
     /// Fills in matched words, ranks and counts.
     pub explain: bool,
     /// Whether a period may be listed in place of no hits. The caller must then pass on the warning.
@@ -107,6 +109,7 @@ impl Request {
             depth: 0,
             expand_depth: 0,
             excerpt_bytes: None,
+            json_bytes_max: usize::MAX,
             explain: false,
             may_list_period: false,
             recorded_until: None,

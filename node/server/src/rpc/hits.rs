@@ -12,7 +12,7 @@ use waggle_language::time_words::TimeOrder;
 use waggle_proto::wire::{self, AnswerExplain, FusionHit, HitExplain, Interpretation, QueryReply, ReadPoint};
 use waggle_recall::episode::activity_of;
 use waggle_recall::index::Hit;
-use waggle_recall::pipeline::{Body, Entry, MemoryHit, Recall, Request, Thread, TurnHit};
+use waggle_recall::pipeline::{Body, Entry, MemoryHit, Recall, Request, Thread, TurnHit, entries_within};
 
 use super::views;
 use crate::engine::Engine;
@@ -23,7 +23,7 @@ pub(super) fn reply(
     shard: ShardId,
     rows: TenantRows<'_>,
     request: &Request,
-    recall: Recall,
+    mut recall: Recall,
     warnings: Vec<String>,
 ) -> Result<QueryReply, CallError> {
     let view = View { rows, request };
@@ -54,6 +54,13 @@ pub(super) fn reply(
     };
     if let Some(empty) = recall.empty {
         (reply.empty_reason, reply.hint) = (empty.reason.to_owned(), empty.hint);
+    }
+    let within = entries_within(&recall.entries, request.json_bytes_max);
+    for entry in recall.entries.split_off(within) {
+        match entry.body {
+            Body::Memory(_) => reply.memories_beyond += 1,
+            Body::Turn(..) => reply.turns_beyond += 1,
+        }
     }
     let (mut memories, mut conflicts): (Vec<Memory>, Vec<Link>) = Default::default();
     for entry in recall.entries {

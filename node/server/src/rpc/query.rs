@@ -274,6 +274,9 @@ fn checked(message: &QueryRequest, now: Millis) -> Result<Request, CallError> {
     request.first_prompt = message.first_prompt;
     request.thread_bytes = (message.thread_bytes as usize).min(THREAD_BYTES_MAX);
     request.thread_of = message.thread_of.as_slice().try_into().ok().map(TurnId::from_bytes);
+    if message.json_bytes_max > 0 {
+        request.json_bytes_max = message.json_bytes_max as usize;
+    }
     request.explain = message.explain;
     request.may_list_period = message.shows_warnings;
     request.recorded_until = message.recorded_until.map(Millis);
