@@ -67,3 +67,4 @@ mod transfers;
 mod upgrade;
 mod usage;
 mod walls;
+mod work_budgets;

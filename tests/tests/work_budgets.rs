@@ -1,0 +1,206 @@
+//! Counts the work of a fixed workload, and measures no time.
+
+use anyhow::{Result, ensure};
+use serde_json::{Value, json};
+use waggle_tests::mcp::Client;
+use waggle_tests::world::{EMBED_ON_WRITE, World};
+use waggle_tests::{metrics, texts};
+
+const COUNTERS: [&str; 3] = [
+    "waggle_embedding_tokens_total",
+    "waggle_storage_rows_read_total",
+    "waggle_raft_propose_duration_seconds_count",
+];
+/// The most tokens, rows and proposals of one call. Lower a budget when a call gets cheaper.
+const BUDGETS: [(Call, Work); 7] = [
+    (Call::Search, [0, 0, 0]),
+    (Call::Prime, [0, 0, 0]),
+    (Call::Page, [0, 0, 0]),
+    (Call::Store, [0, 0, 0]),
+    (Call::Observe, [0, 0, 0]),
+    (Call::Episode, [0, 0, 0]),
+    (Call::Import, [0, 0, 0]),
+];
+/// Enough memories, and as many turns, to fill every reply.
+const FACTS: u64 = 100;
+
+type Work = [u64; 3];
+
+#[derive(Clone, Copy, Debug)]
+enum Call {
+    Search,
+    Prime,
+    Page,
+    Store,
+    Observe,
+    /// A prompt's context, and then its hand-off.
+    Episode,
+    /// Five exchanges.
+    Import,
+}
+
+struct Workload {
+    world: World,
+    client: Client,
+    key: String,
+}
+
+fn prose(first: u64, sentences: u64) -> String {
+    Vec::from_iter((first..first + sentences).map(|number| texts::fact(number).1)).join(" ")
+}
+
+impl Workload {
+    async fn tool(&self, name: &str, mut arguments: Value) -> Result<Value> {
+        arguments["project"] = json!("port");
+        Ok(self.client.call(name, arguments).await?.ok()?.structured)
+    }
+
+    async fn post(&self, path: &str, body: Value) -> Result<Value> {
+        let request = self
+            .world
+            .http
+            .post(format!("{}{path}", self.world.base))
+            .bearer_auth(&self.key);
+        let sent = request
+            .header("content-type", "application/json")
+            .body(body.to_string())
+            .send();
+        Ok(serde_json::from_str(&sent.await?.error_for_status()?.text().await?)?)
+    }
+
+    async fn hand_off(&self, number: u64, messages: Vec<Value>) -> Result<Value> {
+        let body =
+            json!({"project": "port", "agent_id": "codex", "session_id": number.to_string(), "messages": messages});
+        self.post("/api/transcripts/handoff?episodes=true", body).await
+    }
+
+    async fn make(&self, call: Call, number: u64) -> Result<Value> {
+        let exchange = |at: u64| {
+            [
+                json!({"role": "user", "content": prose(at, 2)}),
+                json!({"role": "assistant", "content": prose(at + 2, 12)}),
+            ]
+        };
+        let (label, content) = texts::fact(number);
+        match call {
+            Call::Search => {
+                self.tool("query_graph", json!({"query": texts::question(number % FACTS)}))
+                    .await
+            }
+            Call::Prime => self.tool("prime_context", json!({})).await,
+            Call::Page => Ok(self.world.get(&self.key, "/api/page?project=port").await?.1.into()),
+            Call::Store => {
+                self.tool(
+                    "store_node",
+                    json!({"label": label, "content": content, "node_type": "fact"}),
+                )
+                .await
+            }
+            Call::Observe => {
+                let said = json!({"user_message": prose(number, 2), "assistant_response": prose(number + 2, 12)});
+                self.tool("observe_conversation", said).await
+            }
+            Call::Episode => {
+                self.post(
+                    "/api/prompt-context",
+                    json!({"project": "port", "prompt": prose(number, 2), "first": true}),
+                )
+                .await?;
+                self.hand_off(number, exchange(number).into()).await
+            }
+            Call::Import => {
+                self.hand_off(number, (0..5).flat_map(|at| exchange(number + 15 * at)).collect())
+                    .await
+            }
+        }
+    }
+
+    async fn fill(&self, numbers: std::ops::Range<u64>) -> Result<()> {
+        for first in numbers.step_by(20) {
+            futures::future::try_join_all((first..first + 20).map(|number| self.make(Call::Store, number))).await?;
+            let turns = (first..first + 20).map(|number| json!({"role": "assistant", "content": prose(number, 1)}));
+            self.hand_off(first, turns.collect()).await?;
+        }
+        self.wait_for_vectors().await
+    }
+
+    async fn wait_for_vectors(&self) -> Result<()> {
+        while self.tool("get_stats", json!({})).await?["embedding_status"]["awaiting"] != 0 {
+            tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+        }
+        Ok(())
+    }
+
+    async fn counters(&self) -> Result<Work> {
+        let page = metrics::page(&self.world.dev.admin_url).await?;
+        Ok(COUNTERS.map(|name| metrics::sum(&page, name, "") as u64))
+    }
+
+    /// The least of several calls, because background jobs add to the same counters now and then.
+    async fn work_of(&self, call: Call) -> Result<Work> {
+        let mut least = [u64::MAX; 3];
+        for round in 0..5 {
+            let before = self.counters().await?;
+            self.make(call, 10_000 * (call as u64 + 1) + 101 * round).await?;
+            let mut after = self.counters().await?;
+            // Waiting reads rows itself.
+            self.wait_for_vectors().await?;
+            [after[0], _, after[2]] = self.counters().await?;
+            least = std::array::from_fn(|at| least[at].min(after[at] - before[at]));
+        }
+        Ok(least)
+    }
+
+    /// A second wording that finds nothing makes the node prepare every hit.
+    async fn check_that_the_size_sent_to_the_node_changes_no_page(&self) -> Result<()> {
+        for token_budget in [300, 700, 1_100, 2_000] {
+            let mut walks = Vec::new();
+            for queries in [json!([]), json!(["ꙮꙮꙮ"])] {
+                let mut asked = json!({"query": texts::question(7), "queries": queries, "token_budget": token_budget});
+                let mut pages = Vec::new();
+                loop {
+                    let page = self.tool("query_graph", asked.clone()).await?;
+                    let hits = page["fusion_hits"].as_array().into_iter().flatten();
+                    pages.push(Vec::from_iter(hits.map(|hit| hit["id"].clone())));
+                    let Some(cursor) = page.get("next_cursor") else { break };
+                    asked["cursor"] = cursor.clone();
+                }
+                walks.push(pages);
+            }
+            ensure!(walks[0].len() > 1 && walks[0] == walks[1], "{token_budget}: {walks:?}");
+        }
+        Ok(())
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn calls_stay_within_their_budgets_and_reads_do_not_grow_with_the_data() -> Result<()> {
+    let world = World::start_in(&[EMBED_ON_WRITE])?;
+    let key = world.new_tenant("acme", &["graph:read", "graph:write"]).await?;
+    let workload = Workload {
+        client: world.client(&key)?,
+        world,
+        key,
+    };
+    workload.fill(0..FACTS).await?;
+    let reads = [Call::Search, Call::Prime, Call::Page];
+    let mut small = Vec::new();
+    for call in reads {
+        small.push(workload.work_of(call).await?);
+    }
+    workload.fill(FACTS..10 * FACTS).await?;
+    let mut excess = Vec::new();
+    for (position, (call, budget)) in BUDGETS.into_iter().enumerate() {
+        let work = workload.work_of(call).await?;
+        let before = small.get(position).unwrap_or(&work);
+        ensure!(work[1] > 0, "rows are not counted");
+        if (0..COUNTERS.len()).any(|at| work[at].max(before[at]) > budget[at] || 5 * work[at] > 6 * before[at]) {
+            excess.push(format!(
+                "{call:?}: {work:?}, with a tenth of the data {before:?}; its budget is {budget:?}"
+            ));
+        }
+    }
+    workload.check_that_the_size_sent_to_the_node_changes_no_page().await?;
+    ensure!(excess.is_empty(), "{COUNTERS:?}\n{}", excess.join("\n"));
+    workload.world.stop()
+}
