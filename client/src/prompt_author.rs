@@ -11,6 +11,8 @@ use crate::client::variable_text;
 const VARIABLE: &str = "WAGGLE_PROMPT_AUTHOR";
 /// A hook is at most a shell and a launcher away from its client.
 const ANCESTORS_MAX: usize = 4;
+/// With these, an editor passes on what a person types.
+const EDITOR_OPTIONS: [&str; 3] = ["--acp", "--experimental-acp", "--stdio"];
 
 /// What the switch says.
 pub(crate) fn configured() -> Result<PromptAuthor> {
@@ -43,28 +45,40 @@ pub(crate) fn is_headless(client: &str, payload: &Value) -> bool {
             "claude-code" => variable_text("CLAUDE_CODE_ENTRYPOINT").is_some_and(|name| is_headless_entrypoint(&name)),
             "codex" => log_header(payload).is_headless,
             "cursor" => payload["is_background_agent"] == true,
-            // Only their command lines tell.
-            "gemini" | "copilot" => client_arguments(client).is_some_and(|arguments| {
-                let mut options = arguments.iter().filter_map(|word| word.split('=').next());
-                options.any(|option| matches!(option, "-p" | "--prompt"))
+            // Only their processes tell.
+            "gemini" | "copilot" => client_process(client).is_some_and(|(id, arguments)| {
+                let has = |names: &[&str]| {
+                    arguments
+                        .iter()
+                        .any(|word| names.contains(&word.split('=').next().unwrap_or_default()))
+                };
+                has(&["-p", "--prompt"]) || (has_redirected_input(id) && !has(&EDITOR_OPTIONS))
             }),
             _ => false,
         }
 }
 
-/// The command line of the nearest ancestor that runs this program, itself or through an interpreter.
-fn client_arguments(program: &str) -> Option<Vec<String>> {
-    let own = process(std::process::id())?;
-    let ancestors = std::iter::successors(process(own.0), |(parent, _)| process(*parent));
-    ancestors
-        .take(ANCESTORS_MAX)
-        .map(|(_, arguments)| arguments)
-        .find(|arguments| {
-            let paths = arguments.iter().filter(|word| !word.starts_with('-')).take(2);
-            paths
-                .filter_map(|path| std::path::Path::new(path).file_stem())
-                .any(|name| name == program)
-        })
+/// Whether a process reads a pipe or a file. Only Linux shows that.
+fn has_redirected_input(id: u32) -> bool {
+    std::fs::read_link(format!("/proc/{id}/fd/0")).is_ok_and(|input| !input.starts_with("/dev"))
+}
+
+/// The ID and the command line of the nearest ancestor that runs this program, itself or through an interpreter.
+fn client_process(program: &str) -> Option<(u32, Vec<String>)> {
+    let (mut id, _) = process(std::process::id())?;
+    for _ in 0..ANCESTORS_MAX {
+        let (parent, arguments) = process(id)?;
+        let mut paths = arguments.iter().filter(|word| !word.starts_with('-')).take(2);
+        if paths.any(|path| {
+            std::path::Path::new(path)
+                .file_stem()
+                .is_some_and(|name| name == program)
+        }) {
+            return Some((id, arguments));
+        }
+        id = parent;
+    }
+    None
 }
 
 /// The parent and the command line of a process.

@@ -5,6 +5,7 @@
 
 mod activity;
 mod author;
+mod background;
 mod chatgpt;
 mod claude_code;
 mod cline;

@@ -292,10 +292,23 @@ fn copilot_cli() {
         ),
         event("user.message", json!({"content": "zebra", "source": "skill-pdf"})),
         call("1", "bash", json!({"command": "make tides"})),
-        result("1", "no gauge\n<shellId: 0 completed with exit code 2>"),
+        result(
+            "1",
+            "<command with shellId: 0 is still running after 30 seconds. Wait.>",
+        ),
+        call("3", "bash", json!({"command": "make zebra"})),
+        result("3", "<command started in detached background with shellId: 1>"),
+        call("4", "read_bash", json!({"shellId": "0"})),
+        result(
+            "4",
+            "working\n<command with shellId: 0 is still running after 5 seconds. Wait.>",
+        ),
+        call("5", "read_bash", json!({"shellId": "0"})),
+        result("5", "no gauge\n<shellId: 0 completed with exit code 2>"),
         call("2", "create", json!({"path": "/port/gauge.toml", "file_text": "zebra"})),
         result("2", "zebra"),
-        event("assistant.message", json!({"content": ANSWER})),
+        event("assistant.message", json!({"content": "zebra"})),
+        event("session.task_complete", json!({"summary": ANSWER})),
         json!({"type": "assistant.message", "agentId": "a", "data": {"content": "zebra"}}),
     ]);
 }
@@ -353,4 +366,63 @@ fn a_patch_of_cursor_is_an_edit_and_only_the_next_words_explain_a_failure() {
         failure("tides")
     );
     assert_eq!(turns.last(), Some(&expected));
+}
+
+#[test]
+fn a_command_of_claude_code_counts_once_it_has_ended() {
+    let record = |role: &str, content: Value| json!({"type": role, "sessionId": "s", "message": {"content": content}});
+    let call = |tool: &str, input: Value| {
+        record(
+            "assistant",
+            json!([{"type": "tool_use", "id": tool, "name": tool, "input": input}]),
+        )
+    };
+    let result = |tool: &str, text: &str| {
+        record(
+            "user",
+            json!([{"type": "tool_result", "tool_use_id": tool, "content": text}]),
+        )
+    };
+    let started = || {
+        result(
+            "Bash",
+            "Command running in background with ID: b7. Output goes to a file.",
+        )
+    };
+    let fetched = |text: &str| {
+        vec![
+            started(),
+            call("TaskOutput", json!({"task_id": "b7"})),
+            result("TaskOutput", text),
+        ]
+    };
+    let notice = "<task-notification>\n<task-id>b7</task-id>\n<status>failed</status>\n</task-notification>";
+    for (rest, expected) in [
+        (vec![], None),
+        (vec![started()], None),
+        (fetched("<status>running</status>"), None),
+        (fetched("<status>killed</status>"), None),
+        (
+            fetched("<status>completed</status><exit_code>0</exit_code>"),
+            Some("command: make tides"),
+        ),
+        (
+            fetched("<status>failed</status><output>no gauge</output>"),
+            Some("failed command: make tides\nerror: no gauge"),
+        ),
+        (
+            vec![started(), record("user", json!(notice))],
+            Some("failed command: make tides"),
+        ),
+    ] {
+        let first = vec![
+            record("user", json!(PROMPT)),
+            call("Bash", json!({"command": "make tides"})),
+        ];
+        let turns = read(&[first, rest].concat());
+        assert_eq!(
+            turns.iter().find_map(|turn| turn.strip_prefix("tool: Activity:\n")),
+            expected
+        );
+    }
 }

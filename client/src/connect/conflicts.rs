@@ -29,12 +29,13 @@ const fn switch(client: &'static str, path: &'static [&'static str], value: bool
     }
 }
 
-const SWITCHES: [Switch; 6] = [
+const SWITCHES: [Switch; 7] = [
     switch("claude-code", &["allowManagedHooksOnly"], true, true),
     switch("claude-code", &["disableAllHooks"], true, false),
     switch("codex", &["allow_managed_hooks_only"], true, true),
     switch("codex", &["features", "hooks"], false, false),
     switch("codex", &["features", "codex_hooks"], false, false),
+    switch("copilot", &["disableAllHooks"], true, false),
     switch("gemini", &["hooksConfig", "enabled"], false, false),
 ];
 
@@ -207,6 +208,13 @@ fn a_setting_is_reported_where_it_stops_our_hooks() {
             true,
             "allow_managed_hooks_only = true",
             "allow_managed_hooks_only",
+        ),
+        (
+            "copilot",
+            "a.json",
+            false,
+            r#"{"disableAllHooks": true}"#,
+            "disableAllHooks",
         ),
         ("codex", "a.toml", false, "[features]\nhooks = false", "features.hooks"),
         (

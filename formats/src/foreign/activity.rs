@@ -6,7 +6,7 @@ use serde_json::Value;
 use waggle_domain::graph::episode::{Activity, ExplainedActivity, Run};
 
 use super::events::Verdict;
-use super::{explanation, shell};
+use super::{background, explanation, shell};
 
 /// Per episode. Further ones are counted.
 const COMMANDS_MAX: usize = 30;
@@ -45,6 +45,10 @@ pub(super) struct Collector {
     /// Paths below it become relative.
     pub(super) directory: String,
     pending: VecDeque<(String, Call)>,
+    /// Commands in the background, by the client's ID. One may end in a later episode.
+    running: VecDeque<(String, String)>,
+    /// The client's log has calls, but never their results.
+    pub(super) lacks_results: bool,
     activity: Activity,
     /// The ID of the model's current response, where a log has one, and that of the response which made the latest call.
     pub(super) response: String,
@@ -89,8 +93,8 @@ impl Collector {
             Call::Shell(script)
         } else if is_among(EDIT_TOOLS) {
             Call::Edit(tool.to_owned(), vec![text(&PATH_ARGUMENTS).to_owned()])
-        } else if tool == "write_stdin" {
-            Call::Wait(running_id(&super::id_of(&arguments["session_id"])))
+        } else if let Some(command) = background::awaited_by(tool, arguments) {
+            Call::Wait(command)
         } else if id.is_empty() {
             // Without IDs, it would take the result of another call.
             return;
@@ -103,12 +107,27 @@ impl Collector {
 
     pub(super) fn result(&mut self, id: &str, output: &str, verdict: Verdict) {
         let position = self.pending.iter().position(|(pending, _)| pending == id);
-        let running = shell::running_session(output).filter(|_| verdict == Verdict::InOutput);
-        match (position.and_then(|at| self.pending.remove(at)), running) {
-            (Some((_, call @ Call::Shell(_))), Some(session)) => self.pending.push_back((running_id(session), call)),
-            (Some((_, Call::Wait(command))), None) => self.result(&command, output, verdict),
-            (Some((_, call)), _) => self.record(call, output, verdict),
-            (None, _) => {}
+        match position.and_then(|at| self.pending.remove(at)) {
+            Some((_, Call::Wait(command))) => self.resume(&command, output),
+            Some((_, Call::Shell(script))) => match background::still_running(output) {
+                Some(command) => {
+                    self.running.truncate(PENDING_MAX - 1);
+                    self.running.push_front((command.to_owned(), script));
+                }
+                None => self.record(Call::Shell(script), output, verdict),
+            },
+            Some((_, call)) => self.record(call, output, verdict),
+            None => {}
+        }
+    }
+
+    /// Records a command in the background, if `report` says how it ended.
+    pub(super) fn resume(&mut self, command: &str, report: &str) {
+        if let Some((output, verdict)) = background::ending(report)
+            && let Some(position) = self.running.iter().position(|(id, _)| id == command)
+            && let Some((_, script)) = self.running.remove(position)
+        {
+            self.record(Call::Shell(script), output, verdict);
         }
     }
 
@@ -152,18 +171,21 @@ impl Collector {
         Some(whole).filter(|whole| whole.activity != Activity::default())
     }
 
-    /// Some clients log no results.
+    /// A command without a result was interrupted, unless the client logs none.
     fn settle(&mut self, keep: usize) {
         while self.pending.len() > keep
             && let Some((_, call)) = self.pending.pop_front()
         {
-            self.record(call, "", Verdict::Succeeded);
+            if self.lacks_results || !matches!(call, Call::Shell(_)) {
+                self.record(call, "", Verdict::Succeeded);
+            }
         }
     }
 
     fn record(&mut self, call: Call, output: &str, verdict: Verdict) {
         let is_failure = shell::has_failed(output, verdict);
         match call {
+            _ if verdict == Verdict::Running => {}
             Call::Edit(_, paths) if !is_failure && !shell::is_refused_patch(output) => {
                 paths.iter().for_each(|path| self.edited(path));
             }
@@ -215,10 +237,6 @@ impl Collector {
             commands.push(run);
         }
     }
-}
-
-fn running_id(session: &str) -> String {
-    format!("running {session}")
 }
 
 /// Returns 1 if a new item has no room.

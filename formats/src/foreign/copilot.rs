@@ -95,14 +95,11 @@ fn response(parts: &[Value], writer: &mut Writer<'_>) -> io::Result<String> {
                 } else {
                     writer.call("", "edit", &part["uri"])?;
                 }
-                let is_failure = tool["terminalCommandState"]["exitCode"]
-                    .as_i64()
-                    .is_some_and(|code| code != 0);
-                writer.result(
-                    "",
-                    string(&tool["terminalCommandOutput"], "text"),
-                    Verdict::of(is_failure),
-                )?;
+                let verdict = match tool["terminalCommandState"]["exitCode"].as_i64() {
+                    None if tool["isBackground"] == true => Verdict::Running,
+                    code => Verdict::of(code.is_some_and(|code| code != 0)),
+                };
+                writer.result("", string(&tool["terminalCommandOutput"], "text"), verdict)?;
                 writer.skipped.leave_out(kind);
                 texts.push(String::new());
                 continue;

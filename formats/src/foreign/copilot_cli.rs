@@ -47,6 +47,8 @@ pub(super) fn read(event: &Value, writer: &mut Writer<'_>) -> io::Result<()> {
             writer.note_response(id);
             writer.message(Role::Assistant, &data["content"], id, time)?;
         }
+        "session.task_complete" => writer.message(Role::Assistant, &data["summary"], id, time)?,
+        "system.notification" => writer.message(Role::System, &data["content"], id, time)?,
         "tool.execution_start" => {
             writer.call(string(data, "toolCallId"), string(data, "toolName"), &data["arguments"])?
         }

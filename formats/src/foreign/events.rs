@@ -26,6 +26,8 @@ pub(super) enum Verdict {
     Failed,
     /// The client has no field for it, and prints the exit code with the output.
     InOutput,
+    /// It has not ended.
+    Running,
 }
 
 impl Verdict {

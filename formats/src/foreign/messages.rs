@@ -106,6 +106,9 @@ fn convert<R: Read + Seek>(
         place: String::new(),
         skipped: Skipped::default(),
     };
+    if let Some(episodes) = &mut writer.episodes {
+        episodes.activity.lacks_results = detected.format == Format::Cursor;
+    }
     if matches!(detected.format, Format::Aider | Format::SpecStory) {
         markdown_logs::read(input, detected.format, &mut writer)?;
     } else {

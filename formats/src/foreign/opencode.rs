@@ -67,6 +67,9 @@ fn call_id(part: &Value) -> &str {
 fn result(state: &Value) -> (&str, Verdict) {
     let is_failure = state["status"] == "error" || state["metadata"]["exit"].as_i64().is_some_and(|code| code != 0);
     let output = state["error"].as_str().unwrap_or(string(state, "output"));
+    if matches!(string(state, "status"), "pending" | "running") {
+        return (output, Verdict::Running);
+    }
     (output, Verdict::of(is_failure))
 }
 

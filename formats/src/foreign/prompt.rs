@@ -48,6 +48,8 @@ const NOT_TYPED: &[&str] = &[
     "I ran the following shell command:",
     "System: Potential loop detected",
     "<task-notification>",
+    "<system_notification>",
+    "You have not yet marked the task as complete using the task_complete tool.",
     "<subagent_notification>",
     "<teammate-message",
     "<turn_aborted>",

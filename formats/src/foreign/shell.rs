@@ -33,7 +33,6 @@ patterns! {
     PASSWORD = r#"(\b(?:mysql\w*|mariadb|sshpass|login)\b[^|;&]*?\s-p ?|\bredis-cli\b[^|;&]*?\s-a |\bcurl\b[^|;&]*?\s(?:-u ?|--user[ =])|\s--(?:password|passwd|token|secret|api-key)[ =])('[^']*'|"[^"]*"|[^\s-]\S*)"#;
     COLOUR = r"\x1b\[[0-9;?]*[A-Za-z]";
     EXIT = r"(?m)^(?:Exit [cC]ode:?|(?:Process|Command) exited with code|Command failed with exit code|Command executed in .*Exit code:|<(?:shellId: \S+ completed|exited) with exit code) (-?[0-9]+)[.>]?\r?$";
-    RUNNING = r"(?m)^Process running with session ID ([0-9]+)\r?$";
     /// A pipe, behind which the exit code is that of the last program.
     PIPE = r"(^|[^|])\|($|[^|])";
     /// A command that keeps the exit code of a pipe, or that prints the errors of some other run.
@@ -130,10 +129,8 @@ pub(super) fn is_refused_patch(output: &str) -> bool {
         .any(|start| output.starts_with(start))
 }
 
-/// The number under which Codex goes on running a command.
-pub(super) fn running_session(output: &str) -> Option<&str> {
-    let header = output.split("\nOutput:").next()?;
-    Some(RUNNING.captures(header)?.get(1)?.as_str())
+pub(super) fn has_exit_code(output: &str) -> bool {
+    EXIT.is_match(output)
 }
 
 /// Whether a pipe has kept a failure out of the exit code.

@@ -5,6 +5,8 @@ use std::io::{Read as _, Seek as _, SeekFrom};
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
+use waggle_domain::base::kind::Role;
+use waggle_formats::foreign::PromptAuthor;
 
 use super::string;
 use crate::client::variable_text;
@@ -17,8 +19,8 @@ pub(super) const CLIENT: &str = "copilot";
 /// Copilot writes its log about a tenth of a second late.
 const FLUSH_TIME_MAX: Duration = Duration::from_secs(2);
 const POLL: Duration = Duration::from_millis(25);
-/// The end of the log in which the answer is looked for.
-const TAIL_BYTES: u64 = 2 * 1024 * 1024;
+/// The end of the log in which a hook's start is looked for.
+const TAIL_BYTES: u64 = 256 * 1024;
 
 /// Whether Copilot runs another client's hook. A client that was started from its shell has the variable too, but sends no time.
 pub(super) fn has_sent(payload: &Value) -> bool {
@@ -46,34 +48,35 @@ pub(super) fn complete(payload: &mut Value) {
     }
 }
 
-/// Waits until the log has this hook's own start.
+/// What the agent has said last, unless a prompt came after that.
 fn answer(payload: &Value) -> Option<String> {
+    let path = string(payload, &["transcript_path"]);
     let began = Instant::now();
-    let time = |record: &Value| record["timestamp"].as_str()?.parse::<jiff::Timestamp>().ok();
-    loop {
-        let events = last_events(string(payload, &["transcript_path"]));
-        let is_own_start = |event: &Value| event["data"]["hookType"] == "agentStop" && time(event) >= time(payload);
-        if events.iter().any(is_own_start) {
-            let answers = events.iter().filter(|event| event["type"] == "assistant.message");
-            let mut texts = answers.map(|event| string(&event["data"], &["content"]));
-            return texts.find(|text| !text.is_empty()).map(str::to_owned);
-        }
+    while !has_logged(path, payload) {
         if began.elapsed() > FLUSH_TIME_MAX {
             return None;
         }
         pause(POLL);
     }
+    let (log, _) = super::log::tail(File::open(path).ok()?, PromptAuthor::Detected).ok()?;
+    let last = log
+        .messages
+        .into_iter()
+        .rfind(|message| message.role != Role::Tool && !message.is_interjection)?;
+    (last.role == Role::Assistant).then_some(last.text)
 }
 
-/// The main agent's events since the last prompt, newest first.
-fn last_events(path: &str) -> Vec<Value> {
+/// Whether the log has this hook's own start, and so all that came before.
+fn has_logged(path: &str, payload: &Value) -> bool {
     let mut bytes = Vec::new();
     let read = File::open(path).and_then(|mut log| {
         log.seek(SeekFrom::Start(log.metadata()?.len().saturating_sub(TAIL_BYTES)))?;
         log.take(TAIL_BYTES).read_to_end(&mut bytes)
     });
+    let time = |record: &Value| record["timestamp"].as_str()?.parse::<jiff::Timestamp>().ok();
     let lines = bytes[..read.unwrap_or(0)].rsplit(|byte| *byte == b'\n');
-    let events = lines.filter_map(|line| serde_json::from_slice::<Value>(line).ok());
-    let own = events.filter(|event| event["agentId"].is_null());
-    own.take_while(|event| event["type"] != "user.message").collect()
+    let mut events = lines.filter_map(|line| serde_json::from_slice::<Value>(line).ok());
+    events.any(|event| {
+        event["agentId"].is_null() && event["data"]["hookType"] == "agentStop" && time(&event) >= time(payload)
+    })
 }
