@@ -270,3 +270,30 @@ fn an_unrelated_quote_neither_reverses_nor_retires_a_rule() {
     }
     assert!(team.briefing().contains(RULE));
 }
+
+#[test]
+fn the_command_reads_the_instructions_of_its_repository_for_that_project_alone() {
+    let mut team = Team::start("--episodes");
+    fs::write(team.dir.join("AGENTS.md"), "Knots are tied twice.").unwrap();
+    for (flags, session, is_sent) in [("--episodes", "a", true), ("--episodes --project other", "b", false)] {
+        team.flags = flags;
+        team.episode(session, CORRECTION, &[], "Changed.");
+        assert_eq!(team.curate(&adds_rule())["conversations_curated"], 1);
+        let request = fs::read_to_string(team.home().join("request")).unwrap();
+        assert_eq!(request.contains("tied twice"), is_sent);
+    }
+}
+
+#[test]
+fn an_amendment_in_new_words_is_stored_beside_its_rule() {
+    let team = Team::start("--episodes");
+    team.episode("a", CORRECTION, &[], "Changed.");
+    team.curate(&adds_rule());
+    team.episode("b", "oh and round them down", &[], "Rounded.");
+    let amended = "Give depths in fathoms, not metres, and round them down.";
+    let add = [amended, "Give depths in metres."]
+        .map(|content| json!({"kind": "rule", "content": content, "quote": "round them down", "supersedes": ["m1"]}));
+    assert_eq!(team.curate(&json!({"add": add}))["memories_added"], 1);
+    let briefing = team.briefing();
+    assert!(briefing.contains(amended) && briefing.contains(RULE), "{briefing}");
+}

@@ -53,6 +53,7 @@ pub struct Args {
     #[arg(long)]
     project: Option<String>,
     /// A file of the repository's own instructions, such as AGENTS.md, which the page then does not repeat. May be repeated.
+    /// Default: those of the current repository, for its own conversations.
     #[arg(long, value_name = "FILE", requires = "project")]
     instructions: Vec<PathBuf>,
     /// An application's own instructions on what to keep, such as "Only sizes, brands and delivery details".

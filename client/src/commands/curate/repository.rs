@@ -3,6 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
+use waggle_domain::base::owner::person_of;
+use waggle_domain::base::scope::name_key;
 use waggle_formats::foreign::without_private;
 use waggle_formats::redaction::redact;
 
@@ -31,4 +33,36 @@ pub(super) fn instructions(files: &[PathBuf]) -> Result<String> {
         text.replace_range(text.floor_char_boundary(BYTES_MAX).., "\n[the rest is left out]");
     }
     Ok(text)
+}
+
+/// The repository that the command runs in.
+pub(super) struct Checkout {
+    project: String,
+    instructions: String,
+}
+
+impl Checkout {
+    /// `None` in a folder that has turned recording off.
+    pub(super) fn here() -> Result<Option<Self>> {
+        let dir = std::env::current_dir().context("find the current directory")?;
+        let Some(project) = project::Project::of(&dir)? else {
+            return Ok(None);
+        };
+        Ok(Some(Self {
+            project: name_key(&project.name),
+            instructions: instructions(&instruction_files(&dir))?,
+        }))
+    }
+
+    /// Empty for any other project. This one may be stored under its short name, or below a personal project.
+    pub(super) fn instructions_for(&self, project: &str) -> &str {
+        let project = name_key(project);
+        let is_short_name = self.project.rsplit('/').next() == Some(&project);
+        let is_personal = person_of(&project).is_some() && project.ends_with(&format!("/{}", self.project));
+        if project == self.project || is_short_name || is_personal {
+            &self.instructions
+        } else {
+            ""
+        }
+    }
 }

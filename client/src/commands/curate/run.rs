@@ -8,6 +8,7 @@ use serde::Deserialize;
 
 use super::Args;
 use super::report::{Report, Totals};
+use super::repository::Checkout;
 use super::session::{Curator, Session, Stop, patiently};
 use crate::client::percent;
 use crate::commands::transfer::progress::Progress;
@@ -48,6 +49,11 @@ impl<'a> Rounds<'a> {
         self.failed_at.retain(|_, at| at.elapsed() < RETRY_AFTER);
         let (progress, sessions) = (Progress::start(), self.uncurated(idle_seconds)?);
         let (mut report, mut outages) = (Report::new(self.args.dry_run, sessions.len()), 0);
+        let checkout = if self.args.instructions.is_empty() {
+            Checkout::here()?
+        } else {
+            None
+        };
         for (number, session) in sessions.iter().enumerate() {
             let key = (session.project.clone(), session.session_id.clone());
             if self.failed_at.contains_key(&key) {
@@ -57,6 +63,11 @@ impl<'a> Rounds<'a> {
                 &format!("curating conversation {} of {}", number + 1, sessions.len()),
                 None,
             );
+            if let Some(checkout) = &checkout {
+                checkout
+                    .instructions_for(&session.project)
+                    .clone_into(&mut self.curator.asker.repository_instructions);
+            }
             let result = self.curator.curate(session, &mut report);
             outages = match result {
                 Err(Stop::UsageLimit(_)) => OUTAGES_MAX,

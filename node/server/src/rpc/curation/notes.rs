@@ -15,6 +15,7 @@ use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::deleted::is_deleted;
 use waggle_language::extract::first_words;
 use waggle_language::extract::secrets::find_secrets;
+use waggle_language::overlap::{is_worded_from, reverses};
 use waggle_language::text::word_terms;
 use waggle_proto::wire::curation_request::{Add, Cited};
 use waggle_recall::briefing::Page;
@@ -157,14 +158,23 @@ pub(super) fn new_memory(
 
     let is_new_rule = MemoryAttributes::from_tags(&tags).is_binding(kind);
     let may_replace = |old: &Memory| !is_typed(old) || quote.authority_on(&old.content) == Authority::Typed;
-    if sources.are_episodes {
-        if is_new_rule && replaced.iter().any(|old| is_rule(old) && !may_replace(old)) {
+    // An amendment in new words may repeat the rule that it extends. It is stored beside that rule.
+    let may_extend = |old: &Memory| {
+        quote.authority_on(content) == Authority::Typed
+            && is_worded_from(&old.content, content)
+            && !reverses(content, &old.content)
+    };
+    let mut inherited = String::new();
+    for old in replaced.iter().filter(|old| is_rule(old)) {
+        if !sources.are_episodes || may_replace(old) || (is_new_rule && may_extend(old)) {
+            inherited.extend([old.content.as_str(), "\n"]);
+        } else if is_new_rule && quote.authority_on(content) != Authority::Typed {
             return Err(NOT_TYPED);
         }
+    }
+    if sources.are_episodes {
         replaced.retain(may_replace);
     }
-    let rules = replaced.iter().filter(|old| is_rule(old));
-    let inherited: String = rules.flat_map(|old| [old.content.as_str(), "\n"]).collect();
     let turn = &quote.turn;
     let (wording, has_wording) = (
         sources.authority_of(content, &inherited),
