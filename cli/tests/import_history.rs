@@ -128,6 +128,21 @@ fn found_logs_are_previewed_before_they_are_imported() {
         "{}",
         stderr(&preview)
     );
+    for (flag, advice) in [
+        ("--only-listed=false", "`waggle import"),
+        ("--only-listed", "`WAGGLE_ONLY_LISTED=1 waggle import"),
+    ] {
+        let mut connect = waggle(home);
+        connect
+            .env_clear()
+            .env("HOME", home)
+            .args(["connect", "codex", "--hooks", "--yes", flag]);
+        let said = stderr(&connect.output().expect("run"));
+        assert!(
+            said.contains("1 log of") && said.contains(advice) && said.contains("tokens"),
+            "{said}"
+        );
+    }
     assert_eq!(turns(home, "ferry").len(), 0);
     assert_eq!(find(&["--yes"]).status.code(), Some(0));
     assert_eq!(turns(home, "ferry").len(), 2);

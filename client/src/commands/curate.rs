@@ -40,6 +40,8 @@ pub(super) use session::{Stop, pause};
 const WATCH_IDLE_SECONDS: u32 = 300;
 /// What the background curator may use of a person's plan.
 pub(super) const DAILY_TOKENS: u64 = 300_000;
+/// What a coding conversation costs on average, in round figures.
+pub(super) const TOKENS_PER_CONVERSATION: u64 = 10_000;
 
 #[derive(clap::Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]

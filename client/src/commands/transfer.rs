@@ -20,7 +20,9 @@ mod vault;
 
 use crate::client::{Client, ClientArgs, percent};
 use crate::output::{print, print_error};
+pub(super) use import::offer_import;
 pub use import::{Import, import};
+pub(super) use logs::Folder;
 
 /// As on Linux.
 const LINKS_MAX: usize = 40;

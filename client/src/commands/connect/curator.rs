@@ -4,7 +4,7 @@ use std::io::{self, IsTerminal as _};
 
 use clap::ValueEnum as _;
 
-use crate::commands::curate::{DAILY_TOKENS, Preset};
+use crate::commands::curate::{DAILY_TOKENS, Preset, TOKENS_PER_CONVERSATION};
 use crate::connect::hooks::CURATOR_FLAG;
 
 #[derive(clap::Args, Default)]
@@ -36,7 +36,8 @@ impl Choice {
             );
         }
         let tokens = self.curator_tokens.unwrap_or(DAILY_TOKENS);
-        let cost = format!("about 10000 tokens of your plan per conversation, and at most {tokens} a day");
+        let cost =
+            format!("about {TOKENS_PER_CONVERSATION} tokens of your plan per conversation, and at most {tokens} a day");
         let own = Preset::from_str(client, false).ok();
         let question = format!("Let {client} keep the project page from your conversations? That costs {cost}. [y/N] ");
         match self.curator.or_else(|| own.filter(|_| may_ask && agrees(&question))) {

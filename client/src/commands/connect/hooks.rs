@@ -14,7 +14,7 @@ use crate::connect::target::Target;
 use crate::failure;
 use crate::output::Format;
 
-const ONLY_LISTED_FLAG: &str = " --only-listed";
+pub(super) const ONLY_LISTED_FLAG: &str = " --only-listed";
 pub(super) const UNSUPPORTED: &str = "--hooks does not support";
 pub(super) const SHARED: &str = "from now on the project shares your prompts, your replies to questions, approved plans, final answers, commands, errors, \
      what the agent says after an error, branches and file names";

@@ -1,6 +1,7 @@
 //! `waggle connect` and `waggle disconnect`: the configuration of the programs that agents run in.
 
 mod curator;
+mod earlier_logs;
 pub(crate) mod hooks;
 mod onboard;
 mod report;

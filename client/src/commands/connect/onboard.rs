@@ -88,6 +88,7 @@ pub(super) fn run(mut args: Connect, url: &str) -> Result<()> {
     args.check = true;
     report::outcome(&run::connect_clients(&args)?.0)?;
     print_error("Checked: the files are in place, and the gateway accepts your credential.");
+    super::earlier_logs::offer(&args, &places);
     Ok(())
 }
 

@@ -22,7 +22,11 @@ use crate::failure;
 pub(super) fn connect(args: &Connect) -> Result<()> {
     let (lines, url) = connect_clients(args)?;
     finish(&lines, &places()?, args.output, &url)?;
-    report::outcome(&lines)
+    report::outcome(&lines)?;
+    if args.which.hooks && !args.check && !args.which.dry_run {
+        super::earlier_logs::offer(args, &places()?);
+    }
+    Ok(())
 }
 
 /// Also returns the MCP URL.

@@ -98,24 +98,37 @@ impl Import {
 /// Nothing leaves this machine before the user has agreed.
 fn import_found(args: &Import, client: &Client) -> Result<Value> {
     let folder = Folder::of_clients()?;
-    if !args.yes && !args.how.dry_run {
-        let found = folder.preview(args.how.project.as_deref(), &Progress::start());
-        let rows = found
-            .iter()
-            .map(|(project, (logs, messages))| vec![project.clone(), logs.to_string(), messages.to_string()]);
-        eprint!("{}", table(&["PROJECT", "LOGS", "MESSAGES"], &rows.collect::<Vec<_>>()));
-        let mut answer = String::new();
-        if io::stdin().is_terminal() {
-            eprint!("Import them to {}? [y/N] ", client.base());
-            io::stdin().read_line(&mut answer)?;
-        }
-        if !matches!(answer.trim().to_lowercase().as_str(), "y" | "yes") {
-            return Err(Failure::new(failure::USAGE, "nothing was imported")
-                .next("pass --yes to import them")
-                .into());
-        }
+    if !args.yes && !args.how.dry_run && !agrees_to_import(&folder, args.how.project.as_deref(), client)? {
+        return Err(Failure::new(failure::USAGE, "nothing was imported")
+            .next("pass --yes to import them")
+            .into());
     }
     args.import_folder(&folder, client, args.how.dry_run)
+}
+
+/// Imports these logs if the user agrees after a preview.
+pub(crate) fn offer_import(folder: &Folder, client: &Client) -> Result<()> {
+    if !agrees_to_import(folder, None, client)? {
+        return Ok(());
+    }
+    let report = folder.import(client, None, false, &Progress::start())?;
+    crate::output::print(&lines(&report))?;
+    check_complete(&report)
+}
+
+fn agrees_to_import(folder: &Folder, project: Option<&str>, client: &Client) -> Result<bool> {
+    let mut rows = Vec::new();
+    for (project, (logs, messages)) in folder.preview(project, &Progress::start()) {
+        rows.push(vec![project, logs.to_string(), messages.to_string()]);
+    }
+    eprint!("{}", table(&["PROJECT", "LOGS", "MESSAGES"], &rows));
+    let mut answer = String::new();
+    if io::stdin().is_terminal() {
+        print_error(&format!("For this key, {}.", crate::sharing::describe(&client.me()?)));
+        eprint!("Import them to {}? [y/N] ", client.base());
+        io::stdin().read_line(&mut answer)?;
+    }
+    Ok(matches!(answer.trim().to_lowercase().as_str(), "y" | "yes"))
 }
 
 fn import_path(path: &Path, args: Import, client: &Client) -> Result<Value> {

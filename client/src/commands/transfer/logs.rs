@@ -32,7 +32,7 @@ const SUMS: [&str; 5] = [
 ];
 
 #[derive(Default)]
-pub(super) struct Folder {
+pub(crate) struct Folder {
     logs: Vec<PathBuf>,
     notes: Vec<PathBuf>,
 }
@@ -48,7 +48,7 @@ impl Folder {
     }
 
     /// The logs that the installed clients keep for this user.
-    pub(super) fn of_clients() -> Result<Self> {
+    pub(crate) fn of_clients() -> Result<Self> {
         let places = Places::here().context("find the home directory")?;
         let roots = [
             places.or_home("CLAUDE_CONFIG_DIR", ".claude").join("projects"),
@@ -73,6 +73,10 @@ impl Folder {
         folder.logs.sort();
         folder.notes.clear();
         Ok(folder)
+    }
+
+    pub(crate) fn log_count(&self) -> usize {
+        self.logs.len()
     }
 
     /// Links are not followed.
