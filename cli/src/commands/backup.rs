@@ -39,7 +39,7 @@ pub(crate) use restore::restore_unattended;
 pub(crate) enum Verb {
     /// Back up a running cluster, or one tenant, to a directory or S3.
     Create(create::Args),
-    /// List the backups in a location, newest first, their lines, and the periods that --at can restore.
+    /// List the backups in a location, newest first, their timelines, and the periods that --at can restore.
     List(list::Args),
     /// Read every file of a backup and check its checksum. Exits with 9 if one is missing or corrupt.
     Verify(verify::Args),

@@ -59,7 +59,7 @@ pub(crate) struct Args {
     /// often a new base is taken [default: 6h].
     #[arg(long, value_name = "WHEN", num_args = 0..=1, require_equals = true, default_missing_value = "always", conflicts_with_all = ["tenant", "erasures_only"])]
     follow: Option<When>,
-    /// After a success, delete all but this many backups of the same line, tenant and kind [default: keep all].
+    /// After a success, delete all but this many backups of the same timeline, tenant and kind [default: keep all].
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..))]
     keep: Option<u32>,
     #[command(flatten)]

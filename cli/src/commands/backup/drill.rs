@@ -23,13 +23,13 @@ pub(crate) struct Args {
     /// A directory, or s3://BUCKET/PREFIX.
     #[arg(long, value_name = "LOCATION")]
     from: String,
-    /// The configuration file of a gateway. The drill then restores that cluster's line, and reports to it.
+    /// The configuration file of a gateway. The drill then restores that cluster's timeline, and reports to it.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// Instead of --config, the data directory of a running `waggle standalone` or `waggle dev`.
     #[arg(long, value_name = "DIR", conflicts_with = "config")]
     data: Option<PathBuf>,
-    /// The line to restore if the location has several.
+    /// The timeline to restore if the location has several.
     #[arg(long, value_name = "LINE")]
     line: Option<String>,
     #[command(flatten)]

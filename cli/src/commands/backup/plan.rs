@@ -76,7 +76,7 @@ impl<'a> Planner<'a> {
                 return Err(self.ask(&[line, other]).into());
             }
             warnings.push(format!(
-                "the line {} is not used, and neither are its erasures",
+                "the timeline {} is not used, and neither are its erasures",
                 other.summary()
             ));
         }
@@ -141,7 +141,7 @@ impl<'a> Planner<'a> {
         let line = given.filter(|line| self.lines.descends(line, own));
         if let (Some(name), None) = (&self.selection.line, line) {
             let what = format!(
-                "backup {id} belongs to the line {}, from which {name} does not descend",
+                "backup {id} belongs to the timeline {}, from which {name} does not descend",
                 own.name
             );
             return Err(Failure::new(failure::USAGE, what).into());
@@ -161,7 +161,9 @@ impl<'a> Planner<'a> {
     fn given_line(&self) -> Result<Option<&Line<'a>>> {
         if let Some(name) = &self.selection.line {
             let line = self.lines.get(name);
-            return Ok(Some(line.ok_or_else(|| self.not_found(&format!("no line {name}")))?));
+            return Ok(Some(
+                line.ok_or_else(|| self.not_found(&format!("no timeline {name}")))?,
+            ));
         }
         let named = self.selection.id.as_deref().and_then(|name| self.lines.get(name));
         match (named, self.running_lines().as_slice()) {
@@ -334,7 +336,7 @@ impl<'a> Planner<'a> {
     fn ask(&self, lines: &[&Line<'a>]) -> Failure {
         let listed: String = lines.iter().map(|line| format!("\n  {}", line.summary())).collect();
         let what = format!(
-            "{} has backups of several clusters, and none is known to have replaced the others. Their lines are:{listed}",
+            "{} has backups of several clusters, and none is known to have replaced the others. Their timelines are:{listed}",
             self.selection.from
         );
         Failure::new(failure::USAGE, what).next("choose one with --line; `waggle backup take-over` settles it for good")

@@ -13,7 +13,7 @@ pub(super) struct Selection {
     /// A directory, or s3://BUCKET/PREFIX.
     #[arg(long, value_name = "LOCATION")]
     pub(super) from: String,
-    /// The line to follow if the location has several, as `waggle backup list` names them.
+    /// The timeline to follow if the location has several, as `waggle backup list` names them.
     #[arg(long, value_name = "LINE")]
     pub(super) line: Option<String>,
     /// Restore this moment of a continuous backup, such as 2027-01-31T14:30:00+01:00 or "2 hours ago".
@@ -24,10 +24,10 @@ pub(super) struct Selection {
     pub(super) tenant: Option<TenantId>,
     #[command(flatten)]
     pub(super) identity: IdentityArgs,
-    /// The running cluster that the command works for, whose line is the right one.
+    /// The running cluster that the command works for, whose timeline is the right one.
     #[arg(skip)]
     pub(super) cluster_id: Option<String>,
-    /// Of the secrets that the operator has given. A line with others is not meant.
+    /// Of the secrets that the operator has given. A timeline with others is not meant.
     #[arg(skip)]
     pub(super) secret_marks: Option<Vec<u8>>,
     /// Equal secrets make no successor. A cluster that was started empty from the same seed has them too.

@@ -17,7 +17,7 @@ pub(crate) struct Args {
     /// A directory, or s3://BUCKET/PREFIX.
     #[arg(long, value_name = "LOCATION")]
     from: String,
-    /// A line that it replaces besides its ancestors, such as that of a trial or of a server that was started by mistake. May be
+    /// A timeline that it replaces besides its ancestors, such as that of a trial or of a server that was started by mistake. May be
     /// repeated.
     #[arg(long, value_name = "LINE")]
     replaces: Vec<String>,
@@ -35,7 +35,7 @@ pub(super) fn run(args: &Args) -> Result<()> {
     args.output.show(&fields, || {
         let replaced = takeover.replaces.iter().filter_map(|name| lines.get(name));
         format!(
-            "The line {} now replaces:\n{}A restore follows it, and repeats its erasures on their backups. Its --keep deletes those \
+            "The timeline {} now replaces:\n{}A restore follows it, and repeats its erasures on their backups. Its --keep deletes those \
              like its own oldest ones.\n",
             takeover.line,
             String::from_iter(replaced.map(|line| format!("  {}\n", line.summary())))
@@ -48,9 +48,9 @@ pub(super) fn declaration(lines: &Lines<'_>, name: &str, others: &[String]) -> R
         lines.get(name).ok_or_else(|| {
             Failure::new(
                 failure::NOT_FOUND,
-                format!("the location has no backup of a line {name}"),
+                format!("the location has no backup of a timeline {name}"),
             )
-            .next("see `waggle backup list`; a new cluster's line is there after its first backup")
+            .next("see `waggle backup list`; a new cluster's timeline is there after its first backup")
         })
     };
     let line = find(name)?;
@@ -62,9 +62,9 @@ pub(super) fn declaration(lines: &Lines<'_>, name: &str, others: &[String]) -> R
     replaces.dedup();
     replaces.retain(|other| other != name);
     if replaces.is_empty() {
-        let what = format!("the line {name} has no ancestor in this location, so nothing was declared");
+        let what = format!("the timeline {name} has no ancestor in this location, so nothing was declared");
         return Err(Failure::new(failure::USAGE, what)
-            .next("name the lines that it replaces with --replaces")
+            .next("name the timelines that it replaces with --replaces")
             .into());
     }
     let line = name.to_owned();

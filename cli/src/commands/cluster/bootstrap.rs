@@ -54,7 +54,7 @@ pub(crate) struct Args {
     /// With --create-if-all-empty, restore the newest backup in this directory or s3://BUCKET/PREFIX. It needs the same seed.
     #[arg(long, value_name = "LOCATION", requires = "create_if_all_empty")]
     restore_from: Option<String>,
-    /// The backup or the line to restore. Required if the location has several lines, and none has taken over from the others.
+    /// The backup or the timeline to restore. Required if the location has several timelines, and none has taken over from the others.
     #[arg(long, value_name = "ID", requires = "restore_from")]
     restore_id: Option<String>,
     #[command(flatten)]

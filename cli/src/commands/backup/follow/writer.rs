@@ -9,7 +9,7 @@ use crate::commands::backup::segment;
 
 /// Another follower has written the next segment, so the log is now that one's.
 #[derive(Debug, thiserror::Error)]
-#[error("another follower continues backup {0}")]
+#[error("another archiver continues backup {0}")]
 pub(super) struct Taken(String);
 
 /// How a writer keeps from replacing another follower's segment.
