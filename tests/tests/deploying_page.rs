@@ -64,10 +64,10 @@ pub(crate) fn run(steps: &str) -> Result<String> {
     let ran = Command::new("timeout")
         .args([&SECONDS_MAX.to_string(), "bash", "steps.sh"])
         .current_dir(folder.path())
+        // A developer has settings and clients of their own.
+        .env_clear()
         .env("PATH", format!("{}:{path}", binaries.display()))
-        // What a developer has set for a cluster of his own.
-        .env_remove("WAGGLE_URL")
-        .env_remove("WAGGLE_KEY")
+        .env("HOME", folder.path().join("home"))
         .env("WAGGLE_CONFIG_HOME", folder.path())
         .output()
         .context("run the steps")?;

@@ -28,6 +28,7 @@ mod format_5;
 mod format_6;
 mod growth;
 mod guards;
+mod guides;
 mod heavy_calls;
 mod hooks;
 mod insight;
