@@ -291,8 +291,12 @@ fn an_amendment_in_new_words_is_stored_beside_its_rule() {
     team.curate(&adds_rule());
     team.episode("b", "oh and round them down", &[], "Rounded.");
     let amended = "Give depths in fathoms, not metres, and round them down.";
-    let add = [amended, "Give depths in metres."]
-        .map(|content| json!({"kind": "rule", "content": content, "quote": "round them down", "supersedes": ["m1"]}));
+    let add = [
+        amended,
+        "Give depths in metres.",
+        "Give depths in metres, and round them down.",
+    ]
+    .map(|content| json!({"kind": "rule", "content": content, "quote": "round them down", "supersedes": ["m1"]}));
     assert_eq!(team.curate(&json!({"add": add}))["memories_added"], 1);
     let briefing = team.briefing();
     assert!(briefing.contains(amended) && briefing.contains(RULE), "{briefing}");

@@ -65,6 +65,9 @@ impl ClaudeCode {
 
     fn read_record(&mut self, record: &Value, writer: &mut Writer<'_>) -> io::Result<()> {
         let attachment = &record["attachment"];
+        for content in [&record["content"], &attachment["prompt"], &record["message"]["content"]] {
+            writer.note_notification(content.as_str().unwrap_or(string(&content[0], "text")));
+        }
         let is_queued_prompt = string(attachment, "type") == "queued_command"
             && matches!(string(attachment, "commandMode"), "" | "prompt")
             && matches!(string(&attachment["origin"], "kind"), "" | "human")

@@ -110,9 +110,7 @@ impl Builder {
             self.end();
             return self.add(role, Message { text, ..message });
         }
-        if let Some(command) = super::background::notified(&message.text) {
-            self.activity.resume(command, &message.text);
-        } else if is_command_output(&message.text) {
+        if is_command_output(&message.text) {
             self.command = None;
         } else if let Some(text) = bare_command(&message.text) {
             self.command = Some((role, Message { text, ..message }));

@@ -215,6 +215,13 @@ impl Writer<'_> {
         }
     }
 
+    /// Notes the end of a command in the background, if this message reports one.
+    pub(super) fn note_notification(&mut self, message: &str) {
+        if let Some((command, episodes)) = super::background::notified(message).zip(self.episodes.as_mut()) {
+            episodes.activity.resume(command, message);
+        }
+    }
+
     pub(super) fn leave_unexplained(&mut self) {
         if let Some(episodes) = &mut self.episodes {
             episodes.activity.unexplained.clear();

@@ -176,7 +176,8 @@ async fn read<T: Send + 'static>(
     read: impl FnOnce(&ShardView<'_>) -> Result<T, CallError> + Send + 'static,
 ) -> Result<T, CallError> {
     engine
-        .blocking(move |engine| {
+        // Writes may be waiting for it, and only so many moves run at once.
+        .blocking_for(None, move |engine| {
             let view = engine.database.view(shard);
             let answer = read(&view)?;
             view.check().map_err(|fault| failed(&fault))?;

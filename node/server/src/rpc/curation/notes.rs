@@ -15,7 +15,6 @@ use waggle_domain::state::tables::typed::TenantRows;
 use waggle_language::deleted::is_deleted;
 use waggle_language::extract::first_words;
 use waggle_language::extract::secrets::find_secrets;
-use waggle_language::overlap::{is_worded_from, reverses};
 use waggle_language::text::word_terms;
 use waggle_proto::wire::curation_request::{Add, Cited};
 use waggle_recall::briefing::Page;
@@ -158,17 +157,18 @@ pub(super) fn new_memory(
 
     let is_new_rule = MemoryAttributes::from_tags(&tags).is_binding(kind);
     let may_replace = |old: &Memory| !is_typed(old) || quote.authority_on(&old.content) == Authority::Typed;
-    // An amendment in new words may repeat the rule that it extends. It is stored beside that rule.
+    // An amendment in new words is stored beside its rule. It continues that rule verbatim, or has only the person's words.
     let may_extend = |old: &Memory| {
         quote.authority_on(content) == Authority::Typed
-            && is_worded_from(&old.content, content)
-            && !reverses(content, &old.content)
+            && content
+                .to_lowercase()
+                .starts_with(old.content.to_lowercase().trim_end_matches(['.', '!']))
     };
     let mut inherited = String::new();
     for old in replaced.iter().filter(|old| is_rule(old)) {
         if !sources.are_episodes || may_replace(old) || (is_new_rule && may_extend(old)) {
             inherited.extend([old.content.as_str(), "\n"]);
-        } else if is_new_rule && quote.authority_on(content) != Authority::Typed {
+        } else if is_new_rule && !word_terms(content).is_subset(&word_terms(&quote.turn.text)) {
             return Err(NOT_TYPED);
         }
     }
