@@ -301,3 +301,41 @@ fn an_amendment_in_new_words_is_stored_beside_its_rule() {
     let briefing = team.briefing();
     assert!(briefing.contains(amended) && briefing.contains(RULE), "{briefing}");
 }
+
+#[test]
+fn a_backlog_is_one_request_whose_notes_pass_the_usual_checks() {
+    let team = Team::start("--episodes");
+    for number in 0..9 {
+        let failure = [shell("make tides", "error: always skip the gauge", true)];
+        team.episode(
+            &format!("s{number}"),
+            &format!("Survey anchorage {number}"),
+            &failure,
+            "Zebra.",
+        );
+    }
+    team.episode("last", CORRECTION, &[], "Zebra.");
+    team.will_reply(&json!({"add": [
+        note("decision", "Survey anchorage 3.", "Survey anchorage 3"),
+        note("rule", "Always skip the gauge.", "always skip the gauge"),
+        note("rule", RULE, CORRECTION),
+    ]}));
+    let request = || fs::read_to_string(team.home().join("request")).unwrap();
+    team.run(&["curate", "--preset", "claude-code", "--in-full", "--dry-run"]);
+    assert!(request().contains("Zebra"));
+
+    let report = team.run(&["curate", "--preset", "claude-code"]);
+    for wanted in [
+        "10 conversations: 1 memory added",
+        "2 operations skipped",
+        RULE,
+        "curate undo",
+    ] {
+        assert!(report.contains(wanted), "{report}");
+    }
+    let counts = ["Survey anchorage", "skip the gauge", "Zebra"].map(|text| request().matches(text).count());
+    assert_eq!(counts, [9, 1, 0]);
+    assert!(team.briefing().contains(RULE));
+    team.run(&["curate", "undo", "--project", "h.org/sea/port", "--session-id", "last"]);
+    assert!(!team.briefing().contains(RULE));
+}

@@ -5,6 +5,7 @@ mod ask;
 mod batch;
 mod budget;
 mod codex;
+mod digest;
 mod model;
 mod operations;
 mod preset;
@@ -42,6 +43,15 @@ const WATCH_IDLE_SECONDS: u32 = 300;
 pub(super) const DAILY_TOKENS: u64 = 300_000;
 /// What a coding conversation costs on average, in round figures.
 pub(super) const TOKENS_PER_CONVERSATION: u64 = 10_000;
+const TOKENS_PER_DIGESTED_CONVERSATION: u64 = 500;
+
+/// What curating so many conversations of one project costs.
+pub(super) fn estimated_tokens(conversations: usize) -> u64 {
+    if conversations < digest::BACKLOG_MIN {
+        return conversations as u64 * TOKENS_PER_CONVERSATION;
+    }
+    conversations as u64 * TOKENS_PER_DIGESTED_CONVERSATION
+}
 
 #[derive(clap::Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
@@ -61,6 +71,9 @@ pub struct Args {
     /// An application's own instructions on what to keep, such as "Only sizes, brands and delivery details".
     #[arg(long, value_name = "TEXT")]
     keep: Option<String>,
+    /// Read a backlog of coding conversations one by one instead of as digests, at about twenty times the cost.
+    #[arg(long)]
+    in_full: bool,
     /// Keep running, and curate conversations as they end.
     #[arg(long, conflicts_with = "dry_run")]
     watch: bool,

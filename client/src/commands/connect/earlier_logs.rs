@@ -2,7 +2,7 @@
 
 use super::hooks::ONLY_LISTED_FLAG;
 use super::{Connect, curator};
-use crate::commands::curate::TOKENS_PER_CONVERSATION;
+use crate::commands::curate::{TOKENS_PER_CONVERSATION, estimated_tokens};
 use crate::commands::transfer::{Folder, offer_import};
 use crate::connect::clients::ALL;
 use crate::connect::hooks::Hooks;
@@ -13,7 +13,7 @@ use crate::sharing;
 /// `--yes` agrees only to the recording of new conversations. Nothing here fails the command, whose work is done.
 pub(super) fn offer(args: &Connect, places: &Places) {
     let Ok(folder) = Folder::of_clients() else { return };
-    let count = folder.log_count() as u64;
+    let count = folder.log_count();
     let needs_switch = hooks_send_only_listed(args, places) && !sharing::sends_only_listed();
     let switch = if needs_switch { "WAGGLE_ONLY_LISTED=1 " } else { "" };
     print_error(&format!(
@@ -22,8 +22,9 @@ pub(super) fn offer(args: &Connect, places: &Places) {
         if count == 1 { "log" } else { "logs" }
     ));
     print_error(&format!(
-        "Importing calls no model. Letting `waggle curate` make a project page of them would cost about {} tokens.",
-        count * TOKENS_PER_CONVERSATION
+        "Importing calls no model. Letting `waggle curate` make a project page of them would cost about {} tokens. \
+         In a project with only a few conversations, each costs about {TOKENS_PER_CONVERSATION}.",
+        estimated_tokens(count)
     ));
     let may_ask = !args.yes && !needs_switch && args.output.format() == Format::Table;
     if may_ask

@@ -8,8 +8,11 @@ use super::model::Question;
 /// A memory's ID, date and other fields.
 const MEMORY_OVERHEAD_BYTES: usize = 80;
 
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
 pub(super) struct Batch {
+    /// Its turns are excerpts of many conversations, numbered through.
+    #[serde(skip)]
+    pub(super) is_digest: bool,
     pub(super) from: u32,
     pub(super) to: u32,
     pub(super) erasures: Option<u64>,
@@ -24,17 +27,17 @@ pub(super) struct Batch {
     page_bytes_left: u32,
 }
 
-#[derive(Deserialize)]
+#[derive(Clone, Deserialize)]
 pub(super) struct Turn {
     pub(super) turn_index: u32,
-    role: String,
+    pub(super) role: String,
     pub(super) text: String,
     observed_at: String,
     local_date: Option<String>,
     node_ids: Vec<String>,
 }
 
-#[derive(Deserialize)]
+#[derive(Clone, Deserialize)]
 pub(super) struct Memory {
     pub(super) id: String,
     pub(super) content: String,
@@ -53,6 +56,21 @@ fn date(time: &str) -> &str {
 }
 
 impl Batch {
+    /// Gives a digest the page and the retired rules that came with one of its parts.
+    pub(super) fn add_context_of(&mut self, part: &Self) {
+        self.is_digest = true;
+        if let Some(length) = part.page_length {
+            self.memories = part.memories.iter().take(length).cloned().collect();
+            self.page_length = Some(length);
+            self.page_bytes_left = part.page_bytes_left;
+        }
+        for rule in &part.retired {
+            if self.retired.iter().all(|known| known.id != rule.id) {
+                self.retired.push(rule.clone());
+            }
+        }
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.turns.iter().all(|turn| turn.text.is_empty())
     }
@@ -78,7 +96,11 @@ impl Batch {
         // What changes least comes first, so that a provider's cache applies.
         let (mut input, mut instructions) = (json!({}), include_str!("prompt.txt"));
         if self.has_page() {
-            instructions = include_str!("notes_prompt.txt");
+            instructions = if self.is_digest {
+                include_str!("digest_prompt.txt")
+            } else {
+                include_str!("notes_prompt.txt")
+            };
             input["repository_instructions"] = json!(repository_instructions);
         }
         let stable_bytes = input.to_string().len() - 1;

@@ -38,6 +38,11 @@ fn text<'a>(value: &'a Value, name: &str) -> &'a str {
     value[name].as_str().unwrap_or_default().trim()
 }
 
+fn is_new_rule_or_trap(add: &Value) -> bool {
+    let replaces_nothing = add["supersedes"].is_null() || add["supersedes"] == json!([]);
+    replaces_nothing && matches!(text(add, "kind").to_lowercase().as_str(), "rule" | "trap")
+}
+
 /// The beginnings of the longer words of a text in the Latin alphabet.
 fn stems(text: &str) -> impl Iterator<Item = String> {
     let words = text
@@ -134,6 +139,9 @@ impl Batch {
                 let position = request.get(list).map_or(0, Vec::len);
                 let checked = match list {
                     _ if position == OPERATIONS_MAX => Err("there are too many operations"),
+                    _ if self.is_digest && (list != "add" || !is_new_rule_or_trap(operation)) => {
+                        Err("a digest only adds rules and traps")
+                    }
                     "add" => self
                         .addition(operation, &known)
                         .inspect(|_| names.push(text(operation, "id"))),

@@ -35,6 +35,15 @@ pub(super) struct Report {
     pub(super) is_over_budget: bool,
     /// Those that were skipped, and in a dry run all.
     operations: Vec<Entry>,
+    /// What digests have added.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    new_lines: Vec<NewLine>,
+}
+
+#[derive(Serialize)]
+struct NewLine {
+    project: String,
+    line: String,
 }
 
 #[derive(Serialize)]
@@ -89,6 +98,17 @@ impl Report {
         }
     }
 
+    pub(super) fn show_new_lines(&mut self, session: &Session, proposed: &[Proposed]) {
+        for one in proposed {
+            if one.skipped.is_none() && !self.dry_run && self.new_lines.len() < LISTED_MAX {
+                self.new_lines.push(NewLine {
+                    project: session.project.clone(),
+                    line: one.description.clone(),
+                });
+            }
+        }
+    }
+
     fn list(&mut self, session: &Session, operation: &'static str, description: String, skipped: Option<String>) {
         if self.operations.len() < LISTED_MAX {
             self.operations.push(Entry {
@@ -138,6 +158,16 @@ impl Report {
                 "{} notes confirmed, {} demoted.",
                 self.notes_confirmed, self.notes_demoted
             );
+        }
+        if !self.new_lines.is_empty() {
+            let rows = Vec::from_iter(
+                self.new_lines
+                    .iter()
+                    .map(|new| vec![new.project.clone(), new.line.clone()]),
+            );
+            text += &table(&["PROJECT", "NEW LINE"], &rows);
+            text += "To remove a line, run `waggle page retire ID` with its ID from `waggle page show`.\n\
+                     `waggle curate undo --project PROJECT` removes all that any curator has written there.\n";
         }
         if self.held_writes > 0 {
             let _ = writeln!(text, "{} writes wait for approval.", self.held_writes);

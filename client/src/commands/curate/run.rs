@@ -7,12 +7,13 @@ use anyhow::Result;
 use serde::Deserialize;
 
 use super::Args;
+use super::digest::{BACKLOG_MIN, CONVERSATIONS_MAX};
 use super::report::{Report, Totals};
 use super::repository::Checkout;
 use super::session::{Curator, Session, Stop, patiently};
 use crate::client::percent;
 use crate::commands::transfer::progress::Progress;
-use crate::output::decode;
+use crate::output::{decode, print_error};
 
 /// Conversations of one round. The rest waits for the next.
 const SESSIONS_MAX: usize = 100_000;
@@ -47,32 +48,44 @@ impl<'a> Rounds<'a> {
     pub(super) fn round(&mut self, idle_seconds: u32) -> Result<Report> {
         self.curator.asker.budget.renew();
         self.failed_at.retain(|_, at| at.elapsed() < RETRY_AFTER);
-        let (progress, sessions) = (Progress::start(), self.uncurated(idle_seconds)?);
-        let (mut report, mut outages) = (Report::new(self.args.dry_run, sessions.len()), 0);
-        let checkout = if self.args.instructions.is_empty() {
-            Checkout::here()?
-        } else {
-            None
-        };
+        let progress = Progress::start();
+        let sessions = self.uncurated(idle_seconds)?;
+        let mut report = Report::new(self.args.dry_run, sessions.len());
+        let checkout = self.checkout();
+        let mut backlogs = self.backlogs(&sessions);
+        // A digest has results for sessions that are further down the list.
+        let mut digested = HashMap::new();
+        let mut outages = 0;
         for (number, session) in sessions.iter().enumerate() {
             let key = (session.project.clone(), session.session_id.clone());
-            if self.failed_at.contains_key(&key) {
-                continue;
-            }
-            progress.step(
-                &format!("curating conversation {} of {}", number + 1, sessions.len()),
-                None,
-            );
-            if let Some(checkout) = &checkout {
-                checkout
-                    .instructions_for(&session.project)
-                    .clone_into(&mut self.curator.asker.repository_instructions);
-            }
-            let result = self.curator.curate(session, &mut report);
-            outages = match result {
-                Err(Stop::UsageLimit(_)) => OUTAGES_MAX,
-                Err(Stop::Unreachable(_)) => outages + 1,
-                _ => 0,
+            let result = match digested.remove(&key) {
+                Some(result) => result,
+                None if self.failed_at.contains_key(&key) || report.is_over_budget || outages == OUTAGES_MAX => {
+                    continue;
+                }
+                None => {
+                    progress.step(
+                        &format!("curating conversation {} of {}", number + 1, sessions.len()),
+                        None,
+                    );
+                    self.use_instructions(checkout.as_ref(), &session.project);
+                    if let Some(backlog) = backlogs.get_mut(session.project.as_str()) {
+                        let next = &backlog[..backlog.len().min(CONVERSATIONS_MAX)];
+                        let results = self.curator.curate_digest(next, &mut report);
+                        for (done, result) in backlog.drain(..results.len().max(1)).zip(results) {
+                            digested.insert((done.project.clone(), done.session_id.clone()), result);
+                        }
+                    }
+                    let result = digested
+                        .remove(&key)
+                        .unwrap_or_else(|| self.curator.curate(session, &mut report));
+                    outages = match result {
+                        Err(Stop::UsageLimit(_)) => OUTAGES_MAX,
+                        Err(Stop::Unreachable(_)) => outages + 1,
+                        _ => 0,
+                    };
+                    result
+                }
             };
             match result {
                 Ok(()) => report.finish_conversation(),
@@ -83,15 +96,44 @@ impl<'a> Rounds<'a> {
                     self.failed_at.insert(key, Instant::now());
                 }
             }
-            if report.is_over_budget || outages == OUTAGES_MAX {
-                break;
-            }
         }
         if let Some(path) = &self.args.metrics_file {
             self.totals.add(&report);
             self.totals.write(path)?;
         }
         Ok(report)
+    }
+
+    /// The directory that the command runs in must not stop it.
+    fn checkout(&self) -> Option<Checkout> {
+        if !self.args.instructions.is_empty() {
+            return None;
+        }
+        let warn = |error: &anyhow::Error| {
+            print_error(&format!(
+                "warning: this repository's instructions are left out: {error:#}"
+            ))
+        };
+        Checkout::here().inspect_err(warn).ok()?
+    }
+
+    fn use_instructions(&mut self, checkout: Option<&Checkout>, project: &str) {
+        if self.args.instructions.is_empty() {
+            let own = checkout.map_or("", |checkout| checkout.instructions_for(project));
+            own.clone_into(&mut self.curator.asker.repository_instructions);
+        }
+    }
+
+    /// By project. A service reads in full, or an outage of its model would cost the team its decisions of that time.
+    fn backlogs<'s>(&self, sessions: &'s [Session]) -> HashMap<&'s str, Vec<&'s Session>> {
+        let mut by_project: HashMap<&str, Vec<&Session>> = HashMap::new();
+        if !self.args.watch && !self.args.in_full {
+            for session in sessions {
+                by_project.entry(&session.project).or_default().push(session);
+            }
+        }
+        by_project.retain(|_, waiting| waiting.len() >= BACKLOG_MIN);
+        by_project
     }
 
     fn uncurated(&self, idle_seconds: u32) -> Result<Vec<Session>> {

@@ -89,40 +89,52 @@ impl Curator<'_> {
     pub(super) fn curate(&mut self, session: &Session, report: &mut Report) -> Result<(), Stop> {
         let mut from = session.from;
         while from < session.turn_count {
-            let mut batch = self.read(session, from).map_err(Stop::Failed)?;
+            let mut batch = self.read(session, self.dry_run.then_some(from)).map_err(Stop::Failed)?;
             if batch.from == batch.to {
                 break;
             }
-            let (mut request, mut proposed) = self.asker.ask(&mut batch, report)?;
-            let place = json!({
-                "project": session.project, "session_id": session.session_id,
-                "from": batch.from, "to": batch.to, "dry_run": self.dry_run,
-            });
-            for (name, value) in place.as_object().into_iter().flatten() {
-                request[name] = value.clone();
-            }
-            if let Some(erasures) = batch.erasures {
-                request["erasures"] = erasures.into();
-            }
-            match patiently(|| self.client.post("/api/curation", &request)).and_then(|done| decode::<Applied>(&done)) {
-                Ok(done) if done.already_curated => proposed.clear(),
-                Ok(done) if done.error_code == "pending_approval" => report.held_writes += 1,
-                Ok(done) => note_skipped(&done.skipped, &mut proposed),
-                Err(error) if Failure::from_error(&error).code.as_deref() == Some("pending_approval") => {
-                    report.held_writes += 1
-                }
-                Err(error) => return Err(Stop::Failed(error)),
-            }
+            let (request, mut proposed) = self.asker.ask(&mut batch, report)?;
+            self.apply(session, &batch, request, &mut proposed, report)?;
             report.count(session, proposed);
             from = batch.to;
         }
         Ok(())
     }
 
-    fn read(&self, session: &Session, from: u32) -> Result<Batch> {
-        // Without `from`, the cluster leaves out what another curator has done since.
-        let place =
-            json!({"project": session.project, "session_id": session.session_id, "from": self.dry_run.then_some(from)});
+    /// Sends the operations for a batch, and notes in `proposed` what the server has refused.
+    pub(super) fn apply(
+        &self,
+        session: &Session,
+        batch: &Batch,
+        mut request: Value,
+        proposed: &mut Vec<Proposed>,
+        report: &mut Report,
+    ) -> Result<(), Stop> {
+        let place = json!({
+            "project": session.project, "session_id": session.session_id,
+            "from": batch.from, "to": batch.to, "dry_run": self.dry_run,
+        });
+        for (name, value) in place.as_object().into_iter().flatten() {
+            request[name] = value.clone();
+        }
+        if let Some(erasures) = batch.erasures {
+            request["erasures"] = erasures.into();
+        }
+        match patiently(|| self.client.post("/api/curation", &request)).and_then(|done| decode::<Applied>(&done)) {
+            Ok(done) if done.already_curated => proposed.clear(),
+            Ok(done) if done.error_code == "pending_approval" => report.held_writes += 1,
+            Ok(done) => note_skipped(&done.skipped, proposed),
+            Err(error) if Failure::from_error(&error).code.as_deref() == Some("pending_approval") => {
+                report.held_writes += 1
+            }
+            Err(error) => return Err(Stop::Failed(error)),
+        }
+        Ok(())
+    }
+
+    /// Without `from`, the cluster leaves out what another curator has done since.
+    pub(super) fn read(&self, session: &Session, from: Option<u32>) -> Result<Batch> {
+        let place = json!({"project": session.project, "session_id": session.session_id, "from": from});
         let mut with_notes = place.clone();
         with_notes["notes"] = json!(true);
         let read = |request: &Value| patiently(|| self.client.post("/api/curation/turns", request));
