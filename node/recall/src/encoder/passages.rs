@@ -37,16 +37,6 @@ pub fn sentences(text: &str) -> Vec<Range<usize>> {
     found
 }
 
-/// The start of an assistant's reply that its vector stands for: about 96 tokens. A reply names its subject early, and keywords
-/// cover the rest.
-pub fn opening(reply: &str) -> &str {
-    const WORDS_AND_MARKS: usize = 86;
-    let mut pieces = reply
-        .split_word_bound_indices()
-        .filter(|(_, piece)| !piece.trim().is_empty());
-    pieces.nth(WORDS_AND_MARKS).map_or(reply, |(end, _)| &reply[..end])
-}
-
 fn divide(text: &str, bytes_min: usize) -> Vec<Range<usize>> {
     let mut found = Vec::new();
     let (mut start, mut end) = (0, 0);

@@ -5,8 +5,7 @@ use waggle_domain::base::format::FormatVersion;
 use waggle_domain::base::kind::Role;
 use waggle_domain::graph::memory::{Vector, VectorDraft};
 use waggle_domain::graph::transcript::Turn;
-use waggle_recall::encoder::passages::{opening, passages, sentences};
-use waggle_recall::rank::durability::MODEL;
+use waggle_recall::encoder::passages::{passages, sentences};
 
 use crate::call::Call;
 use crate::engine::Engine;
@@ -41,10 +40,6 @@ pub(crate) fn texts(engine: &Engine, label: &str, content: &str) -> Vec<String> 
 
 /// The same for a turn.
 pub(crate) fn turn_texts(engine: &Engine, role: Role, text: &str) -> Vec<String> {
-    // What this costs in recall is measured only for the built-in model.
-    if role == Role::Assistant && engine.embedder.model().starts_with(MODEL) {
-        return vec![opening(text).to_owned()];
-    }
     let mut texts = vec![waggle_domain::graph::episode::without_recalled(text).to_owned()];
     if role == Role::User && engine.require_format(MIN_FORMAT).is_ok() {
         texts.extend(sentences(text).into_iter().map(|range| text[range].to_owned()));
