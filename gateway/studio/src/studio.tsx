@@ -81,9 +81,13 @@ function Studio({ identity, signOut }: { identity: Awaited<ReturnType<typeof ide
     const pages = isAdministrator ? [...PAGES, PEOPLE] : PAGES;
     const more = isAdministrator ? [...MORE_PAGES, OVERVIEW] : MORE_PAGES;
     const isFirst = me?.person?.name === FIRST_ADMINISTRATOR && team?.administrators.length === 1;
-    const people = useLoad(useCallback(async () => (isFirst ? (await loadPeople()).people : undefined), [isFirst])).data;
+    const people = useLoad(
+        useCallback(async () => (isFirst ? (await loadPeople()).people : undefined), [isFirst]),
+    ).data;
     // A service's key may be made before the first visit, so only other people mean a restore.
-    const colleagues = people?.filter(({ id, kind, removed_at }) => id !== me?.person?.id && kind === "person" && !removed_at);
+    const colleagues = people?.filter(
+        ({ id, kind, removed_at }) => id !== me?.person?.id && kind === "person" && !removed_at,
+    );
     const start = isFirst && colleagues && (colleagues.length > 0 ? "restored" : team.repositories === null && "setup");
     useEffect(() => {
         if (start && !route.page) navigate({ page: start });

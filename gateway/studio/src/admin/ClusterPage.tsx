@@ -52,7 +52,11 @@ export function ClusterPage() {
                                 <Nodes nodes={nodes} />
                             </section>
                             <section class="stack">
-                                <h2>Load</h2><Busiest /></section><section class="stack"><h2>Peers</h2>
+                                <h2>Load</h2>
+                                <Busiest />
+                            </section>
+                            <section class="stack">
+                                <h2>Peers</h2>
                                 {format_version < 2 ? <Empty title="Federation needs data format 2" /> : <Peers />}
                             </section>
                             <section class="stack">
@@ -98,20 +102,32 @@ function ConditionList() {
 function Busiest() {
     return (
         <Await value={usePolling(loadBusiest)}>
-            {({ tenants, keys }) => tenants.length === 0 ? <p>No node has served a call in the last minute.</p> : (
-                <>
-                    <Table label="Busiest tenants" columns={["Tenant", "Calls a minute"]}>
-                        {tenants.map(({ tenant_id, calls_per_minute }) => (
-                            <tr key={tenant_id}><th scope="row">{tenant_id}</th><td>{formatNumber(calls_per_minute)}</td></tr>
-                        ))}
-                    </Table>
-                    <Table label="Busiest keys" columns={["Credential", "Name", "Tenant", "Calls a minute"]}>
-                        {keys.map(({ credential, name, tenant_id, calls_per_minute }) => (
-                            <tr key={`${tenant_id} ${credential}`}><th scope="row">{credential}</th><td>{name ?? "–"}</td><td>{tenant_id}</td><td>{formatNumber(calls_per_minute)}</td></tr>
-                        ))}
-                    </Table>
-                </>
-            )}
+            {({ tenants, keys }) =>
+                tenants.length === 0 ? (
+                    <p>No node has served a call in the last minute.</p>
+                ) : (
+                    <>
+                        <Table label="Busiest tenants" columns={["Tenant", "Calls a minute"]}>
+                            {tenants.map(({ tenant_id, calls_per_minute }) => (
+                                <tr key={tenant_id}>
+                                    <th scope="row">{tenant_id}</th>
+                                    <td>{formatNumber(calls_per_minute)}</td>
+                                </tr>
+                            ))}
+                        </Table>
+                        <Table label="Busiest keys" columns={["Credential", "Name", "Tenant", "Calls a minute"]}>
+                            {keys.map(({ credential, name, tenant_id, calls_per_minute }) => (
+                                <tr key={`${tenant_id} ${credential}`}>
+                                    <th scope="row">{credential}</th>
+                                    <td>{name ?? "–"}</td>
+                                    <td>{tenant_id}</td>
+                                    <td>{formatNumber(calls_per_minute)}</td>
+                                </tr>
+                            ))}
+                        </Table>
+                    </>
+                )
+            }
         </Await>
     );
 }
