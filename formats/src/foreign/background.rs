@@ -13,7 +13,7 @@ const STILL_RUNNING: [&str; 4] = [
     // Codex
     r"\A(?:(?:Command|Chunk ID|Wall time):.*\n)*Process running with session ID ([0-9]+)",
     // Copilot CLI
-    r"<command [a-z ]*with shellId: ([^\s>]+)(?: is still running[^>]*)?>\s*\z",
+    r"<command [a-z ]*with (?:shellId|sessionId|id): ([^\s>]+)(?: is still running[^>]*)?>\s*\z",
     // Claude Code
     r"\ACommand [^\n:]*background[^\n:]*[ (]ID: ([A-Za-z0-9_-]+)",
     // Gemini CLI
@@ -32,7 +32,14 @@ pub(super) fn still_running(output: &str) -> Option<&str> {
 pub(super) fn awaited_by(tool: &str, arguments: &Value) -> Option<String> {
     let name = match tool {
         "write_stdin" => "session_id",
-        "read_bash" | "write_bash" | "read_powershell" | "write_powershell" => "shellId",
+        "read_bash" | "write_bash" | "read_powershell" | "write_powershell" => {
+            // Earlier versions of Copilot CLI call a shell a session.
+            if arguments["shellId"].is_null() {
+                "sessionId"
+            } else {
+                "shellId"
+            }
+        }
         "TaskOutput" => "task_id",
         "BashOutput" => "bash_id",
         _ => return None,
@@ -58,4 +65,25 @@ pub(super) fn ending(result: &str) -> Option<(&str, Verdict)> {
 /// The ID of the command that a notification of Claude Code is about.
 pub(super) fn notified(message: &str) -> Option<&str> {
     inside(message.trim_start().strip_prefix("<task-notification>")?, "task-id")
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn earlier_versions_of_copilot_report_the_end_of_a_command() {
+        assert_eq!(
+            still_running("<command started in background with sessionId: run>"),
+            Some("run")
+        );
+        assert_eq!(
+            awaited_by("read_bash", &json!({"sessionId": "run"})).as_deref(),
+            Some("run")
+        );
+        assert!(ending("no gauge\n<command with id: run exited with exit code 2>").is_some());
+        assert!(ending("<command with id: run stopped>").is_none());
+    }
 }

@@ -32,7 +32,7 @@ patterns! {
     /// Passwords in options that have no telling name.
     PASSWORD = r#"(\b(?:mysql\w*|mariadb|sshpass|login)\b[^|;&]*?\s-p ?|\bredis-cli\b[^|;&]*?\s-a |\bcurl\b[^|;&]*?\s(?:-u ?|--user[ =])|\s--(?:password|passwd|token|secret|api-key)[ =])('[^']*'|"[^"]*"|[^\s-]\S*)"#;
     COLOUR = r"\x1b\[[0-9;?]*[A-Za-z]";
-    EXIT = r"(?m)^(?:Exit [cC]ode:?|(?:Process|Command) exited with code|Command failed with exit code|Command executed in .*Exit code:|<(?:shellId: \S+ completed|exited) with exit code) (-?[0-9]+)[.>]?\r?$";
+    EXIT = r"(?m)^(?:Exit [cC]ode:?|(?:Process|Command) exited with code|Command failed with exit code|Command executed in .*Exit code:|<(?:shellId: \S+ completed|(?:command with id: \S+ )?exited) with exit code) (-?[0-9]+)[.>]?\r?$";
     /// A pipe, behind which the exit code is that of the last program.
     PIPE = r"(^|[^|])\|($|[^|])";
     /// A command that keeps the exit code of a pipe, or that prints the errors of some other run.
