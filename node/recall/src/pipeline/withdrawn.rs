@@ -97,7 +97,7 @@ fn quotations(cx: &Context<'_>, answer: &Turn) -> Vec<Range<usize>> {
     ranges.retain(|sentence| {
         let statement = read_statement(&StatementInput {
             label: "",
-            content: &start[sentence.clone()],
+            content: without_markdown(&start[sentence.clone()]),
             kind: Kind::Fact,
             author: &answer.author.0,
             observed_at: answer.observed_at,
@@ -109,4 +109,14 @@ fn quotations(cx: &Context<'_>, answer: &Turn) -> Vec<Range<usize>> {
         newest.iter().any(|memory| exchange::has_ended(cx, answer, memory))
     });
     ranges
+}
+
+/// A sentence without the marks of a list item, a block quote or emphasis around it.
+fn without_markdown(sentence: &str) -> &str {
+    let mut rest = sentence;
+    // Without the space, a hyphen may be a minus sign.
+    while let Some(("-" | "*" | "+" | "•" | ">", item)) = rest.split_once(' ') {
+        rest = item.trim_start();
+    }
+    rest.trim_matches('*')
 }
