@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test")]
 
 use std::fs;
+use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -58,11 +59,12 @@ async fn a_flipped_bit_is_found_in_a_cached_block_a_footer_and_the_manifest() {
         assert_eq!(check(), Ok(true));
         let file = largest(&path, part);
         let sound = fs::read(&file).unwrap();
-        let mut bytes = sound.clone();
-        bytes[place(sound.len())] ^= 4;
-        fs::write(&file, bytes).unwrap();
+        let offset = place(sound.len());
+        // In place, because the database may append to its manifest meanwhile.
+        let file = fs::File::options().write(true).open(file).unwrap();
+        file.write_all_at(&[sound[offset] ^ 4], offset as u64).unwrap();
         assert!(matches!(check(), Err(Fault::Damaged { .. })), "{part}: {:?}", check());
-        fs::write(&file, sound).unwrap();
+        file.write_all_at(&[sound[offset]], offset as u64).unwrap();
     }
     assert_eq!(database.check_files(SHARD, &mut || false), Ok(false));
 }
