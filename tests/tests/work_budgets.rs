@@ -13,13 +13,13 @@ const COUNTERS: [&str; 3] = [
 ];
 /// The most tokens, rows and proposals of one call. Lower a budget when a call gets cheaper.
 const BUDGETS: [(Call, Work); 7] = [
-    (Call::Search, [0, 0, 0]),
-    (Call::Prime, [0, 0, 0]),
-    (Call::Page, [0, 0, 0]),
-    (Call::Store, [0, 0, 0]),
-    (Call::Observe, [0, 0, 0]),
-    (Call::Episode, [0, 0, 0]),
-    (Call::Import, [0, 0, 0]),
+    (Call::Search, [18, 400, 0]),
+    (Call::Prime, [0, 140, 0]),
+    (Call::Page, [0, 105, 0]),
+    (Call::Store, [55, 90, 1]),
+    (Call::Observe, [900, 920, 1]),
+    (Call::Episode, [470, 320, 4]),
+    (Call::Import, [2_400, 560, 9]),
 ];
 /// Enough memories, and as many turns, to fill every reply.
 const FACTS: u64 = 100;
@@ -137,9 +137,9 @@ impl Workload {
     }
 
     /// The least of several calls, because background jobs add to the same counters now and then.
-    async fn work_of(&self, call: Call) -> Result<Work> {
+    async fn work_of(&self, call: Call, rounds: std::ops::Range<u64>) -> Result<Work> {
         let mut least = [u64::MAX; 3];
-        for round in 0..5 {
+        for round in rounds {
             let before = self.counters().await?;
             self.make(call, 10_000 * (call as u64 + 1) + 101 * round).await?;
             let mut after = self.counters().await?;
@@ -186,12 +186,13 @@ async fn calls_stay_within_their_budgets_and_reads_do_not_grow_with_the_data() -
     let reads = [Call::Search, Call::Prime, Call::Page];
     let mut small = Vec::new();
     for call in reads {
-        small.push(workload.work_of(call).await?);
+        small.push(workload.work_of(call, 0..5).await?);
     }
     workload.fill(FACTS..10 * FACTS).await?;
     let mut excess = Vec::new();
     for (position, (call, budget)) in BUDGETS.into_iter().enumerate() {
-        let work = workload.work_of(call).await?;
+        // New questions, because the first ones are cached.
+        let work = workload.work_of(call, 5..10).await?;
         let before = small.get(position).unwrap_or(&work);
         ensure!(work[1] > 0, "rows are not counted");
         if (0..COUNTERS.len()).any(|at| work[at].max(before[at]) > budget[at] || 5 * work[at] > 6 * before[at]) {
