@@ -11,7 +11,7 @@ pub const SERVER_SOURCE: &str =
 /// The commands that only the server program has.
 pub const SERVER_COMMANDS: &str = "abhi approval audit backup cert cluster completions config debug demo dev explain \
     features gateway hooks model node nodes policy pull push quota redaction replay retention shard share site \
-    standalone status tenant transcript";
+    standalone status tenant top transcript";
 
 /// The commands of a tenant's administrator.
 #[derive(clap::Subcommand)]

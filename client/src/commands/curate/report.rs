@@ -126,7 +126,7 @@ impl Report {
             let reason = entry
                 .skipped
                 .as_ref()
-                .map(|why| format!("skipped: {why} "))
+                .map(|why| format!("skipped: {why}; "))
                 .unwrap_or_default();
             vec![
                 entry.project.clone(),
