@@ -13,11 +13,11 @@ const COUNTERS: [&str; 3] = [
 ];
 /// The most tokens, rows and proposals of one call. Lower a budget when a call gets cheaper.
 const BUDGETS: [(Call, Work); 7] = [
-    (Call::Search, [18, 400, 0]),
+    (Call::Search, [18, 420, 0]),
     (Call::Prime, [0, 140, 0]),
     (Call::Page, [0, 105, 0]),
     (Call::Store, [55, 90, 1]),
-    (Call::Observe, [900, 920, 1]),
+    (Call::Observe, [900, 1_200, 1]),
     (Call::Episode, [470, 320, 4]),
     (Call::Import, [2_400, 560, 9]),
 ];

@@ -101,7 +101,7 @@ test("Studio opens on a repository, and finds others and end users by name", asy
 
 test("Activity shows a retired and a replaced line, and restores them", async ({ page, api }) => {
     const rule = (content: string, supersedes: string[] = []) =>
-        api.call("POST", "/api/graph/nodes", {
+        api.call<{ id: string }>("POST", "/api/graph/nodes", {
             label: content,
             content,
             node_type: "rule",

@@ -24,6 +24,7 @@
 // 76f46d2938b57763 invite
 // 9b89de51a2cd7c52 list_approvals
 // 82b081c8a62db1c7 list_audit_events
+// 5fddaa0b1b4570ac list_busiest
 // cac69d1cec9d4fe4 list_conditions
 // 02501d69f7faaf75 list_conflicts
 // ce3f9751ae396574 list_context_scopes
@@ -93,6 +94,22 @@ export interface paths {
             cookie?: never;
         };
         get: operations["get_cluster"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/admin/cluster/busiest": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get: operations["list_busiest"];
         put?: never;
         post?: never;
         delete?: never;
@@ -999,6 +1016,20 @@ export interface components {
             valid_to?: string | null;
             written_as?: string;
             written_by?: string;
+        };
+        Busiest: {
+            keys: components["schemas"]["BusyKey"][];
+            tenants: components["schemas"]["BusyTenant"][];
+        };
+        BusyKey: {
+            calls_per_minute: number;
+            credential: string;
+            name?: string;
+            tenant_id: string;
+        };
+        BusyTenant: {
+            calls_per_minute: number;
+            tenant_id: string;
         };
         Capabilities: {
             author?: string;
@@ -2251,6 +2282,35 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["ClusterStatus"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Error"];
+                };
+            };
+        };
+    };
+    list_busiest: {
+        parameters: {
+            query?: {
+                limit?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Busiest"];
                 };
             };
             default: {
