@@ -111,12 +111,12 @@ impl LineFacts {
             match key {
                 WORDING => wordings.push(value),
                 SENTENCE => facts.sentence = Some(value.to_owned()),
-                WRITER => facts.writer = Some(Principal(value.to_owned())),
+                WRITER => facts.writer = Some(parse_writer(value)),
                 OWNER if value == NOBODY || facts.owner.is_some() => facts.owner = Some(Owner::Nobody),
                 OWNER => facts.owner = Some(Owner::File(value.to_owned())),
                 CONTINUED_IN => facts.continued_in = value.parse().ok(),
                 COPY_OF => facts.copy_of = value.parse().ok(),
-                COPIED_WRITER => facts.copied_writer = Some(Principal(value.to_owned())),
+                COPIED_WRITER => facts.copied_writer = Some(parse_writer(value)),
                 COPIED_WORDING => facts.copied_wording = Some(value.to_owned()),
                 ALSO_FOR => facts.also_for.extend(value.parse::<MemoryId>()),
                 SHORTENED => facts.is_shortened = true,
@@ -194,7 +194,7 @@ impl LineFacts {
     pub fn entries(&self, label: &str, content: &str) -> Vec<String> {
         let mut pairs = vec![
             (SENTENCE, self.sentence.clone()),
-            (WRITER, self.writer.as_ref().map(Principal::to_string)),
+            (WRITER, self.writer.as_ref().map(format_writer)),
             (CONTINUED_IN, self.continued_in.map(|id| id.to_string())),
         ];
         if let Some(Owner::File(file)) = &self.owner {
@@ -208,7 +208,7 @@ impl LineFacts {
         }
         pairs.extend(self.also_for.iter().map(|id| (ALSO_FOR, Some(id.to_string()))));
         pairs.extend([
-            (COPIED_WRITER, self.copied_writer.as_ref().map(Principal::to_string)),
+            (COPIED_WRITER, self.copied_writer.as_ref().map(format_writer)),
             (COPIED_WORDING, self.copied_wording.clone()),
             (SHORTENED, self.is_shortened.then(|| true.to_string())),
             (COPY_OF, self.copy_of.map(|id| id.to_string())),
@@ -288,6 +288,27 @@ fn from_letters(text: &str) -> Option<u64> {
     )
 }
 
+/// In those letters too, because a site of format 6 takes `key:` and an ID for a password, and then refuses to export.
+fn format_writer(writer: &Principal) -> String {
+    if 2 * writer.0.len() > crate::state::import::check::TAG_BYTES_MAX {
+        return writer.0.clone();
+    }
+    let digits = writer.0.bytes().flat_map(|byte| [byte >> 4, byte & 0xf]);
+    digits.map(|digit| char::from(b'a' + digit)).collect()
+}
+
+/// A name whose letters would not fit in a tag is stored plainly.
+fn parse_writer(text: &str) -> Principal {
+    let mut bytes = Vec::new();
+    for pair in text.as_bytes().chunks(2) {
+        let &[high @ b'a'..=b'p', low @ b'a'..=b'p'] = pair else {
+            return Principal(text.to_owned());
+        };
+        bytes.push(((high - b'a') << 4) | (low - b'a'));
+    }
+    Principal(String::from_utf8_lossy(&bytes).into_owned())
+}
+
 pub(super) fn format_time(at: Millis) -> String {
     to_letters(at.0.cast_unsigned())
 }
@@ -351,7 +372,7 @@ pub(crate) fn writers(tags: &[String]) -> Vec<Principal> {
     let entries = tags.iter().filter_map(|tag| extension::parse(tag));
     entries
         .filter(|(key, _)| *key == WRITER)
-        .map(|(_, writer)| Principal(writer.to_owned()))
+        .map(|(_, writer)| parse_writer(writer))
         .collect()
 }
 
@@ -386,10 +407,10 @@ pub(crate) fn map_writer(tags: &mut Vec<String>, map: impl Fn(Principal) -> Opti
         let Some((key @ (WRITER | COPIED_WRITER), writer)) = extension::parse(tag) else {
             return true;
         };
-        let Some(mapped) = map(Principal(writer.to_owned())) else {
+        let Some(mapped) = map(parse_writer(writer)) else {
             return false;
         };
-        *tag = extension::entry(key, &mapped.0);
+        *tag = extension::entry(key, &format_writer(&mapped));
         true
     });
 }
@@ -425,6 +446,7 @@ mod tests {
                 .iter()
                 .all(|entry| is_fact(entry) && is_bookkeeping(entry) != is_sentence(entry))
         );
+        assert!(!entries.concat().contains("key:"));
         assert!(!is_bookkeeping(&extension::entry(STATED_AT, "a password")));
     }
 
