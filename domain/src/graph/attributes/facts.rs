@@ -31,6 +31,8 @@ const SHORTENED: &str = "line_shortened";
 const NOBODY: &str = "none";
 /// The most tags and entries that an import or a peer accepts.
 const ENTRIES_MAX: usize = 256;
+/// The longest value of an entry that they accept.
+const ENTRY_BYTES_MAX: usize = 1_024;
 /// The most lines that one memory stands for. A further one stays a line of its own.
 const ORIGINALS_MAX: usize = 64;
 
@@ -290,7 +292,7 @@ fn from_letters(text: &str) -> Option<u64> {
 
 /// In those letters too, because a site of format 6 takes `key:` and an ID for a password, and then refuses to export.
 fn format_writer(writer: &Principal) -> String {
-    if 2 * writer.0.len() > crate::state::import::check::TAG_BYTES_MAX {
+    if 2 * writer.0.len() > ENTRY_BYTES_MAX {
         return writer.0.clone();
     }
     let digits = writer.0.bytes().flat_map(|byte| [byte >> 4, byte & 0xf]);
