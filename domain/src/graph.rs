@@ -3,6 +3,7 @@
 pub mod attributes;
 pub mod change;
 pub mod chronology;
+pub mod deleted_source;
 pub mod episode;
 pub mod link;
 pub mod memory;

@@ -5,6 +5,7 @@ use waggle_domain::base::id::{ErasedId, MemoryId, TurnId, derived_uuid};
 use waggle_domain::base::kind::Role;
 use waggle_domain::base::statement::{Fingerprint, Statement};
 use waggle_domain::base::time::Millis;
+use waggle_domain::graph::deleted_source::DeletedSource;
 use waggle_domain::graph::removal::HiddenPassages;
 use waggle_domain::graph::speaker;
 use waggle_domain::graph::transcript::Turn;
@@ -41,7 +42,53 @@ pub fn hidden_passages(rows: TenantRows<'_>, turn: TurnId) -> Option<HiddenPassa
     ))
 }
 
+/// Lets a turn of an export say what recall leaves out of it.
+pub fn mark_for_export(rows: TenantRows<'_>, turn: &mut Turn) {
+    let mut sources = Vec::new();
+    if rows.is_erased(ErasedId::of_deleted_source(turn.id)) {
+        sources.extend(deleted_spans(rows, turn).into_iter().map(source_at));
+    } else if !repeats_deleted(rows, turn) {
+        return;
+    }
+    if sources.is_empty() {
+        sources.push(DeletedSource::WholeTurn);
+    }
+    DeletedSource::attach(turn, &sources);
+}
+
+/// Names the statements of a file's deleted passages, once the turn has the author and text that it will be stored with. If a
+/// passage is not found, as after a redaction before it, the whole turn is left out.
+pub fn mark_for_import(turn: &mut Turn, in_file: &[DeletedSource]) {
+    if in_file.is_empty() {
+        return;
+    }
+    let mut found = passages(turn);
+    found.retain(|(span, _)| in_file.contains(&source_at(*span)));
+    let is_found = |source: &DeletedSource| found.iter().any(|(span, _)| source_at(*span) == *source);
+    let sources = if in_file.iter().all(is_found) {
+        found
+            .iter()
+            .map(|(_, exact)| DeletedSource::Statement(*exact))
+            .collect()
+    } else {
+        vec![DeletedSource::WholeTurn]
+    };
+    DeletedSource::attach(turn, &sources);
+}
+
+const fn source_at((start, end): (usize, usize)) -> DeletedSource {
+    DeletedSource::Span(start as u32, end as u32)
+}
+
 fn deleted_passages(rows: TenantRows<'_>, turn: &Turn) -> Vec<((usize, usize), Fingerprint)> {
+    let project_key = turn.scope.project_key();
+    let mut deleted = passages(turn);
+    deleted.retain(|(_, exact)| rows.is_erased(ErasedId::of_statement(&project_key, *exact)));
+    deleted
+}
+
+/// The byte range and the statement of each memory that can be extracted from a turn.
+fn passages(turn: &Turn) -> Vec<((usize, usize), Fingerprint)> {
     let said_by = |role: Role| if turn.role == role { turn.text.as_str() } else { "" };
     let extraction = extract_with_lists(&ExtractInput {
         user_message: said_by(Role::User),
@@ -49,10 +96,8 @@ fn deleted_passages(rows: TenantRows<'_>, turn: &Turn) -> Vec<((usize, usize), F
         author: &turn.author.0,
         observed_at: turn.observed_at,
     });
-    let project_key = turn.scope.project_key();
     let drafts = extraction.drafts.iter();
-    let deleted = drafts.filter(|draft| is_deleted(rows, &project_key, &draft.statement));
-    deleted.map(|draft| (draft.span, draft.statement.exact)).collect()
+    drafts.map(|draft| (draft.span, draft.statement.exact)).collect()
 }
 
 /// A turn with blanks for the passages of deleted memories, so that offsets still hold. `None` if nothing else is left, or

@@ -132,10 +132,6 @@ async fn no_read_gives_an_ended_statement_as_current() -> Result<()> {
     let mut faults = Vec::new();
     for (place, reader) in [("here", &team.stayer), ("after an import", &elsewhere.stayer)] {
         for project in &projects {
-            // A known gap: an export has the whole turn, and no record of which passage was deleted (docs/guide/history.md).
-            if place != "here" && ["Suggestion-Deleted", "Chat-Deleted"].contains(&project.as_str()) {
-                continue;
-            }
             faults.extend(
                 reader
                     .told_as_current(project)
@@ -146,6 +142,32 @@ async fn no_read_gives_an_ended_statement_as_current() -> Result<()> {
         }
     }
     assert!(faults.is_empty(), "{faults:#?}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_deleted_passage_stays_hidden_through_branches_and_the_rest_of_its_turn_does_not() -> Result<()> {
+    let team = Team::start().await?;
+    let said = json!({
+        "project": "first",
+        "user_message": "Is the kiln near the café? I prefer firing the kiln on Sundays.",
+        "assistant_response": "Sundays for firing the kiln, then!",
+    });
+    team.leaver.tool("observe_conversation", said).await?;
+    team.lead.delete(&team.leaver.find("first", "Sunday").await?).await?;
+    for (from, to) in [("first", "second"), ("second", "third")] {
+        let route = format!("GET /api/graph/export?format=json&project={from}");
+        let (_, export) = team.stayer.send(&route, &"").await?;
+        let route = format!("POST /api/graph/import?strategy=branch&project={to}");
+        let (status, reply) = team.stayer.send(&route, &export).await?;
+        assert_eq!(status, 200, "{reply}");
+        assert_eq!(team.stayer.told_as_current(to).await?, [""; 0], "{to}");
+        let found = team
+            .stayer
+            .tool("query_graph", json!({"project": to, "query": "Where is the kiln?"}))
+            .await?;
+        assert!(text(&found, "/replay_hits/0/text").contains("café"), "{found}");
+    }
     Ok(())
 }
 

@@ -8,7 +8,9 @@ use crate::base::format::FormatVersion;
 use crate::base::id::{Item, MemoryId, TurnId};
 use crate::base::scope::{Scope, name_key};
 use crate::base::time::Millis;
+use crate::graph::deleted_source::DeletedSource;
 use crate::graph::memory::{Evidence, Memory, VectorDraft};
+use crate::graph::removal::HiddenPassages;
 use crate::graph::transcript::{Agent, Message, Session, Turn};
 use crate::query::erased::Erased;
 use crate::state::import::{ConflictReason, ImportStrategy, RecordKind};
@@ -85,7 +87,23 @@ pub(super) fn take_in(tx: &mut Transaction<'_>, import: &mut Import, turn: &Turn
         return;
     }
     append(tx, turn, message, &awaited(import));
+    hide_deleted(tx, turn);
     import.report.turns.created += 1;
+}
+
+/// Only for a new turn, because a file removes nothing that is already here.
+fn hide_deleted(tx: &mut Transaction<'_>, turn: &Turn) {
+    let sources = DeletedSource::of(turn);
+    if sources.is_empty() || !tx.stores_facts() {
+        return;
+    }
+    let mut passages = HiddenPassages::new(turn.scope.project_key(), turn.id, Vec::new());
+    for source in sources {
+        if let DeletedSource::Statement(statement) = source {
+            passages.statements.push(statement);
+        }
+    }
+    crate::apply::delete::hide(tx, &passages);
 }
 
 /// Stores a turn at the end of its session.

@@ -17,6 +17,7 @@ use waggle_domain::query::export::{Export, ExportKinds, ExportScope};
 use waggle_domain::state::moving::Access;
 use waggle_domain::state::outcome::Rejection;
 use waggle_domain::state::tables::typed::{self, Restricted, TenantRows};
+use waggle_language::deleted::mark_for_export;
 use waggle_language::extract::RULES_VERSION;
 use waggle_proto::log::encode_record;
 use waggle_proto::wire::{self, ExportHead, ExportPage, ExportRequest, ExportSelection, ReadPoint};
@@ -158,7 +159,10 @@ impl Job {
         if let Some(selection) = &self.selection {
             records = records.select(&selection.memories, &selection.turns);
         }
-        for record in records.flat_map(in_parts) {
+        for mut record in records.flat_map(in_parts) {
+            if let Record::Turn(turn, _) = &mut record {
+                mark_for_export(rows, turn);
+            }
             let encoded = encode_record(&record);
             bytes += encoded.len();
             page.records.push(encoded);

@@ -9,6 +9,7 @@ use waggle_domain::base::owner::{end_user_prefix, person_of};
 use waggle_domain::base::scope::{Scope, name_key};
 use waggle_domain::governance::repositories::Repositories;
 use waggle_domain::governance::viewer::Viewer;
+use waggle_domain::graph::deleted_source::DeletedSource;
 use waggle_domain::graph::memory::Memory;
 use waggle_domain::graph::record::Record;
 use waggle_domain::query::erased::without_erased;
@@ -21,6 +22,7 @@ use waggle_domain::state::import::{ImportStrategy, RecordKind, overwrites_newer}
 use waggle_domain::state::outcome::Rejection;
 use waggle_domain::state::tables::typed::TenantRows;
 use waggle_formats::redaction::{ImportRedactor, Pass};
+use waggle_language::deleted::mark_for_import;
 use waggle_proto::log::{decode_record, encode_record};
 use waggle_proto::wire::import_head::Strategy;
 use waggle_proto::wire::{ImportHead, RenamedMemory};
@@ -137,6 +139,10 @@ impl Reader {
                            older records. An administrator can pass --accept-unsearched, and then erase the text again";
                 return Err(CallError::invalid("accept_unsearched", why));
             }
+            let deleted_sources = match &mut record {
+                Record::Turn(turn, _) => DeletedSource::detach(turn),
+                _ => Vec::new(),
+            };
             let undeleted = self
                 .undelete
                 .as_ref()
@@ -179,6 +185,9 @@ impl Reader {
                 .redact(pass, &mut record, &|id| project_of(rows, id))?;
             if pass.masked() > masked {
                 check(&record).map_err(|rejection| named(&record, rejection))?;
+            }
+            if let Record::Turn(turn, _) = &mut record {
+                mark_for_import(turn, &deleted_sources);
             }
             for record in self.finished(rows, record)? {
                 let bytes = encode_record(&record).len();
