@@ -154,6 +154,31 @@ async fn identical_hand_offs_at_one_moment_are_one() {
 }
 
 #[tokio::test]
+async fn a_cleared_episode_gains_no_reply_and_the_next_one_is_stored() {
+    let mut running = Running::start().await;
+    let mut request = running.request("s", conversation(1));
+    request.episodes = true;
+    running.handoff(request.clone()).await;
+    let clear = ClearRequest {
+        context: Some(running.context()),
+        what: What::Session.into(),
+        session_id: "s".to_owned(),
+        confirm: true,
+        ..ClearRequest::default()
+    };
+    HistoryServiceClient::new(running.hosted.channel.clone())
+        .clear(clear)
+        .await
+        .unwrap();
+
+    request.messages = conversation(2);
+    request.messages[1] = message(2, "Shelf 0 is now kept for product 0.", "summary");
+    let again = running.handoff(request).await;
+    assert_eq!((again.records_written, again.records_skipped), (2, 2));
+    running.end().await;
+}
+
+#[tokio::test]
 async fn a_cleared_session_goes_on_without_what_was_cleared() {
     let mut running = Running::start().await;
     running.handoff(running.request("s", conversation(3))).await;

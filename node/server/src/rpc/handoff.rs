@@ -72,7 +72,7 @@ pub(super) async fn handle(engine: &Arc<Engine>, request: HandoffRequest) -> Res
     let continues = !handoff.scope.session_id.is_empty() || request.first_position > 0;
     let mut sequence = Sequence::read(&handoff.call, &handoff.scope, &messages, continues).await?;
     if handoff.episodes {
-        let dropped = drop_late_activity(&mut messages, &sequence);
+        let dropped = drop_late_messages(&mut messages, &sequence);
         if dropped > 0 {
             handoff.reply.records_skipped += count(dropped);
             sequence = Sequence::read(&handoff.call, &handoff.scope, &messages, continues).await?;
@@ -245,17 +245,24 @@ impl Handoff {
     }
 }
 
-/// An episode that was stored without its activity, or erased, does not gain one: it would land at the end of the session,
-/// in another episode. Returns the number of messages that were dropped.
-fn drop_late_activity(messages: &mut Vec<Given>, sequence: &Sequence) -> usize {
+/// A later release may read more of a log than the one that stored it. A stored episode gains no activity, which would land at
+/// the end of the session, and an erased one gains nothing. Returns the number of messages that were dropped.
+fn drop_late_messages(messages: &mut Vec<Given>, sequence: &Sequence) -> usize {
     let new: std::collections::BTreeSet<usize> = sequence.new_positions().collect();
-    let mut positions = 0_usize..;
-    let is_late = |at: usize| at > 0 && new.contains(&at) && !new.contains(&(at - 1));
-    messages
-        .extract_if(.., |message| {
-            positions.next().is_some_and(is_late) && message.role == Role::Tool
-        })
-        .count()
+    let given = std::mem::take(messages);
+    let count = given.len();
+    let mut is_episode_erased = false;
+    for (at, message) in given.into_iter().enumerate() {
+        if matches!(message.role, Role::User | Role::System) {
+            is_episode_erased = false;
+        }
+        is_episode_erased |= sequence.is_erased(at);
+        let is_late_activity = message.role == Role::Tool && at > 0 && !new.contains(&(at - 1));
+        if !(new.contains(&at) && (is_episode_erased || is_late_activity)) {
+            messages.push(message);
+        }
+    }
+    count - messages.len()
 }
 
 /// How many of the next messages, given by their sizes, one command takes: at least one.

@@ -132,6 +132,13 @@ impl Sequence {
         self.places.iter().filter(|place| place.erased).count()
     }
 
+    /// Whether the message at a position of the hand-off is one of them.
+    pub(super) fn is_erased(&self, position: usize) -> bool {
+        self.places
+            .get(self.before + position)
+            .is_some_and(|place| place.erased)
+    }
+
     /// Messages that are not stored, by their position among those that the hand-off brought.
     pub(super) fn new_positions(&self) -> impl Iterator<Item = usize> {
         let given = self.places.iter().skip(self.before).enumerate();
