@@ -6,6 +6,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::share::REPORT_EVERY;
+
 /// The allowance of this long may be used at once.
 const WINDOW: Duration = Duration::from_secs(60);
 /// Less use than this waits for a later report, so that a key far below its limit causes few reports.
@@ -31,7 +33,9 @@ impl Bucket {
     pub(crate) fn take(&mut self, now: Instant) -> Result<(), Duration> {
         let backlog = self.full_at.saturating_duration_since(now) + self.cost;
         if backlog > WINDOW {
-            return Err(backlog - WINDOW);
+            // The leader counts a burst from when it hears of it, and this bucket will adopt that time.
+            let once_reported = REPORT_EVERY + self.unreported + self.cost;
+            return Err(backlog.max(once_reported) - WINDOW);
         }
         self.full_at = now + backlog;
         self.unreported += self.cost;
@@ -74,5 +78,15 @@ mod tests {
             // Ten minutes, and the burst of one.
             assert!((6_400..=6_900).contains(&admitted), "{gateways} gateways: {admitted}");
         }
+    }
+
+    #[test]
+    fn the_stated_wait_suffices_after_the_burst_is_reported() {
+        let start = Instant::now();
+        let mut bucket = Bucket::new(NonZeroU32::new(6).unwrap(), start);
+        let wait = (0..7).find_map(|_| bucket.take(start).err()).unwrap();
+        let used = bucket.take_report().unwrap();
+        bucket.learn(used, start + REPORT_EVERY);
+        assert_eq!(bucket.take(start + wait), Ok(()));
     }
 }

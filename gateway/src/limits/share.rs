@@ -15,7 +15,7 @@ use super::{Cost, KeyState, RateLimits};
 use crate::auth::Caller;
 use crate::route::{Call, Cluster};
 
-const REPORT_EVERY: Duration = Duration::from_secs(1);
+pub(super) const REPORT_EVERY: Duration = Duration::from_secs(1);
 const TIMEOUT: Duration = Duration::from_secs(1);
 const TENANTS_AT_ONCE: usize = 32;
 
