@@ -239,6 +239,8 @@ fn undo(args: &Undo) -> Result<()> {
     let report = json!({"nodes_deleted": deleted, "sessions_reset": sessions, "dry_run": args.dry_run});
     let verb = if args.dry_run { "Would delete" } else { "Deleted" };
     args.output.show(&report, || {
-        format!("{verb} {deleted} curated memories of {sessions} conversations.\n")
+        let memories = report::counted(deleted, "curated memory", "curated memories");
+        let conversations = report::counted(sessions, "conversation", "conversations");
+        format!("{verb} {memories} of {conversations}.\n")
     })
 }

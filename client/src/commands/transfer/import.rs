@@ -113,7 +113,9 @@ pub(crate) fn offer_import(folder: &Folder, client: &Client) -> Result<()> {
     }
     let report = folder.import(client, None, false, &Progress::start())?;
     crate::output::print(&lines(&report))?;
-    check_complete(&report)
+    check_complete(&report)?;
+    print_error("They can be searched now. To make a project page of them, run `waggle curate` in each repository.");
+    Ok(())
 }
 
 fn agrees_to_import(folder: &Folder, project: Option<&str>, client: &Client) -> Result<bool> {
