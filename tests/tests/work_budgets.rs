@@ -3,6 +3,7 @@
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 use waggle_tests::mcp::Client;
+use waggle_tests::site::eventually;
 use waggle_tests::world::{EMBED_ON_WRITE, World};
 use waggle_tests::{metrics, texts};
 
@@ -115,20 +116,31 @@ impl Workload {
         }
     }
 
+    /// By import, because a thousand calls would take most of the test's time.
     async fn fill(&self, numbers: std::ops::Range<u64>) -> Result<()> {
-        for first in numbers.step_by(20) {
-            futures::future::try_join_all((first..first + 20).map(|number| self.make(Call::Store, number))).await?;
-            let turns = (first..first + 20).map(|number| json!({"role": "assistant", "content": prose(number, 1)}));
-            self.hand_off(first, turns.collect()).await?;
+        let mut nodes = Vec::new();
+        let mut turns = Vec::new();
+        for number in numbers.clone() {
+            let (label, content) = texts::fact(number);
+            nodes.push(json!({"id": number.to_string(), "label": label, "content": content, "node_type": "fact"}));
+            turns.push(json!({"role": "assistant", "content": label}));
+        }
+        let file = json!({"schema_version": 1, "nodes": nodes, "edges": []});
+        let (status, reply) = self.world.import(&self.key, "project=port", file.to_string()).await?;
+        ensure!(status == 200, "{reply}");
+        for (session, turns) in numbers.zip(turns.chunks(20)) {
+            self.hand_off(session, turns.to_vec()).await?;
         }
         self.wait_for_vectors().await
     }
 
     async fn wait_for_vectors(&self) -> Result<()> {
-        while self.tool("get_stats", json!({})).await?["embedding_status"]["awaiting"] != 0 {
-            tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-        }
-        Ok(())
+        eventually(async || {
+            let status = self.tool("get_stats", json!({})).await?["embedding_status"].take();
+            ensure!(status["awaiting"] == 0, "{status}");
+            Ok(())
+        })
+        .await
     }
 
     async fn counters(&self) -> Result<Work> {
@@ -188,7 +200,9 @@ async fn calls_stay_within_their_budgets_and_reads_do_not_grow_with_the_data() -
     for call in reads {
         small.push(workload.work_of(call, 0..5).await?);
     }
-    workload.fill(FACTS..10 * FACTS).await?;
+    for part in 1..10 {
+        workload.fill(part * FACTS..(part + 1) * FACTS).await?;
+    }
     let mut excess = Vec::new();
     for (position, (call, budget)) in BUDGETS.into_iter().enumerate() {
         // New questions, because the first ones are cached.
