@@ -24,6 +24,9 @@ pub fn is_deleted(rows: TenantRows<'_>, project_key: &str, statement: &Statement
 
 /// The byte ranges of a turn from which deleted memories were extracted.
 pub fn deleted_spans(rows: TenantRows<'_>, turn: &Turn) -> Vec<(usize, usize)> {
+    if is_wholly_hidden(rows, turn.id) {
+        return vec![(0, turn.text.len())];
+    }
     deleted_passages(rows, turn).into_iter().map(|(span, _)| span).collect()
 }
 
@@ -32,26 +35,28 @@ pub fn hidden_passages(rows: TenantRows<'_>, turn: TurnId) -> Option<HiddenPassa
     let turn = rows
         .is_erased(ErasedId::of_deleted_source(turn))
         .then(|| rows.turn(turn))??;
-    let statements = deleted_passages(rows, &turn)
-        .into_iter()
-        .map(|(_, statement)| statement);
-    Some(HiddenPassages::new(
-        turn.scope.project_key(),
-        turn.id,
-        statements.collect(),
-    ))
+    let project_key = turn.scope.project_key();
+    let mut statements = Vec::from_iter(deleted_passages(rows, &turn).into_iter().map(|(_, exact)| exact));
+    // The receiver would bar these from the whole project, which an imported file must not cause. It hides the turn instead.
+    let is_imported = |exact: &Fingerprint| !rows.is_erased(ErasedId::of_statement(&project_key, *exact));
+    if is_wholly_hidden(rows, turn.id) || statements.iter().any(is_imported) {
+        statements.clear();
+    }
+    Some(HiddenPassages::new(project_key, turn.id, statements))
+}
+
+fn is_wholly_hidden(rows: TenantRows<'_>, turn: TurnId) -> bool {
+    rows.is_erased(ErasedId::of_imported_deletion(turn, None))
 }
 
 /// Lets a turn of an export say what recall leaves out of it.
 pub fn mark_for_export(rows: TenantRows<'_>, turn: &mut Turn) {
-    let mut sources = Vec::new();
-    if rows.is_erased(ErasedId::of_deleted_source(turn.id)) {
-        sources.extend(deleted_spans(rows, turn).into_iter().map(source_at));
-    } else if !repeats_deleted(rows, turn) {
+    if !rows.is_erased(ErasedId::of_deleted_source(turn.id)) {
         return;
     }
-    if sources.is_empty() {
-        sources.push(DeletedSource::WholeTurn);
+    let mut sources = Vec::from_iter(deleted_spans(rows, turn).into_iter().map(source_at));
+    if sources.is_empty() || is_wholly_hidden(rows, turn.id) {
+        sources = vec![DeletedSource::WholeTurn];
     }
     DeletedSource::attach(turn, &sources);
 }
@@ -83,7 +88,10 @@ const fn source_at((start, end): (usize, usize)) -> DeletedSource {
 fn deleted_passages(rows: TenantRows<'_>, turn: &Turn) -> Vec<((usize, usize), Fingerprint)> {
     let project_key = turn.scope.project_key();
     let mut deleted = passages(turn);
-    deleted.retain(|(_, exact)| rows.is_erased(ErasedId::of_statement(&project_key, *exact)));
+    deleted.retain(|(_, exact)| {
+        rows.is_erased(ErasedId::of_statement(&project_key, *exact))
+            || rows.is_erased(ErasedId::of_imported_deletion(turn.id, Some(*exact)))
+    });
     deleted
 }
 

@@ -4,6 +4,7 @@
 //! In this order, whatever the order of the command: sessions, turns by position, memories, links, tombstones, redirects;
 //! then turns learn which memories rest on them.
 
+mod deleted;
 mod links;
 pub(crate) mod memories;
 mod redirects;

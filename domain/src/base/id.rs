@@ -170,6 +170,15 @@ impl ErasedId {
         Self::hashed("", "\0source", &turn.bytes())
     }
 
+    /// A statement of one turn that an imported file gave as deleted, or with `None` all of the turn. Written from format 7 on.
+    pub fn of_imported_deletion(turn: TurnId, exact: Option<Fingerprint>) -> Self {
+        let mut bytes = turn.bytes().to_vec();
+        if let Some(exact) = exact {
+            bytes.extend(exact.0.to_be_bytes());
+        }
+        Self::hashed("", "\0passage", &bytes)
+    }
+
     /// The text of a memory that was deleted individually.
     pub fn of_statement(project_key: &str, exact: Fingerprint) -> Self {
         Self::hashed(project_key, "\0statement", &exact.0.to_be_bytes())

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value;
+use waggle_domain::graph::transcript::Turn;
 
 use super::compare::{Document, EDGE_FIELDS, Lines, NODE_FIELDS, changes};
 use crate::waggle::OURS;
@@ -55,7 +56,7 @@ pub fn merge(base: &Document, left: &Document, right: &Document, prefer: Prefer)
             &mut conflicts,
             &mut BTreeSet::new(),
         ),
-        transcripts: union(&left.transcripts, &right.transcripts),
+        transcripts: merge_turns([&base.transcripts, &left.transcripts, &right.transcripts]),
         windows: union(&left.windows, &right.windows),
         repos: left.repos.clone().into_iter().chain(right.repos.clone()).collect(),
         mixed,
@@ -86,6 +87,29 @@ fn union(left: &Lines, right: &Lines) -> Lines {
     let mut all = right.clone();
     all.extend(left.clone());
     all
+}
+
+/// A turn's text never changes, but its memories and deleted passages do.
+fn merge_turns([base, left, right]: [&Lines; 3]) -> Lines {
+    let path = format!("/metadata/{OURS}/node_ids");
+    let mut merged = union(left, right);
+    for (id, line) in &mut merged {
+        let ids_in = |lines: &Lines| lines.get(id)?.pointer(&path)?.as_array().cloned();
+        let Some(theirs) = ids_in(right) else { continue };
+        let Some(Value::Array(ours)) = line.pointer_mut(&path) else {
+            continue;
+        };
+        let before = ids_in(base).unwrap_or_default();
+        ours.retain(|id| theirs.contains(id) || !before.contains(id));
+        for id in theirs {
+            if !before.contains(&id) && !ours.contains(&id) {
+                ours.push(id);
+            }
+        }
+        // Memories come first, and their evidence names the turn as well.
+        ours.drain(..ours.len().saturating_sub(Turn::MEMORIES_MAX));
+    }
+    merged
 }
 
 fn merge_lines(
@@ -198,5 +222,19 @@ fn take_field(line: &mut Value, other: &Value, field: &str) {
     let part = members.get_mut("metadata").and_then(|metadata| metadata.get_mut(OURS));
     if let (Some(Value::Object(part)), Some(said)) = (part, said) {
         part.insert(about.to_owned(), said);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_turn_keeps_the_deletions_of_both_sides() {
+        let turn = |ids: [&str; 2]| Lines::from([("turn".to_owned(), json!({"metadata": {OURS: {"node_ids": ids}}}))]);
+        let sides = [&turn(["a", "b"]), &turn(["b", "a deleted"]), &turn(["a", "b deleted"])];
+        assert_eq!(merge_turns(sides), turn(["a deleted", "b deleted"]));
     }
 }

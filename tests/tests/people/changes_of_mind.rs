@@ -172,6 +172,43 @@ async fn a_deleted_passage_stays_hidden_through_branches_and_the_rest_of_its_tur
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_imported_deletion_holds_for_its_own_turn_until_the_memory_returns() -> Result<()> {
+    const DELETED: &str = "We decided to fire the kiln on Sundays.";
+    let team = Team::start().await?;
+    let lead = &team.lead;
+    let say = async |project: &str, message: &str| {
+        let said = json!({"project": project, "user_message": message, "assistant_response": "Noted."});
+        lead.tool("observe_conversation", said).await
+    };
+    let turns_after_an_import = async || {
+        let (_, export) = lead.send("GET /api/graph/export?format=json&project=from", &"").await?;
+        assert_eq!(
+            lead.send("POST /api/graph/import?strategy=branch&project=to", &export)
+                .await?
+                .0,
+            200
+        );
+        let asked = json!({"project": "to", "query": QUESTION, "retrieval_mode": "verbatim"});
+        anyhow::Ok(
+            lead.tool("query_graph", asked).await?["replay_hits"]
+                .to_string()
+                .matches("Sundays")
+                .count(),
+        )
+    };
+    say("from", &format!("Is the kiln near the café? {DELETED}")).await?;
+    let deleted = lead.find("from", "Sunday").await?;
+    lead.delete(&deleted).await?;
+    // Recall looks for deleted statements only in a turn that has lost a memory.
+    say("to", &format!("{DELETED} I prefer cobalt glazes. Who has the key?")).await?;
+    lead.delete(&lead.find("to", "cobalt").await?).await?;
+    assert_eq!(turns_after_an_import().await?, 1);
+    lead.untrash(&deleted).await?;
+    assert_eq!(turns_after_an_import().await?, 2);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_lines_of_two_repositories_end_and_return_with_their_one_copy() -> Result<()> {
     let team = Team::start().await?;
     let lead = &team.lead;

@@ -1,16 +1,14 @@
 //! Sessions and turns of an import. A turn takes the next position of its session: into an empty tenant that is the one
 //! it had, behind what is there it is the first that is free.
 
-use super::Import;
+use super::{Import, deleted};
 use crate::apply::remember::prefix;
 use crate::apply::transaction::Transaction;
 use crate::base::format::FormatVersion;
 use crate::base::id::{Item, MemoryId, TurnId};
 use crate::base::scope::{Scope, name_key};
 use crate::base::time::Millis;
-use crate::graph::deleted_source::DeletedSource;
 use crate::graph::memory::{Evidence, Memory, VectorDraft};
-use crate::graph::removal::HiddenPassages;
 use crate::graph::transcript::{Agent, Message, Session, Turn};
 use crate::query::erased::Erased;
 use crate::state::import::{ConflictReason, ImportStrategy, RecordKind};
@@ -87,23 +85,8 @@ pub(super) fn take_in(tx: &mut Transaction<'_>, import: &mut Import, turn: &Turn
         return;
     }
     append(tx, turn, message, &awaited(import));
-    hide_deleted(tx, turn);
+    deleted::hide(tx, turn);
     import.report.turns.created += 1;
-}
-
-/// Only for a new turn, because a file removes nothing that is already here.
-fn hide_deleted(tx: &mut Transaction<'_>, turn: &Turn) {
-    let sources = DeletedSource::of(turn);
-    if sources.is_empty() || !tx.stores_facts() {
-        return;
-    }
-    let mut passages = HiddenPassages::new(turn.scope.project_key(), turn.id, Vec::new());
-    for source in sources {
-        if let DeletedSource::Statement(statement) = source {
-            passages.statements.push(statement);
-        }
-    }
-    crate::apply::delete::hide(tx, &passages);
 }
 
 /// Stores a turn at the end of its session.
@@ -192,6 +175,7 @@ pub(super) fn note_memories(tx: &mut Transaction<'_>, import: &mut Import, turns
             let here = memories.len() < Turn::MEMORIES_MAX && !memories.contains(&memory);
             if here && tx.rows().memory(memory).is_some() && may_name(tx, id, memory) {
                 memories.push(memory);
+                deleted::unhide(tx, id, memory);
             }
         }
         if memories != there.memories {
