@@ -19,7 +19,7 @@ use waggle_domain::base::id::TenantId;
 
 use crate::auth::Caller;
 use crate::fault::Fault;
-use admission::Admission;
+use admission::{Admission, Admitted};
 use bucket::Bucket;
 use queue::Queue;
 pub(crate) use share::share_rates;
@@ -125,13 +125,14 @@ impl RateLimits {
         }
     }
 
-    /// Admits a call as one of its tenant's.
-    pub(crate) fn admit(&self, caller: &Caller) -> Result<Pass, Fault> {
+    /// Admits a call as one of its tenant's. It may wait if the tenant is overloaded.
+    pub(crate) async fn admit(&self, caller: &Caller) -> Result<Admitted, Fault> {
+        let tenant = caller.tenant.as_str();
         if caller.unlimited && !self.for_all {
-            return Ok(Pass { _permit: None });
+            self.tenants.note_call(tenant, Instant::now());
+            return Ok(Admitted::default());
         }
-        let permit = self.tenants.enter(caller.tenant.as_str())?;
-        Ok(Pass { _permit: Some(permit) })
+        self.tenants.enter(tenant, Instant::now()).await
     }
 
     /// Lets a call in when it has its turn, or says when to come back.

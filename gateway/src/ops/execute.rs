@@ -71,13 +71,13 @@ async fn run(
     let cost = if entry.is_read_only() { Cost::Read } else { Cost::Write };
     let waiting = trace::time(Phase::Queue);
     let permit = Arc::new(app.rates.enter(caller, cost).await?);
-    drop(waiting);
     // An overloaded tenant's administrator must still be able to revoke a key.
     let _admitted = if entry.is_admin() {
         None
     } else {
-        Some(app.rates.admit(caller)?)
+        Some(app.rates.admit(caller).await?)
     };
+    drop(waiting);
     if matches!(entry.access, Access::Operator(_)) {
         caller.require_operator()?;
     }
