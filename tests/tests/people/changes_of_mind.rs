@@ -164,7 +164,10 @@ async fn a_deleted_passage_stays_hidden_through_branches_and_the_rest_of_its_tur
         assert_eq!(team.stayer.told_as_current(to).await?, [""; 0], "{to}");
         let found = team
             .stayer
-            .tool("query_graph", json!({"project": to, "query": "Where is the kiln?"}))
+            .tool(
+                "query_graph",
+                json!({"project": to, "query": "Where is the kiln?", "retrieval_mode": "replay"}),
+            )
             .await?;
         assert!(text(&found, "/replay_hits/0/text").contains("café"), "{found}");
     }
