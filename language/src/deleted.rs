@@ -137,13 +137,17 @@ fn repeats_deleted(rows: TenantRows<'_>, reply: &Turn) -> bool {
     else {
         return false;
     };
+    let mut spans = deleted_spans(rows, &message);
+    if spans.is_empty() || is_wholly_hidden(rows, message.id) {
+        // The passage is unknown, so it may be any statement of the message, or all of it.
+        spans = Vec::from_iter(passages(&message).into_iter().map(|(span, _)| span));
+        spans.push((0, message.text.len()));
+    }
     let said = informative_terms(&reply.text);
-    let passages = deleted_spans(rows, &message)
-        .into_iter()
-        .filter_map(|(start, end)| message.text.get(start..end));
-    passages
-        .map(informative_terms)
-        .any(|terms| 3 * terms.intersection(&said).count() >= terms.len())
+    spans.into_iter().any(|(start, end)| {
+        let terms = informative_terms(message.text.get(start..end).unwrap_or_default());
+        !terms.is_empty() && 3 * terms.intersection(&said).count() >= terms.len()
+    })
 }
 
 /// The IDs that the successive memories of one note get.

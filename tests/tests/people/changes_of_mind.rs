@@ -175,6 +175,36 @@ async fn a_deleted_passage_stays_hidden_through_branches_and_the_rest_of_its_tur
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_reply_that_repeats_an_edited_memory_is_hidden_when_the_memory_is_deleted() -> Result<()> {
+    let team = Team::start().await?;
+    let lead = &team.lead;
+    let message = "Does the café beside the harbour sell coffee, cake, soup, bread, cheese, apples and newspapers? \
+        I prefer firing the kiln on Sundays.";
+    for (project, reply, is_recalled) in [
+        ("repeated", "Sundays for firing the kiln, says the potter.", false),
+        ("unrelated", "The potter has the key to the workshop.", true),
+    ] {
+        let said = json!({"project": project, "user_message": message, "assistant_response": reply});
+        lead.tool("observe_conversation", said).await?;
+        let memory = lead.find(project, "prefer").await?;
+        lead.reword(&memory, "Firing happens at the weekend.").await?;
+        lead.delete(&memory).await?;
+
+        let copy = format!("{project}-copy");
+        let route = format!("GET /api/graph/export?format=json&project={project}");
+        let (_, export) = lead.send(&route, &"").await?;
+        let route = format!("POST /api/graph/import?strategy=branch&project={copy}");
+        assert_eq!(lead.send(&route, &export).await?.0, 200);
+        for place in [project, copy.as_str()] {
+            let asked = json!({"project": place, "query": reply, "retrieval_mode": "verbatim"});
+            let hits = lead.tool("query_graph", asked).await?["replay_hits"].to_string();
+            assert_eq!(hits.contains("potter"), is_recalled, "{place}: {hits}");
+        }
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_imported_deletion_holds_for_its_own_turn_until_the_memory_returns() -> Result<()> {
     const DELETED: &str = "We decided to fire the kiln on Sundays.";
     let team = Team::start().await?;
