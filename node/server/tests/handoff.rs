@@ -31,6 +31,18 @@ impl Running {
         }
     }
 
+    async fn clear(&self, session: &str) {
+        let clear = ClearRequest {
+            context: Some(self.context()),
+            what: What::Session.into(),
+            session_id: session.to_owned(),
+            confirm: true,
+            ..ClearRequest::default()
+        };
+        let mut history = HistoryServiceClient::new(self.hosted.channel.clone());
+        history.clear(clear).await.unwrap();
+    }
+
     async fn end(self) {
         let Self {
             hosted,
@@ -159,17 +171,7 @@ async fn a_cleared_episode_gains_no_reply_and_the_next_one_is_stored() {
     let mut request = running.request("s", conversation(1));
     request.episodes = true;
     running.handoff(request.clone()).await;
-    let clear = ClearRequest {
-        context: Some(running.context()),
-        what: What::Session.into(),
-        session_id: "s".to_owned(),
-        confirm: true,
-        ..ClearRequest::default()
-    };
-    HistoryServiceClient::new(running.hosted.channel.clone())
-        .clear(clear)
-        .await
-        .unwrap();
+    running.clear("s").await;
 
     request.messages = conversation(2);
     request.messages[1] = message(2, "Shelf 0 is now kept for product 0.", "summary");
@@ -182,15 +184,7 @@ async fn a_cleared_episode_gains_no_reply_and_the_next_one_is_stored() {
 async fn a_cleared_session_goes_on_without_what_was_cleared() {
     let mut running = Running::start().await;
     running.handoff(running.request("s", conversation(3))).await;
-    let clear = ClearRequest {
-        context: Some(running.context()),
-        what: What::Session.into(),
-        session_id: "s".to_owned(),
-        confirm: true,
-        ..ClearRequest::default()
-    };
-    let mut history = HistoryServiceClient::new(running.hosted.channel.clone());
-    history.clear(clear).await.unwrap();
+    running.clear("s").await;
 
     // The client still has the whole conversation, and two more messages.
     let again = running.handoff(running.request("s", conversation(4))).await;
@@ -210,7 +204,6 @@ async fn a_cleared_session_goes_on_without_what_was_cleared() {
     let texts: Vec<&str> = found.turns.iter().map(|turn| turn.text.as_str()).collect();
     assert!(texts.iter().any(|text| text.contains("shelf 3")), "{texts:?}");
     assert!(!texts.iter().any(|text| text.contains("shelf 1")), "{texts:?}");
-    drop(history);
     running.end().await;
 }
 
