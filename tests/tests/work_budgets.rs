@@ -208,6 +208,7 @@ async fn calls_stay_within_their_budgets_and_reads_do_not_grow_with_the_data() -
         // New questions, because the first ones are cached.
         let work = workload.work_of(call, 5..10).await?;
         let before = small.get(position).unwrap_or(&work);
+        eprintln!("{call:?}: {work:?}, and {before:?} with a tenth of the data");
         ensure!(work[1] > 0, "rows are not counted");
         if (0..COUNTERS.len()).any(|at| work[at].max(before[at]) > budget[at] || 5 * work[at] > 6 * before[at]) {
             excess.push(format!(
