@@ -146,7 +146,7 @@ fn repeats_deleted(rows: TenantRows<'_>, reply: &Turn) -> bool {
     let said = informative_terms(&reply.text);
     spans.into_iter().any(|(start, end)| {
         let terms = informative_terms(message.text.get(start..end).unwrap_or_default());
-        !terms.is_empty() && 3 * terms.intersection(&said).count() >= terms.len()
+        3 * terms.intersection(&said).count() >= terms.len()
     })
 }
 
