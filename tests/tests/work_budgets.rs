@@ -14,13 +14,13 @@ const COUNTERS: [&str; 3] = [
 ];
 /// The most tokens, rows and proposals of one call. Lower a budget when a call gets cheaper.
 const BUDGETS: [(Call, Work); 7] = [
-    (Call::Search, [18, 420, 0]),
+    (Call::Search, [18, 330, 0]),
     (Call::Prime, [0, 140, 0]),
     (Call::Page, [0, 105, 0]),
     (Call::Store, [55, 90, 1]),
-    (Call::Observe, [900, 1_200, 1]),
-    (Call::Episode, [470, 320, 4]),
-    (Call::Import, [2_400, 560, 9]),
+    (Call::Observe, [900, 1_050, 1]),
+    (Call::Episode, [470, 250, 4]),
+    (Call::Import, [2_400, 480, 9]),
 ];
 /// Enough memories, and as many turns, to fill every reply.
 const FACTS: u64 = 100;
