@@ -8,6 +8,7 @@ mod failures;
 mod logs;
 mod machine;
 mod notes;
+mod overlap;
 mod people;
 mod privacy;
 mod proxy;

@@ -8,6 +8,7 @@ pub(super) mod context;
 mod conversation;
 mod copilot;
 mod gateway;
+mod lock;
 mod log;
 mod notices;
 mod recorder;
@@ -218,12 +219,12 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
         spool.prune();
         background::prune(&spool);
     }
-    let mut conversation = Conversation::load(spool.session_file(&format!("conversation {} {session}", hooks.client)));
-    if hooks.client == copilot::CLIENT && event != Event::Subagent && !payload["timestamp"].is_null() {
-        let own = format!("{} {}", payload["hook_event_name"], payload["timestamp"]);
-        if std::mem::replace(&mut conversation.last_event, own) == conversation.last_event {
-            return Ok(());
-        }
+    let state_name = format!("conversation {} {session}", hooks.client);
+    // Conversations without an ID share one file, and must not take over what another has read meanwhile.
+    let lock_file = (!session.is_empty()).then(|| spool.lock_file(&state_name));
+    let mut conversation = Conversation::load(spool.session_file(&state_name), lock_file);
+    if hooks.client == copilot::CLIENT && event != Event::Subagent && conversation.is_repeated_event(payload) {
+        return Ok(());
     }
     conversation.is_seen_from_start |= !conversation.has_begun && recorder::sees_start(hooks.client, event, payload);
     // Conversations without an ID share their state, so only a turn keeps its project.
@@ -243,10 +244,13 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
         is_work_tree: false,
     });
 
-    if (args.only_listed || sharing::sends_only_listed()) && !is_listed(args, &spool, &project, event)? {
+    let only_listed = args.only_listed || sharing::sends_only_listed();
+    if only_listed && !conversation.unlocked(|| is_listed(args, &spool, &project, event))? {
         return Ok(());
     }
     if event == Event::Subagent {
+        // Subagents start side by side, so the lock is released.
+        drop(conversation);
         reply.context.extend(brief_subagent(args, spool, &project, &dir)?);
         return Ok(());
     }
@@ -363,7 +367,7 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
             folder: folder_of(&dir),
             prompt: query,
         };
-        match call_gateway(args, spool.clone(), event, wanted)? {
+        match conversation.unlocked(|| call_gateway(args, spool.clone(), event, wanted))? {
             Some(Ok(Recalled { name, pages, matches })) => {
                 readers = pages.first().map(|page| page.readers.clone()).unwrap_or_default();
                 match (conversation.readers.as_str(), readers.as_str()) {

@@ -1,11 +1,12 @@
 //! What the hooks of one conversation remember between events.
 
-use std::collections::BTreeSet;
-use std::fs;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
 use std::path::PathBuf;
 
 use anyhow::Result;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use waggle_config::identity::{self, Access};
 use waggle_config::runtime::clock::{Clock as _, System};
 use waggle_domain::base::handle::Handle;
@@ -13,6 +14,7 @@ use waggle_domain::base::kind::Role;
 use waggle_domain::state::handoff::content_of;
 use waggle_formats::foreign::PrivateWords;
 
+use super::{lock, string, warn};
 use crate::connect::hooks::Event;
 use crate::project::Project;
 
@@ -44,8 +46,8 @@ pub(super) struct Conversation {
     pub(super) lacks_briefing: bool,
     /// The gateway has not delivered the whole page yet.
     pub(super) lacks_page: bool,
-    /// The name and time of Copilot's last event. It runs both the user's hook and the project's.
-    pub(super) last_event: String,
+    /// The latest time of each of Copilot's events, by name.
+    event_times: BTreeMap<String, Value>,
     /// The kinds of notice that the person has been given.
     pub(super) notices: BTreeSet<String>,
     pub(super) private: PrivateWords,
@@ -57,6 +59,10 @@ pub(super) struct Conversation {
     timeout: Option<Timeout>,
     #[serde(skip)]
     file: PathBuf,
+    #[serde(skip)]
+    lock_file: Option<PathBuf>,
+    #[serde(skip)]
+    lock: Option<File>,
 }
 
 #[derive(Clone, Copy, Serialize, Deserialize)]
@@ -66,19 +72,49 @@ enum Timeout {
 }
 
 impl Conversation {
-    /// A missing or corrupt file starts afresh.
-    pub(super) fn load(file: PathBuf) -> Self {
+    /// Holds the lock until it is dropped. A missing or corrupt file starts afresh.
+    pub(super) fn load(file: PathBuf, lock_file: Option<PathBuf>) -> Self {
+        // Recall goes on without the lock, as on a full disk.
+        let lock = lock_file
+            .as_deref()
+            .and_then(|path| lock::acquire(path).inspect_err(warn).ok());
         let saved = fs::read(&file)
             .ok()
             .and_then(|bytes| serde_json::from_slice(&bytes).ok());
         Self {
             file,
+            lock_file,
+            lock,
             ..saved.unwrap_or_default()
         }
     }
 
     pub(super) fn save(&self) -> Result<()> {
-        Ok(identity::write(&self.file, &serde_json::to_vec(self)?, Access::Owner)?)
+        let bytes = serde_json::to_vec(self)?;
+        // A write waits for the disk.
+        if fs::read(&self.file).is_ok_and(|saved| saved == bytes) {
+            return Ok(());
+        }
+        Ok(identity::write(&self.file, &bytes, Access::Owner)?)
+    }
+
+    /// Lets other hooks run during a wait, and then goes on from the state that they have left.
+    pub(super) fn unlocked<T>(&mut self, wait: impl FnOnce() -> T) -> T {
+        let is_saved = self.lock.is_some() && self.save().inspect_err(warn).is_ok();
+        self.lock = None;
+        let outcome = wait();
+        if is_saved {
+            *self = Self::load(self.file.clone(), self.lock_file.take());
+        }
+        outcome
+    }
+
+    /// Notes an event of Copilot, which runs both the user's hook and the project's. Another event may come between the two.
+    pub(super) fn is_repeated_event(&mut self, payload: &Value) -> bool {
+        let name = string(payload, &["hook_event_name"]);
+        let time = &payload["timestamp"];
+        let earlier = self.event_times.insert(name.to_owned(), time.clone());
+        !time.is_null() && earlier.as_ref() == Some(time)
     }
 
     /// Notes that the model reads a text. Returns whether any sentence of it is new.

@@ -1,5 +1,5 @@
 //! Hand-offs that wait for the gateway, one file each. Every message has an id, so sending a file twice is harmless and
-//! concurrent hooks need no lock.
+//! delivery needs no lock.
 
 use std::collections::{BTreeMap, HashSet};
 use std::path::{Path, PathBuf};
@@ -161,6 +161,10 @@ impl Spool {
         self.dir.join("sessions").join(file_name(session))
     }
 
+    pub(super) fn lock_file(&self, session: &str) -> PathBuf {
+        self.dir.join("locks").join(file_name(session))
+    }
+
     /// Stores hand-offs durably, in order.
     pub(super) fn push(&self, handoffs: &[Value]) -> Result<()> {
         let pending = self.pending();
@@ -274,7 +278,7 @@ impl Spool {
 
     /// A file that cannot be removed now is tried again at the next start.
     pub(super) fn prune(&self) {
-        for path in ["sessions", "rejected", "unknown"]
+        for path in ["sessions", "locks", "rejected", "unknown"]
             .into_iter()
             .flat_map(|name| self.files(name))
         {

@@ -1,0 +1,64 @@
+//! Copilot sends the first prompt without waiting for its start hook, and runs both the user's hooks and the project's.
+
+use std::fs;
+use std::net::TcpListener;
+
+use serde_json::{Value, json};
+
+use super::{command, feed};
+use crate::dev::start_dev;
+
+#[test]
+fn interleaved_copies_of_events_are_answered_once() {
+    let home = tempfile::tempdir().unwrap();
+    let _server = start_dev(home.path());
+    let is_answered = |event: &str, second: u32| {
+        let payload = json!({
+            "hook_event_name": event, "session_id": "s", "cwd": home.path(),
+            "timestamp": format!("2026-01-01T00:00:0{second}Z"), "prompt": "From now on, depths are in fathoms.",
+        });
+        let mut hook = command(home.path(), &["agent-hook", "copilot", "--project", "port"]);
+        feed(&mut hook, &payload.to_string()).to_string().contains("store_node")
+    };
+    for is_first_copy in [true, false] {
+        assert_eq!(is_answered("SessionStart", 1), is_first_copy);
+        assert_eq!(is_answered("UserPromptSubmit", 2), is_first_copy);
+    }
+    assert!(is_answered("UserPromptSubmit", 3));
+}
+
+#[test]
+fn a_slow_start_keeps_the_private_words_of_the_first_prompt() {
+    let home = tempfile::tempdir().unwrap();
+    let gateway = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}", gateway.local_addr().unwrap());
+    let fire = |event: &str, timeout: &str, mut payload: Value| {
+        payload["hook_event_name"] = json!(event);
+        payload["session_id"] = json!("s");
+        payload["cwd"] = json!(home.path());
+        let mut hook = command(home.path(), &["agent-hook", "claude-code", "--url", &url]);
+        hook.env("WAGGLE_KEY", "unused");
+        hook.env("WAGGLE_HOOK_TIMEOUT_SECONDS", timeout);
+        feed(&mut hook, &payload.to_string())
+    };
+    std::thread::scope(|scope| {
+        let start = scope.spawn(|| fire("SessionStart", "4", json!({})));
+        // The start gets no answer, while later hooks are refused at once.
+        let _unanswered = gateway.accept().unwrap();
+        drop(gateway);
+        let prompt = json!({"prompt": "Draft a letter. <private>I am leaving for Quillfeather Shipping</private>"});
+        fire("UserPromptSubmit", "60", prompt);
+        start.join().unwrap();
+    });
+    let reply = json!({"last_assistant_message": "Here is the envelope for Quillfeather Shipping."});
+    fire("Stop", "60", reply);
+
+    let mut spooled = String::new();
+    for spool in fs::read_dir(home.path().join(".local/state/waggle/hooks")).unwrap() {
+        for file in fs::read_dir(spool.unwrap().path().join("pending")).unwrap() {
+            spooled += &fs::read_to_string(file.unwrap().path()).unwrap();
+        }
+    }
+    assert!(spooled.contains("envelope"), "{spooled}");
+    assert!(!spooled.contains("Quillfeather"), "{spooled}");
+}
