@@ -36,6 +36,18 @@ fn main() -> io::Result<()> {
                 "#[serde(deny_unknown_fields)]",
             );
         }
+        // prost stops deriving these once a message contains a list of messages. The first three were released with them.
+        for message in [
+            "Federation.Invitation",
+            "Site.Invited",
+            "TimelineItem",
+            "Memory",
+            "Site.Offer",
+            "Site.Shared",
+            "Site.Terms",
+        ] {
+            builder = builder.message_attribute(format!(".waggle.wire.v1.{message}"), "#[derive(Eq, Hash)]");
+        }
         builder
             .btree_map(".waggle.wire.v1.Federation.AuthorNames")
             .btree_map(".waggle.wire.v1.NodeFindings")

@@ -13,3 +13,16 @@ pub use convert::{
     optional_memory_id, placement, placement_of, scope, scope_of, short_hash, unit, unit_of,
 };
 pub use generated::*;
+
+#[cfg(test)]
+mod tests {
+    use std::collections::HashSet;
+
+    use super::*;
+
+    #[test]
+    fn released_messages_remain_usable_as_keys() {
+        let messages: (federation::Invitation, site::Invited, TimelineItem) = Default::default();
+        assert_eq!(HashSet::from([messages.clone(), messages]).len(), 1);
+    }
+}
