@@ -57,7 +57,7 @@ pub struct Export {
 /// Import options.
 #[derive(clap::Args)]
 pub struct How {
-    /// How to handle records that already exist.
+    /// How to handle records that already exist. `branch` copies everything into `--project` under new IDs.
     #[arg(long, default_value = "merge", value_parser = ["merge", "skip-existing", "overwrite", "branch"])]
     pub strategy: String,
     /// Import everything into this project.
