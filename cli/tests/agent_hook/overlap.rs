@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::net::TcpListener;
+use std::path::Path;
 
 use serde_json::{Value, json};
 
@@ -29,12 +30,21 @@ fn interleaved_copies_of_events_are_answered_once() {
 
 #[test]
 fn a_slow_start_keeps_the_private_words_of_the_first_prompt() {
+    overlap_a_start_and_a_private_prompt("s");
+}
+
+#[test]
+fn a_slow_start_keeps_the_private_words_of_a_conversation_without_an_id() {
+    overlap_a_start_and_a_private_prompt("");
+}
+
+fn overlap_a_start_and_a_private_prompt(session: &str) {
     let home = tempfile::tempdir().unwrap();
     let gateway = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}", gateway.local_addr().unwrap());
     let fire = |event: &str, timeout: &str, mut payload: Value| {
         payload["hook_event_name"] = json!(event);
-        payload["session_id"] = json!("s");
+        payload["session_id"] = json!(session);
         payload["cwd"] = json!(home.path());
         let mut hook = command(home.path(), &["agent-hook", "claude-code", "--url", &url]);
         hook.env("WAGGLE_KEY", "unused");
@@ -52,9 +62,35 @@ fn a_slow_start_keeps_the_private_words_of_the_first_prompt() {
     });
     let reply = json!({"last_assistant_message": "Here is the envelope for Quillfeather Shipping."});
     fire("Stop", "60", reply);
+    assert_answer_is_masked(home.path());
+}
 
+#[test]
+fn a_prompt_that_is_not_recorded_still_masks_its_answer() {
+    let home = tempfile::tempdir().unwrap();
+    fs::create_dir(home.path().join(".git")).unwrap();
+    let silent_gateway = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}", silent_gateway.local_addr().unwrap());
+    let fire = |flags: &[&str], mut payload: Value| {
+        payload["session_id"] = json!("s");
+        payload["cwd"] = json!(home.path());
+        let mut hook = command(home.path(), &["agent-hook", "claude-code", "--url", &url]);
+        hook.args(flags);
+        hook.env("WAGGLE_KEY", "unused");
+        hook.env("WAGGLE_HOOK_TIMEOUT_SECONDS", "1");
+        feed(&mut hook, &payload.to_string())
+    };
+    // Without the list of repositories, this hook gives up before it records anything.
+    let prompt = json!({"hook_event_name": "UserPromptSubmit", "prompt": "Write to <private>Quillfeather</private>"});
+    fire(&["--only-listed"], prompt);
+    let reply = json!({"hook_event_name": "Stop", "last_assistant_message": "An envelope for Quillfeather."});
+    fire(&[], reply);
+    assert_answer_is_masked(home.path());
+}
+
+fn assert_answer_is_masked(home: &Path) {
     let mut spooled = String::new();
-    for spool in fs::read_dir(home.path().join(".local/state/waggle/hooks")).unwrap() {
+    for spool in fs::read_dir(home.join(".local/state/waggle/hooks")).unwrap() {
         for file in fs::read_dir(spool.unwrap().path().join("pending")).unwrap() {
             spooled += &fs::read_to_string(file.unwrap().path()).unwrap();
         }

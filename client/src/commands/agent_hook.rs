@@ -11,6 +11,7 @@ mod gateway;
 mod lock;
 mod log;
 mod notices;
+mod private_log;
 mod recorder;
 pub(super) mod spool;
 mod work_tree;
@@ -226,6 +227,14 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
     if hooks.client == copilot::CLIENT && event != Event::Subagent && conversation.is_repeated_event(payload) {
         return Ok(());
     }
+    let prompt = typed_text(string(payload, &["prompt"]));
+    // The answer may be recorded even if this hook fails or returns early.
+    if event != Event::Subagent
+        && here.is_some()
+        && let Err(error) = conversation.note_private(string(payload, &["prompt"]), &prompt)
+    {
+        warn(&error);
+    }
     conversation.is_seen_from_start |= !conversation.has_begun && recorder::sees_start(hooks.client, event, payload);
     // Conversations without an ID share their state, so only a turn keeps its project.
     let is_unnamed_turn = session.is_empty() && matches!(event, Event::Start | Event::Prompt);
@@ -253,12 +262,6 @@ fn handle(args: &Args, hooks: &Hooks, event: Event, payload: &Value, reply: &mut
         drop(conversation);
         reply.context.extend(brief_subagent(args, spool, &project, &dir)?);
         return Ok(());
-    }
-    let prompt = typed_text(string(payload, &["prompt"]));
-    if !string(payload, &["prompt"]).is_empty() {
-        conversation.secrets.note_secrets(&prompt);
-        conversation.private.note(string(payload, &["prompt"]));
-        conversation.save().unwrap_or_else(|error| warn(&error));
     }
     let mut scope = json!({"project": project.name, "agent_id": hooks.client, "session_id": session});
     if project.is_personal {

@@ -22,7 +22,7 @@ const RARE_WORD_BYTES_MIN: usize = 12;
 const HASHES_MAX: usize = 100_000;
 
 /// Hashes of the words, and of the runs of words, in the private text of one conversation.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PrivateWords(BTreeSet<u64>);
 
 /// Each character of a script without spaces is a word of its own.
@@ -90,6 +90,14 @@ impl PrivateWords {
             .map(|word| hash(prompt, &[word]));
         let room = HASHES_MAX.saturating_sub(self.0.len());
         self.0.extend(hashes.filter(|hash| !public.contains(hash)).take(room));
+    }
+
+    /// Adds the words of `other`, and returns those that were new.
+    pub fn merge(&mut self, other: &Self) -> Self {
+        let room = HASHES_MAX.saturating_sub(self.0.len());
+        let added: BTreeSet<u64> = other.0.difference(&self.0).copied().take(room).collect();
+        self.0.extend(&added);
+        Self(added)
     }
 
     /// An agent's text or activity, with a mark in place of each repetition.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::path::PathBuf;
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use waggle_config::identity::{self, Access};
@@ -14,7 +14,7 @@ use waggle_domain::base::kind::Role;
 use waggle_domain::state::handoff::content_of;
 use waggle_formats::foreign::PrivateWords;
 
-use super::{lock, string, warn};
+use super::{lock, private_log, string, warn};
 use crate::connect::hooks::Event;
 use crate::project::Project;
 
@@ -81,12 +81,38 @@ impl Conversation {
         let saved = fs::read(&file)
             .ok()
             .and_then(|bytes| serde_json::from_slice(&bytes).ok());
-        Self {
+        let mut conversation = Self {
             file,
             lock_file,
             lock,
             ..saved.unwrap_or_default()
+        };
+        conversation.read_private_log();
+        conversation
+    }
+
+    fn read_private_log(&mut self) {
+        for entry in private_log::read(&self.private_log()) {
+            self.private.merge(&entry.private);
+            self.secrets.merge(&entry.secrets);
         }
+    }
+
+    fn private_log(&self) -> PathBuf {
+        self.file.with_extension("private")
+    }
+
+    /// Notes the private text of a whole prompt, and the secrets in the part that the person typed.
+    pub(super) fn note_private(&mut self, prompt: &str, typed: &str) -> Result<()> {
+        let mut found = private_log::Entry::default();
+        found.private.note(prompt);
+        found.secrets.note_secrets(typed);
+        let added = private_log::Entry {
+            private: self.private.merge(&found.private),
+            secrets: self.secrets.merge(&found.secrets),
+        };
+        let log = self.private_log();
+        private_log::append(&log, &added).with_context(|| format!("append to {}", log.display()))
     }
 
     pub(super) fn save(&self) -> Result<()> {
@@ -105,6 +131,8 @@ impl Conversation {
         let outcome = wait();
         if is_saved {
             *self = Self::load(self.file.clone(), self.lock_file.take());
+        } else {
+            self.read_private_log();
         }
         outcome
     }
@@ -186,6 +214,51 @@ impl Conversation {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    const PROMPT: &str = "Write to <private>Quillfeather</private> with password=Zq81mNo4tt7x";
+
+    #[test]
+    fn private_words_survive_a_stale_save_and_a_torn_log() {
+        let folder = tempfile::tempdir().unwrap();
+        let load = || Conversation::load(folder.path().join("state"), None);
+        let stale = load();
+        fs::write(stale.private_log(), r#"{"private":[12"#).unwrap();
+        let mut prompted = load();
+        prompted.note_private(PROMPT, PROMPT).unwrap();
+        prompted.save().unwrap();
+        stale.save().unwrap();
+
+        assert_eq!(load().private.remove_from("Dear Quillfeather"), "Dear [private]");
+        assert_eq!(load().secrets.remove_from("I used Zq81mNo4tt7x"), "I used [private]");
+    }
+
+    #[test]
+    fn the_lock_is_released_only_during_a_wait() {
+        let folder = tempfile::tempdir().unwrap();
+        let lock_file = folder.path().join("lock");
+        let load = || Conversation::load(folder.path().join("state"), Some(lock_file.clone()));
+        let is_locked = || File::open(&lock_file).unwrap().try_lock().is_err();
+        let mut start = load();
+        assert!(is_locked());
+        start.unlocked(|| {
+            let mut prompt = load();
+            assert!(prompt.lock.is_some());
+            prompt.has_prompt = true;
+            prompt.save().unwrap();
+        });
+        assert!(is_locked());
+        assert!(start.has_prompt);
+    }
+
+    #[test]
+    fn only_new_private_words_are_logged() {
+        let folder = tempfile::tempdir().unwrap();
+        let load = || Conversation::load(folder.path().join("state"), None);
+        for prompt in ["Write a letter", PROMPT, PROMPT] {
+            load().note_private(prompt, prompt).unwrap();
+        }
+        assert_eq!(private_log::read(&load().private_log()).len(), 1);
+    }
 
     #[test]
     fn a_frozen_gateway_costs_each_turn_one_timeout() {

@@ -1,14 +1,15 @@
 //! Lets the hooks of one conversation take turns.
 //!
 //! A client may send the first prompt while its start hook still waits for the gateway. Each hook rewrites the conversation's
-//! state, so the slower one would erase what the other has noted, such as the private words of that prompt.
+//! state, so the slower one would erase what the other has noted, such as the lines that the model has already read.
 
-use std::fs::{DirBuilder, File, TryLockError};
+use std::fs::{File, TryLockError};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail};
 
+use super::spool::create_parent;
 use crate::commands::curate::pause;
 
 /// No hook holds the lock while it waits for the gateway.
@@ -30,13 +31,7 @@ pub(super) fn acquire(path: &Path) -> Result<File> {
 }
 
 fn create(path: &Path) -> std::io::Result<File> {
-    let mut folders = DirBuilder::new();
-    // This may be the first write to the spool, which is private.
-    #[cfg(unix)]
-    std::os::unix::fs::DirBuilderExt::mode(&mut folders, 0o700);
-    if let Some(folder) = path.parent() {
-        folders.recursive(true).create(folder)?;
-    }
+    create_parent(path)?;
     // Truncating renews the time by which idle locks are pruned.
     File::create(path)
 }

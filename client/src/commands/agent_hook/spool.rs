@@ -396,3 +396,14 @@ pub(super) fn file_name(text: &str) -> String {
     let digest = Sha256::digest(text.as_bytes());
     digest.iter().take(16).map(|byte| format!("{byte:02x}")).collect()
 }
+
+/// Creates the folders above a file of the spool, which only their owner may read.
+pub(super) fn create_parent(file: &Path) -> io::Result<()> {
+    let mut folders = fs::DirBuilder::new();
+    #[cfg(unix)]
+    std::os::unix::fs::DirBuilderExt::mode(&mut folders, 0o700);
+    if let Some(folder) = file.parent() {
+        folders.recursive(true).create(folder)?;
+    }
+    Ok(())
+}
