@@ -14,7 +14,7 @@ echo "installing $name" >&2
 if "$installer" create -y -q -p "$tools/$name" --override-channels -c conda-forge "$name" > /dev/null 2>&1; then
     ln -sf "$tools/$name/bin/$name" "$tools/bin/$name"
 else
-    echo "there is no prebuilt $name; compiling it takes some minutes, once" >&2
+    echo "there is no prebuilt $name; compiling it can take 20 minutes, once" >&2
     # Optimising one of these tools takes longer than it saves in many runs.
     CARGO_PROFILE_DEV_DEBUG=false env -u CARGO_TARGET_DIR cargo install --locked --debug --root "$tools" "$name"
 fi
