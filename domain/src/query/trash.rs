@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 
 use super::erasure::residue;
 use crate::base::format::FormatVersion;
-use crate::base::id::{ErasedId, EvidenceId, LinkId, MemoryId};
+use crate::base::id::{ErasedId, EvidenceId, LinkId, MemoryId, TurnId};
 use crate::base::scope::namespace_of;
 use crate::base::time::Millis;
 use crate::graph::link::Link;
@@ -200,6 +200,11 @@ impl TenantRows<'_> {
             RemovalKey::Dependent(parent, LAST_ID),
             usize::MAX,
         )
+    }
+
+    /// What a turn has lost: the memories that were deleted in this tenant, and the statements that a peer or a file gave as deleted.
+    pub fn deletions_from(&self, turn: TurnId) -> Vec<ErasedId> {
+        self.trash_dependents(ErasedId::of_deleted_source(turn))
     }
 
     pub(crate) fn trashed_links(&self, end: MemoryId) -> Vec<Link> {

@@ -179,8 +179,10 @@ async fn a_reply_that_repeats_an_edited_memory_is_hidden_when_the_memory_is_dele
     let team = Team::start().await?;
     let lead = &team.lead;
     let message = "Does the café beside the harbour sell coffee, cake, soup, bread, cheese, apples and newspapers? \
-        I prefer firing the kiln on Sundays.";
+        I prefer firing the kiln on Sundays.\nGlaze colours:\nBrennofen braucht neue Ziegel.";
     for (project, reply, is_recalled) in [
+        ("one-word", "The potter mixes glaze.", true),
+        ("unextracted", "Neue Ziegel, says the potter.", false),
         ("repeated", "Sundays for firing the kiln, says the potter.", false),
         ("unrelated", "The potter has the key to the workshop.", true),
     ] {
@@ -201,6 +203,33 @@ async fn a_reply_that_repeats_an_edited_memory_is_hidden_when_the_memory_is_dele
             assert_eq!(hits.contains("potter"), is_recalled, "{place}: {hits}");
         }
     }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_edited_memory_stays_hidden_when_another_of_its_message_is_deleted() -> Result<()> {
+    let team = Team::start().await?;
+    let lead = &team.lead;
+    let reply = "Sundays for firing the kiln, says the potter.";
+    let message = "I prefer firing the kiln on Sundays. We decided to buy clay from Devon.";
+    let said = json!({"project": "from", "user_message": message, "assistant_response": reply});
+    lead.tool("observe_conversation", said).await?;
+    let is_recalled = async |project: &str| {
+        let asked = json!({"project": project, "query": reply, "retrieval_mode": "verbatim"});
+        let hits = lead.tool("query_graph", asked).await?["replay_hits"].to_string();
+        anyhow::Ok(hits.contains("Sundays"))
+    };
+    lead.delete(&lead.find("from", "buy clay").await?).await?;
+    assert!(is_recalled("from").await?);
+    let edited = lead.find("from", "prefer").await?;
+    lead.reword(&edited, "Firing happens at the weekend.").await?;
+    lead.delete(&edited).await?;
+    assert!(!is_recalled("from").await?);
+
+    let (_, export) = lead.send("GET /api/graph/export?format=json&project=from", &"").await?;
+    let route = "POST /api/graph/import?strategy=branch&project=to";
+    assert_eq!(lead.send(route, &export).await?.0, 200);
+    assert!(!is_recalled("to").await?);
     Ok(())
 }
 

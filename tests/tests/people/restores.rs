@@ -120,6 +120,47 @@ async fn a_restored_cluster_keeps_its_erasures_and_can_be_rolled_back() -> Resul
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn peers_and_copies_hide_a_message_that_lost_an_edited_memory_and_another() -> Result<()> {
+    let here = Team::start().await?;
+    let there = Team::start().await?;
+    let a = Site::of(&here.dev.ready)?;
+    let b = Site::of(&there.dev.ready)?;
+    a.join(&b, None).await?;
+    a.run("share b p --turns --tenant-id dev").await?;
+    b.run("share a p --turns --tenant-id dev").await?;
+    let message = "We decided to auction the wheel. I prefer stoneware clay. We decided to repaint the shed.";
+    here.stayer.talk("s", message, "Fine.").await?;
+    let edited = here.lead.memory_with("auction").await?;
+    here.stayer.reword(&edited, "Old tools are sold").await?;
+    b.holds("Old tools", true).await?;
+    a.delivered_to("b").await?;
+    assert!(recalled(&there.lead).await?.contains("auction"));
+
+    here.stayer.delete(&here.lead.memory_with("stoneware").await?).await?;
+    here.stayer.delete(&edited).await?;
+    here.back_up("")?;
+    assert_eq!(here.restore("--into copy", "").await?.0, 0);
+    a.delivered_to("b").await?;
+    let copy = here.reader_of("copy").await?;
+    copy.delete(&copy.memory_with("repaint").await?).await?;
+    for (place, reader) in [("here", &here.stayer), ("peer", &there.lead), ("copy", &copy)] {
+        let found = recalled(reader).await?;
+        assert!(!found.contains("auction"), "{place}: {found}");
+    }
+
+    here.stayer.untrash(&edited).await?;
+    a.delivered_to("b").await?;
+    for (place, reader) in [("here", &here.stayer), ("peer", &there.lead)] {
+        let found = recalled(reader).await?;
+        assert!(
+            found.contains("auction") && !found.contains("stoneware"),
+            "{place}: {found}"
+        );
+    }
+    here.dev.stop().and(there.dev.stop())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn peers_and_copies_keep_deleted_passages_hidden_and_erased_text_out() -> Result<()> {
     let (here, there) = (Team::start().await?, Team::start().await?);
     let (a, b) = (Site::of(&here.dev.ready)?, Site::of(&there.dev.ready)?);

@@ -19,6 +19,7 @@ use crate::graph::attributes::Audience;
 use crate::graph::change::{Change, ChangeKind};
 use crate::graph::link::Link;
 use crate::graph::memory::Memory;
+use crate::graph::removal::RemovalKey;
 use crate::graph::transcript::storage::TranscriptKey;
 use crate::graph::transcript::{Agent, Counters, Project};
 use crate::state::tables::{Key, ReadTables, Row, ShardKey, TenantKey};
@@ -181,6 +182,8 @@ impl<'a> Restricted<'a> {
             TenantKey::Transcript(TranscriptKey::Totals(namespace) | TranscriptKey::Queued(_, namespace, ..)) => {
                 self.permissions.allows(Right::Transcripts, namespace) && !self.permissions.hides(namespace)
             }
+            // These IDs tell recall how much of a turn to leave out. The trash itself stays hidden.
+            TenantKey::Removal(RemovalKey::Dependent(source, _)) => self.all.is_erased(*source),
             TenantKey::Federation(_) | TenantKey::Retention | TenantKey::Approvals | TenantKey::Held(_) => !has_rules,
             _ => false,
         }
