@@ -107,7 +107,9 @@ async fn a_released_site_and_this_one_exchange_data_before_and_after_finalizing(
         }
         a.delivered_to("b").await?;
         b.delivered_to("a").await?;
-        assert_eq!(b.run("verify a --dry-run").await?["equal"], true, "{stage}");
+        // Leaders are still being balanced after the restarts, and the connection follows that of the meta shard.
+        let verified = eventually(async || b.run("verify a --dry-run").await).await?;
+        assert_eq!(verified["equal"], true, "{stage}");
         cluster.post("/api/admin/cluster/finalize-upgrade", &json!({})).await?;
     }
     old.stop().and(cluster.stop())
