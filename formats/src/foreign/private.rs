@@ -10,6 +10,7 @@ use waggle_domain::state::handoff::content_of;
 use waggle_language::text::word_terms;
 
 use super::prompt::{private_elements, without_private};
+use super::shell::secret_candidates;
 use super::without_secrets;
 
 const MARK: &str = "[private]";
@@ -17,6 +18,11 @@ const MARK: &str = "[private]";
 const SHORT_WORDS_MAX: usize = 30;
 const SECRET_BYTES_MIN: usize = 6;
 const RUN_WORDS: usize = 3;
+/// The digit groups of one number, as in 187,500 or a card's number.
+const DIGIT_GROUPS_MAX: usize = 5;
+/// A word also counts with an ending of up to this many letters, if enough of it remains to tell it from other words.
+const ENDING_CHARS_MAX: usize = 2;
+const STEM_CHARS_MIN: usize = 4;
 const RARE_WORD_BYTES_MIN: usize = 12;
 /// Beyond this, a conversation's further private words are removed only from their prompts.
 const HASHES_MAX: usize = 100_000;
@@ -45,6 +51,54 @@ fn hash(text: &str, run: &[Range<usize>]) -> u64 {
     content_of(Role::User, &words.join(" ").to_lowercase()).0
 }
 
+/// The hash of a number without the separators between its groups.
+fn number_hash(text: &str, run: &[Range<usize>]) -> Option<u64> {
+    let mut digits = String::new();
+    for word in run {
+        let group = &text[word.clone()];
+        if !group.chars().all(char::is_numeric) {
+            return None;
+        }
+        digits += group;
+    }
+    Some(content_of(Role::User, &digits).0)
+}
+
+/// The parts of a camel-case identifier, and its digits apart from its letters.
+fn identifier_parts(text: &str, word: &Range<usize>) -> Vec<Range<usize>> {
+    let chars: Vec<(usize, char)> = text[word.clone()].char_indices().collect();
+    let mut parts = Vec::new();
+    let mut start = word.start;
+    for (index, &(offset, c)) in chars.iter().enumerate().skip(1) {
+        let previous = chars[index - 1].1;
+        let precedes_lowercase = chars.get(index + 1).is_some_and(|(_, next)| next.is_lowercase());
+        let is_initial = c.is_uppercase() && (previous.is_lowercase() || precedes_lowercase);
+        if is_initial || c.is_numeric() != previous.is_numeric() {
+            parts.push(start..word.start + offset);
+            start = word.start + offset;
+        }
+    }
+    parts.push(start..word.end);
+    parts
+}
+
+/// What else a word may repeat: itself without an ending, or neighbouring parts of an identifier.
+fn inner_words(text: &str, word: &Range<usize>) -> Vec<Range<usize>> {
+    let mut inner = Vec::new();
+    for (offset, c) in text[word.clone()].char_indices().rev().take(ENDING_CHARS_MAX) {
+        if !c.is_alphabetic() {
+            break;
+        }
+        inner.push(word.start..word.start + offset);
+    }
+    let parts = identifier_parts(text, word);
+    for length in 1..parts.len().min(RUN_WORDS + 1) {
+        inner.extend(parts.windows(length).map(|run| run[0].start..run[length - 1].end));
+    }
+    inner.retain(|part| text[part.clone()].chars().count() >= STEM_CHARS_MIN);
+    inner
+}
+
 impl PrivateWords {
     /// Notes the private text of a prompt. A word that the prompt also has in the open is no secret.
     pub fn note(&mut self, prompt: &str) {
@@ -70,8 +124,16 @@ impl PrivateWords {
                 .filter(is_telling)
                 .chain(pairs)
                 .chain(all.windows(RUN_WORDS.min(all.len()).max(2)));
-            let hashes = runs.map(|run| hash(text, run)).filter(|hash| !public.contains(hash));
-            self.0.extend(hashes.take(HASHES_MAX.saturating_sub(self.0.len())));
+            let mut hashes: Vec<u64> = runs.map(|run| hash(text, run)).collect();
+            for length in 2..=DIGIT_GROUPS_MAX {
+                for run in all.windows(length) {
+                    // Few digits, as of a version, are too common.
+                    if run.iter().map(Range::len).sum::<usize>() >= STEM_CHARS_MIN {
+                        hashes.extend(number_hash(text, run));
+                    }
+                }
+            }
+            self.add_unless_public(hashes, &public);
         }
     }
 
@@ -82,14 +144,29 @@ impl PrivateWords {
             return;
         }
         let public: BTreeSet<u64> = words(&open).chunks(1).map(|word| hash(&open, word)).collect();
-        let is_odd =
-            |word: &Range<usize>| word.len() >= SECRET_BYTES_MIN && prompt[word.clone()].contains(char::is_numeric);
-        let hashes = words(prompt)
-            .into_iter()
-            .filter(is_odd)
-            .map(|word| hash(prompt, &[word]));
-        let room = HASHES_MAX.saturating_sub(self.0.len());
-        self.0.extend(hashes.filter(|hash| !public.contains(hash)).take(room));
+        let mut hashes = Vec::new();
+        for word in words(prompt) {
+            let text = &prompt[word.clone()];
+            let is_odd = text.contains(char::is_numeric) || identifier_parts(prompt, &word).len() > 1;
+            if is_odd && text.len() >= SECRET_BYTES_MIN {
+                hashes.push(hash(prompt, &[word]));
+            }
+        }
+        // Punctuation divides a password into pieces that are too short to count alone.
+        for value in secret_candidates(prompt) {
+            if value.len() >= SECRET_BYTES_MIN && !value.contains('\n') && !open.contains(value) {
+                let pieces = words(value);
+                let runs = pieces.windows(pieces.len().clamp(2, RUN_WORDS));
+                hashes.extend(runs.map(|run| hash(value, run)));
+            }
+        }
+        self.add_unless_public(hashes, &public);
+    }
+
+    fn add_unless_public(&mut self, mut hashes: Vec<u64>, public: &BTreeSet<u64>) {
+        hashes.retain(|hash| !public.contains(hash));
+        hashes.truncate(HASHES_MAX.saturating_sub(self.0.len()));
+        self.0.extend(hashes);
     }
 
     /// Adds the words of `other`, and returns those that were new.
@@ -124,13 +201,24 @@ impl PrivateWords {
         whole.to_string()
     }
 
+    fn matches(&self, text: &str, run: &[Range<usize>]) -> bool {
+        let is_noted = |run: &[Range<usize>]| self.0.contains(&hash(text, run));
+        if run.len() <= RUN_WORDS && is_noted(run) {
+            return true;
+        }
+        match run {
+            [word] => inner_words(text, word).chunks(1).any(is_noted),
+            _ => number_hash(text, run).is_some_and(|number| self.0.contains(&number)),
+        }
+    }
+
     fn masked(&self, text: &str) -> String {
         let all = words(text);
         let mut is_private = vec![false; all.len()];
-        for length in 1..=RUN_WORDS {
+        for length in 1..=RUN_WORDS.max(DIGIT_GROUPS_MAX) {
             for (first, run) in all.windows(length).enumerate() {
                 let is_mark = text[..run[0].start].ends_with('[') && text[run[0].start..].starts_with(&MARK[1..]);
-                if !is_mark && self.0.contains(&hash(text, run)) {
+                if !is_mark && self.matches(text, run) {
                     is_private[first..first + length].fill(true);
                 }
             }
@@ -149,6 +237,40 @@ impl PrivateWords {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_password_with_punctuation_is_removed_whole() {
+        for (prompt, password) in [
+            ("Set API_PASSWORD=\"h7$Kd2!w#q\" there", "h7$Kd2!w#q"),
+            ("The password is T1de-Rock-42. Try it.", "T1de-Rock-42"),
+            ("Run mysql -u root -pab1.cd2 now", "ab1.cd2"),
+            ("Set API_PASSWORD=xKqpLmzTwR there", "xKqpLmzTwR"),
+        ] {
+            let mut secrets = PrivateWords::default();
+            secrets.note_secrets(prompt);
+            let said = format!("The rock took {password} on try 42");
+            assert_eq!(secrets.remove_from(&said), "The rock took [private] on try 42");
+        }
+    }
+
+    #[test]
+    fn endings_identifiers_and_digit_groups_do_not_hide_a_private_word() {
+        let mut private = PrivateWords::default();
+        private.note("Pay <private>Sören and Ada of RedHeron 93250 or 1.204.000 for 1.2</private>");
+        for said in [
+            "Sörens",
+            "newRedHeronClient",
+            "HTTPRedheron2",
+            "93,250",
+            "1204000",
+            "EUR93250",
+        ] {
+            assert_eq!(private.remove_from(said), "[private]", "{said}");
+        }
+        for said in ["adapt", "RedClient", "932501", "93 or 250", "12", "[private]"] {
+            assert_eq!(private.remove_from(said), said);
+        }
+    }
 
     #[test]
     fn a_part_of_the_private_text_is_removed_wherever_it_returns() {

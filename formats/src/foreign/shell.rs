@@ -3,6 +3,7 @@
 use std::sync::LazyLock;
 
 use regex::Regex;
+use waggle_language::extract::secrets::find_secrets;
 
 use super::events::Verdict;
 use super::prompt::without_element;
@@ -88,6 +89,18 @@ pub fn without_secrets(text: &str) -> String {
         }
     });
     masked.into_owned()
+}
+
+/// The values that [`without_secrets`] may mask.
+pub(super) fn secret_candidates(text: &str) -> Vec<&str> {
+    let mut values = Vec::new();
+    for secret in find_secrets(text) {
+        values.extend(text.get(secret.start..secret.end));
+    }
+    for found in PASSWORD.captures_iter(text) {
+        values.extend(found.get(2).map(|value| value.as_str()));
+    }
+    values
 }
 
 /// The first line. Later ones are mostly a here-document or a script.
