@@ -39,9 +39,9 @@ fn a_slow_start_keeps_the_private_words_of_a_conversation_without_an_id() {
 }
 
 fn overlap_a_start_and_a_private_prompt(session: &str) {
-    let home = tempfile::tempdir().unwrap();
-    let gateway = TcpListener::bind("127.0.0.1:0").unwrap();
-    let url = format!("http://{}", gateway.local_addr().unwrap());
+    let home = tempfile::tempdir().expect("create a home");
+    let gateway = TcpListener::bind("127.0.0.1:0").expect("listen");
+    let url = format!("http://{}", gateway.local_addr().expect("an address"));
     let fire = |event: &str, timeout: &str, mut payload: Value| {
         payload["hook_event_name"] = json!(event);
         payload["session_id"] = json!(session);
@@ -54,11 +54,11 @@ fn overlap_a_start_and_a_private_prompt(session: &str) {
     std::thread::scope(|scope| {
         let start = scope.spawn(|| fire("SessionStart", "4", json!({})));
         // The start gets no answer, while later hooks are refused at once.
-        let _unanswered = gateway.accept().unwrap();
+        let _unanswered = gateway.accept().expect("a connection");
         drop(gateway);
         let prompt = json!({"prompt": "Draft a letter. <private>I am leaving for Quillfeather Shipping</private>"});
         fire("UserPromptSubmit", "60", prompt);
-        start.join().unwrap();
+        start.join().expect("the start hook");
     });
     let reply = json!({"last_assistant_message": "Here is the envelope for Quillfeather Shipping."});
     fire("Stop", "60", reply);
@@ -90,9 +90,9 @@ fn a_prompt_that_is_not_recorded_still_masks_its_answer() {
 
 fn assert_answer_is_masked(home: &Path) {
     let mut spooled = String::new();
-    for spool in fs::read_dir(home.join(".local/state/waggle/hooks")).unwrap() {
-        for file in fs::read_dir(spool.unwrap().path().join("pending")).unwrap() {
-            spooled += &fs::read_to_string(file.unwrap().path()).unwrap();
+    for spool in fs::read_dir(home.join(".local/state/waggle/hooks")).expect("list the spools") {
+        for file in fs::read_dir(spool.expect("a spool").path().join("pending")).expect("list the spool") {
+            spooled += &fs::read_to_string(file.expect("a file").path()).expect("read a file");
         }
     }
     assert!(spooled.contains("envelope"), "{spooled}");
