@@ -9,6 +9,7 @@ mod key_cache;
 pub(crate) mod oidc;
 mod request;
 mod restricted;
+mod ring_provider;
 mod single_flight;
 pub(crate) mod token_error;
 

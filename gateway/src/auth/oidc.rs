@@ -13,7 +13,7 @@ use waggle_config::runtime::clock::Clock;
 
 use super::jwks::SigningKeys;
 use super::token_error::TokenError;
-use super::{Caller, claims};
+use super::{Caller, claims, ring_provider};
 use crate::fault::Fault;
 
 const TOKEN_BYTES_MAX: usize = 16 * 1024;
@@ -46,6 +46,7 @@ struct Header {
 
 impl Oidc {
     pub(super) fn new(config: OidcConfig, clock: Arc<dyn Clock>) -> Result<Self, OidcError> {
+        ring_provider::install();
         let audiences = if config.audiences.is_empty() {
             crate::mcp::endpoints()
                 .map(|(path, _)| format!("{}{path}", config.public_url))
@@ -105,7 +106,7 @@ impl Oidc {
             return Err(TokenError::invalid("algorithm", what));
         };
         let key = self.keys.find(header.kid.as_deref(), &header.alg).await?;
-        // The library checks the signature only: it reads the system clock and skips claims of the wrong type.
+        // The library checks the signature only: it would read the system clock, and its errors name no remedy.
         let mut validation = Validation::new(algorithm);
         validation.required_spec_claims.clear();
         validation.validate_exp = false;
@@ -138,15 +139,14 @@ impl Oidc {
             }
             Some(_) => {}
         }
-        if let Some(start) = token.get("nbf")
-            && start.as_f64().is_none_or(|start| start - LEEWAY_SECONDS > now)
-        {
-            return Err(TokenError::invalid(
+        match token.get("nbf").map(Value::as_f64) {
+            Some(None) => Err(TokenError::invalid("claims", "the token's 'nbf' claim is not a number")),
+            Some(Some(start)) if start - LEEWAY_SECONDS > now => Err(TokenError::invalid(
                 "not_yet_valid",
                 "the token is not valid yet; check the clocks",
-            ));
+            )),
+            _ => Ok(()),
         }
-        Ok(())
     }
 }
 

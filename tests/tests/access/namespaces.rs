@@ -1,13 +1,12 @@
 //! Namespace permissions: every operation, with a restricted key and a restricted token.
 
 use anyhow::{Context, Result, ensure};
-use jsonwebtoken::get_current_timestamp;
 use reqwest::Method;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::gateway::Gateway;
-use super::provider::{Provider, SigningKey};
+use super::provider::{Provider, SigningKey, unix_seconds};
 use crate::operations::sample_request;
 
 /// In everything that the restricted callers must not see.
@@ -44,7 +43,7 @@ impl Setup {
         let gateway = Gateway::start(folder.path(), &settings)?;
         let token = signing_key.sign(&json!({
             "iss": provider.issuer, "aud": "https://memory.example.org/mcp", "sub": "ada",
-            "exp": get_current_timestamp() + 600, "groups": ["team"], "scope": SCOPES.join(" "),
+            "exp": unix_seconds() + 600, "groups": ["team"], "scope": SCOPES.join(" "),
         }))?;
         let operator = std::fs::read_to_string(text(&gateway.dev.ready, "operator_key_file")?)?;
         let mut setup = Self {

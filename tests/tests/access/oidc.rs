@@ -3,7 +3,6 @@
 use std::time::Instant;
 
 use anyhow::{Result, ensure};
-use jsonwebtoken::get_current_timestamp;
 use reqwest::Method;
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -11,7 +10,7 @@ use waggle_tests::mcp::Client;
 use waggle_tests::world::World;
 
 use super::gateway::{Deadline, Gateway};
-use super::provider::{Provider, Published, SigningKey};
+use super::provider::{Provider, Published, SigningKey, unix_seconds};
 
 const RESOURCE: &str = "https://memory.example.org/mcp";
 const METADATA_PATH: &str = "/.well-known/oauth-protected-resource";
@@ -63,7 +62,7 @@ impl Setup {
     /// The claims of a valid token, with `changes`; null removes a claim.
     fn claims(&self, changes: &Value) -> Value {
         let mut claims = json!({
-            "iss": self.provider.issuer, "aud": RESOURCE, "sub": "ada", "exp": get_current_timestamp() + 600,
+            "iss": self.provider.issuer, "aud": RESOURCE, "sub": "ada", "exp": unix_seconds() + 600,
             "groups": ["staff"], "scope": "openid graph:read graph:write",
         });
         if let (Some(all), Some(changes)) = (claims.as_object_mut(), changes.as_object()) {
@@ -109,13 +108,13 @@ fn challenge(error: &str, path: &str) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn bad_tokens_are_refused_with_the_right_challenge() -> Result<()> {
     let setup = Setup::start("1h").await?;
-    let (good, now) = (setup.claims(&json!({})), get_current_timestamp());
+    let (good, now) = (setup.claims(&json!({})), unix_seconds());
     let accepted = setup.post(&setup.key.sign(&good)?).await?;
     ensure!(accepted.status == 200, "{accepted:?}");
 
     let invalid = [
         (setup.key.unsigned(&good), "algorithm is not allowed"),
-        (setup.key.sign_with_public_key(&good)?, "algorithm is not allowed"),
+        (setup.key.sign_with_public_key(&good), "algorithm is not allowed"),
         (SigningKey::new("first")?.sign(&good)?, "signature"),
         (SigningKey::new("unpublished")?.sign(&good)?, "does not publish"),
         (
@@ -131,6 +130,9 @@ async fn bad_tokens_are_refused_with_the_right_challenge() -> Result<()> {
         (setup.token(json!({"exp": now - 120}))?, "expired"),
         (setup.token(json!({"exp": null}))?, "'exp'"),
         (setup.token(json!({"nbf": now + 600}))?, "not valid yet"),
+        (setup.token(json!({"nbf": "0"}))?, "'nbf' claim is not a number"),
+        (setup.token(json!({"nbf": true}))?, "'nbf' claim is not a number"),
+        (setup.token(json!({"nbf": [0]}))?, "payload is not valid"),
         (setup.token(json!({"sub": "two\nlines"}))?, "'sub'"),
         (setup.token(json!({"padding": "x".repeat(16 * 1024)}))?, "the limit is"),
         ("opaque".to_owned(), "neither an API key nor"),

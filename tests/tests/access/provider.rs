@@ -2,14 +2,16 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use anyhow::Result;
+use anyhow::{Result, anyhow};
 use axum::extract::State;
 use axum::routing::get;
 use axum::{Json, Router};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use http::StatusCode;
-use jsonwebtoken::{Algorithm, EncodingKey, Header};
+use ring::hmac;
+use ring::rand::SystemRandom;
+use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair};
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
@@ -36,29 +38,38 @@ impl SigningKey {
     }
 
     pub(super) fn sign(&self, claims: &Value) -> Result<String> {
-        let key = EncodingKey::from_ec_der(&self.pair.serialize_der());
-        self.encode(Algorithm::ES256, claims, &key)
+        let random = SystemRandom::new();
+        let pair = EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, &self.pair.serialize_der(), &random);
+        let pair = pair.map_err(|error| anyhow!("read the key: {error}"))?;
+        let input = self.signing_input("ES256", claims);
+        let signature = pair
+            .sign(&random, input.as_bytes())
+            .map_err(|_| anyhow!("sign a token"))?;
+        Ok(format!("{input}.{}", URL_SAFE_NO_PAD.encode(signature)))
     }
 
     /// HS256 with the public key as the shared secret.
-    pub(super) fn sign_with_public_key(&self, claims: &Value) -> Result<String> {
-        let key = EncodingKey::from_secret(self.pair.public_key_raw());
-        self.encode(Algorithm::HS256, claims, &key)
+    pub(super) fn sign_with_public_key(&self, claims: &Value) -> String {
+        let key = hmac::Key::new(hmac::HMAC_SHA256, self.pair.public_key_raw());
+        let input = self.signing_input("HS256", claims);
+        format!("{input}.{}", URL_SAFE_NO_PAD.encode(hmac::sign(&key, input.as_bytes())))
     }
 
     /// The algorithm `none`, without a signature.
     pub(super) fn unsigned(&self, claims: &Value) -> String {
-        let header = URL_SAFE_NO_PAD.encode(json!({"alg": "none", "kid": self.id}).to_string());
-        format!("{header}.{}.", URL_SAFE_NO_PAD.encode(claims.to_string()))
+        format!("{}.", self.signing_input("none", claims))
     }
 
-    fn encode(&self, algorithm: Algorithm, claims: &Value, key: &EncodingKey) -> Result<String> {
-        let header = Header {
-            kid: Some(self.id.clone()),
-            ..Header::new(algorithm)
-        };
-        Ok(jsonwebtoken::encode(&header, claims, key)?)
+    fn signing_input(&self, algorithm: &str, claims: &Value) -> String {
+        let header = json!({"typ": "JWT", "alg": algorithm, "kid": self.id});
+        let header = URL_SAFE_NO_PAD.encode(header.to_string());
+        format!("{header}.{}", URL_SAFE_NO_PAD.encode(claims.to_string()))
     }
+}
+
+/// The time as a token's claims give it, in seconds since 1970.
+pub(super) fn unix_seconds() -> i64 {
+    jiff::Timestamp::now().as_second()
 }
 
 #[derive(Default)]
