@@ -4,6 +4,7 @@ import copy
 import json
 import re
 import urllib.parse
+import uuid
 from typing import Any, Self
 
 import urllib3
@@ -57,25 +58,18 @@ class Gateway:
         """A GET without a body. A write with the `request_id` of an earlier one has no further effect."""
         data = None if body is None else _encode(body, HANDOFF_BYTES_MAX if path == HANDOFF else REQUEST_BYTES_MAX)
         headers = {"Content-Type": "application/json", "Accept": "application/json"}
-        if request_id:
-            headers["Idempotency-Key"] = request_id
+        method = method or ("GET" if data is None else "POST")
+        if request_id or method != "GET":
+            # The pool repeats a request whose connection was forgotten, and the first attempt may have arrived.
+            headers["Idempotency-Key"] = request_id or str(uuid.uuid4())
         if self.user:
             headers["Waggle-User"] = urllib.parse.quote(self.user)
         headers["Authorization"] = f"Bearer {self._key}"
         try:
-            # No redirect is followed, because the key must reach no other address.
-            response = pool_for(self._base, self._proxy).urlopen(
-                method or ("GET" if data is None else "POST"),
-                self._base + path,
-                body=data,
-                headers=headers,
-                timeout=self._timeout,
-                retries=False,
-                redirect=False,
-                preload_content=False,
-            )
-            status = response.status
-            content = _read(response)
+            pool = pool_for(self._base, self._proxy)
+            with pool.request(method, self._base + path, data, headers, self._timeout) as response:
+                status = response.status
+                content = _read(response)
         except (OSError, urllib3.exceptions.HTTPError) as error:
             raise UnavailableError(f"cannot reach {self._base}: {error}", "unreachable", retryable=True) from error
         try:
